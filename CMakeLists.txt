@@ -10,6 +10,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(MultiraftToolchain)    # warnings, sanitizers, linker, ccache
 include(MultiraftDependencies) # every third-party library, found once
+include(MultiraftPrecompiled)  # third-party headers, parsed once
 include(MultiraftModule)       # mr_module(), mr_test(), mr_binary()
 
 enable_testing()

@@ -62,6 +62,7 @@ function(mr_module name)
   target_include_directories(mr_${name} PRIVATE ${MR_PRIVATE_ROOT}/${name}
                              INTERFACE ${MR_PUBLIC_ROOT}/${name})
   target_link_libraries(mr_${name} PUBLIC ${ARG_DEPS} PRIVATE ${ARG_PRIVATE_DEPS} mr_flags)
+  target_precompile_headers(mr_${name} REUSE_FROM mr_common_headers)
 endfunction()
 
 # mr_see_inside(TARGET): tests, fuzzers and benchmarks may include any header of src/.
@@ -75,6 +76,7 @@ function(mr_testing name)
   add_library(${name} STATIC ${ARG_SOURCES})
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
   target_link_libraries(${name} PUBLIC ${ARG_DEPS} PRIVATE mr_flags)
+  target_precompile_headers(${name} REUSE_FROM mr_common_headers)
 endfunction()
 
 # mr_test(NAME SOURCES ... DEPS ... DEFINES ...): a GoogleTest binary, run by ctest as NAME. Everything
@@ -87,10 +89,8 @@ function(mr_test name)
   add_executable(${name} ${ARG_SOURCES})
   target_compile_definitions(${name} PRIVATE ${ARG_DEFINES})
   mr_see_inside(${name})
-  target_link_libraries(${name} PRIVATE ${ARG_DEPS} mr_flags GTest::gtest GTest::gmock GTest::gtest_main)
-  # The test's own code runs once; not optimising it saves a third of the time to compile. The
-  # modules that it tests are optimised.
-  target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O0>)
+  target_link_libraries(${name} PRIVATE ${ARG_DEPS} mr_flags mr_test_flags GTest::gtest_main)
+  target_precompile_headers(${name} REUSE_FROM mr_test_headers)
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES TIMEOUT 300)
 endfunction()
@@ -100,4 +100,5 @@ function(mr_binary name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_DEPS} mr_flags)
+  target_precompile_headers(${name} REUSE_FROM mr_common_headers)
 endfunction()

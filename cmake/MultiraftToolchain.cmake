@@ -8,7 +8,8 @@ option(MULTIRAFT_BENCH "Build the benchmarks" ON)
 
 find_program(MULTIRAFT_CCACHE ccache)
 if(MULTIRAFT_CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${MULTIRAFT_CCACHE})
+  # Without these two settings ccache stores nothing that uses a precompiled header.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${MULTIRAFT_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${MULTIRAFT_CCACHE})
 endif()
 find_program(MULTIRAFT_LLD ld.lld)
@@ -24,7 +25,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(mr_flags INTERFACE -Wno-restrict -Wno-maybe-uninitialized)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  target_compile_options(mr_flags INTERFACE -Wthread-safety)
+  target_compile_options(mr_flags INTERFACE -Wthread-safety "SHELL:-Xclang -fno-pch-timestamp")
 endif()
 
 if(MULTIRAFT_ASAN)
