@@ -153,7 +153,7 @@ std::vector<std::pair<std::string, std::string>> log_programs() {
 }
 
 void log_seeds() {
-  state_dir::NodeFacts facts;
+  state_dir::SavedIdentity facts;
   facts.cluster = ClusterId(9);
   facts.node = NodeId(3);
   facts.uuid = {1, 2};
@@ -376,7 +376,7 @@ std::vector<registry::RegistryCommand> commands() {
       join(2, 1, 2, uuid_of(2)),
       registry::MarkNodeLeaving{NodeId(3)},
       registry::SetRegistryVoters{{ReplicaId::make(NodeId(1), 1)}},
-      registry::MemberSettled{GroupId(1), ReplicaId::make(NodeId(2), 4), true},
+      registry::MemberConfirmed{GroupId(1), ReplicaId::make(NodeId(2), 4), true},
       registry::CreateGroups{{{GroupId(5), {{NodeId(1), registry::Place::kVoter}}}}},
       registry::ChangeMembers{GroupId(5), true, true, {{NodeId(2), registry::Place::kVoter}}, 1},
       registry::DeleteGroup{GroupId(9), 1},
@@ -410,7 +410,7 @@ void registry_seeds() {
 
 void meta_seeds() {
   registry_seeds();
-  state_dir::NodeFacts facts;
+  state_dir::SavedIdentity facts;
   facts.cluster = ClusterId(9);
   facts.node = NodeId(3);
   facts.uuid = {1, 2};

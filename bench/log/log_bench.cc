@@ -129,10 +129,10 @@ class LogDriver {
       entry.checksum = raft::entry_checksum(payload_checksums_[group.value], entry.term, index,
                                             entry.type, data_.size());
       if (index.value % kEntriesKept == 0 && index.value > kEntriesKept) {
-        raft::Snapshot mark;
-        mark.index = index - kEntriesKept;
-        mark.term = Term(1);
-        log_.compact(group, mark);
+        raft::Snapshot log_start;
+        log_start.index = index - kEntriesKept;
+        log_start.term = Term(1);
+        log_.compact(group, log_start);
       }
       const raft::HardState hard_state{Term(1), ReplicaId(1), index - 1};
       Callback<void()> durable;

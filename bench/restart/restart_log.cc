@@ -79,14 +79,14 @@ class Maker {
       : owner_(owner), log_(log), last_(groups + 1, LogIndex(1)) {}
 
   void create_groups() {
-    raft::Snapshot mark{LogIndex(1), Term(1), {}};
+    raft::Snapshot log_start{LogIndex(1), Term(1), {}};
     for (uint32_t node = 1; node <= 3; ++node) {
-      mark.conf_state.voters.push_back(ReplicaId::make(NodeId(node), 1));
+      log_start.conf_state.voters.push_back(ReplicaId::make(NodeId(node), 1));
     }
     in_batches([&](uint64_t done) {
       for (uint64_t i = done + 1; i <= done + 1'000 && i < last_.size(); ++i) {
         const ReplicaId replica = ReplicaId::make(NodeId(1), static_cast<uint32_t>(i));
-        MR_ASSERT(log_.create_group(GroupId(i), replica, mark).is_ok());
+        MR_ASSERT(log_.create_group(GroupId(i), replica, log_start).is_ok());
         append(i, "");  // The first entry of a leader's term.
       }
       return done + 1'000 < last_.size() ? done + 1'000 : 0;

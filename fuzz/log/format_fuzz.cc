@@ -24,7 +24,7 @@ void expect_same_head(const log::RecordView& record) {
   parts.group = record.group;
   parts.replica = record.replica;
   if (record.hard_state) parts.hard_state = &*record.hard_state;
-  if (record.mark) parts.mark = &*record.mark;
+  if (record.log_start) parts.log_start = &*record.log_start;
   if (record.announced) parts.announced = &*record.announced;
   std::string bytes(parts.bytes(), '\0');
   MR_ASSERT(log::encode_record_head(parts, bytes.data()) == bytes.data() + bytes.size());
@@ -35,7 +35,7 @@ void expect_same_head(const log::RecordView& record) {
     MR_ASSERT(record.type == log::RecordType::kAppend && !record.entries.empty());
     return;
   }
-  MR_ASSERT(again.hard_state == record.hard_state && again.mark == record.mark);
+  MR_ASSERT(again.hard_state == record.hard_state && again.log_start == record.log_start);
   MR_ASSERT(again.announced == record.announced && again.replica == record.replica);
 }
 

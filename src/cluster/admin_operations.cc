@@ -150,7 +150,7 @@ void AdminOperations::watch(Waiting& waiting, const registry::RegistryView& view
   } else if (waiting.what == For::kAddition) {
     const registry::MemberRecord* member =
         group ? group->member_on(waiting.member.node()) : nullptr;
-    if (member && member->settled && member->replica >= waiting.member) {
+    if (member && member->confirmed && member->replica >= waiting.member) {
       return done.push_back(waiting.id);
     }
     if (!member && view.is_removed(waiting.group, waiting.member)) undone.push_back(waiting.id);

@@ -63,7 +63,7 @@ Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& e
 }
 
 Status Controller::ClusterAgent::check_start() const {
-  const state_dir::NodeFacts& facts = files_.facts();
+  const state_dir::SavedIdentity& facts = files_.facts();
   for (const auto& [group, replica] : recovered_) {
     if (replica.node() != facts.node) {
       return Status(StatusCode::kCorruption, "the log holds a replica of node " +
@@ -93,7 +93,7 @@ Status Controller::ClusterAgent::check_start() const {
 }
 
 void Controller::ClusterAgent::start() {
-  const state_dir::NodeFacts& facts = files_.facts();
+  const state_dir::SavedIdentity& facts = files_.facts();
   if (facts.phase == state_dir::NodePhase::kRemoved) {
     context_.log(raft::LogLevel::kInfo,
                  "this node was removed from its cluster: its state directory can be deleted");
@@ -130,8 +130,9 @@ void Controller::ClusterAgent::start_restore() {
     if (callbacks_.on_fatal) callbacks_.on_fatal(status);
   };
   callbacks.done = [this] {
-    files_.change([](state_dir::NodeFacts& facts) { facts.phase = state_dir::NodePhase::kMember; },
-                  [this] { registry_changed(); });
+    files_.change(
+        [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
+        [this] { registry_changed(); });
   };
   const bool separates = files_.facts().phase == state_dir::NodePhase::kSeparating;
   restore_ = std::make_unique<RegistryRestore>(context_, addresses_, state_dir_,
@@ -153,7 +154,7 @@ void Controller::ClusterAgent::follow_new_registry() {
   context_.log(raft::LogLevel::kWarn,
                "group 0 was created again on another node: this node follows that node now");
   // Saved as for a joining node, so that a restart in between continues with the join.
-  const auto leave = [floor = context_.registry_replica.serial()](state_dir::NodeFacts& facts) {
+  const auto leave = [floor = context_.registry_replica.serial()](state_dir::SavedIdentity& facts) {
     facts.phase = state_dir::NodePhase::kJoining;
     facts.registry_floor = floor;
   };
@@ -190,7 +191,7 @@ void Controller::ClusterAgent::resync() {
           if (status.group == registry::kRegistryGroup && !registry_state_known_) {
             leadership(registry::kRegistryGroup, status.raft.soft_state);
           } else if (status.raft.soft_state.role == raft::Role::kLeader) {
-            keeper_.mark(status.group);
+            keeper_.enqueue(status.group);
             ranges_.on_leading(status.group);
             if (is_range_group(status.group)) divider_.on_leading(status.group);
           }
@@ -212,10 +213,10 @@ void Controller::ClusterAgent::found_cluster() {
   context_.log(raft::LogLevel::kInfo,
                "new cluster " + to_string(files_.facts().cluster) + " on an empty state directory");
   context_.registry_replica = founder;
-  raft::Snapshot mark{LogIndex(1), Term(1), {}};
-  mark.conf_state.voters = {founder};
+  raft::Snapshot log_start{LogIndex(1), Term(1), {}};
+  log_start.conf_state.voters = {founder};
   context_.host.create_replica(
-      registry::kRegistryGroup, founder, mark, context_.executor,
+      registry::kRegistryGroup, founder, log_start, context_.executor,
       context_.guard_posted([this](const Status& status) { registry_replica_created(status); }));
 }
 
@@ -259,7 +260,7 @@ void Controller::ClusterAgent::accepted(const JoinAnswer& answer) {
   // Save the floor before the first replica exists. If the process ends in between, the next one
   // knows which replicas it must never create.
   files_.change(
-      [&](state_dir::NodeFacts& facts) {
+      [&](state_dir::SavedIdentity& facts) {
         facts.cluster = answer.cluster;
         facts.serial_floor = std::max(facts.serial_floor, answer.serial_floor);
       },
@@ -288,8 +289,9 @@ void Controller::ClusterAgent::registry_replica_created(const Status& status) {
     if (callbacks_.on_fatal) callbacks_.on_fatal(status);
     return;
   }
-  files_.change([](state_dir::NodeFacts& facts) { facts.phase = state_dir::NodePhase::kMember; },
-                [this] { following_ = false; });
+  files_.change(
+      [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
+      [this] { following_ = false; });
 }
 
 // -- The registry.
@@ -314,7 +316,7 @@ void Controller::ClusterAgent::registry_changed() {
   if (&before->nodes() != &after->nodes()) addresses_.update(*after);
   registry::RegistryView::for_each_change(*before, *after, [&](GroupId group) {
     replicas_.update(group, *after);
-    if (group == registry::kRegistryGroup || replicas_.hosted(group)) keeper_.mark(group);
+    if (group == registry::kRegistryGroup || replicas_.hosted(group)) keeper_.enqueue(group);
   });
   replicas_.advance();
   ranges_.on_registry(*before, *after);
@@ -371,7 +373,7 @@ void Controller::ClusterAgent::other_cluster(const std::string& why) {
   if (context_.registry_replica) return report();
   // No cluster was founded, so the next start may join one.
   files_.change(
-      [](state_dir::NodeFacts& facts) {
+      [](state_dir::SavedIdentity& facts) {
         facts.phase = state_dir::NodePhase::kJoining;
         facts.cluster = ClusterId();
       },
@@ -382,14 +384,14 @@ void Controller::ClusterAgent::check_ready() {
   if (ready_ || (restore_ && !restore_->is_done())) return;
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::NodeRecord* self = view->node(context_.self);
-  if (!self || self->uuid != context_.uuid || !replicas_.settled()) return;
+  if (!self || self->uuid != context_.uuid || !replicas_.up_to_date()) return;
   ready_ = true;
   if (callbacks_.on_ready) callbacks_.on_ready();
 }
 
 void Controller::ClusterAgent::removed(Verdict verdict) {
   files_.change(
-      [](state_dir::NodeFacts& facts) { facts.phase = state_dir::NodePhase::kRemoved; },
+      [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kRemoved; },
       [this, verdict] {
         operations_.on_removed();
         changes_.on_removed();
@@ -424,7 +426,7 @@ void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& 
     if (state.leader == raft::kNoReplica && !restore_) search_.on_leader_lost();
   }
   if (state.role == raft::Role::kLeader) {
-    keeper_.mark(group);
+    keeper_.enqueue(group);
     ranges_.on_leading(group);
     if (is_range_group(group)) divider_.on_leading(group);
   }
@@ -437,7 +439,7 @@ void Controller::ClusterAgent::born(GroupId group, ReplicaId replica) {
 
 void Controller::ClusterAgent::conf_state(GroupId group, const raft::ConfState& state) {
   if (group == registry::kRegistryGroup) departure_.on_registry_conf(state);
-  keeper_.mark(group);
+  keeper_.enqueue(group);
 }
 
 }  // namespace multiraft::cluster

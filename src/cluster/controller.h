@@ -168,7 +168,7 @@ class Controller final : public host::HostListener {
   env::Environment& env_;
   const ControllerOptions options_;
   const ControllerCallbacks callbacks_;
-  std::atomic<uint32_t> serial_floor_;  ///< See NodeFacts::serial_floor.
+  std::atomic<uint32_t> serial_floor_;  ///< See SavedIdentity::serial_floor.
   RangeStatsTable range_stats_;
   std::unique_ptr<ClusterAgent> work_;
   /// For callbacks on other threads: null before attach() and after stop().

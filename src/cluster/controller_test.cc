@@ -259,8 +259,9 @@ TEST_F(ControllerTest, CreateGroup_StartsOnItsNodesWithItsFullMembership) {
   EXPECT_THAT(cluster_.voters(5), ElementsAre(1, 3));
   EXPECT_TRUE(cluster_.group(5).leader);
   EXPECT_TRUE(cluster_.run_until([&] { return cluster_.hosts(1, 5) && cluster_.hosts(3, 5); }));
-  EXPECT_EQ(cluster_.node(1).log.at(GroupId(5)).mark, cluster_.node(3).log.at(GroupId(5)).mark);
-  EXPECT_EQ(cluster_.node(1).log.at(GroupId(5)).mark.index, LogIndex(1));
+  EXPECT_EQ(cluster_.node(1).log.at(GroupId(5)).log_start,
+            cluster_.node(3).log.at(GroupId(5)).log_start);
+  EXPECT_EQ(cluster_.node(1).log.at(GroupId(5)).log_start.index, LogIndex(1));
   EXPECT_FALSE(cluster_.hosts(2, 5));
   EXPECT_EQ(cluster_.create_group(3, 5, {3, 1}), Status::ok());
   EXPECT_EQ(cluster_.create_group(1, 5, {1, 2}).code(), StatusCode::kConflict);
@@ -289,7 +290,7 @@ TEST_F(ControllerTest, CreateGroup_MemberAway_IsCreatedThereOnceItIsBack) {
   ASSERT_EQ(cluster_.create_group(1, 5, {1, 2, 3}), Status::ok());
   ASSERT_TRUE(cluster_.start(3));
   EXPECT_TRUE(cluster_.run_until([&] { return cluster_.hosts(3, 5); }));
-  EXPECT_EQ(cluster_.node(3).log.at(GroupId(5)).mark.index, LogIndex(1));
+  EXPECT_EQ(cluster_.node(3).log.at(GroupId(5)).log_start.index, LogIndex(1));
 }
 
 TEST_F(ControllerTest, Operations_BeforeTheNodeIsAMember_AreUnavailable) {
@@ -414,7 +415,7 @@ TEST_F(ControllerTest, MemberLeavesAndIsAddedAgain_ComesBackAsANewReplica) {
     return cluster_.hosts(2, 2) && replica(2, 2) != old &&
            cluster_.voters(2) == std::vector<uint64_t>{1, 2};
   }));
-  EXPECT_EQ(cluster_.node(2).log.at(GroupId(2)).mark.index, LogIndex(0));
+  EXPECT_EQ(cluster_.node(2).log.at(GroupId(2)).log_start.index, LogIndex(0));
 }
 
 // -- Outdated copies of the registry.

@@ -32,7 +32,7 @@ void DeletionReporter::look() {
   // registry. Several such replicas could act for a new group with the same number.
   if (floor <= files_.facts().serial_floor) return report(std::move(gone));
   files_.change(
-      [floor](state_dir::NodeFacts& facts) {
+      [floor](state_dir::SavedIdentity& facts) {
         facts.serial_floor = std::max(facts.serial_floor, floor);
       },
       [this, gone = std::move(gone)]() mutable { report(std::move(gone)); });

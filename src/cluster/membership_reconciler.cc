@@ -60,7 +60,7 @@ std::string text_of(GroupId group, const Step& step) {
 
 // -- Scheduling.
 
-void MembershipReconciler::mark(GroupId group) {
+void MembershipReconciler::enqueue(GroupId group) {
   auto [entry, fresh] = work_.try_emplace(group, context_.timing);
   GroupWork& work = entry->second;
   if (!fresh) {
@@ -120,7 +120,7 @@ void MembershipReconciler::pause(GroupId group, GroupWork& work, int64_t delay_n
   context_.after(delay_ns, [this, group, pause = work.pause] {
     const auto found = work_.find(group);
     if (found == work_.end() || found->second.pause != pause) return;
-    if (found->second.state == GroupWork::State::kPaused) mark(group);
+    if (found->second.state == GroupWork::State::kPaused) enqueue(group);
   });
 }
 
@@ -136,7 +136,7 @@ void MembershipReconciler::run(GroupId group) {
 void MembershipReconciler::first_look(GroupId group, const Result<host::ReplicaStatus>& status) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::GroupRecord* record = view->group(group);
-  // mark() is called again when the node becomes leader or the record changes.
+  // enqueue() is called again when the node becomes leader or the record changes.
   if (!status || !leads(*status) || !record) return finish(group, Next::kDone);
   const bool choose = group == registry::kRegistryGroup &&
                       registry_voters_.choose(*record, status->raft, {}).has_value();
@@ -263,7 +263,7 @@ void MembershipReconciler::settle(GroupId group, ReplicaId replica) {
   const registry::GroupRecord* record = view->group(group);
   const registry::MemberRecord* member = record ? record->member(replica) : nullptr;
   if (!member) return finish(group, Next::kRetry);
-  context_.propose(registry::MemberSettled{group, replica, member->voter},
+  context_.propose(registry::MemberConfirmed{group, replica, member->voter},
                    [this, group](const Result<registry::RegistryOutcome>& outcome) {
                      const bool done = outcome && outcome->code == registry::RegistryCode::kOk;
                      finish(group, done ? Next::kAtOnce : Next::kRetry);

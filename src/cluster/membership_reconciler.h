@@ -23,12 +23,12 @@ class MembershipReconciler {
  public:
   MembershipReconciler(NodeContext& context, int64_t registry_voter_patience_ns)
       : context_(context), registry_voters_(context, registry_voter_patience_ns, [this] {
-          mark(registry::kRegistryGroup);
+          enqueue(registry::kRegistryGroup);
         }) {}
 
   /// Something about the group changed: checks it, if this node leads it. Cheap if there is nothing
   /// to do. Afterwards the group is only checked again while something is left to do.
-  void mark(GroupId group);
+  void enqueue(GroupId group);
   /// This node has become, or is no longer, the leader of group 0.
   void on_registry_leadership(bool leads) { registry_voters_.on_leadership(leads); }
 
@@ -37,7 +37,7 @@ class MembershipReconciler {
   struct GroupWork {
     enum class State : uint8_t { kQueued, kRunning, kPaused };
     State state = State::kQueued;
-    bool again = false;  ///< mark() was called while it was running.
+    bool again = false;  ///< enqueue() was called while it was running.
     uint64_t pause = 0;  ///< Distinguishes this pause from earlier ones.
     int waits = 0;       ///< Consecutive checks without a step.
     Backoff backoff;

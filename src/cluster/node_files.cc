@@ -41,7 +41,7 @@ void NodeFiles::load_addresses() {
   }
 }
 
-void NodeFiles::change(const std::function<void(state_dir::NodeFacts&)>& change, Task durable) {
+void NodeFiles::change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable) {
   change(facts_);
   serial_floor_.store(facts_.serial_floor);
   auto done = context_.guard_posted([this, durable = std::move(durable)](Status status) mutable {

@@ -24,9 +24,9 @@ class NodeFiles {
             std::atomic<uint32_t>& serial_floor, std::function<void(const Status&)> fatal);
   ~NodeFiles();
 
-  const state_dir::NodeFacts& facts() const { return facts_; }
+  const state_dir::SavedIdentity& facts() const { return facts_; }
   /// Changes the facts at once, and calls `durable` when they would survive a crash. In order.
-  void change(const std::function<void(state_dir::NodeFacts&)>& change, Task durable);
+  void change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable);
 
   /// Known addresses of other nodes, as loaded at start or passed to save_addresses().
   const state_dir::KnownNodes& addresses() const { return addresses_; }
@@ -47,7 +47,7 @@ class NodeFiles {
   std::atomic<uint32_t>& serial_floor_;
   const std::string addresses_path_;
   const std::function<void(const Status&)> fatal_;
-  state_dir::NodeFacts facts_;
+  state_dir::SavedIdentity facts_;
   state_dir::KnownNodes addresses_;
   std::unique_ptr<env::Executor> thread_;
 };

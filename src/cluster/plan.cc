@@ -122,7 +122,7 @@ class Planner {
 
   Step confirm() {
     for (const registry::MemberRecord& m : wanted_) {
-      if ((m.leaving || m.settled) && !in_conf(m.replica))
+      if ((m.leaving || m.confirmed) && !in_conf(m.replica))
         return {StepKind::kConfirmRemoved, m.replica, {}};
     }
     return nothing();
@@ -185,7 +185,7 @@ class Planner {
   }
   Step settle() {
     for (const registry::MemberRecord& m : wanted_) {
-      if (m.leaving || m.settled) continue;
+      if (m.leaving || m.confirmed) continue;
       if (contains(m.voter ? conf_.voters : conf_.learners, m.replica)) {
         return {StepKind::kSettle, m.replica, {}};
       }

@@ -123,9 +123,9 @@ TEST(Plan, LeavingReplica_IsRemovedAndThenConfirmed) {
 }
 
 TEST(Plan, MemberInItsRole_IsReportedOnce) {
-  const registry::MemberRecord unsettled{r(2), true, false, false};
-  EXPECT_EQ(View(1, {1, 2}).next({voter(1), unsettled}), (Step{StepKind::kSettle, r(2), {}}));
-  EXPECT_EQ(View(1, {1}, {2}).behind(2).next({voter(1), unsettled}).kind, StepKind::kWait);
+  const registry::MemberRecord unconfirmed{r(2), true, false, false};
+  EXPECT_EQ(View(1, {1, 2}).next({voter(1), unconfirmed}), (Step{StepKind::kSettle, r(2), {}}));
+  EXPECT_EQ(View(1, {1}, {2}).behind(2).next({voter(1), unconfirmed}).kind, StepKind::kWait);
 }
 
 TEST(Plan, RemovalCalledOffTooLate_IsConfirmedAndNotUndone) {  // trap 27
@@ -349,8 +349,8 @@ bool take_step(World& w) {
     case StepKind::kSettle:
       for (registry::MemberRecord& m : w.wanted) {
         if (m.replica != step.replica) continue;
-        RC_ASSERT(!m.settled && !m.leaving);
-        m.settled = true;
+        RC_ASSERT(!m.confirmed && !m.leaving);
+        m.confirmed = true;
       }
       return true;
     case StepKind::kConfirmRemoved:

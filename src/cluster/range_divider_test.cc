@@ -60,7 +60,7 @@ class RangeDividerTest : public ::testing::Test {
   }
   GroupId reserved() { return cluster_.view(1).group(kFirstRangeGroup)->range->offspring; }
   /// Both halves have their replicas, and nothing is left over.
-  void expect_settled() {
+  void expect_confirmed() {
     cluster_.run_for(10 * env::kSecond);
     EXPECT_EQ(reserved(), GroupId());
     cluster_.view(1).ranges().for_each([&](const registry::RangeEntry& range) {
@@ -85,7 +85,7 @@ TEST_F(RangeDividerTest, Split_IsReported_AndBothHalvesGoOn) {
   EXPECT_TRUE(split(1, "c"));
   EXPECT_EQ(split(1, "x").code(), StatusCode::kConflict) << "another range's key";
   EXPECT_THAT(borders(), ElementsAre("", "c", "m"));
-  expect_settled();
+  expect_confirmed();
 }
 
 TEST_F(RangeDividerTest, OthersThanTheLeader_Refuse) {
@@ -101,7 +101,7 @@ TEST_F(RangeDividerTest, SplitThatIsCommittedLate_LosesNothing) {
   EXPECT_NE(reserved(), GroupId()) << "the split may still come";
   cluster_.set_splits_hang(false);
   EXPECT_TRUE(divides({"", "m"}));
-  expect_settled();
+  expect_confirmed();
 }
 
 TEST_F(RangeDividerTest, NextLeader_ReportsWhatTheFormerHasDone) {
@@ -112,7 +112,7 @@ TEST_F(RangeDividerTest, NextLeader_ReportsWhatTheFormerHasDone) {
   cluster_.elect(kRange, 2);
   EXPECT_TRUE(divides({"", "m"}));
   EXPECT_TRUE(cluster_.run_until([&] { return answer->has_value(); }));
-  expect_settled();
+  expect_confirmed();
 }
 
 // The first reads of a new leader may fail, although it goes on leading.
@@ -126,7 +126,7 @@ TEST_F(RangeDividerTest, LeaderThatCannotReadItsRangeYet_LooksAgain) {
   EXPECT_THAT(borders(), ElementsAre(""));
   cluster_.range_reads = Status::ok();
   EXPECT_TRUE(divides({"", "m"}));
-  expect_settled();
+  expect_confirmed();
 }
 
 TEST_F(RangeDividerTest, ReservationThatNobodyUses_IsDropped) {
@@ -135,7 +135,7 @@ TEST_F(RangeDividerTest, ReservationThatNobodyUses_IsDropped) {
   for (const registry::MemberRecord& member : record.members) late.voters.push_back(member.replica);
   ASSERT_EQ(cluster_.propose(2, late).code, registry::RegistryCode::kOk);
   EXPECT_TRUE(cluster_.run_until([&] { return reserved() == GroupId(); }));
-  expect_settled();
+  expect_confirmed();
 }
 
 // Whatever the registry was made to believe: there are keys in it.
@@ -157,7 +157,7 @@ TEST_F(RangeDividerTest, OrderThatCannotBeCarriedOut_IsAnswered) {
   EXPECT_EQ(split(1, "m").code(), StatusCode::kUnavailable);
   cluster_.takes_command = nullptr;
   EXPECT_TRUE(split(1, "m"));
-  expect_settled();
+  expect_confirmed();
 }
 
 }  // namespace

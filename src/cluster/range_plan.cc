@@ -68,7 +68,7 @@ std::optional<RegistryCommand> plan_replicas(const RegistryView& view, const Gro
                                              const std::vector<NodeId>& live) {
   const bool successor_votes = std::any_of(
       range.members.begin(), range.members.end(),
-      [&](const MemberRecord& m) { return is_staying(view, m) && m.voter && m.settled; });
+      [&](const MemberRecord& m) { return is_staying(view, m) && m.voter && m.confirmed; });
   for (const MemberRecord& m : range.members) {
     if (successor_votes && !m.leaving && !node_stays(view, m.replica.node())) {
       return registry::RemoveMember{range.id, m.replica.node()};

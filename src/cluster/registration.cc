@@ -23,7 +23,7 @@ bool Registration::check_version(const registry::RegistryView& view) {
   if (files_.facts().cluster_version < version) {
     context_.log(raft::LogLevel::kInfo,
                  "the cluster works with version " + std::to_string(version));
-    files_.change([version](state_dir::NodeFacts& facts) { facts.cluster_version = version; },
+    files_.change([version](state_dir::SavedIdentity& facts) { facts.cluster_version = version; },
                   [] {});
   }
   return true;

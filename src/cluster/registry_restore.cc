@@ -313,9 +313,10 @@ void RegistryRestore::replace_replica() {
   context_.log(raft::LogLevel::kWarn, "creating group 0 again, on this node alone");
   const auto create = [this] {
     context_.registry_replica = plan_->replica;
-    raft::Snapshot mark{LogIndex(1), Term(1), {}};
-    mark.conf_state.voters = {plan_->replica};
-    context_.host.create_replica(registry::kRegistryGroup, plan_->replica, mark, context_.executor,
+    raft::Snapshot log_start{LogIndex(1), Term(1), {}};
+    log_start.conf_state.voters = {plan_->replica};
+    context_.host.create_replica(registry::kRegistryGroup, plan_->replica, log_start,
+                                 context_.executor,
                                  context_.guard_posted([this](const Status& status) {
                                    if (!status) {
                                      return failed(status, &RegistryRestore::replace_replica);

@@ -10,10 +10,10 @@ namespace multiraft::cluster {
 namespace {
 
 /// The start of a founder's log, with the configuration that all founders begin with.
-raft::Snapshot founders_mark(const registry::GroupRecord& record) {
-  raft::Snapshot mark{LogIndex(1), Term(1), {}};
-  mark.conf_state.voters = record.founders;
-  return mark;
+raft::Snapshot founders_log_start(const registry::GroupRecord& record) {
+  raft::Snapshot log_start{LogIndex(1), Term(1), {}};
+  log_start.conf_state.voters = record.founders;
+  return log_start;
 }
 
 std::string replica_text(GroupId group, ReplicaId replica) {
@@ -47,7 +47,7 @@ bool ReplicaReconciler::holds(GroupId group, ReplicaId replica) const {
   return found != local_.end() && (found->second.busy || found->second.hosted == replica);
 }
 
-bool ReplicaReconciler::settled() const {
+bool ReplicaReconciler::up_to_date() const {
   // Replicas that wait for an older one to leave, or for a split, do not depend on this node alone.
   return std::all_of(wanted_.begin(), wanted_.end(), [&](const auto& entry) {
     return hosted(entry.second) || local_.at(entry.second).born_until;
@@ -59,7 +59,7 @@ bool ReplicaReconciler::settled() const {
 /// received a later snapshot, an empty one is created and gets its state by a snapshot.
 bool ReplicaReconciler::awaits_birth(Local& local, const registry::GroupRecord& record) {
   const registry::MemberRecord* member = record.member(local.wanted);
-  if (!record.range || !record.founders.empty() || !member || !member->settled) {
+  if (!record.range || !record.founders.empty() || !member || !member->confirmed) {
     local.born_until.reset();
     return false;
   }
@@ -193,7 +193,7 @@ void ReplicaReconciler::create(GroupId group, Local& local, const registry::Regi
   local.busy = true;
   context_.log(raft::LogLevel::kInfo, replica_text(group, replica) + " is being created here");
   context_.host.create_replica(
-      group, replica, record->is_founder(replica) ? founders_mark(*record) : raft::Snapshot{},
+      group, replica, record->is_founder(replica) ? founders_log_start(*record) : raft::Snapshot{},
       context_.executor, context_.guard_posted([this, group, replica](const Status& status) {
         created(group, replica, status);
       }));
@@ -260,7 +260,8 @@ void ReplicaReconciler::destroy_doomed() {
     destroy_all();  // The same as after a restart.
     return;
   }
-  files_.change([floor](state_dir::NodeFacts& facts) { facts.serial_floor = floor; }, destroy_all);
+  files_.change([floor](state_dir::SavedIdentity& facts) { facts.serial_floor = floor; },
+                destroy_all);
 }
 
 void ReplicaReconciler::destroy(GroupId group) {

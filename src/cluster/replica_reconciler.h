@@ -46,7 +46,7 @@ class ReplicaReconciler {
   /// The lowest serial number still to be created here; the largest number if there is none.
   uint32_t oldest_wanted() const { return wanted_.empty() ? UINT32_MAX : wanted_.begin()->first; }
   /// True if nothing is left to be created.
-  bool settled() const;
+  bool up_to_date() const;
 
  private:
   struct Local {

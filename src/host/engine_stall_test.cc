@@ -249,10 +249,10 @@ class ManyGroupsTest : public StalledEngineTest {
   /// Adds groups that only node 1 has. They share the engine with kGroup.
   void SetUp() override {
     StalledEngineTest::SetUp();
-    raft::Snapshot mark{LogIndex(1), Term(1), {}};
-    mark.conf_state.voters.push_back(replica(0));
+    raft::Snapshot log_start{LogIndex(1), Term(1), {}};
+    log_start.conf_state.voters.push_back(replica(0));
     for (uint64_t i = 0; i < kGroups; ++i) {
-      create(0, id(i), mark);
+      create(0, id(i), log_start);
       ASSERT_EQ(put(0, id(i), "before", "1").code(), StatusCode::kOk);
     }
     valve_[0].batch_bytes_max = 0;

@@ -31,7 +31,7 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   env::BlockingPool& pool() override { return *pool_; }
   std::vector<std::pair<GroupId, ReplicaId>> recovered() const override { return recovered_; }
 
-  void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& mark,
+  void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
                       env::Executor& reply_on, Callback<void(Status)> done) override;
   void destroy_replica(GroupId group, ReplicaId replica, env::Executor& reply_on,
                        Callback<void(Status)> done) override;
@@ -279,12 +279,12 @@ void NodeHostImpl::stop() {
 
 // -- Life of replicas.
 
-void NodeHostImpl::create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& mark,
+void NodeHostImpl::create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
                                   env::Executor& reply_on, Callback<void(Status)> done) {
-  post_to_owner(group,
-                [group, replica, mark, &reply_on, done = std::move(done)](Worker& worker) mutable {
-                  worker.create_replica(group, replica, mark, reply_to(reply_on, std::move(done)));
-                });
+  post_to_owner(group, [group, replica, log_start, &reply_on,
+                        done = std::move(done)](Worker& worker) mutable {
+    worker.create_replica(group, replica, log_start, reply_to(reply_on, std::move(done)));
+  });
 }
 
 void NodeHostImpl::destroy_replica(GroupId group, ReplicaId replica, env::Executor& reply_on,

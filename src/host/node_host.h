@@ -55,9 +55,10 @@ class NodeHost {
   virtual std::vector<std::pair<GroupId, ReplicaId>> recovered() const = 0;
 
   // -- Creating and destroying replicas; callbacks come when the change is durable.
-  /// Creates a replica whose log starts at `mark`: {1, 1, conf} for all founders of a group, {0, 0,
+  /// Creates a replica whose log starts at `log_start`: {1, 1, conf} for all founders of a group,
+  /// {0, 0,
   /// {}} for a member that joins later and waits for a snapshot. kAlreadyExists.
-  virtual void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& mark,
+  virtual void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
                               env::Executor& reply_on, Callback<void(Status)> done) = 0;
   /// Destroys the replica and its data; pending requests fail. Ok also if it does not exist. `done`
   /// comes once everything is deleted, which may have to wait for free disk space.

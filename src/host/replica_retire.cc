@@ -35,7 +35,7 @@ Status Replica::retire(ReplicaId successor) {
 }
 
 bool Replica::retired() const {
-  const LogIndex applied = std::max(state_machine_->applied_index(), log_.mark().index);
+  const LogIndex applied = std::max(state_machine_->applied_index(), log_.log_start().index);
   return retirement_ && applied >= core_->last_index() && !applying && !has_apply() &&
          !dividing() && !install_.under_way() && appends_.all_durable();
 }

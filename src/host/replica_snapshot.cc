@@ -41,10 +41,10 @@ Result<std::unique_ptr<Replica>> Replica::start_over(std::unique_ptr<Replica> st
 Status Replica::recover() {
   const LogIndex state_at = state_machine_->applied_index();
   MR_RETURN_IF_ERROR(complete_announced_install(state_at));
-  const raft::Snapshot& mark = log_.mark();
+  const raft::Snapshot& log_start = log_.log_start();
   LogIndex applied = state_at;
-  if (applied == LogIndex{} && mark.index == kFounderIndex) applied = mark.index;
-  if (applied < mark.index || applied > log_.last_index()) {
+  if (applied == LogIndex{} && log_start.index == kFounderIndex) applied = log_start.index;
+  if (applied < log_start.index || applied > log_.last_index()) {
     return Status(
         StatusCode::kCorruption,
         "group " + to_string(id()) + ": the state machine has applied index " +
@@ -116,8 +116,8 @@ Status Replica::complete_announced_install(LogIndex applied) {
 }
 
 Status Replica::recover_configuration(LogIndex applied) {
-  log_cutter_.configurations().reset(log_.mark().index, log_.mark().conf_state);
-  for (LogIndex index : log_.conf_change_indexes(log_.mark().index + 1, applied + 1)) {
+  log_cutter_.configurations().reset(log_.log_start().index, log_.log_start().conf_state);
+  for (LogIndex index : log_.conf_change_indexes(log_.log_start().index + 1, applied + 1)) {
     auto entries = log_.entries_now(index, index + 1, SIZE_MAX);
     if (!entries) return entries.status();
     auto change = raft::decode_conf_change(entries->front().type, entries->front().data);
@@ -132,7 +132,7 @@ Status Replica::recover_configuration(LogIndex applied) {
 Result<std::shared_ptr<const raft::Snapshot>> Replica::offer_snapshot() {
   const LogIndex applied = state_machine_->applied_index();
   // Effects that the engine has not committed yet cannot be part of a consistent view.
-  if (applying || has_apply() || install_.under_way() || applied < log_.mark().index ||
+  if (applying || has_apply() || install_.under_way() || applied < log_.log_start().index ||
       applied == LogIndex{} || !services_.may_send_snapshot()) {
     return Status(StatusCode::kUnavailable, "no snapshot can be taken right now");
   }

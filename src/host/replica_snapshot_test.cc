@@ -55,7 +55,7 @@ class GroupSnapshotTest : public ReplicaTest {
     message.from = replica(2);
     message.to = replica(1);
     message.term = Term(3);
-    raft::Snapshot snapshot{LogIndex(index), Term(3), log().mark().conf_state};
+    raft::Snapshot snapshot{LogIndex(index), Term(3), log().log_start().conf_state};
     message.snapshot = std::make_shared<raft::Snapshot>(snapshot);
     auto writer = FakeStateMachine(state_).restore(snapshot.index, snapshot.term);
     ASSERT_TRUE(group().snapshot_received(std::move(message), std::move(*writer)));
@@ -182,7 +182,7 @@ TEST_F(GroupSnapshotTest, Restart_BetweenTheStateAndTheLog_IsCompleted) {
   services_->installs.clear();
   ASSERT_TRUE(restart());
   EXPECT_EQ(log().first_index(), LogIndex(501));
-  EXPECT_EQ(log().mark().index, LogIndex(500));
+  EXPECT_EQ(log().log_start().index, LogIndex(500));
   EXPECT_EQ(group().core().commit_index(), LogIndex(500));
 }
 

@@ -95,7 +95,7 @@ TEST_F(GroupStopTest, Follower_AtAnUnknownCommand_StopsBeforeItAndSaysWhatToDo) 
   StatusCode written = StatusCode::kOk;
   propose("w", written);
   EXPECT_EQ(written, StatusCode::kUnsupported);
-  const raft::Snapshot beyond{LogIndex(50), Term(3), log().mark().conf_state};
+  const raft::Snapshot beyond{LogIndex(50), Term(3), log().log_start().conf_state};
   EXPECT_EQ(group().judge_snapshot(Term(3), beyond).code(), StatusCode::kUnsupported);
   EXPECT_EQ(state_.index, LogIndex(3));
   EXPECT_TRUE(group().idle());

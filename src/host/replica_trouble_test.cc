@@ -36,7 +36,7 @@ class GroupTroubleTest : public ReplicaTest {
     message.to = replica(1);
     message.term = Term(3);
     message.snapshot = std::make_shared<raft::Snapshot>(
-        raft::Snapshot{LogIndex(500), Term(3), log().mark().conf_state});
+        raft::Snapshot{LogIndex(500), Term(3), log().log_start().conf_state});
     auto writer = FakeStateMachine(state_).restore(LogIndex(500), Term(3));
     ASSERT_TRUE(group().snapshot_received(std::move(message), std::move(*writer)));
     run();

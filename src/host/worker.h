@@ -80,7 +80,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   // -- Creating and destroying replicas.
   /// `done` comes when the replica is durable, or with the reason why there is none.
-  void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& mark,
+  void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
                       Callback<void(Status)> done);
   /// `done` comes when log and state are deleted durably, or at once if there is neither a replica
   /// nor a state.
@@ -202,8 +202,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   struct Takeover {
     ReplicaId from, to;
     Callback<void(Status)> done;
-    raft::Snapshot mark;  ///< Where the log of `to` starts.
-    int looks = 0;        ///< Checks whether the state is durable.
+    raft::Snapshot log_start;  ///< Where the log of `to` starts.
+    int looks = 0;             ///< Checks whether the state is durable.
   };
 
   /// True between start() and close().
@@ -235,7 +235,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   // Creating and destroying replicas.
   EngineLane& lane_of(GroupId group) { return lanes_.of(options().engine(group)); }
   Status check_create(GroupId group);
-  Status make_replica(GroupId group, ReplicaId replica, const raft::Snapshot& mark);
+  Status make_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start);
   void remove_from_log(GroupId group, ReplicaId replica);
   /// Frees the group's entry in the nursery once its former state is deleted.
   void release_when_dropped(GroupId group);

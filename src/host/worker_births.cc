@@ -10,16 +10,16 @@
 namespace multiraft::host {
 namespace {
 
-raft::Snapshot mark_of(const Offspring& offspring) {
-  raft::Snapshot mark{kOffspringIndex, kOffspringTerm, {}};
-  mark.conf_state.voters = offspring.voters;
-  mark.conf_state.learners = offspring.learners;
-  return mark;
+raft::Snapshot log_start_of(const Offspring& offspring) {
+  raft::Snapshot log_start{kOffspringIndex, kOffspringTerm, {}};
+  log_start.conf_state.voters = offspring.voters;
+  log_start.conf_state.learners = offspring.learners;
+  return log_start;
 }
 
 /// True if the log contains no more than perhaps a vote.
 bool is_empty(const log::GroupLog& log) {
-  return log.mark().index == LogIndex{} && log.last_index() == LogIndex{};
+  return log.log_start().index == LogIndex{} && log.last_index() == LogIndex{};
 }
 
 }  // namespace
@@ -76,7 +76,7 @@ void Worker::save_newborn(GroupId group) {
   const Newborn& newborn = newborns_[group];
   auto reader = newborn.state->snapshot();
   if (!reader) return fatal(reader.status());
-  node_.snapshots().save_state(group, newborn.birth.replica, mark_of(newborn.birth.group),
+  node_.snapshots().save_state(group, newborn.birth.replica, log_start_of(newborn.birth.group),
                                std::move(*reader), [this, alive = alive_, group](Status saved) {
                                  executor_.post([this, alive, group, saved = std::move(saved)] {
                                    if (!*alive || closed_) return;
@@ -123,12 +123,12 @@ void Worker::lead_first(GroupId group, ReplicaId id) {
 Status Worker::start_log(const StateMachineEngine::Birth& birth) {
   const GroupId group = birth.group.group;
   if (!log_->group(group)) {
-    return log_->create_group(group, birth.replica, mark_of(birth.group)).status();
+    return log_->create_group(group, birth.replica, log_start_of(birth.group)).status();
   }
   // Term and vote of the waiting replica are kept.
   log::GroupAppend start;
   start.group = group;
-  start.snapshot = std::make_shared<const raft::Snapshot>(mark_of(birth.group));
+  start.snapshot = std::make_shared<const raft::Snapshot>(log_start_of(birth.group));
   log_->stage(start, nullptr);
   return Status::ok();
 }

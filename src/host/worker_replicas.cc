@@ -50,7 +50,7 @@ Status Worker::check_create(GroupId group) {
   return former_states_.check_create(group);
 }
 
-void Worker::create_replica(GroupId group, ReplicaId id, const raft::Snapshot& mark,
+void Worker::create_replica(GroupId group, ReplicaId id, const raft::Snapshot& log_start,
                             Callback<void(Status)> done) {
   if (const Status status = check_create(group); !status) return done(status);
   // Reserve the group, so that no split creates a replica whose state clear() would delete.
@@ -59,23 +59,24 @@ void Worker::create_replica(GroupId group, ReplicaId id, const raft::Snapshot& m
     return done(Status(StatusCode::kUnavailable, "a split is about to create the replica"));
   }
   // A crash between the two removals of an earlier replica may have left its state.
-  former_states_.clear(group, [this, group, id, mark, done = std::move(done)](Status made) mutable {
-    if (made) made = check_create(group);
-    if (made) made = make_replica(group, id, mark);
-    if (!made) {
-      if (!former_states_.has(group)) node_.nursery().release(group);
-      return done(made);
-    }
-    (void)node_.nursery().occupy(group, id, /*empty=*/mark.index == LogIndex{});
-    log::GroupAppend nothing;
-    nothing.group = group;
-    log_->stage(nothing, [done = std::move(done)]() mutable { done(Status::ok()); });
-    schedule_.turn_soon();
-  });
+  former_states_.clear(
+      group, [this, group, id, log_start, done = std::move(done)](Status made) mutable {
+        if (made) made = check_create(group);
+        if (made) made = make_replica(group, id, log_start);
+        if (!made) {
+          if (!former_states_.has(group)) node_.nursery().release(group);
+          return done(made);
+        }
+        (void)node_.nursery().occupy(group, id, /*empty=*/log_start.index == LogIndex{});
+        log::GroupAppend nothing;
+        nothing.group = group;
+        log_->stage(nothing, [done = std::move(done)]() mutable { done(Status::ok()); });
+        schedule_.turn_soon();
+      });
 }
 
-Status Worker::make_replica(GroupId group, ReplicaId id, const raft::Snapshot& mark) {
-  auto created = log_->create_group(group, id, mark);
+Status Worker::make_replica(GroupId group, ReplicaId id, const raft::Snapshot& log_start) {
+  auto created = log_->create_group(group, id, log_start);
   if (!created) return created.status();
   if (const Status opened = open_group(group); !opened) {
     MR_COVERAGE("creation of a replica undone");
@@ -84,10 +85,10 @@ Status Worker::make_replica(GroupId group, ReplicaId id, const raft::Snapshot& m
     remove_from_log(group, id);
     return opened;
   }
-  if (!mark.conf_state.voters.empty()) {
+  if (!log_start.conf_state.voters.empty()) {
     // A founder of the group. One of the founders campaigns at once, so that they do not compete.
     // It is another one for each group, which spreads the leaders.
-    const bool first = succession_rank(group, mark.conf_state.voters, id) == 0;
+    const bool first = succession_rank(group, log_start.conf_state.voters, id) == 0;
     const int64_t heartbeat_ns = options().heartbeat_ns;
     const auto spread_ns =
         static_cast<int64_t>(random_.below(static_cast<uint64_t>(2 * heartbeat_ns)));

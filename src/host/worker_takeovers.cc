@@ -47,14 +47,14 @@ void Worker::await_retired(GroupId group) {
   if (!former->retired()) {
     return after(options().heartbeat_ns / 10, group, &Worker::await_retired);
   }
-  takeover.mark.index = former->core().last_index() + kIndexesSkipped;
-  takeover.mark.term = former->core().term();
-  takeover.mark.conf_state.voters = {takeover.to};
+  takeover.log_start.index = former->core().last_index() + kIndexesSkipped;
+  takeover.log_start.term = former->core().term();
+  takeover.log_start.conf_state.voters = {takeover.to};
   // After a crash the state may be ahead of the log. The announcement tells the restart why.
-  log_->announce_install(group, takeover.mark, [this, alive = alive_, group] {
+  log_->announce_install(group, takeover.log_start, [this, alive = alive_, group] {
     if (!*alive || closed_) return;
     const Takeover& announced = takeovers_.at(group);
-    find(group, announced.from)->skip_to(announced.mark.index, announced.mark.term);
+    find(group, announced.from)->skip_to(announced.log_start.index, announced.log_start.term);
     await_skipped(group);
   });
   schedule_.turn_soon();
@@ -67,9 +67,9 @@ void Worker::await_skipped(GroupId group) {
     return after(kLookNs, group, &Worker::await_skipped);
   }
   StateMachine& state = former.state_machine();
-  MR_ASSERT(state.applied_index() == takeover.mark.index);
+  MR_ASSERT(state.applied_index() == takeover.log_start.index);
   if (state.in_memory()) return save_taken_over(group);
-  if (state.durable_index() >= takeover.mark.index) return begin_successor(group);
+  if (state.durable_index() >= takeover.log_start.index) return begin_successor(group);
   if (takeover.looks++ % kLooksPerFlush == 0) options().engine(group).request_flush();
   after(kLookNs, group, &Worker::await_skipped);
 }
@@ -78,7 +78,7 @@ void Worker::save_taken_over(GroupId group) {
   const Takeover& takeover = takeovers_.at(group);
   auto reader = find(group, takeover.from)->state_machine().snapshot();
   if (!reader) return fatal(reader.status());
-  node_.snapshots().save_state(group, takeover.to, takeover.mark, std::move(*reader),
+  node_.snapshots().save_state(group, takeover.to, takeover.log_start, std::move(*reader),
                                [this, alive = alive_, group](Status saved) {
                                  executor_.post([this, alive, group, saved = std::move(saved)] {
                                    if (!*alive || closed_) return;
@@ -93,8 +93,8 @@ void Worker::begin_successor(GroupId group) {
   MR_COVERAGE("replica replaced by one that continues with its state");
   Takeover takeover = std::move(takeovers_.extract(group).mapped());
   std::unique_ptr<StateMachine> state = Replica::take_state(remove(group));
-  const LogIndex saved = state->in_memory() ? takeover.mark.index : LogIndex{};
-  log::GroupLog* const log = log_->replace_group(group, takeover.to, takeover.mark);
+  const LogIndex saved = state->in_memory() ? takeover.log_start.index : LogIndex{};
+  log::GroupLog* const log = log_->replace_group(group, takeover.to, takeover.log_start);
   auto successor = Replica::start(*this, *log, std::move(state), saved);
   if (!successor) return fatal(successor.status());
   add(std::move(*successor));

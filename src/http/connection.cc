@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "http/connection_set.h"
 #include "http/parser.h"
-#include "http/worker.h"
 
 namespace multiraft::http {
 namespace {
@@ -49,28 +49,28 @@ void ReadBuffer::reserve(size_t capacity) {
   begin_ = 0;
 }
 
-Connection::Connection(Worker& worker, std::unique_ptr<env::Stream> stream, ConnectionSlot slot,
+Connection::Connection(ConnectionSet& set, std::unique_ptr<env::Stream> stream, ConnectionSlot slot,
                        bool probes_only)
-    : worker_(worker),
+    : set_(set),
       stream_(std::move(stream)),
       slot_(std::move(slot)),
       probes_only_(probes_only),
-      request_(worker.budget()),
-      answers_(worker.limits().pipeline_max, worker.limits().unsent_bytes_max),
-      since_(worker.now()) {
-  worker_.stats().connections_accepted.add();
+      request_(set.budget()),
+      answers_(set.limits().pipeline_max, set.limits().unsent_bytes_max),
+      since_(set.now()) {
+  set_.stats().connections_accepted.add();
 }
 
 Connection::~Connection() { MR_ASSERT(state_ == State::kDead); }
 
-bool Connection::is_server_overloaded() const { return worker_.is_overloaded(); }
+bool Connection::is_server_overloaded() const { return set_.is_overloaded(); }
 
-const std::shared_ptr<MemoryBudget>& Connection::budget() const { return worker_.shared_budget(); }
+const std::shared_ptr<MemoryBudget>& Connection::budget() const { return set_.shared_budget(); }
 
 void Connection::start() { read_more(); }
 
 void Connection::refuse_connection() {
-  worker_.stats().connections_refused.add();
+  set_.stats().connections_refused.add();
   refuse(ProtocolError::kTooManyConnections,
          "this node has too many connections; only probes and metrics are answered");
 }
@@ -207,14 +207,14 @@ bool Connection::step_head() {
     return false;
   }
   if (probes_only_) {
-    if (!worker_.handler().is_probe(request_.head)) {
+    if (!set_.handler().is_probe(request_.head)) {
       refuse_connection();
       return false;
     }
     MR_COVERAGE("probe answered beyond the limit of connections");
     request_.head.keep_alive = false;
   }
-  request_.body_bytes_max = worker_.handler().body_bytes_max(request_.head);
+  request_.body_bytes_max = set_.handler().body_bytes_max(request_.head);
   if (request_.head.chunked) return begin_chunks();
   return begin_body();
 }
@@ -237,7 +237,7 @@ bool Connection::head_incomplete() {
     return refuse_large_head(head.find('\n') == std::string_view::npos);
   } else if (!head_began_) {
     head_began_ = true;
-    since_ = worker_.now();
+    since_ = set_.now();
   }
   return input_closed_ ? false : need_more(true);
 }
@@ -257,7 +257,7 @@ bool Connection::begin_body() {
     state_ = State::kComplete;
     return true;
   }
-  if (request_.head.expects_continue && !worker_.handler().wants_body(request_.head)) {
+  if (request_.head.expects_continue && !set_.handler().wants_body(request_.head)) {
     MR_COVERAGE("request refused before its body");
     refuse(ProtocolError::kMalformed,
            "the request would be refused whatever its body, so the body was not read");
@@ -269,7 +269,7 @@ bool Connection::begin_body() {
     return false;
   }
   in_.consume_after(request_.head_bytes, arrived);
-  since_ = worker_.now();
+  since_ = set_.now();
   window_bytes_ = request_.body.size();
   return need_more(true);
 }
@@ -284,7 +284,7 @@ bool Connection::begin_chunks() {
   state_ = State::kChunks;
   request_.body_is_inline = false;
   request_.chunks = ChunkDecoder();
-  if (request_.head.expects_continue && !worker_.handler().wants_body(request_.head)) {
+  if (request_.head.expects_continue && !set_.handler().wants_body(request_.head)) {
     refuse(ProtocolError::kMalformed,
            "the request would be refused whatever its body, so the body was not read");
     return false;
@@ -296,7 +296,7 @@ bool Connection::begin_chunks() {
     in_.reserve(std::max(in_.capacity(), in_.size() + kChunkReadBytes));
     MR_ASSERT(parse_head(in_.view().substr(0, request_.head_bytes), request_.head).ok);
   }
-  since_ = worker_.now();
+  since_ = set_.now();
   window_bytes_ = 0;
   return true;
 }
@@ -335,11 +335,11 @@ void Connection::dispatch() {
   const std::string_view body = request_.body_is_inline
                                     ? in_.view().substr(request_.head_bytes, request_.body_bytes)
                                     : request_.body.view();
-  worker_.handler().handle(std::move(exchange), request_.head, body);
+  set_.handler().handle(std::move(exchange), request_.head, body);
   in_.consume(request_.head_bytes + (request_.body_is_inline ? request_.body_bytes : 0));
   request_.body.clear();
   request_.searched = 0;
-  since_ = worker_.recent_now();
+  since_ = set_.recent_now();
   state_ = State::kHead;
 }
 
@@ -347,9 +347,9 @@ void Connection::dispatch() {
 void Connection::refuse(ProtocolError error, std::string_view detail) {
   const bool with_head = state_ != State::kHead;
   if (error == ProtocolError::kTimeout) {
-    worker_.stats().timeouts.add();
+    set_.stats().timeouts.add();
   } else {
-    worker_.stats().protocol_errors.add();
+    set_.stats().protocol_errors.add();
   }
   input_closed_ = true;
   linger_ = true;
@@ -358,9 +358,9 @@ void Connection::refuse(ProtocolError error, std::string_view detail) {
   if (with_head) {
     describe(*exchange);
   } else {
-    worker_.new_request_id(exchange->request_id);
+    set_.new_request_id(exchange->request_id);
   }
-  worker_.handler().refuse(*exchange, with_head ? &request_.head : nullptr, error, detail);
+  set_.handler().refuse(*exchange, with_head ? &request_.head : nullptr, error, detail);
   exchange->finish();
 }
 
@@ -370,9 +370,9 @@ void Connection::send_continue() {
 }
 
 ExchangePtr Connection::enqueue(bool safe) {
-  ExchangePtr exchange = worker_.exchanges().take();
+  ExchangePtr exchange = set_.exchanges().take();
   exchange->connection_ = this;
-  exchange->started_ = worker_.now();
+  exchange->started_ = set_.now();
   answers_.push(*exchange, safe);
   return exchange;
 }
@@ -385,28 +385,28 @@ void Connection::describe(Exchange& exchange) const {
   if (is_sane_request_id(request_.head.request_id)) {
     exchange.request_id.assign(request_.head.request_id);
   } else {
-    worker_.new_request_id(exchange.request_id);
+    set_.new_request_id(exchange.request_id);
   }
 }
 
 void Connection::exchange_finished(Exchange& exchange) {
   answers_.finished(exchange);
-  since_ = worker_.now();
-  worker_.stats().record(exchange.route, exchange.response.status, since_ - exchange.started_);
+  since_ = set_.now();
+  set_.stats().record(exchange.route, exchange.response.status, since_ - exchange.started_);
   if (advancing_) return;
   if (answers_.in_flight() == 0) {
     advance();
   } else {
-    worker_.flush_later(*this);
+    set_.flush_later(*this);
   }
 }
 
 void Connection::sweep(env::MonotonicTime now) {
-  const Limits& limits = worker_.limits();
+  const Limits& limits = set_.limits();
   if (writing_) {
     if (now < write_deadline_) return;
     MR_COVERAGE("client takes no answer");
-    worker_.stats().timeouts.add();
+    set_.stats().timeouts.add();
     return die();
   }
   if (state_ == State::kDiscard) {

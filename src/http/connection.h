@@ -22,7 +22,7 @@
 
 namespace multiraft::http {
 
-class Worker;
+class ConnectionSet;
 
 /// Counts one connection for Limits::connections_max while it exists.
 class ConnectionSlot {
@@ -63,7 +63,7 @@ class ReadBuffer {
   size_t end_ = 0;
 };
 
-/// Belongs to a Worker. Life of a request:
+/// Belongs to a ConnectionSet. Life of a request:
 ///
 ///   bytes -> [kHead] -> [kBody | kChunks] -> [kComplete] -> Exchange -> handler
 ///               ^                                 |            |
@@ -75,7 +75,7 @@ class ReadBuffer {
 /// later ones wait for its answer.
 class Connection {
  public:
-  Connection(Worker& worker, std::unique_ptr<env::Stream> stream, ConnectionSlot slot,
+  Connection(ConnectionSet& set, std::unique_ptr<env::Stream> stream, ConnectionSlot slot,
              bool probes_only);
   ~Connection();
   Connection(const Connection&) = delete;
@@ -167,7 +167,7 @@ class Connection {
   void begin_discard();
   void die();
 
-  Worker& worker_;
+  ConnectionSet& set_;
   const std::unique_ptr<env::Stream> stream_;
   const ConnectionSlot slot_;
   const bool probes_only_;  ///< Above the limit for connections: only probes are answered.

@@ -6,7 +6,7 @@
 #include "base/coverage.h"
 #include "base/reuse.h"
 #include "http/connection.h"
-#include "http/worker.h"
+#include "http/connection_set.h"
 
 namespace multiraft::http {
 namespace {
@@ -38,9 +38,9 @@ void Connection::flush() {
   }
 }
 
-void Connection::resume() { worker_.flush_later(*this); }
+void Connection::resume() { set_.flush_later(*this); }
 
-bool Connection::is_closing() const { return worker_.draining() || worker_.stopping(); }
+bool Connection::is_closing() const { return set_.draining() || set_.stopping(); }
 
 void Connection::gather() {
   while (!answers_.empty() && answers_.first()->finished_) {
@@ -113,7 +113,7 @@ void Connection::render_head(const Exchange& exchange, bool last) {
   out.append("HTTP/1.1 ");
   append_number(out, response.status);
   out.append(" ").append(reason_phrase(response.status)).append("\r\n");
-  out.append(worker_.date_line());
+  out.append(set_.date_line());
   if (!has_no_body(response.status)) {
     if (!response.stream) {
       out.append("Content-Length: ");
@@ -132,7 +132,7 @@ void Connection::render_head(const Exchange& exchange, bool last) {
     out.append("Connection: keep-alive\r\n");
   }
   out.append("X-Request-Id: ").append(exchange.request_id).append("\r\n");
-  out.append(worker_.common_headers()).append(response.headers).append("\r\n");
+  out.append(set_.common_headers()).append(response.headers).append("\r\n");
   // The view may point into the batch's own text, which append_text() could not copy.
   if (!batch_.parts.empty() && batch_.parts.back().value.empty()) {
     batch_.parts.back().size += out.size() - begin;
@@ -165,9 +165,9 @@ void Connection::write_batch() {
                          : part.value.view());
     bytes += parts_.back().size();
   }
-  const Limits& limits = worker_.limits();
+  const Limits& limits = set_.limits();
   const auto seconds = static_cast<int64_t>(bytes / limits.write_bytes_per_second_min);
-  write_deadline_ = worker_.recent_now() + (limits.write_grace_ns + seconds * env::kSecond);
+  write_deadline_ = set_.recent_now() + (limits.write_grace_ns + seconds * env::kSecond);
   writing_ = true;
   stream_->write(parts_, [this](const Status& status) { on_written(status); });
 }
@@ -194,7 +194,7 @@ void Connection::finish_if_spent() {
 /// first end the answer, then read whatever the client still sends.
 void Connection::begin_discard() {
   state_ = State::kDiscard;
-  since_ = worker_.now();
+  since_ = set_.now();
   stream_->shutdown_write();
   read_more();
 }
@@ -205,8 +205,8 @@ void Connection::die() {
   stream_->close();
   // The kernel may still use the memory of the batch until the connection is destroyed.
   while (!answers_.empty()) answers_.pop();
-  worker_.stats().connections_closed.add();
-  worker_.retire(*this);
+  set_.stats().connections_closed.add();
+  set_.retire(*this);
 }
 
 }  // namespace multiraft::http

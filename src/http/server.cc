@@ -8,10 +8,10 @@ namespace multiraft::http {
 Server::Server(env::Environment& env, std::vector<WorkerParts> parts) {
   for (WorkerParts& part : parts) {
     executors_.push_back(part.executor);
-    workers_.push_back(std::make_unique<Worker>(std::move(part.config), *part.executor, env.clock(),
-                                                *part.handler, *part.stats));
+    sets_.push_back(std::make_unique<ConnectionSet>(std::move(part.config), *part.executor,
+                                                    env.clock(), *part.handler, *part.stats));
   }
-  workers_running_ = workers_.size();
+  workers_running_ = sets_.size();
 }
 
 Result<std::unique_ptr<Server>> Server::start(const env::Address& listen, env::Environment& env,
@@ -32,7 +32,7 @@ Result<std::unique_ptr<Server>> Server::start(const env::Address& listen, env::E
 Server::~Server() { stop(0); }
 
 void Server::on_accept(std::unique_ptr<env::Stream> stream) {
-  Worker& first = *workers_.front();
+  ConnectionSet& first = *sets_.front();
   const size_t open = open_.load(std::memory_order_relaxed);
   const size_t open_max = first.limits().connections_max;
   if (open >= open_max + first.limits().probe_connections_max) {
@@ -42,17 +42,17 @@ void Server::on_accept(std::unique_ptr<env::Stream> stream) {
   }
   const bool probes_only = open >= open_max;
   ConnectionSlot slot(open_);
-  const size_t target = next_worker_++ % workers_.size();
+  const size_t target = next_worker_++ % sets_.size();
   if (target == 0) return first.adopt(std::move(stream), std::move(slot), probes_only);
-  stream->move_to(*executors_[target], [worker = workers_[target].get(), slot = std::move(slot),
+  stream->move_to(*executors_[target], [set = sets_[target].get(), slot = std::move(slot),
                                         probes_only](std::unique_ptr<env::Stream> moved) mutable {
-    worker->adopt(std::move(moved), std::move(slot), probes_only);
+    set->adopt(std::move(moved), std::move(slot), probes_only);
   });
 }
 
 void Server::begin_drain() {
-  for (size_t i = 0; i < workers_.size(); ++i) {
-    executors_[i]->post([worker = workers_[i].get()] { worker->begin_drain(); });
+  for (size_t i = 0; i < sets_.size(); ++i) {
+    executors_[i]->post([set = sets_[i].get()] { set->begin_drain(); });
   }
 }
 
@@ -61,9 +61,9 @@ void Server::stop(int64_t grace_ns) {
   executors_.front()->post([this, grace_ns] {
     listener_->close();
     // Posted to each worker, so that connections that were passed on before have arrived.
-    for (size_t i = 0; i < workers_.size(); ++i) {
-      executors_[i]->post([this, grace_ns, worker = workers_[i].get()] {
-        worker->stop(grace_ns, [this] { worker_stopped(); });
+    for (size_t i = 0; i < sets_.size(); ++i) {
+      executors_[i]->post([this, grace_ns, set = sets_[i].get()] {
+        set->stop(grace_ns, [this] { worker_stopped(); });
       });
     }
   });

@@ -8,7 +8,7 @@
 
 #include "base/mutex.h"
 #include "env/env.h"
-#include "http/worker.h"
+#include "http/connection_set.h"
 #include "multiraft/status.h"
 
 namespace multiraft::http {
@@ -20,7 +20,7 @@ class Server {
     env::Executor* executor = nullptr;
     Handler* handler = nullptr;
     AccessStats* stats = nullptr;
-    Worker::Config config;
+    ConnectionSet::Config config;
   };
 
   /// Binds `listen` before it returns. Accepts connections on the first worker's thread.
@@ -42,7 +42,7 @@ class Server {
   void worker_stopped();
 
   std::vector<env::Executor*> executors_;
-  std::vector<std::unique_ptr<Worker>> workers_;
+  std::vector<std::unique_ptr<ConnectionSet>> sets_;
   std::unique_ptr<env::Listener> listener_;  ///< Belongs to the first worker.
   std::atomic<size_t> open_{0};
   size_t next_worker_ = 0;

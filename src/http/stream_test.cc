@@ -10,7 +10,7 @@
 
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
-#include "http/worker.h"
+#include "http/connection_set.h"
 
 namespace multiraft::http {
 namespace {
@@ -83,7 +83,7 @@ class HttpStreamTest : public ::testing::Test {
   HttpStreamTest() {
     auto listener = server_env_.network().listen(
         *server_executor_, {"", 80}, [this](std::unique_ptr<env::Stream> stream) {
-          worker_.adopt(std::move(stream), ConnectionSlot(open_), false);
+          set_.adopt(std::move(stream), ConnectionSlot(open_), false);
         });
     EXPECT_TRUE(listener.is_ok());
     listener_ = std::move(*listener);
@@ -99,7 +99,7 @@ class HttpStreamTest : public ::testing::Test {
 
   void pass(int64_t ns) { scheduler_.advance(ns); }
   void stop(int64_t grace_ns) {
-    if (!std::exchange(stopping_, true)) worker_.stop(grace_ns, [this] { stopped_ = true; });
+    if (!std::exchange(stopping_, true)) set_.stop(grace_ns, [this] { stopped_ = true; });
     pass(2 * Limits().linger_ns);
     EXPECT_TRUE(stopped_);
   }
@@ -136,7 +136,7 @@ class HttpStreamTest : public ::testing::Test {
   std::unique_ptr<env::Executor> client_executor_ = client_env_.start_executor("client");
   StreamHandler handler_;
   AccessStats stats_{kRouteNames};
-  Worker worker_{{}, *server_executor_, server_env_.clock(), handler_, stats_};
+  ConnectionSet set_{{}, *server_executor_, server_env_.clock(), handler_, stats_};
   std::atomic<size_t> open_{0};
   std::unique_ptr<env::Listener> listener_;
   std::unique_ptr<env::Stream> client_;
@@ -248,7 +248,7 @@ TEST_F(HttpStreamTest, DrainAndStop_EndWhatHasNoEnd) {
   read();
   get("/stream");
   pass(10 * env::kMillisecond);
-  worker_.begin_drain();
+  set_.begin_drain();
   pass(10 * env::kMillisecond);
   EXPECT_THAT(received_, EndsWith("\r\n0\r\n\r\n"));
   EXPECT_TRUE(closed_);

@@ -204,10 +204,10 @@ Result<bool> Walk::continues_in(size_t at) {
 }
 
 Status Walk::judge(size_t at, uint64_t offset, bool& stop) {
-  auto mark = highest_mark_from(at, offset);
-  if (!mark) return mark.status();
-  if (*mark > sequence_ || !any_) {
-    if (*mark == 0) {
+  auto synced_mark = highest_mark_from(at, offset);
+  if (!synced_mark) return synced_mark.status();
+  if (*synced_mark > sequence_ || !any_) {
+    if (*synced_mark == 0) {
       stop = true;
       return Status::ok();  // The log is empty.
     }
@@ -215,7 +215,7 @@ Status Walk::judge(size_t at, uint64_t offset, bool& stop) {
     damage(at, offset,
            "batch " + std::to_string(sequence_ + 1) +
                " fails its checksum, and it was durable (synced " + "up to batch " +
-               std::to_string(*mark) + "), " + group);
+               std::to_string(*synced_mark) + "), " + group);
     return Status::ok();
   }
   stop = true;
@@ -243,7 +243,7 @@ void Walk::note_torn(size_t at, uint64_t offset, const BatchHeader* header) {
 }
 
 Result<uint64_t> Walk::highest_mark_from(size_t at, uint64_t offset) {
-  uint64_t mark = 0;
+  uint64_t synced_mark = 0;
   for (; at < segments_.size(); ++at, offset = kBlockBytes) {
     SegmentScanner* scanner = segments_[at].scanner.get();
     if (!scanner) continue;
@@ -251,10 +251,10 @@ Result<uint64_t> Walk::highest_mark_from(size_t at, uint64_t offset) {
       BatchHeader header;
       auto state = scanner->read_header(offset, header);
       if (!state) return state.status();
-      if (*state == BatchState::kValid) mark = std::max(mark, header.synced);
+      if (*state == BatchState::kValid) synced_mark = std::max(synced_mark, header.synced);
     }
   }
-  return mark;
+  return synced_mark;
 }
 
 Result<std::optional<uint64_t>> Walk::next_intact(size_t at, uint64_t offset) {

@@ -212,7 +212,7 @@ Status Reporter::recover(const std::string& directory, object& out) {
     object entry{{"group", id.value},
                  {"replica", to_string(group.replica())},
                  {"hard_state", to_json(group.hard_state())},
-                 {"mark", to_json(group.mark())},
+                 {"log_start", to_json(group.log_start())},
                  {"first_index", group.first_index().value},
                  {"last_index", group.last_index().value},
                  {"bytes", group.bytes()}};

@@ -57,12 +57,12 @@ std::string_view entry_type_name(raft::EntryType type) {
 
 constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCommand>>
     kRegistryCommands = {
-        "Bootstrap",       "RegisterNode",      "CreateGroup",   "AddMember",
-        "RemoveMember",    "ReplicaRemoved",    "SetRole",       "UpdateNode",
-        "MarkNodeLeaving", "SetRegistryVoters", "MemberSettled", "RaiseClusterVersion",
-        "RestoreRegistry", "CreateGroups",      "DeleteGroup",   "ReplicasDestroyed",
-        "ChangeMembers",   "RemoveNode",        "DrainNode",     "NodeDrained",
-        "CancelOperation", "EnableRanges",      "ReserveSplit",  "SplitDone",
+        "Bootstrap",       "RegisterNode",      "CreateGroup",     "AddMember",
+        "RemoveMember",    "ReplicaRemoved",    "SetRole",         "UpdateNode",
+        "MarkNodeLeaving", "SetRegistryVoters", "MemberConfirmed", "RaiseClusterVersion",
+        "RestoreRegistry", "CreateGroups",      "DeleteGroup",     "ReplicasDestroyed",
+        "ChangeMembers",   "RemoveNode",        "DrainNode",       "NodeDrained",
+        "CancelOperation", "EnableRanges",      "ReserveSplit",    "SplitDone",
         "DropReservation", "RecoverGroups",     "LearnGroups"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
@@ -171,7 +171,7 @@ object to_json(const raft::HardState& state) {
       {"term", state.term.value}, {"vote", to_string(state.vote)}, {"commit", state.commit.value}};
 }
 
-object to_json(const state_dir::NodeFacts& facts) {
+object to_json(const state_dir::SavedIdentity& facts) {
   return {{"id", facts.node.value},
           {"cluster", hex(facts.cluster.value)},
           {"uuid", hex(facts.uuid.high) + hex(facts.uuid.low)},
@@ -238,7 +238,7 @@ object to_json(const WalkedRecord& walked) {
       {"sequence", walked.sequence}, {"record", std::string(log::record_type_name(record.type))},
       {"group", record.group.value}, {"replica", to_string(record.replica)}};
   if (record.hard_state) out["hard_state"] = to_json(*record.hard_state);
-  if (record.mark) out["mark"] = to_json(*record.mark);
+  if (record.log_start) out["log_start"] = to_json(*record.log_start);
   if (record.announced) out["announced"] = to_json(*record.announced);
   return out;
 }

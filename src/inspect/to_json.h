@@ -20,7 +20,7 @@ std::string printable(std::string_view bytes);
 boost::json::object to_json(const raft::ConfState& conf);
 boost::json::object to_json(const raft::Snapshot& snapshot);
 boost::json::object to_json(const raft::HardState& state);
-boost::json::object to_json(const state_dir::NodeFacts& facts);
+boost::json::object to_json(const state_dir::SavedIdentity& facts);
 boost::json::array to_json(const state_dir::KnownNodes& book);
 boost::json::object to_json(const SegmentReport& segment);
 boost::json::object to_json(const Damage& damage);

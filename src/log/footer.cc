@@ -13,20 +13,20 @@ constexpr uint32_t kTrailerMagic = 0x3146'524d;  // "MRF1"
 
 enum Flags : uint8_t {
   kHasHardState = 1,
-  kHasMark = 2,
+  kHasLogStart = 2,
   kHasAnnounced = 8,
   kRemoved = 16,
   kCreated = 32,
   kNoAnnounced = 64,
 };
 constexpr uint8_t kAllFlags =
-    kHasHardState | kHasMark | kHasAnnounced | kRemoved | kCreated | kNoAnnounced;
+    kHasHardState | kHasLogStart | kHasAnnounced | kRemoved | kCreated | kNoAnnounced;
 
 uint8_t flags_of(const FooterGroup& group) {
-  return static_cast<uint8_t>((group.hard_state ? kHasHardState : 0) | (group.mark ? kHasMark : 0) |
-                              (group.announced ? kHasAnnounced : 0) |
-                              (group.removed ? kRemoved : 0) | (group.created ? kCreated : 0) |
-                              (group.no_announced ? kNoAnnounced : 0));
+  return static_cast<uint8_t>(
+      (group.hard_state ? kHasHardState : 0) | (group.log_start ? kHasLogStart : 0) |
+      (group.announced ? kHasAnnounced : 0) | (group.removed ? kRemoved : 0) |
+      (group.created ? kCreated : 0) | (group.no_announced ? kNoAnnounced : 0));
 }
 
 bool decode_extent(ByteReader& in, FooterExtent& extent) {
@@ -63,7 +63,7 @@ void encode(const FooterGroup& group, std::string& out) {
     writer.u64(group.replica.value);
     writer.u64(group.last_index.value);
     if (group.hard_state) raft::encode(*group.hard_state, writer);
-    if (group.mark) raft::encode(*group.mark, writer);
+    if (group.log_start) raft::encode(*group.log_start, writer);
     if (group.announced) raft::encode(*group.announced, writer);
     writer.u32(static_cast<uint32_t>(group.extents.size()));
     for (const FooterExtent& extent : group.extents) {
@@ -97,7 +97,7 @@ bool decode_footer_group(std::string_view body, size_t& position, FooterGroup& g
     group.replica = ReplicaId(in.u64());
     group.last_index = LogIndex(in.u64());
     if ((flags & kHasHardState) && !raft::decode(in, group.hard_state.emplace())) return false;
-    if ((flags & kHasMark) && !raft::decode(in, group.mark.emplace())) return false;
+    if ((flags & kHasLogStart) && !raft::decode(in, group.log_start.emplace())) return false;
     if ((flags & kHasAnnounced) && !raft::decode(in, group.announced.emplace())) return false;
     const uint32_t extents = in.u32();
     for (uint32_t i = 0; i < extents; ++i) {
@@ -108,7 +108,7 @@ bool decode_footer_group(std::string_view body, size_t& position, FooterGroup& g
   }
   // An index must not be the largest possible value, because index + 1 is computed.
   if (!in.complete() || group.last_index.value == UINT64_MAX) return false;
-  if (group.mark && group.mark->index.value == UINT64_MAX) return false;
+  if (group.log_start && group.log_start->index.value == UINT64_MAX) return false;
   if (group.announced && group.announced->index.value == UINT64_MAX) return false;
   position += bytes;
   return true;

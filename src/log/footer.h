@@ -40,7 +40,7 @@ struct FooterGroup {
   ReplicaId replica;
   LogIndex last_index;  ///< End of the group's log: later entries were removed.
   std::optional<raft::HardState> hard_state;
-  std::optional<raft::Snapshot> mark;
+  std::optional<raft::Snapshot> log_start;
   std::optional<raft::Snapshot> announced;
   bool no_announced = false;  ///< An earlier announcement is settled.
   std::vector<FooterExtent> extents;

@@ -18,11 +18,11 @@ constexpr size_t kNameDigits = 16;
 
 enum RecordFlags : uint8_t {
   kHasHardState = 1,
-  kHasMark = 2,
+  kHasLogStart = 2,
   kHasEntries = 4,
   kHasAnnounced = 8,
 };
-constexpr uint8_t kAllFlags = kHasHardState | kHasMark | kHasEntries | kHasAnnounced;
+constexpr uint8_t kAllFlags = kHasHardState | kHasLogStart | kHasEntries | kHasAnnounced;
 
 template <class T>
 char* put(char* out, T value) {
@@ -72,21 +72,21 @@ bool flags_fit(RecordType type, uint8_t flags) {
       return flags != 0 && (flags & kHasAnnounced) == 0;
     case RecordType::kCreate:
     case RecordType::kCompact:
-      return flags == kHasMark;
+      return flags == kHasLogStart;
     case RecordType::kRemove:
       return flags == 0;
     case RecordType::kAnnounce:
       return flags == kHasAnnounced;
     case RecordType::kRewrite:
-      return (flags & kHasMark) != 0 && (flags & kHasHardState) != 0;
+      return (flags & kHasLogStart) != 0 && (flags & kHasHardState) != 0;
   }
   return false;
 }
 
 uint8_t flags_of(const RecordParts& parts) {
-  return static_cast<uint8_t>((parts.hard_state ? kHasHardState : 0) | (parts.mark ? kHasMark : 0) |
-                              (parts.entries > 0 ? kHasEntries : 0) |
-                              (parts.announced ? kHasAnnounced : 0));
+  return static_cast<uint8_t>(
+      (parts.hard_state ? kHasHardState : 0) | (parts.log_start ? kHasLogStart : 0) |
+      (parts.entries > 0 ? kHasEntries : 0) | (parts.announced ? kHasAnnounced : 0));
 }
 
 }  // namespace
@@ -196,12 +196,12 @@ bool decode_record(std::string_view body, size_t& position, RecordView& record) 
   record.group = GroupId(in.u64());
   record.replica = ReplicaId(in.u64());
   record.hard_state.reset();
-  record.mark.reset();
+  record.log_start.reset();
   record.announced.reset();
   record.entries.clear();
   if (reserved != 0 || (flags & ~kAllFlags) != 0 || !flags_fit(record.type, flags)) return false;
   if ((flags & kHasHardState) && !raft::decode(in, record.hard_state.emplace())) return false;
-  if ((flags & kHasMark) && !decode_snapshot(in, record.mark)) return false;
+  if ((flags & kHasLogStart) && !decode_snapshot(in, record.log_start)) return false;
   if ((flags & kHasAnnounced) && !decode_snapshot(in, record.announced)) return false;
   if ((flags & kHasEntries) && !decode_entries(body.substr(0, end), in, record)) return false;
   if (!in.complete()) return false;
@@ -229,8 +229,8 @@ bool decode_entry(std::string_view in, LogIndex index, EntryView& entry) {
 
 size_t RecordParts::head_bytes() const {
   return kRecordHeaderBytes + (hard_state ? kHardStateBytes : 0) +
-         (mark ? snapshot_bytes(*mark) : 0) + (announced ? snapshot_bytes(*announced) : 0) +
-         (entries > 0 ? kEntriesHeaderBytes : 0);
+         (log_start ? snapshot_bytes(*log_start) : 0) +
+         (announced ? snapshot_bytes(*announced) : 0) + (entries > 0 ? kEntriesHeaderBytes : 0);
 }
 
 void RecordParts::set_entries(std::span<const raft::Entry> list) {
@@ -256,7 +256,7 @@ char* encode_record_head(const RecordParts& parts, char* out) {
     out = put(out, parts.hard_state->vote.value);
     out = put(out, parts.hard_state->commit.value);
   }
-  if (parts.mark) out = put_snapshot(out, *parts.mark);
+  if (parts.log_start) out = put_snapshot(out, *parts.log_start);
   if (parts.announced) out = put_snapshot(out, *parts.announced);
   if (parts.entries > 0) {
     out = put(out, parts.first_index.value);

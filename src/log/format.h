@@ -86,10 +86,10 @@ bool looks_like_batch(std::string_view in, uint64_t sequence);
 
 enum class RecordType : uint8_t {
   kAppend = 1,  ///< Any of: hard state, snapshot that replaces the log, entries.
-  kCreate = 2,  ///< A new group whose log begins at `mark`.
+  kCreate = 2,  ///< A new group whose log begins at `log_start`.
   kRemove = 3,
   kAnnounce = 4,  ///< The snapshot `announced` will be installed.
-  kCompact = 5,   ///< Entries up to `mark` are deleted.
+  kCompact = 5,   ///< Entries up to `log_start` are deleted.
   kRewrite = 6,   ///< A copy of all states of a group and of some of its entries, unchanged.
 };
 std::string_view record_type_name(RecordType type);
@@ -109,7 +109,7 @@ struct RecordView {
   GroupId group;
   ReplicaId replica;
   std::optional<raft::HardState> hard_state;
-  std::optional<raft::Snapshot> mark;
+  std::optional<raft::Snapshot> log_start;
   std::optional<raft::Snapshot> announced;
   std::vector<EntryView> entries;
 };
@@ -129,7 +129,7 @@ struct RecordParts {
   GroupId group;
   ReplicaId replica;
   const raft::HardState* hard_state = nullptr;
-  const raft::Snapshot* mark = nullptr;
+  const raft::Snapshot* log_start = nullptr;
   const raft::Snapshot* announced = nullptr;
   LogIndex first_index = {};
   uint32_t entries = 0;

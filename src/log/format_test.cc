@@ -27,7 +27,7 @@ std::string hex(std::string_view bytes) {
 
 const SegmentHeader kSegment{7, 0x1122334455667788, 0x99aabbccddeeff00, 64 * 1024 * 1024};
 
-raft::Snapshot mark() {
+raft::Snapshot log_start() {
   raft::Snapshot snapshot;
   snapshot.index = LogIndex(10);
   snapshot.term = Term(2);
@@ -87,12 +87,12 @@ TEST(LogFormat, SegmentHeaderOfAnImpossibleSize_IsRefused) {
 }
 
 TEST(LogFormat, RecordAtTheLastIndexOfAll_IsRefused) {
-  raft::Snapshot mark;
+  raft::Snapshot log_start;
   for (const uint64_t index : {UINT64_MAX - 1, UINT64_MAX}) {
-    mark.index = LogIndex(index);
+    log_start.index = LogIndex(index);
     RecordParts parts;
     parts.type = RecordType::kCompact;
-    parts.mark = &mark;
+    parts.log_start = &log_start;
     std::string bytes(parts.bytes(), '\0');
     encode_record_head(parts, bytes.data());
     RecordView record;
@@ -160,9 +160,11 @@ TEST(LogFormat, AppendRecord_IsAsDocumented) {
 }
 
 TEST(LogFormat, CreateRecord_IsAsDocumented) {
-  const raft::Snapshot snapshot = mark();
-  const RecordParts parts{
-      .type = RecordType::kCreate, .group = GroupId(5), .replica = ReplicaId(9), .mark = &snapshot};
+  const raft::Snapshot snapshot = log_start();
+  const RecordParts parts{.type = RecordType::kCreate,
+                          .group = GroupId(5),
+                          .replica = ReplicaId(9),
+                          .log_start = &snapshot};
   std::string bytes(parts.bytes(), '?');
   EXPECT_EQ(encode_record_head(parts, bytes.data()), bytes.data() + bytes.size());
   EXPECT_EQ(hex(bytes),
@@ -172,17 +174,17 @@ TEST(LogFormat, CreateRecord_IsAsDocumented) {
   RecordView record;
   size_t position = 0;
   ASSERT_TRUE(decode_record(bytes, position, record));
-  EXPECT_EQ(record.mark, snapshot);
+  EXPECT_EQ(record.log_start, snapshot);
 }
 
 TEST(LogFormat, RewriteRecord_IsAsDocumented) {
-  const raft::Snapshot snapshot = mark();
+  const raft::Snapshot snapshot = log_start();
   const raft::HardState state{Term(4), ReplicaId(1), LogIndex(10)};
   const RecordParts parts{.type = RecordType::kRewrite,
                           .group = GroupId(5),
                           .replica = ReplicaId(9),
                           .hard_state = &state,
-                          .mark = &snapshot,
+                          .log_start = &snapshot,
                           .announced = &snapshot};
   std::string bytes(parts.bytes(), '?');
   EXPECT_EQ(encode_record_head(parts, bytes.data()), bytes.data() + bytes.size());
@@ -207,7 +209,7 @@ TEST(LogFormat, FooterItem_IsAsDocumented) {
   group.replica = ReplicaId(9);
   group.last_index = LogIndex(12);
   group.hard_state = raft::HardState{Term(4), ReplicaId(1), LogIndex(10)};
-  group.mark = mark();
+  group.log_start = log_start();
   group.extents = {{LogIndex(11), Term(2), {{4160, 5}, {4181, 0x20000007}}}};
   std::string bytes;
   encode(group, bytes);

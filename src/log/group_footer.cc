@@ -16,7 +16,7 @@ FooterGroup GroupState::footer(uint64_t segment, const StateSegments& rewritten)
   footer.replica = replica_;
   footer.last_index = last_index();
   if (here(states_in_.hard_state, rewritten.hard_state)) footer.hard_state = hard_state_;
-  if (here(states_in_.mark, rewritten.mark)) footer.mark = *mark_;
+  if (here(states_in_.log_start, rewritten.log_start)) footer.log_start = *log_start_;
   if (announced_ && here(states_in_.announced, rewritten.announced)) footer.announced = *announced_;
   footer.no_announced = announced_ == nullptr;
   const auto& runs = segments_.runs();
@@ -50,12 +50,12 @@ bool GroupState::recover_footer(const FooterGroup& footer, uint64_t segment, uin
   if (footer.created) created_segment_ = segment;
   if (footer.hard_state) set_hard_state(*footer.hard_state, segment);
   truncate_from(footer.last_index + 1);
-  if (footer.mark) {
+  if (footer.log_start) {
     // If a snapshot replaced the log, entries after the log's start may be outdated. They are
     // overwritten below, because everything now in the log was written after that, in this
     // segment.
-    drop_through(footer.mark->index);
-    set_mark(std::make_shared<const raft::Snapshot>(*footer.mark), segment);
+    drop_through(footer.log_start->index);
+    set_log_start(std::make_shared<const raft::Snapshot>(*footer.log_start), segment);
   }
   if (footer.no_announced) set_announced(nullptr, 0);
   if (footer.announced) {

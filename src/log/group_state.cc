@@ -18,7 +18,7 @@ GroupState::GroupState(GroupId group, GroupContext& context)
 GroupState::~GroupState() {
   clear_entries();
   context_.segments.move_pin(states_in_.hard_state, 0);
-  context_.segments.move_pin(states_in_.mark, 0);
+  context_.segments.move_pin(states_in_.log_start, 0);
   context_.segments.move_pin(states_in_.announced, 0);
 }
 
@@ -37,14 +37,14 @@ bool GroupState::has_conf_change(LogIndex low, LogIndex high) const {
 raft::InitialState GroupState::initial_state() const {
   raft::HardState state = hard_state_;
   // A log starts after committed entries, but the saved commit index may be older.
-  state.commit = std::max(state.commit, mark_->index);
-  state.term = std::max(state.term, mark_->term);
-  return {state, mark_->conf_state};
+  state.commit = std::max(state.commit, log_start_->index);
+  state.term = std::max(state.term, log_start_->term);
+  return {state, log_start_->conf_state};
 }
 
 Result<Term> GroupState::term(LogIndex index) const {
-  if (index == mark_->index) return mark_->term;
-  if (index < mark_->index) {
+  if (index == log_start_->index) return log_start_->term;
+  if (index < log_start_->index) {
     return Status(StatusCode::kNotFound, "index " + to_string(index) + " is compacted");
   }
   if (index.value >= end()) {
@@ -54,8 +54,8 @@ Result<Term> GroupState::term(LogIndex index) const {
 }
 
 Result<std::shared_ptr<const raft::Snapshot>> GroupState::snapshot() {
-  if (mark_->empty()) return Status(StatusCode::kUnavailable, "the log was never compacted");
-  return mark_;
+  if (log_start_->empty()) return Status(StatusCode::kUnavailable, "the log was never compacted");
+  return log_start_;
 }
 
 void GroupState::set_hard_state(const raft::HardState& state, uint64_t segment) {
@@ -63,10 +63,10 @@ void GroupState::set_hard_state(const raft::HardState& state, uint64_t segment) 
   context_.segments.move_pin(states_in_.hard_state, segment);
 }
 
-void GroupState::set_mark(std::shared_ptr<const raft::Snapshot> mark, uint64_t segment) {
-  mark_ = std::move(mark);
-  context_.segments.move_pin(states_in_.mark, segment);
-  if (announced_ && announced_->index <= mark_->index) set_announced(nullptr, 0);
+void GroupState::set_log_start(std::shared_ptr<const raft::Snapshot> log_start, uint64_t segment) {
+  log_start_ = std::move(log_start);
+  context_.segments.move_pin(states_in_.log_start, segment);
+  if (announced_ && announced_->index <= log_start_->index) set_announced(nullptr, 0);
 }
 
 void GroupState::set_announced(std::shared_ptr<const raft::Snapshot> snapshot, uint64_t segment) {
@@ -74,11 +74,11 @@ void GroupState::set_announced(std::shared_ptr<const raft::Snapshot> snapshot, u
   context_.segments.move_pin(states_in_.announced, segment);
 }
 
-void GroupState::reset(std::shared_ptr<const raft::Snapshot> mark, uint64_t segment) {
+void GroupState::reset(std::shared_ptr<const raft::Snapshot> log_start, uint64_t segment) {
   clear_entries();
-  first_ = mark->index.value + 1;
+  first_ = log_start->index.value + 1;
   set_announced(nullptr, 0);
-  set_mark(std::move(mark), segment);
+  set_log_start(std::move(log_start), segment);
 }
 
 void GroupState::place(const EntryMeta& entry, Location location) {
@@ -153,7 +153,7 @@ void GroupState::relocate(uint64_t from, uint64_t to, LogIndex low,
 
 bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max) {
   const uint64_t index = entry.index.value;
-  if (mark_ && index <= mark_->index.value) return true;  // Compacted since.
+  if (log_start_ && index <= log_start_->index.value) return true;  // Compacted since.
   // Entries between the start of the log and the first one seen come later; if not,
   // finish_recovery() fails.
   if (refs_.empty()) first_ = index;
@@ -188,9 +188,9 @@ bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64
 
 Status GroupState::finish_recovery() {
   const std::string name = "group " + to_string(group_);
-  if (!mark_) return {StatusCode::kCorruption, name + ": the beginning of its log is missing"};
-  if (refs_.empty()) first_ = mark_->index.value + 1;
-  uint64_t hole = first_ == mark_->index.value + 1 ? 0 : mark_->index.value + 1;
+  if (!log_start_) return {StatusCode::kCorruption, name + ": the beginning of its log is missing"};
+  if (refs_.empty()) first_ = log_start_->index.value + 1;
+  uint64_t hole = first_ == log_start_->index.value + 1 ? 0 : log_start_->index.value + 1;
   for (const auto& run : segments_.runs()) {
     if (hole == 0 && run.value == 0) hole = run.first;
   }
@@ -226,7 +226,7 @@ void GroupState::move_states(const StateSegments& from, uint64_t to) {
     if (slot != 0 && slot == was) context_.segments.move_pin(slot, to);
   };
   move(states_in_.hard_state, from.hard_state);
-  move(states_in_.mark, from.mark);
+  move(states_in_.log_start, from.log_start);
   move(states_in_.announced, from.announced);
 }
 

@@ -44,7 +44,7 @@ struct EntryMeta {
 /// The segments with the newest records of a group's states; 0: none.
 struct StateSegments {
   uint64_t hard_state = 0;
-  uint64_t mark = 0;
+  uint64_t log_start = 0;
   uint64_t announced = 0;
 };
 
@@ -78,7 +78,7 @@ class GroupState final : public GroupLog {
   // -- GroupLog.
   GroupId group() const override { return group_; }
   ReplicaId replica() const override { return replica_; }
-  const raft::Snapshot& mark() const override { return *mark_; }
+  const raft::Snapshot& log_start() const override { return *log_start_; }
   std::vector<LogIndex> conf_change_indexes(LogIndex low, LogIndex high) const override;
   std::shared_ptr<const raft::Snapshot> announced_install() const override { return announced_; }
   uint64_t bytes() const override { return bytes_; }
@@ -118,10 +118,10 @@ class GroupState final : public GroupLog {
   }
   void set_hard_state(const raft::HardState& state, uint64_t segment);
   /// Sets only the start of the log; entries stay.
-  void set_mark(std::shared_ptr<const raft::Snapshot> mark, uint64_t segment);
+  void set_log_start(std::shared_ptr<const raft::Snapshot> log_start, uint64_t segment);
   void set_announced(std::shared_ptr<const raft::Snapshot> snapshot, uint64_t segment);
-  /// Removes all entries; the log now starts after `mark`.
-  void reset(std::shared_ptr<const raft::Snapshot> mark, uint64_t segment);
+  /// Removes all entries; the log now starts after `log_start`.
+  void reset(std::shared_ptr<const raft::Snapshot> log_start, uint64_t segment);
   /// Adds the next entry, also to the cache.
   void append(const raft::Entry& entry, Location location);
   /// Removes all entries from `index` on.
@@ -211,7 +211,7 @@ class GroupState final : public GroupLog {
   const uint32_t checksum_seed_;
   ReplicaId replica_;
   raft::HardState hard_state_;
-  std::shared_ptr<const raft::Snapshot> mark_;
+  std::shared_ptr<const raft::Snapshot> log_start_;
   std::shared_ptr<const raft::Snapshot> announced_;
   StateSegments states_in_;
   uint64_t recorded_in_ = 0;  ///< The newest segment with a record of the group.

@@ -78,7 +78,7 @@ class GroupLog : public raft::Storage {
   virtual ReplicaId replica() const = 0;
   /// Where the log starts: the position of the last compacted entry or installed snapshot, and the
   /// configuration there.
-  virtual const raft::Snapshot& mark() const = 0;
+  virtual const raft::Snapshot& log_start() const = 0;
   /// The entries in [low, high) that change the configuration: their indexes, ascending.
   virtual std::vector<LogIndex> conf_change_indexes(LogIndex low, LogIndex high) const = 0;
   /// A snapshot whose installation was announced (Log::announce_install) but neither completed nor
@@ -138,13 +138,14 @@ class Log {
   /// Null if there is none. Valid until remove_group().
   virtual GroupLog* group(GroupId group) = 0;
 
-  /// Creates a group whose log starts at `mark` (index 0 for a replica that waits for a snapshot).
-  /// Usable at once; durable with the next durable callback. kAlreadyExists.
+  /// Creates a group whose log starts at `log_start` (index 0 for a replica that waits for a
+  /// snapshot). Usable at once; durable with the next durable callback. kAlreadyExists.
   virtual Result<GroupLog*> create_group(GroupId group, ReplicaId replica,
-                                         const raft::Snapshot& mark) = 0;
-  /// Replaces the log of an existing group by that of another replica, which starts at `mark`.
+                                         const raft::Snapshot& log_start) = 0;
+  /// Replaces the log of an existing group by that of another replica, which starts at `log_start`.
   /// After a crash one of the two is there. Invalidates the GroupLog that group() returned before.
-  virtual GroupLog* replace_group(GroupId group, ReplicaId replica, const raft::Snapshot& mark) = 0;
+  virtual GroupLog* replace_group(GroupId group, ReplicaId replica,
+                                  const raft::Snapshot& log_start) = 0;
   /// Removes the group and its records. It disappears at once; `durable`, which may be null, comes
   /// when a restart will not find it any more.
   virtual Status remove_group(GroupId group, Callback<void()> durable) = 0;
@@ -163,9 +164,10 @@ class Log {
   /// others.
   virtual void flush() = 0;
 
-  /// Entries up to and including mark.index are no longer needed. `mark` has the term and the
-  /// configuration at that index, which must be in the log. Durable before a segment is deleted.
-  virtual void compact(GroupId group, const raft::Snapshot& mark) = 0;
+  /// Entries up to and including log_start.index are no longer needed. `log_start` has the term and
+  /// the configuration at that index, which must be in the log. Durable before a segment is
+  /// deleted.
+  virtual void compact(GroupId group, const raft::Snapshot& log_start) = 0;
 
   /// `ready` is called on the owner's thread when entries are in memory for which
   /// GroupLog::entries() has answered kUnavailable. Ask for them at once: they are not kept for

@@ -425,14 +425,14 @@ TEST(Log, ReplacedGroup_BeginsAgain_AlsoAfterARestart) {
   h.append(1, 1, 20, 1, 350);
   h.append(2, 1, 3, 1, 350);
   h.flush_and_run();
-  raft::Snapshot mark{LogIndex(1'000), Term(4), {}};
-  mark.conf_state.voters = {ReplicaId(77)};
-  EXPECT_EQ(h.log().replace_group(GroupId(1), ReplicaId(77), mark)->replica(), ReplicaId(77));
+  raft::Snapshot log_start{LogIndex(1'000), Term(4), {}};
+  log_start.conf_state.voters = {ReplicaId(77)};
+  EXPECT_EQ(h.log().replace_group(GroupId(1), ReplicaId(77), log_start)->replica(), ReplicaId(77));
   h.flush_and_run();
   for (int start = 0; start < 2; ++start) {
     const GroupLog& replaced = *h.log().group(GroupId(1));
     EXPECT_EQ(replaced.replica(), ReplicaId(77));
-    EXPECT_EQ(replaced.mark(), mark);
+    EXPECT_EQ(replaced.log_start(), log_start);
     EXPECT_EQ(replaced.last_index(), LogIndex(1'000));
     EXPECT_EQ(h.log().group(GroupId(2))->last_index(), LogIndex(3));
     h.close();

@@ -38,14 +38,15 @@ class LogImpl final : public Log {
   std::vector<GroupId> groups() const override;
   GroupLog* group(GroupId group) override { return find_group(groups_, group); }
   Result<GroupLog*> create_group(GroupId group, ReplicaId replica,
-                                 const raft::Snapshot& mark) override;
-  GroupLog* replace_group(GroupId group, ReplicaId replica, const raft::Snapshot& mark) override;
+                                 const raft::Snapshot& log_start) override;
+  GroupLog* replace_group(GroupId group, ReplicaId replica,
+                          const raft::Snapshot& log_start) override;
   Status remove_group(GroupId group, Callback<void()> durable) override;
   void stage(const GroupAppend& append, Callback<void()> durable) override;
   void announce_install(GroupId group, const raft::Snapshot& snapshot,
                         Callback<void()> durable) override;
   void flush() override;
-  void compact(GroupId group, const raft::Snapshot& mark) override;
+  void compact(GroupId group, const raft::Snapshot& log_start) override;
   void notify_when_read(std::function<void(GroupId)> ready) override {
     on_read_ = std::move(ready);
   }
@@ -63,7 +64,7 @@ class LogImpl final : public Log {
   void close() override;
 
  private:
-  GroupLog* begin_group(GroupId group, ReplicaId replica, const raft::Snapshot& mark);
+  GroupLog* begin_group(GroupId group, ReplicaId replica, const raft::Snapshot& log_start);
   // -- Opening (log_open.cc).
   Status check_options() const;
   Status adopt(RecoveredLog& found, SegmentMaker& maker);

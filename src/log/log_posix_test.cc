@@ -83,11 +83,11 @@ class LogPosix : public ::testing::TestWithParam<WriterKind> {
     log_->flush();
   }
   void compact(uint64_t g, uint64_t index) {
-    if (index <= log_->group(GroupId(g))->mark().index.value) return;
-    const raft::Snapshot mark =
+    if (index <= log_->group(GroupId(g))->log_start().index.value) return;
+    const raft::Snapshot log_start =
         snapshot_at(index, log_->group(GroupId(g))->term(LogIndex(index))->value);
-    model_compact(model_[g], mark);
-    log_->compact(GroupId(g), mark);
+    model_compact(model_[g], log_start);
+    log_->compact(GroupId(g), log_start);
   }
   void finished() {
     std::lock_guard lock(mutex_);

@@ -23,27 +23,29 @@ GroupState& LogImpl::must_find(GroupId group) const {
 }
 
 Result<GroupLog*> LogImpl::create_group(GroupId group, ReplicaId replica,
-                                        const raft::Snapshot& mark) {
+                                        const raft::Snapshot& log_start) {
   if (find_group(groups_, group)) {
     return Status(StatusCode::kAlreadyExists, "group " + to_string(group) + " is in this log");
   }
-  return begin_group(group, replica, mark);
+  return begin_group(group, replica, log_start);
 }
 
-GroupLog* LogImpl::replace_group(GroupId group, ReplicaId replica, const raft::Snapshot& mark) {
+GroupLog* LogImpl::replace_group(GroupId group, ReplicaId replica,
+                                 const raft::Snapshot& log_start) {
   MR_ASSERT_MSG(must_find(group).replica() != replica, "a replica cannot replace itself");
   old_entries_->forget(group);
   // A single record, and therefore atomic: it voids what was recorded under this number before.
-  return begin_group(group, replica, mark);
+  return begin_group(group, replica, log_start);
 }
 
-GroupLog* LogImpl::begin_group(GroupId group, ReplicaId replica, const raft::Snapshot& mark) {
-  RecordParts parts{.type = RecordType::kCreate, .group = group, .replica = replica, .mark = &mark};
+GroupLog* LogImpl::begin_group(GroupId group, ReplicaId replica, const raft::Snapshot& log_start) {
+  RecordParts parts{
+      .type = RecordType::kCreate, .group = group, .replica = replica, .log_start = &log_start};
   Batch& batch = records_->write(parts, {}).batch;
   batch.must_sync = true;
   auto state = std::make_unique<GroupState>(group, context_);
   state->set_created(replica, batch.segment());
-  state->reset(share(mark), batch.segment());
+  state->reset(share(log_start), batch.segment());
   state->note_record_in(batch.segment());
   return (groups_[group] = std::move(state)).get();
 }
@@ -126,7 +128,7 @@ void LogImpl::stage_piece(GroupState& group, const raft::HardState* hard_state,
                     .group = group.group(),
                     .replica = group.replica(),
                     .hard_state = hard_state,
-                    .mark = snapshot.get()};
+                    .log_start = snapshot.get()};
   parts.set_entries(entries);
   auto [batch, at] = records_->write(parts, entries);
   const uint64_t segment = batch.segment();
@@ -155,16 +157,18 @@ void LogImpl::announce_install(GroupId group, const raft::Snapshot& snapshot,
   state.set_announced(share(snapshot), batch.segment());
 }
 
-void LogImpl::compact(GroupId group, const raft::Snapshot& mark) {
+void LogImpl::compact(GroupId group, const raft::Snapshot& log_start) {
   GroupState& state = must_find(group);
-  if (mark.index <= state.mark().index) return;
-  MR_ASSERT(mark.index <= state.last_index());
-  RecordParts parts{
-      .type = RecordType::kCompact, .group = group, .replica = state.replica(), .mark = &mark};
+  if (log_start.index <= state.log_start().index) return;
+  MR_ASSERT(log_start.index <= state.last_index());
+  RecordParts parts{.type = RecordType::kCompact,
+                    .group = group,
+                    .replica = state.replica(),
+                    .log_start = &log_start};
   Batch& batch = records_->write(parts, {}).batch;
   state.note_record_in(batch.segment());
-  state.drop_through(mark.index);
-  state.set_mark(share(mark), batch.segment());
+  state.drop_through(log_start.index);
+  state.set_log_start(share(log_start), batch.segment());
   collector_->collect();
 }
 

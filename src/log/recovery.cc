@@ -236,22 +236,22 @@ bool Recovery::replay_record(uint64_t id, uint64_t batch_offset, const RecordVie
   switch (record.type) {
     case RecordType::kCreate:
       group.set_created(record.replica, id);
-      group.reset(share(*record.mark), id);
+      group.reset(share(*record.log_start), id);
       return true;
     case RecordType::kAppend:
-      if (record.mark) group.reset(share(*record.mark), id);
+      if (record.log_start) group.reset(share(*record.log_start), id);
       if (!record.entries.empty()) group.truncate_from(record.entries.front().index);
       return replay_entries(group, id, batch_offset, record);
     case RecordType::kAnnounce:
       group.set_announced(share(*record.announced), id);
       return true;
     case RecordType::kCompact:
-      group.drop_through(record.mark->index);
-      group.set_mark(share(*record.mark), id);
+      group.drop_through(record.log_start->index);
+      group.set_log_start(share(*record.log_start), id);
       return true;
     case RecordType::kRewrite:
-      group.drop_through(record.mark->index);
-      group.set_mark(share(*record.mark), id);
+      group.drop_through(record.log_start->index);
+      group.set_log_start(share(*record.log_start), id);
       group.set_announced(record.announced ? share(*record.announced) : nullptr,
                           record.announced ? id : 0);
       return replay_entries(group, id, batch_offset, record);
@@ -310,11 +310,11 @@ Status Recovery::judge_batches(uint64_t id, uint64_t from, const End& end) {
   return Status::ok();
 }
 
-Status Recovery::damage(const End& end, uint64_t mark) {
+Status Recovery::damage(const End& end, uint64_t synced_mark) {
   MR_COVERAGE("log.damage_below_mark");
   Result<SegmentScanner*> scan = scanner(end.segment);
   return damage_status(segment_path(directory_, end.segment), end.offset, log_.chain.sequence + 1,
-                       "which was durable (synced up to batch " + std::to_string(mark) + ")",
+                       "which was durable (synced up to batch " + std::to_string(synced_mark) + ")",
                        scan ? damaged_group(**scan, end.offset) : "group unknown");
 }
 

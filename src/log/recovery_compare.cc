@@ -10,7 +10,7 @@ namespace {
 std::string difference(const GroupState& one, const GroupState& other) {
   if (one.replica() != other.replica()) return "its replica";
   if (one.hard_state() != other.hard_state()) return "its hard state";
-  if (one.mark() != other.mark()) return "where its log starts";
+  if (one.log_start() != other.log_start()) return "where its log starts";
   const auto announced = one.announced_install();
   const auto announced_other = other.announced_install();
   if (!announced != !announced_other || (announced && *announced != *announced_other)) {

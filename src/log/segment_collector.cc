@@ -18,7 +18,7 @@ constexpr size_t kReadsMax = 256;
 
 bool has_states_in(const GroupState& group, uint64_t segment) {
   const StateSegments& states = group.state_segments();
-  return states.hard_state == segment || states.mark == segment || states.announced == segment;
+  return states.hard_state == segment || states.log_start == segment || states.announced == segment;
 }
 
 }  // namespace
@@ -191,7 +191,7 @@ uint64_t SegmentCollector::copy(GroupState& group, std::span<const raft::Entry> 
                     .group = group.group(),
                     .replica = group.replica(),
                     .hard_state = &group.hard_state(),
-                    .mark = &group.mark(),
+                    .log_start = &group.log_start(),
                     .announced = group.announced_install().get()};
   parts.set_entries(entries);
   auto [batch, at] = records_.write(parts, entries);

@@ -96,7 +96,7 @@ Status Node::start(NodeOptions options) {
 }
 
 void Node::make_gossip(NodeOptions& options) {
-  const state_dir::NodeFacts& facts = identity_->facts();
+  const state_dir::SavedIdentity& facts = identity_->facts();
   GossipIdentity identity{options.id,
                           facts.uuid,
                           facts.boot_count,
@@ -137,7 +137,7 @@ void Node::start_controller(cluster::ControllerOptions options) {
 
 host::HostOptions Node::complete(NodeOptions& options) {
   host::HostOptions host = std::move(options.host);
-  const state_dir::NodeFacts& facts = identity_->facts();
+  const state_dir::SavedIdentity& facts = identity_->facts();
   host.state_dir = options.state_dir;
   host.identity = {facts.cluster, options.id, env_.random_u64(), facts.uuid, facts.boot_count};
   if (auto known = cluster::read_known_nodes(env_.file_system(), options.state_dir)) {

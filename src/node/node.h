@@ -96,7 +96,7 @@ class Node {
   /// process. The state directory stays locked until the node is destroyed.
   void abandon();
 
-  const state_dir::NodeFacts& facts() const { return identity_->facts(); }
+  const state_dir::SavedIdentity& facts() const { return identity_->facts(); }
   host::NodeHost& host() { return *host_; }
   cluster::Controller& controller() { return *controller_; }
   Gossip& gossip() { return *gossip_; }

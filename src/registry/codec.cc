@@ -22,7 +22,7 @@ uint32_t version_to_write(const RegistryView& view) {
 }
 constexpr uint8_t kVoterFlag = 1;
 constexpr uint8_t kLeavingFlag = 2;
-constexpr uint8_t kSettledFlag = 4;
+constexpr uint8_t kConfirmedFlag = 4;
 constexpr uint8_t kNodeStaysFlag = 8;  ///< From version 4 on.
 
 // Of a group, since version 4: what follows.
@@ -48,7 +48,7 @@ void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
   for (const MemberRecord& m : group.members) {
     out.u64(m.replica.value);
     out.u8(static_cast<uint8_t>((m.voter ? kVoterFlag : 0) | (m.leaving ? kLeavingFlag : 0) |
-                                (m.settled ? kSettledFlag : 0) |
+                                (m.confirmed ? kConfirmedFlag : 0) |
                                 (m.node_stays ? kNodeStaysFlag : 0)));
   }
   out.u32(static_cast<uint32_t>(group.founders.size()));
@@ -123,7 +123,7 @@ bool decode(ByteReader& in, uint32_t version, GroupRecord& group) {
     if (flags >= (version >= 4 ? 2 * kNodeStaysFlag : kNodeStaysFlag)) in.fail();
     m.voter = flags & kVoterFlag;
     m.leaving = flags & kLeavingFlag;
-    m.settled = flags & kSettledFlag;
+    m.confirmed = flags & kConfirmedFlag;
     m.node_stays = flags & kNodeStaysFlag;
   }
   group.founders.resize(decode_count(in, 8));

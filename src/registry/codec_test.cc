@@ -22,7 +22,7 @@ std::vector<RegistryCommand> one_of_each() {
           UpdateNode{NodeId(2), uuid_of(2), "a:1", "b:2"},
           MarkNodeLeaving{NodeId(5)},
           SetRegistryVoters{{ReplicaId::make(NodeId(2), 7)}},
-          MemberSettled{GroupId(1), ReplicaId::make(NodeId(2), 7), true},
+          MemberConfirmed{GroupId(1), ReplicaId::make(NodeId(2), 7), true},
           RaiseClusterVersion{3},
           RestoreRegistry{NodeId(2), uuid_of(2), ReplicaId::make(NodeId(2), 7), "state"},
           CreateGroups{{{GroupId(5), {{NodeId(1), Place::kVoter}, {NodeId(2), Place::kLearner}}}}},
@@ -130,7 +130,7 @@ TEST(RegistryCommandCodec, Bytes_AreTheDocumentedOnes) {
   EXPECT_EQ(hex(encode_command(MarkNodeLeaving{NodeId(5)})),
             "0109"
             "0500000000000000");
-  EXPECT_EQ(hex(encode_command(MemberSettled{GroupId(1), replica, true})),
+  EXPECT_EQ(hex(encode_command(MemberConfirmed{GroupId(1), replica, true})),
             "010b"
             "0100000000000000"
             "0900000002000000"

@@ -64,7 +64,7 @@ struct CommandFields {
   }
   void operator()(MarkNodeLeaving& c) { io(c.node); }
   void operator()(SetRegistryVoters& c) { io(c.voters); }
-  void operator()(MemberSettled& c) {
+  void operator()(MemberConfirmed& c) {
     io(c.group);
     io(c.replica);
     io(c.voter);

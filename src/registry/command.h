@@ -102,11 +102,11 @@ struct SetRegistryVoters {
 };
 
 /// The group's leader reports that the replica now has its intended role in the configuration.
-struct MemberSettled {
+struct MemberConfirmed {
   GroupId group;
   ReplicaId replica;
   bool voter = true;
-  friend bool operator==(const MemberSettled&, const MemberSettled&) = default;
+  friend bool operator==(const MemberConfirmed&, const MemberConfirmed&) = default;
 };
 
 /// Raises the version of the cluster, because all registered nodes support it. It never goes back.
@@ -285,7 +285,7 @@ struct LearnGroups {
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using RegistryCommand =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
-                 SetRole, UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberSettled,
+                 SetRole, UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed,
                  RaiseClusterVersion, RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed,
                  ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups>;

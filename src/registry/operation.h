@@ -44,7 +44,7 @@ constexpr OperationKind last_of(OperationKind) { return OperationKind::kDrainNod
 enum class OperationState : uint8_t { kRunning, kDone, kFailed, kCancelled };
 constexpr OperationState last_of(OperationState) { return OperationState::kCancelled; }
 
-/// A place that a node must reach in a group: as a settled member, or without any replica left.
+/// A place that a node must reach in a group: as a confirmed member, or without any replica left.
 struct OperationTarget {
   GroupId group;
   NodeId node;

@@ -343,14 +343,14 @@ RegistryOutcome Registry::run(const SetRegistryVoters& c) {
     if (m.voter == voter) continue;
     changed = true;
     m.voter = voter;
-    m.settled = false;
+    m.confirmed = false;
   }
   if (!changed) return nothing_to_do();
   edit().put_group(std::move(registry));
   return done();
 }
 
-RegistryOutcome Registry::run(const MemberSettled& c) {
+RegistryOutcome Registry::run(const MemberConfirmed& c) {
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);
   const MemberRecord* member = found->member(c.replica);
@@ -358,9 +358,9 @@ RegistryOutcome Registry::run(const MemberSettled& c) {
   if (member->voter != c.voter) {
     return refuse(RegistryCode::kStaleDecision, "the replica should have another role now");
   }
-  if (member->settled) return nothing_to_do();
+  if (member->confirmed) return nothing_to_do();
   GroupRecord group = *found;
-  find_member(group, c.replica)->settled = true;
+  find_member(group, c.replica)->confirmed = true;
   if (group.takeover && group.takeover->to == c.replica) group.takeover.reset();
   edit().put_group(std::move(group));
   return done();
@@ -429,7 +429,7 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
   if (!found) return no_such_group(c.group);
   const MemberRecord* member = found->member(c.replica);
   if (!member) return nothing_to_do();
-  if (!member->leaving && !member->settled) return conflict("the replica is still being added");
+  if (!member->leaving && !member->confirmed) return conflict("the replica is still being added");
   const bool wanted_again = !member->leaving;
   const bool voter = member->voter;
   // Losing its last range does not remove a node from the cluster; only explicit groups count.
@@ -458,7 +458,7 @@ RegistryOutcome Registry::run(const SetRole& c) {
   }
   GroupRecord group = *found;
   find_member(group, c.replica)->voter = c.voter;
-  find_member(group, c.replica)->settled = false;
+  find_member(group, c.replica)->confirmed = false;
   edit().put_group(std::move(group));
   return done(c.replica);
 }

@@ -44,7 +44,7 @@ class Registry {
   RegistryOutcome run(const UpdateNode& command);
   RegistryOutcome run(const MarkNodeLeaving& command);
   RegistryOutcome run(const SetRegistryVoters& command);
-  RegistryOutcome run(const MemberSettled& command);
+  RegistryOutcome run(const MemberConfirmed& command);
   RegistryOutcome run(const RaiseClusterVersion& command);
   RegistryOutcome run(const RestoreRegistry& command);
   // -- registry_operations.cc

@@ -23,7 +23,7 @@ Progress progress_of(const GroupRecord& group, const OperationTarget& target) {
     return member && group.id != kRegistryGroup ? Progress::kImpossible : Progress::kOpen;
   }
   if (place_of(group, target.node) != target.wanted) return Progress::kImpossible;
-  return member->settled ? Progress::kReached : Progress::kOpen;
+  return member->confirmed ? Progress::kReached : Progress::kOpen;
 }
 
 const OperationTarget& target_about(const OperationRecord& operation, GroupId group, NodeId node) {
@@ -93,7 +93,7 @@ ReplicaId Registry::give_place(GroupId id, NodeId node, Place place, bool node_s
     const bool voter = place == Place::kNone ? member.voter : place == Place::kVoter;
     member.leaving = place == Place::kNone;
     member.node_stays = member.leaving && node_stays;
-    member.settled = member.settled && member.voter == voter;
+    member.confirmed = member.confirmed && member.voter == voter;
     member.voter = voter;
   } else if (place != Place::kNone) {
     replica = take_serial(node);
@@ -108,8 +108,8 @@ ReplicaId Registry::give_place(GroupId id, NodeId node, Place place, bool node_s
 RegistryOutcome Registry::judge_places(const GroupRecord& group,
                                        const std::vector<MemberPlace>& places, bool whole) const {
   size_t newcomers = 0;
-  size_t voters = 0;          // That should exist.
-  size_t settled_voters = 0;  // Voters that are able to vote already.
+  size_t voters = 0;            // That should exist.
+  size_t confirmed_voters = 0;  // Voters that are able to vote already.
   bool takes_a_vote = false;
   for (const MemberPlace& wanted : places) {
     const MemberRecord* member = group.member_on(wanted.node);
@@ -125,10 +125,10 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
       }
       if (!member) ++newcomers;
     }
-    const bool votes = member && member->voter && member->settled;
+    const bool votes = member && member->voter && member->confirmed;
     if (wanted.place == Place::kVoter) {
       ++voters;
-      settled_voters += votes ? 1 : 0;
+      confirmed_voters += votes ? 1 : 0;
     } else {
       takes_a_vote |= votes;
     }
@@ -139,12 +139,12 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
     });
     if (named || member.leaving || !member.voter) continue;
     ++voters;
-    settled_voters += member.settled ? 1 : 0;
+    confirmed_voters += member.confirmed ? 1 : 0;
   }
   if (voters == 0) return last_voter(group.id);
   // When all members are replaced, the new voters take over. Otherwise members that have never
   // voted must not be the only ones left.
-  if (!whole && takes_a_vote && settled_voters == 0) return last_voter(group.id);
+  if (!whole && takes_a_vote && confirmed_voters == 0) return last_voter(group.id);
   if (newcomers > 0 && group.members.size() + newcomers > limits::kGroupMembersMax) {
     return exhausted(group_text(group.id) + " would have more than " +
                      std::to_string(limits::kGroupMembersMax) + " members, the limit");

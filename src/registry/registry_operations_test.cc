@@ -76,7 +76,7 @@ TEST(Registry_CreateGroups, WithLearners_TheyAreNoFounders) {
   ASSERT_TRUE(apply(CreateGroups{{group}}).groups.front().created);
   EXPECT_THAT(apply.group(7).founders, ElementsAre(apply.replica(7, 1), apply.replica(7, 3)));
   EXPECT_FALSE(apply.group(7).member_on(NodeId(2))->voter);
-  EXPECT_FALSE(apply.group(7).member_on(NodeId(2))->settled);
+  EXPECT_FALSE(apply.group(7).member_on(NodeId(2))->confirmed);
   EXPECT_EQ(apply(CreateGroups{{group}}).groups.front().code, RegistryCode::kOk);
 }
 
@@ -139,7 +139,7 @@ TEST(Registry_DeleteGroup, ReplicasOfAWipedDisk_NeedNotConfirm) {
 
 // -- Members.
 
-TEST(Registry_ChangeMembers, Newcomer_IsThereOnceItIsSettled) {
+TEST(Registry_ChangeMembers, Newcomer_IsThereOnceItIsConfirmed) {
   Applied apply = cluster_of(3);
   apply(create(7, {1}));
   const RegistryOutcome outcome = apply(give(7, 2, Place::kVoter));
@@ -147,7 +147,7 @@ TEST(Registry_ChangeMembers, Newcomer_IsThereOnceItIsSettled) {
   EXPECT_EQ(operation(apply, outcome).started_ms, 5u);
   // The same request refers to the same operation.
   EXPECT_EQ(apply(give(7, 2, Place::kVoter)).operation, outcome.operation);
-  apply(MemberSettled{GroupId(7), apply.replica(7, 2), true});
+  apply(MemberConfirmed{GroupId(7), apply.replica(7, 2), true});
   EXPECT_EQ(operation(apply, outcome).state, OperationState::kDone);
   EXPECT_EQ(apply(give(7, 2, Place::kVoter)).operation, OperationId());  // It is a voter already.
 }
@@ -220,7 +220,7 @@ TEST(Registry_Cancel, GivesBackWhatIsNotReached) {
   apply(create(7, {1, 2, 3}));
   const ReplicaId one = apply.replica(7, 1);
   const RegistryOutcome outcome = apply(set(7, {3, 4, 5}));
-  apply(MemberSettled{GroupId(7), apply.replica(7, 4), true});
+  apply(MemberConfirmed{GroupId(7), apply.replica(7, 4), true});
   ASSERT_EQ(apply(CancelOperation{outcome.operation}).code, RegistryCode::kOk);
   EXPECT_EQ(operation(apply, outcome).state, OperationState::kCancelled);
   EXPECT_THAT(apply.voters(7), ElementsAre(1, 2, 3, 4));

@@ -79,7 +79,7 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
     for (ReplicaId beside : *replicas) {
       const ReplicaId replica = take_serial(beside.node());
       add_member(offspring, replica, replicas == &c.voters);
-      find_member(offspring, replica)->settled = true;
+      find_member(offspring, replica)->confirmed = true;
     }
   }
   GroupRecord parent = *found;

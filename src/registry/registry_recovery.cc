@@ -65,7 +65,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
             return invalid("a replica id that nobody has given out");
           }
           add_member(record, replica, replicas == &known.voters);
-          find_member(record, replica)->settled = true;
+          find_member(record, replica)->confirmed = true;
         }
       }
     }

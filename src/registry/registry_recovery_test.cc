@@ -48,7 +48,7 @@ TEST_F(RegistryRecoveryTest, Recovered_HasNewReplicas_AndOldOnesStayUntilItLeads
   EXPECT_GT(apply_.replica(2, 3), lost);
   EXPECT_TRUE(apply_.group(2).founders.empty()) << "none of them may begin with nothing";
   EXPECT_FALSE(apply_.view().is_removed(GroupId(2), lost)) << "it may still be needed";
-  apply_(MemberSettled{GroupId(2), successor, true});
+  apply_(MemberConfirmed{GroupId(2), successor, true});
   EXPECT_FALSE(apply_.group(2).takeover);
   EXPECT_TRUE(apply_.view().is_removed(GroupId(2), lost));
   EXPECT_TRUE(apply_.view().is_removed(GroupId(2), survivor));

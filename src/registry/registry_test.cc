@@ -372,18 +372,18 @@ TEST(Registry_Add, AfterTheGroupLetItGo_TheNodeGetsANewReplica) {  // trap 27
   ASSERT_EQ(apply(ReplicaRemoved{GroupId(1), gone}).code, RegistryCode::kOk);
   EXPECT_TRUE(apply.view().is_removed(GroupId(1), gone));
   EXPECT_GT(apply.replica(1, 3), gone);
-  EXPECT_FALSE(apply.group(1).member_on(NodeId(3))->settled);
+  EXPECT_FALSE(apply.group(1).member_on(NodeId(3))->confirmed);
   EXPECT_EQ(apply.view().node(NodeId(3))->state, NodeState::kMember);
 }
 
-TEST(Registry_Settled, RoleThatIsWantedNoMore_IsJudgedAgain) {
+TEST(Registry_Confirmed, RoleThatIsWantedNoMore_IsJudgedAgain) {
   Applied apply = cluster_of(2);
   const ReplicaId replica = apply.replica(1, 2);
   apply(SetRole{GroupId(1), replica, false});
-  EXPECT_FALSE(apply.group(1).member(replica)->settled);
-  EXPECT_EQ(apply(MemberSettled{GroupId(1), replica, true}).code, RegistryCode::kStaleDecision);
-  EXPECT_EQ(apply(MemberSettled{GroupId(1), replica, false}).code, RegistryCode::kOk);
-  EXPECT_TRUE(apply.group(1).member(replica)->settled);
+  EXPECT_FALSE(apply.group(1).member(replica)->confirmed);
+  EXPECT_EQ(apply(MemberConfirmed{GroupId(1), replica, true}).code, RegistryCode::kStaleDecision);
+  EXPECT_EQ(apply(MemberConfirmed{GroupId(1), replica, false}).code, RegistryCode::kOk);
+  EXPECT_TRUE(apply.group(1).member(replica)->confirmed);
 }
 
 TEST(Registry_Register, InitialGroupIsFull_IsRefusedWithWhatToDo) {

@@ -70,7 +70,7 @@ inline MemberRecord* find_member(GroupRecord& group, ReplicaId replica) {
 inline size_t voters_without(const GroupRecord& group, ReplicaId without) {
   return static_cast<size_t>(
       std::count_if(group.members.begin(), group.members.end(), [&](const MemberRecord& m) {
-        return m.voter && m.settled && !m.leaving && m.replica != without;
+        return m.voter && m.confirmed && !m.leaving && m.replica != without;
       }));
 }
 
@@ -80,10 +80,10 @@ inline bool has_replica_on(const GroupRecord& group, NodeId node) {
 }
 
 /// The node's replica that is being removed but can stay if the node becomes a member again. Only a
-/// settled one: any other may have left before it ever joined.
+/// confirmed one: any other may have left before it ever joined.
 inline const MemberRecord* member_to_call_back(const GroupRecord& group, NodeId node) {
   for (const MemberRecord& m : group.members) {
-    if (m.replica.node() == node && m.leaving && m.settled) return &m;
+    if (m.replica.node() == node && m.leaving && m.confirmed) return &m;
   }
   return nullptr;
 }

@@ -41,7 +41,7 @@ struct MemberRecord {
   bool leaving = false;
   /// The group's leader has reported that the configuration contains the replica in this role.
   /// Before that nobody may rely on it.
-  bool settled = false;
+  bool confirmed = false;
   /// For a leaving member: its node stays in the cluster, even without any group.
   bool node_stays = false;
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;

@@ -8,7 +8,7 @@
 
 #include "api/query.h"
 #include "api/routes.h"
-#include "http/worker.h"
+#include "http/connection_set.h"
 #include "service/administration.h"
 
 namespace multiraft::rest {

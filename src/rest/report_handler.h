@@ -2,7 +2,7 @@
 // Handles requests about the state of the cluster: health, events, and metrics of each group.
 
 #include "api/query.h"
-#include "http/worker.h"
+#include "http/connection_set.h"
 #include "service/administration.h"
 
 namespace multiraft::rest {

@@ -11,7 +11,7 @@
 #include "api/query.h"
 #include "api/routes.h"
 #include "http/access_stats.h"
-#include "http/worker.h"
+#include "http/connection_set.h"
 #include "kv/command.h"
 #include "rest/admin_handler.h"
 #include "rest/forwarder.h"

@@ -43,7 +43,7 @@ class RestServerImpl final : public RestServer {
     const uint64_t run = env.random_u64();
     std::vector<http::Server::WorkerParts> parts;
     for (size_t i = 0; i < executors_.size(); ++i) {
-      http::Worker::Config config;
+      http::ConnectionSet::Config config;
       config.limits = options.limits;
       config.budget = budgets_[i];
       config.request_id_prefix = request_id_prefix(node, run, i);

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "env/env.h"
-#include "http/worker.h"
+#include "http/connection_set.h"
 #include "multiraft/status.h"
 #include "service/service.h"
 

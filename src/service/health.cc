@@ -69,9 +69,9 @@ Health assess_health(const HealthFacts& facts) {
     Members members;
     for (const registry::MemberRecord& member : group.members) {
       const bool lives = !gone.contains(member.replica.node().value);
-      if (!member.leaving) members.lacks_one |= !lives || !member.settled;
+      if (!member.leaving) members.lacks_one |= !lives || !member.confirmed;
       // One that is to leave is counted by the group until its removal has been committed.
-      if (!member.voter || !member.settled) continue;
+      if (!member.voter || !member.confirmed) continue;
       ++members.voters;
       members.live_voters += lives ? 1 : 0;
     }

@@ -130,7 +130,7 @@ std::string_view NodeService::state_of(const registry::RegistryView& view,
   const bool lacks_one = std::any_of(
       record->members.begin(), record->members.end(), [&](const registry::MemberRecord& member) {
         if (member.leaving) return false;
-        return !member.settled ||
+        return !member.confirmed ||
                is_gone(context_.host->transport().nodes(), member.replica.node(), now);
       });
   return lacks_one ? "under_replicated" : "ok";

@@ -58,7 +58,7 @@ Status refused(StatusCode code, const std::string& what, const Status& cause) {
 
 }  // namespace
 
-std::string encode_facts(const NodeFacts& facts) {
+std::string encode_facts(const SavedIdentity& facts) {
   std::string bytes;
   ByteWriter out(bytes);
   out.u64(kMagic);
@@ -77,7 +77,7 @@ std::string encode_facts(const NodeFacts& facts) {
   return bytes;
 }
 
-Result<NodeFacts> decode_facts(std::string_view bytes) {
+Result<SavedIdentity> decode_facts(std::string_view bytes) {
   ByteReader in(bytes);
   if (in.u64() != kMagic) return corrupt("offset 0: not the identity of a node");
   if (const uint32_t version = in.u32(); version != kVersion) {
@@ -90,7 +90,7 @@ Result<NodeFacts> decode_facts(std::string_view bytes) {
                   "offset 8: version " + std::to_string(version) +
                       (newer ? " was written by a newer version of multiraft" : " is not known"));
   }
-  NodeFacts facts;
+  SavedIdentity facts;
   const uint8_t phase = in.u8();
   facts.cluster.value = in.u64();
   facts.node.value = in.u64();
@@ -140,7 +140,7 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(env::Environment& env,
     identity->facts_.node = node;
     identity->facts_.uuid = {draw(env), draw(env)};
   }
-  NodeFacts facts = identity->facts_;
+  SavedIdentity facts = identity->facts_;
   if (facts.phase == NodePhase::kJoining && facts.cluster == ClusterId{} && found_cluster) {
     facts.cluster = ClusterId(draw(env));
     facts.phase = NodePhase::kFounding;
@@ -196,14 +196,14 @@ Status NodeIdentity::separate(env::Environment& env) {
       !removed && removed.code() != StatusCode::kNotFound) {
     return removed;
   }
-  NodeFacts facts = facts_;
+  SavedIdentity facts = facts_;
   facts.former_cluster = facts.cluster;
   facts.cluster = ClusterId(draw(env));
   facts.phase = NodePhase::kSeparating;
   return save(facts);
 }
 
-Status NodeIdentity::save(const NodeFacts& facts) {
+Status NodeIdentity::save(const SavedIdentity& facts) {
   MR_ASSERT(facts.node == facts_.node && facts.uuid == facts_.uuid);
   MR_RETURN_IF_ERROR(fs_.write_file_atomically(path_, encode_facts(facts)));
   facts_ = facts;

@@ -23,7 +23,7 @@ enum class NodePhase : uint8_t {
   kSeparating = 5,
 };
 
-struct NodeFacts {
+struct SavedIdentity {
   ClusterId cluster;  ///< 0 until the node's request to join is answered.
   NodeId node;
   StateDirId uuid;
@@ -41,14 +41,14 @@ struct NodeFacts {
   uint32_t registry_floor = 0;
   /// The one that it was separated from; 0: none. Nodes of that may still take it for theirs.
   ClusterId former_cluster = {};
-  friend bool operator==(const NodeFacts&, const NodeFacts&) = default;
+  friend bool operator==(const SavedIdentity&, const SavedIdentity&) = default;
 };
 
 /// Encodes the contents of the file.
-std::string encode_facts(const NodeFacts& facts);
+std::string encode_facts(const SavedIdentity& facts);
 /// kUnsupported: written by a newer program. kCorruption: the message names the position, but not
 /// the file.
-Result<NodeFacts> decode_facts(std::string_view bytes);
+Result<SavedIdentity> decode_facts(std::string_view bytes);
 
 /// Holds the lock of the state directory while it exists. Not thread-safe; all calls block.
 class NodeIdentity {
@@ -67,10 +67,10 @@ class NodeIdentity {
   /// cluster refuse it, and it refuses them. No effect if it was interrupted and begins again.
   Status separate(env::Environment& env);
 
-  const NodeFacts& facts() const { return facts_; }
+  const SavedIdentity& facts() const { return facts_; }
   const std::string& state_dir() const { return state_dir_; }
   /// Durable when it returns ok. The node id and the id of the directory never change.
-  Status save(const NodeFacts& facts);
+  Status save(const SavedIdentity& facts);
 
  private:
   NodeIdentity(env::FileSystem& fs, std::string state_dir, std::unique_ptr<env::FileLock> lock)
@@ -84,7 +84,7 @@ class NodeIdentity {
   const std::string state_dir_;
   const std::string path_;
   std::unique_ptr<env::FileLock> lock_;
-  NodeFacts facts_;
+  SavedIdentity facts_;
 };
 
 }  // namespace multiraft::state_dir

@@ -73,7 +73,7 @@ TEST_F(NodeIdentityTest, JoinerWithoutAnAnswer_MayFoundInstead) {
 }
 
 TEST_F(NodeIdentityTest, Saved_SurvivesAPowerLoss) {
-  NodeFacts facts;
+  SavedIdentity facts;
   {
     auto identity = open(2);
     ASSERT_TRUE(identity);
@@ -111,8 +111,8 @@ TEST_F(NodeIdentityTest, DirectoryThatIsAFile_IsRefused) {
 TEST_F(NodeIdentityTest, CrashAnywhereInASave_LeavesOldOrNew) {
   for (uint64_t crash = 0;; ++crash) {
     env::SimEnvironment env(crash + 1);
-    NodeFacts before;
-    NodeFacts after;
+    SavedIdentity before;
+    SavedIdentity after;
     bool saved = false;
     {
       auto identity = NodeIdentity::open(env, "state", NodeId(1), true);
@@ -127,7 +127,7 @@ TEST_F(NodeIdentityTest, CrashAnywhereInASave_LeavesOldOrNew) {
       restarted.set_disk(env.disk().crash_image(mode, crash));
       auto again = NodeIdentity::open(restarted, "state", NodeId(1), true);
       ASSERT_TRUE(again) << again.status().to_string();
-      NodeFacts found = (*again)->facts();
+      SavedIdentity found = (*again)->facts();
       EXPECT_EQ(found.boot_count, before.boot_count + 1);
       found.boot_count = before.boot_count;
       EXPECT_TRUE(found == after || (!saved && found == before));
@@ -183,8 +183,9 @@ TEST_F(NodeIdentityTest, CutFile_IsRefused) {
 }
 
 TEST(NodeFactsCodec, Bytes_AreTheDocumentedOnes) {
-  const NodeFacts facts{ClusterId(0x0102), NodeId(7), {0x11, 0x22}, 5, NodePhase::kMember, 9, 3, 6,
-                        ClusterId(0x0304)};
+  const SavedIdentity facts{
+      ClusterId(0x0102), NodeId(7), {0x11, 0x22}, 5, NodePhase::kMember, 9, 3, 6,
+      ClusterId(0x0304)};
   const std::string bytes = encode_facts(facts);
   ASSERT_EQ(bytes.size(), 77u);
   EXPECT_EQ(bytes.substr(0, 8), "RMFTNODE");
@@ -219,7 +220,7 @@ TEST_F(NodeIdentityTest, FileOfANewerProgram_IsRefusedAsSuch) {
 TEST_F(NodeIdentityTest, ClusterWithAVersionThatIsNotSupported_IsRefused) {
   {
     auto identity = open(1, true);
-    NodeFacts facts = (*identity)->facts();
+    SavedIdentity facts = (*identity)->facts();
     facts.cluster_version = 4;
     ASSERT_TRUE((*identity)->save(facts));
   }

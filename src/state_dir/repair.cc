@@ -10,7 +10,7 @@ constexpr std::string_view kAside = "damaged-";
 /// Data that a new replica must not find. The node file, the lock and the known nodes stay.
 bool goes_aside(const std::string& name) { return name == "log" || name == "kv" || name == "snap"; }
 
-Result<NodeFacts> read_facts(env::FileSystem& fs, const std::string& path) {
+Result<SavedIdentity> read_facts(env::FileSystem& fs, const std::string& path) {
   auto bytes = fs.read_file(path);
   if (!bytes) return bytes.status();
   auto facts = decode_facts(*bytes);
@@ -105,7 +105,7 @@ Status apply_repair(env::Environment& env, const RepairPlan& plan) {
     MR_RETURN_IF_ERROR(fs.write_file_atomically(plan.aside + "/node", encode_facts(plan.before)));
   }
   // 2. From now on until the end no process can start here: half of a log may be left.
-  NodeFacts closed = plan.before;
+  SavedIdentity closed = plan.before;
   closed.phase = NodePhase::kRemoved;
   MR_RETURN_IF_ERROR(fs.write_file_atomically(node_file, encode_facts(closed)));
   // 3. Move the replicas aside.
@@ -115,7 +115,7 @@ Status apply_repair(env::Environment& env, const RepairPlan& plan) {
   MR_RETURN_IF_ERROR(fs.sync_directory(plan.aside));
   MR_RETURN_IF_ERROR(fs.sync_directory(plan.state_dir));
   // 4. Write the identity of a node with the same number and an empty disk, for its old cluster.
-  NodeFacts fresh = plan.before;
+  SavedIdentity fresh = plan.before;
   fresh.phase = NodePhase::kJoining;
   fresh.boot_count = 0;
   do {

@@ -19,7 +19,7 @@ namespace multiraft::state_dir {
 
 struct RepairPlan {
   std::string state_dir;
-  NodeFacts before;
+  SavedIdentity before;
   std::string aside;               ///< Directory for the old data; the repair creates it.
   std::vector<std::string> moved;  ///< Names in state_dir to be moved there.
   std::vector<NodeAddress> peers;  ///< Where to join; empty: unknown.

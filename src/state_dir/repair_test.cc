@@ -11,8 +11,8 @@ namespace {
 
 constexpr std::string_view kLog = "what the replicas had promised";
 
-NodeFacts member() {
-  NodeFacts facts;
+SavedIdentity member() {
+  SavedIdentity facts;
   facts.cluster = ClusterId(77);
   facts.node = NodeId(3);
   facts.uuid = {5, 6};
@@ -22,7 +22,7 @@ NodeFacts member() {
 }
 
 /// Creates the directory of a node, durably.
-void make_node(env::FileSystem& fs, const NodeFacts& facts) {
+void make_node(env::FileSystem& fs, const SavedIdentity& facts) {
   for (const char* name : {"d", "d/log", "d/log/0", "d/snap"}) {
     ASSERT_TRUE(fs.create_directories(name));
     ASSERT_TRUE(fs.sync_directory("d"));
@@ -36,7 +36,7 @@ void make_node(env::FileSystem& fs, const NodeFacts& facts) {
   ASSERT_TRUE(fs.write_file_atomically("d/peers", encode_known_nodes(book)));
 }
 
-Result<NodeFacts> facts_of(env::FileSystem& fs) {
+Result<SavedIdentity> facts_of(env::FileSystem& fs) {
   auto bytes = fs.read_file("d/node");
   if (!bytes) return bytes.status();
   return decode_facts(*bytes);
@@ -131,7 +131,7 @@ TEST(Repair, CrashAtEveryStep_CanBeCompletedAndLosesNothing) {
 TEST(Repair, NothingToRepair_IsRefused) {
   env::SimEnvironment env;
   EXPECT_FALSE(plan_repair(env.file_system(), "d"));
-  NodeFacts gone = member();
+  SavedIdentity gone = member();
   gone.phase = NodePhase::kRemoved;
   make_node(env.file_system(), gone);
   EXPECT_EQ(plan_repair(env.file_system(), "d").status().code(), StatusCode::kConflict);

@@ -23,7 +23,7 @@ class FakeHost;
 /// What a node's log has of one replica. Survives a crash.
 struct StoredReplica {
   ReplicaId replica;
-  raft::Snapshot mark;
+  raft::Snapshot log_start;
   LogIndex applied;  ///< 0: waits for a snapshot.
 };
 

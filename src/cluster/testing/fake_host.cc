@@ -136,9 +136,9 @@ void FakeHost::apply(GroupId group, LogIndex index, const SharedBytes& command) 
   MR_ASSERT(node_.registry->commit(0).is_ok());
 }
 
-void FakeHost::create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& mark,
+void FakeHost::create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
                               env::Executor& reply_on, Callback<void(Status)> done) {
-  worker_->post([this, group, replica, mark, &reply_on, done = std::move(done)]() mutable {
+  worker_->post([this, group, replica, log_start, &reply_on, done = std::move(done)]() mutable {
     if (node_.log.contains(group)) {
       answer(reply_on, std::move(done), Status(StatusCode::kAlreadyExists, "hosted already"));
       return;
@@ -147,11 +147,11 @@ void FakeHost::create_replica(GroupId group, ReplicaId replica, const raft::Snap
       cluster_.violate("replica " + to_string(replica) + " was created twice");
     }
     if (replica.node() != node_.id) cluster_.violate("a replica of another node was created");
-    node_.log[group] = {replica, mark, mark.index};
+    node_.log[group] = {replica, log_start, log_start.index};
     if (group == registry::kRegistryGroup)
       machine_ = std::move(*node_.registry->open(registry::kRegistryGroup));
     FakeGroup& model = cluster_.groups_[group];
-    if (model.conf.empty()) model.conf = mark.conf_state;
+    if (model.conf.empty()) model.conf = log_start.conf_state;
     answer(reply_on, std::move(done), Status::ok());
   });
 }

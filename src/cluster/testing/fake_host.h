@@ -61,7 +61,7 @@ class FakeHost final : public host::NodeHost {
   env::BlockingPool& pool() override { MR_UNREACHABLE("not used by meta"); }
   std::vector<std::pair<GroupId, ReplicaId>> recovered() const override { return recovered_; }
 
-  void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& mark,
+  void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
                       env::Executor& reply_on, Callback<void(Status)> done) override;
   void destroy_replica(GroupId group, ReplicaId replica, env::Executor& reply_on,
                        Callback<void(Status)> done) override;

@@ -116,10 +116,10 @@ class NodeHostFixture : public ::testing::Test {
     node.wrapper.reset();
     node.engine.reset();
   }
-  void create(size_t i, const raft::Snapshot& mark, GroupId group = kGroup) {
+  void create(size_t i, const raft::Snapshot& log_start, GroupId group = kGroup) {
     Slot<Status> done;
     NodeHost& host = *nodes_[i]->host;
-    host.create_replica(group, replica(i), mark, host.executor(0),
+    host.create_replica(group, replica(i), log_start, host.executor(0),
                         [&](Status s) { done.set(std::move(s)); });
     const Status status = done.get();
     ASSERT_TRUE(status.is_ok()) << status.to_string();

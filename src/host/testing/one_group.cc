@@ -90,10 +90,10 @@ void ReplicaTest::close() {
 
 void ReplicaTest::create(const std::vector<uint64_t>& voters,
                          const std::vector<uint64_t>& learners) {
-  raft::Snapshot mark{LogIndex(1), Term(1), {}};
-  for (uint64_t node : voters) mark.conf_state.voters.push_back(replica(node));
-  for (uint64_t node : learners) mark.conf_state.learners.push_back(replica(node));
-  auto created = log_->create_group(kGroup, replica(1), mark);
+  raft::Snapshot log_start{LogIndex(1), Term(1), {}};
+  for (uint64_t node : voters) log_start.conf_state.voters.push_back(replica(node));
+  for (uint64_t node : learners) log_start.conf_state.learners.push_back(replica(node));
+  auto created = log_->create_group(kGroup, replica(1), log_start);
   ASSERT_TRUE(created.is_ok());
   auto started =
       Replica::start(*services_, **created, std::make_unique<FakeStateMachine>(state_), {});

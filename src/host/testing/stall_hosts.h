@@ -100,9 +100,9 @@ class StallHosts : public ::testing::Test {
     ASSERT_TRUE(host.is_ok()) << host.status().to_string();
     n.host = std::move(*host);
   }
-  void create(size_t i, GroupId group, const raft::Snapshot& mark) {
+  void create(size_t i, GroupId group, const raft::Snapshot& log_start) {
     std::optional<Status> done;
-    node(i).host->create_replica(group, replica(i), mark, node(i).host->executor(0),
+    node(i).host->create_replica(group, replica(i), log_start, node(i).host->executor(0),
                                  [&](Status s) { done = std::move(s); });
     ASSERT_TRUE(until([&] { return done.has_value(); }));
     ASSERT_TRUE(done->is_ok()) << done->to_string();

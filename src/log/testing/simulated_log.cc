@@ -16,7 +16,7 @@ constexpr const char* kDirectory = "/log";
 std::string describe(const ModelGroup& g) {
   return "replica " + to_string(g.replica) + ", term " + to_string(g.hard_state.term) + ", vote " +
          to_string(g.hard_state.vote) + ", commit " + to_string(g.hard_state.commit) + ", mark " +
-         to_string(g.mark.index) + "@" + to_string(g.mark.term) + ", announced " +
+         to_string(g.log_start.index) + "@" + to_string(g.log_start.term) + ", announced " +
          (g.announced ? to_string(g.announced->index) : "none") + ", last " +
          std::to_string(g.last_index()) + ", entries " + std::to_string(g.entries.size());
 }
@@ -40,7 +40,7 @@ void model_append(ModelGroup& group, const GroupAppend& append) {
   if (append.hard_state) group.hard_state = *append.hard_state;
   if (append.snapshot) {
     group.entries.clear();
-    group.mark = *append.snapshot;
+    group.log_start = *append.snapshot;
     group.announced.reset();
   }
   if (append.entries.empty()) return;
@@ -49,11 +49,11 @@ void model_append(ModelGroup& group, const GroupAppend& append) {
   for (const raft::Entry& entry : append.entries) group.entries[entry.index.value] = entry;
 }
 
-void model_compact(ModelGroup& group, const raft::Snapshot& mark) {
-  if (mark.index <= group.mark.index) return;
-  group.entries.erase(group.entries.begin(), group.entries.upper_bound(mark.index.value));
-  group.mark = mark;
-  if (group.announced && group.announced->index <= mark.index) group.announced.reset();
+void model_compact(ModelGroup& group, const raft::Snapshot& log_start) {
+  if (log_start.index <= group.log_start.index) return;
+  group.entries.erase(group.entries.begin(), group.entries.upper_bound(log_start.index.value));
+  group.log_start = log_start;
+  if (group.announced && group.announced->index <= log_start.index) group.announced.reset();
 }
 
 void model_announce(ModelGroup& group, const raft::Snapshot& snapshot) {
@@ -63,7 +63,7 @@ void model_announce(ModelGroup& group, const raft::Snapshot& snapshot) {
 Status read_group(GroupLog& group, ModelGroup& read) {
   read.replica = group.replica();
   read.hard_state = group.initial_state().hard_state;
-  read.mark = group.mark();
+  read.log_start = group.log_start();
   if (group.announced_install()) read.announced = *group.announced_install();
   std::vector<LogIndex> conf_changes;
   // Small portions test reads that begin and end anywhere.
@@ -106,8 +106,8 @@ std::string difference(const Model& expected, const Model& actual) {
     if (found == actual.end()) return "group " + std::to_string(id) + " is missing";
     // The log's commit index and term are never below those of its start.
     ModelGroup wanted = group;
-    wanted.hard_state.commit = std::max(wanted.hard_state.commit, wanted.mark.index);
-    wanted.hard_state.term = std::max(wanted.hard_state.term, wanted.mark.term);
+    wanted.hard_state.commit = std::max(wanted.hard_state.commit, wanted.log_start.index);
+    wanted.hard_state.term = std::max(wanted.hard_state.term, wanted.log_start.term);
     if (!(wanted == found->second)) {
       return "group " + std::to_string(id) + ": expected " + describe(wanted) + "; is " +
              describe(found->second);
@@ -319,11 +319,11 @@ size_t LogHarness::install(uint64_t group, const raft::Snapshot& snapshot) {
   return append(GroupId(group), record);
 }
 
-void LogHarness::create(uint64_t group, uint64_t replica, const raft::Snapshot& mark) {
+void LogHarness::create(uint64_t group, uint64_t replica, const raft::Snapshot& log_start) {
   if (!alive()) return;
-  auto created = log_->create_group(GroupId(group), ReplicaId(replica), mark);
+  auto created = log_->create_group(GroupId(group), ReplicaId(replica), log_start);
   MR_ASSERT(created.is_ok());
-  model_[group] = ModelGroup{ReplicaId(replica), {}, mark, {}, {}};
+  model_[group] = ModelGroup{ReplicaId(replica), {}, log_start, {}, {}};
   note();
 }
 
@@ -339,10 +339,10 @@ void LogHarness::compact(uint64_t group, uint64_t index) {
   GroupLog& log = *log_->group(GroupId(group));
   Result<Term> term = log.term(LogIndex(index));
   MR_ASSERT(term.is_ok());
-  const raft::Snapshot mark = snapshot_at(index, term->value);
-  model_compact(model_[group], mark);
+  const raft::Snapshot log_start = snapshot_at(index, term->value);
+  model_compact(model_[group], log_start);
   note();
-  log_->compact(GroupId(group), mark);
+  log_->compact(GroupId(group), log_start);
 }
 
 void LogHarness::announce(uint64_t group, const raft::Snapshot& snapshot) {

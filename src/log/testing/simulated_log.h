@@ -20,19 +20,19 @@ namespace multiraft::log {
 struct ModelGroup {
   ReplicaId replica;
   raft::HardState hard_state;
-  raft::Snapshot mark;
+  raft::Snapshot log_start;
   std::optional<raft::Snapshot> announced;
   std::map<uint64_t, raft::Entry> entries;
 
   uint64_t last_index() const {
-    return entries.empty() ? mark.index.value : entries.rbegin()->first;
+    return entries.empty() ? log_start.index.value : entries.rbegin()->first;
   }
   friend bool operator==(const ModelGroup&, const ModelGroup&) = default;
 };
 using Model = std::map<uint64_t, ModelGroup>;
 
 void model_append(ModelGroup& group, const GroupAppend& append);
-void model_compact(ModelGroup& group, const raft::Snapshot& mark);
+void model_compact(ModelGroup& group, const raft::Snapshot& log_start);
 void model_announce(ModelGroup& group, const raft::Snapshot& snapshot);
 
 Status read_group(GroupLog& group, ModelGroup& read);
@@ -80,7 +80,7 @@ class LogHarness {
                 size_t data_bytes = 40);
   size_t save_state(uint64_t group, const raft::HardState& state, bool must_sync = true);
   size_t install(uint64_t group, const raft::Snapshot& snapshot);
-  void create(uint64_t group, uint64_t replica = 1, const raft::Snapshot& mark = {});
+  void create(uint64_t group, uint64_t replica = 1, const raft::Snapshot& log_start = {});
   void remove(uint64_t group);
   void compact(uint64_t group, uint64_t index);
   void announce(uint64_t group, const raft::Snapshot& snapshot);

@@ -64,7 +64,7 @@ class Applied {
     for (const GroupRecord* g : registry.share()->groups()) {
       const GroupRecord record = *g;
       for (const MemberRecord& m : record.members) {
-        (*this)(MemberSettled{record.id, m.replica, m.voter});
+        (*this)(MemberConfirmed{record.id, m.replica, m.voter});
       }
     }
   }

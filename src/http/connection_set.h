@@ -64,7 +64,7 @@ struct Limits {
 
 /// Owns the connections, their timeouts and what they share. Used on the executor's thread only,
 /// except for construction and, after stop() has finished, destruction.
-class Worker {
+class ConnectionSet {
  public:
   struct Config {
     Limits limits;
@@ -74,9 +74,9 @@ class Worker {
     std::shared_ptr<MemoryBudget> budget;
   };
 
-  Worker(Config config, env::Executor& executor, env::Clock& clock, Handler& handler,
-         AccessStats& stats);
-  ~Worker();
+  ConnectionSet(Config config, env::Executor& executor, env::Clock& clock, Handler& handler,
+                AccessStats& stats);
+  ~ConnectionSet();
 
   /// Takes over a new connection. `probes_only`: above the limit, so only probes are answered.
   void adopt(std::unique_ptr<env::Stream> stream, ConnectionSlot slot, bool probes_only);

@@ -1,4 +1,4 @@
-#include "http/worker.h"
+#include "http/connection_set.h"
 
 #include <algorithm>
 #include <charconv>
@@ -40,8 +40,8 @@ std::string format_date(int64_t unix_second) {
 
 }  // namespace
 
-Worker::Worker(Config config, env::Executor& executor, env::Clock& clock, Handler& handler,
-               AccessStats& stats)
+ConnectionSet::ConnectionSet(Config config, env::Executor& executor, env::Clock& clock,
+                             Handler& handler, AccessStats& stats)
     : config_(std::move(config)),
       executor_(executor),
       clock_(clock),
@@ -52,9 +52,10 @@ Worker::Worker(Config config, env::Executor& executor, env::Clock& clock, Handle
                   : std::make_shared<MemoryBudget>(config_.limits.held_bytes_per_worker_max)),
       now_(clock.now()) {}
 
-Worker::~Worker() { MR_ASSERT(connections_.empty() && closing_.empty()); }
+ConnectionSet::~ConnectionSet() { MR_ASSERT(connections_.empty() && closing_.empty()); }
 
-void Worker::adopt(std::unique_ptr<env::Stream> stream, ConnectionSlot slot, bool probes_only) {
+void ConnectionSet::adopt(std::unique_ptr<env::Stream> stream, ConnectionSlot slot,
+                          bool probes_only) {
   MR_ASSERT(!stopping_);
   connections_.push_back(
       std::make_unique<Connection>(*this, std::move(stream), std::move(slot), probes_only));
@@ -64,13 +65,13 @@ void Worker::adopt(std::unique_ptr<env::Stream> stream, ConnectionSlot slot, boo
   connection.start();
 }
 
-void Worker::begin_drain() {
+void ConnectionSet::begin_drain() {
   draining_ = true;
   // From the end: when a connection dies, the last one, which was visited already, takes its place.
   for (size_t i = connections_.size(); i-- > 0;) connections_[i]->drain();
 }
 
-void Worker::stop(int64_t grace_ns, Task stopped) {
+void ConnectionSet::stop(int64_t grace_ns, Task stopped) {
   MR_ASSERT(!stopping_);
   stopping_ = true;
   stopped_ = std::move(stopped);
@@ -84,11 +85,11 @@ void Worker::stop(int64_t grace_ns, Task stopped) {
   report_if_stopped();
 }
 
-void Worker::arm_sweep() {
+void ConnectionSet::arm_sweep() {
   sweep_timer_ = executor_.run_at(now() + sweep_interval(config_.limits), [this] { sweep(); });
 }
 
-void Worker::sweep() {
+void ConnectionSet::sweep() {
   sweep_timer_ = 0;
   const env::MonotonicTime time = now();
   // From the end: when a connection dies, the last one, which was visited already, takes its place.
@@ -96,7 +97,7 @@ void Worker::sweep() {
   if (!connections_.empty()) arm_sweep();
 }
 
-std::string_view Worker::date_line() {
+std::string_view ConnectionSet::date_line() {
   const int64_t second = clock_.wall_ns() / env::kSecond;
   if (second != date_second_) {
     date_second_ = second;
@@ -105,13 +106,13 @@ std::string_view Worker::date_line() {
   return date_line_;
 }
 
-void Worker::new_request_id(std::string& out) {
+void ConnectionSet::new_request_id(std::string& out) {
   char digits[20];
   const auto end = std::to_chars(digits, digits + sizeof digits, next_request_++).ptr;
   out.assign(config_.request_id_prefix).append(digits, end);
 }
 
-void Worker::flush_later(Connection& connection) {
+void ConnectionSet::flush_later(Connection& connection) {
   if (std::exchange(connection.flush_is_scheduled, true)) return;
   to_flush_.push_back(&connection);
   if (std::exchange(flush_scheduled_, true)) return;
@@ -128,7 +129,7 @@ void Worker::flush_later(Connection& connection) {
   });
 }
 
-void Worker::retire(Connection& connection) {
+void ConnectionSet::retire(Connection& connection) {
   const size_t place = connection.place;
   MR_ASSERT(place < connections_.size() && connections_[place].get() == &connection);
   if (connection.flush_is_scheduled) {
@@ -145,19 +146,19 @@ void Worker::retire(Connection& connection) {
   executor_.post([this] { empty_graveyard(); });
 }
 
-void Worker::empty_graveyard() {
+void ConnectionSet::empty_graveyard() {
   burial_scheduled_ = false;
   closing_.clear();
   report_if_stopped();
 }
 
-void Worker::report_if_stopped() {
+void ConnectionSet::report_if_stopped() {
   if (!stopping_ || !connections_.empty() || burial_scheduled_ || flush_scheduled_) return;
   if (!stopped_) return;
   if (sweep_timer_ != 0) executor_.cancel(sweep_timer_);
   if (grace_timer_ != 0) executor_.cancel(grace_timer_);
   exchanges_.reset();  // Late answers come on this thread.
-  // The receiver of this call may destroy the worker at once, on another thread.
+  // The receiver of this call may destroy this set at once, on another thread.
   Task stopped = std::exchange(stopped_, nullptr);
   stopped();
 }
