@@ -1,11 +1,11 @@
 mr_module(base
   PUBLIC assert.h backoff.h bytes.h counter.h coverage.h crc32c.h drain_pace.h field_codec.h
-         histogram.h lifetime.h limits.h memory_budget.h mutex.h prng.h range_groups.h reuse.h sorted_ids.h task.h
-         version_range.h
+         histogram.h latency_buckets.h lifetime.h limits.h memory_budget.h mutex.h prng.h
+         range_groups.h reuse.h sorted_ids.h task.h version_range.h
   SOURCES assert.cc coverage.cc crc32c.cc histogram.cc shared_bytes.cc status.cc version_range.cc
   DEPS mr_include PkgConfig::ISAL absl::any_invocable absl::flat_hash_map)
 
 mr_test(base_test
   SOURCES backoff_test.cc base_test.cc bytes_test.cc crc32c_test.cc drain_pace_test.cc
-          histogram_test.cc lifetime_test.cc sorted_ids_test.cc
+          histogram_test.cc latency_buckets_test.cc lifetime_test.cc sorted_ids_test.cc
   DEPS mr_base rapidcheck rapidcheck_gtest)

@@ -100,6 +100,7 @@ class ReplicaContext {
   virtual bool takes_line(raft::LogLevel level) = 0;
   virtual void log_line(raft::LogLevel level, const std::string& line) = 0;
   virtual void count_applied(uint64_t entries) = 0;
+  virtual void count_committed(env::MonotonicTime proposed_at) = 0;
   virtual void count_install() = 0;
   /// The number of replicas that stopped at an unknown command changed: +1, or -1 if one went away.
   virtual void count_to_upgrade(int change) = 0;

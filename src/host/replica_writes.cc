@@ -90,6 +90,7 @@ void Replica::propose_admin(Term term, PendingWrite write) {
   }
   const auto position = core_->propose_between_changes(payload_of(write));
   if (!position) return refuse(position.status());
+  write.proposed_at = services_.now();
   std::vector<PendingWrite> writes;
   writes.push_back(std::move(write));
   writes_.proposed(std::move(writes), position->index, position->term);
@@ -128,7 +129,11 @@ void Replica::propose_gathered() {
   if (writes.empty()) return;
   std::vector<raft::Payload> payloads;
   payloads.reserve(writes.size());
-  for (PendingWrite& write : writes) payloads.push_back(payload_of(write));
+  const env::MonotonicTime now = services_.now();
+  for (PendingWrite& write : writes) {
+    write.proposed_at = now;
+    payloads.push_back(payload_of(write));
+  }
   auto position = core_->propose(std::move(payloads));
   if (position) {
     writes_.proposed(std::move(writes), position->index, position->term);

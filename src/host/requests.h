@@ -21,6 +21,7 @@ struct PendingWrite {
   /// Position of the proposed entry; zero while the write waits for a leader.
   LogIndex index;
   Term term;
+  env::MonotonicTime proposed_at;
   /// True if another node forwarded it: it is proposed here or refused, but never forwarded again.
   bool forwarded = false;
   Admission::Ticket ticket;

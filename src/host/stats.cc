@@ -26,6 +26,8 @@ void HostStats::add(const HostStats& other) {
   disk_stalled_ns = std::max(disk_stalled_ns, other.disk_stalled_ns);
   engine_stalls += other.engine_stalls;
   engine_stalled_ns = std::max(engine_stalled_ns, other.engine_stalled_ns);
+  commit_latency.merge(other.commit_latency);
+  apply_latency.merge(other.apply_latency);
   log.batches += other.log.batches;
   log.records += other.log.records;
   log.bytes_written += other.log.bytes_written;
@@ -41,7 +43,7 @@ void HostStats::add(const HostStats& other) {
   log.read_bytes += other.log.read_bytes;
   log.cache_misses += other.log.cache_misses;
   log.torn_bytes_cut += other.log.torn_bytes_cut;
-  log.sync_ns_total += other.log.sync_ns_total;
+  log.sync_latency.merge(other.log.sync_latency);
   log.sync_ns_max = std::max(log.sync_ns_max, other.log.sync_ns_max);
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/latency_buckets.h"
 #include "host/disk_guard.h"
 #include "log/log.h"
 #include "transport/transport.h"
@@ -38,6 +39,10 @@ struct HostStats {
   uint64_t engine_stalls = 0;               ///< How often an engine accepted no batch for long.
   int64_t engine_stalled_ns = 0;            ///< Since when, as a duration; 0: no engine is stalled.
   std::optional<uint64_t> disk_free_files;  ///< nullopt: the file system has no such limit.
+  /// Per write that this node proposed: from then to the turn that applies its committed entry.
+  LatencyBuckets commit_latency;
+  /// Per turn that applies entries: the time in the state machines and their engines.
+  LatencyBuckets apply_latency;
   log::LogStats log;
   transport::TransportStats transport;
 

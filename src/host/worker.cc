@@ -156,7 +156,12 @@ void Worker::note_pause(env::MonotonicTime since) { counts_.pauses.note(now() - 
 
 void Worker::apply_phase() {
   if (!lanes_.has_work() && !lanes_.retry_at()) return;
+  const uint64_t applied_before = counts_.sums.entries_applied;
+  counts_.apply_began = now();
   if (const Status status = lanes_.run(); !status) return fatal(status);
+  if (counts_.sums.entries_applied != applied_before) {
+    counts_.sums.apply_latency.record(now() - counts_.apply_began);
+  }
   while (const EngineLane* lane = lanes_.take_resumed()) {
     // Notices the end of a stall before anybody is refused; held-back entries can then be applied.
     lanes_.watch();

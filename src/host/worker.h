@@ -164,6 +164,9 @@ class Worker final : public ReplicaContext, public transport::Receiver {
     core_log_.write(level, line);
   }
   void count_applied(uint64_t entries) override { counts_.sums.entries_applied += entries; }
+  void count_committed(env::MonotonicTime proposed_at) override {
+    counts_.sums.commit_latency.record(counts_.apply_began - proposed_at);
+  }
   void count_install() override { ++counts_.sums.snapshots_installed; }
   void count_to_upgrade(int change) override {
     counts_.to_upgrade.fetch_add(change, std::memory_order_relaxed);
@@ -187,6 +190,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   struct Counts {
     HostStats sums;
     RecentMax pauses;
+    env::MonotonicTime apply_began;      ///< Read once per turn, not once per write.
     std::atomic<int64_t> to_upgrade{0};  ///< Any thread may read it.
   };
 

@@ -8,18 +8,12 @@ namespace {
 
 /// The status codes that are sent. Any other is counted in the last slot.
 constexpr std::array<uint16_t, AccessStats::kStatusSlots - 1> kStatuses = {
-    200, 204, 304, 307, 400, 403, 404, 405, 408, 409, 412, 413,
-    414, 417, 421, 429, 431, 500, 503, 504, 507, 100, 501, 505};
+    200, 204, 304, 307, 400, 403, 404, 405, 408, 409, 412, 413, 414, 417,
+    421, 429, 431, 500, 503, 504, 507, 100, 501, 505, 201, 202, 410, 422};
 
 size_t slot_of(uint16_t status) {
   return static_cast<size_t>(std::find(kStatuses.begin(), kStatuses.end(), status) -
                              kStatuses.begin());
-}
-
-size_t bucket_of(int64_t duration_ns) {
-  const auto& ends = AccessStats::kBucketEndsUs;
-  return static_cast<size_t>(
-      std::lower_bound(ends.begin(), ends.end(), (duration_ns + 999) / 1000) - ends.begin());
 }
 
 template <class... Args>
@@ -52,8 +46,7 @@ uint64_t sum(std::span<const AccessStats* const> all, Get get) {
 void AccessStats::record(size_t route, uint16_t status, int64_t duration_ns) {
   Route& r = routes_[route];
   r.by_status[slot_of(status)].add();
-  r.by_duration[bucket_of(duration_ns)].add();
-  r.duration_ns.add(static_cast<uint64_t>(std::max<int64_t>(duration_ns, 0)));
+  r.durations.record(duration_ns);
 }
 
 std::string AccessStats::render(std::span<const AccessStats* const> all) {
@@ -103,25 +96,19 @@ void AccessStats::render_route(std::span<const AccessStats* const> all, size_t r
   const char* name = all.front()->route_names_[route].data();
   constexpr double kUsPerSecond = 1e6;
   constexpr double kNsPerSecond = 1e9;
-  uint64_t below = 0;
-  std::string lines;
-  for (size_t i = 0; i <= kBucketEndsUs.size(); ++i) {
-    below += sum(
-        all, [&](auto& s) -> auto& { return s.routes_[route].by_duration[i]; });
-    append(lines, "%s_bucket{route=\"%s\",le=\"", kName, name);
-    if (i < kBucketEndsUs.size()) {
-      append(lines, "%g\"} ", static_cast<double>(kBucketEndsUs[i]) / kUsPerSecond);
-    } else {
-      append(lines, "+Inf\"} ");
-    }
-    append(lines, "%llu\n", number(below));
+  LatencyBuckets durations;
+  for (const AccessStats* stats : all) durations.merge(stats->routes_[route].durations);
+  const auto count = number(durations.count());
+  if (count == 0) return;
+  for (size_t i = 0; i < LatencyBuckets::kEndsUs.size(); ++i) {
+    append(out, "%s_bucket{route=\"%s\",le=\"%g\"} %llu\n", kName, name,
+           static_cast<double>(LatencyBuckets::kEndsUs[i]) / kUsPerSecond,
+           number(durations.count_through(i)));
   }
-  if (below == 0) return;
-  const uint64_t ns = sum(
-      all, [&](auto& s) -> auto& { return s.routes_[route].duration_ns; });
-  append(lines, "%s_sum{route=\"%s\"} %.9g\n", kName, name, static_cast<double>(ns) / kNsPerSecond);
-  append(lines, "%s_count{route=\"%s\"} %llu\n", kName, name, number(below));
-  out += lines;
+  append(out, "%s_bucket{route=\"%s\",le=\"+Inf\"} %llu\n", kName, name, count);
+  append(out, "%s_sum{route=\"%s\"} %.9g\n", kName, name,
+         static_cast<double>(durations.sum_ns()) / kNsPerSecond);
+  append(out, "%s_count{route=\"%s\"} %llu\n", kName, name, count);
 }
 
 }  // namespace multiraft::http

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/counter.h"
+#include "base/latency_buckets.h"
 
 namespace multiraft::http {
 
@@ -20,11 +21,7 @@ class AccessStats {
   explicit AccessStats(std::span<const std::string_view> route_names)
       : route_names_(route_names), routes_(route_names.size()) {}
 
-  static constexpr size_t kStatusSlots = 25;
-  /// Upper limits of the duration buckets; one more bucket is for longer durations.
-  static constexpr std::array<int64_t, 14> kBucketEndsUs = {
-      100,    250,    500,     1'000,   2'500,     5'000,     10'000,
-      25'000, 50'000, 100'000, 250'000, 1'000'000, 5'000'000, 10'000'000};
+  static constexpr size_t kStatusSlots = 29;
 
   void record(size_t route, uint16_t status, int64_t duration_ns);
 
@@ -40,8 +37,7 @@ class AccessStats {
  private:
   struct Route {
     std::array<Counter, kStatusSlots> by_status;
-    std::array<Counter, kBucketEndsUs.size() + 1> by_duration;
-    Counter duration_ns;
+    LatencyBuckets durations;
   };
   static void render_route(std::span<const AccessStats* const> all, size_t route, std::string& out);
 

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "base/latency_buckets.h"
 #include "base/limits.h"
 #include "base/task.h"
 #include "env/env.h"
@@ -95,7 +96,8 @@ class GroupLog : public raft::Storage {
 
 struct WriteStats {
   uint64_t batches = 0, bytes_written = 0, syncs = 0;
-  int64_t sync_ns_total = 0, sync_ns_max = 0;
+  LatencyBuckets sync_latency;
+  int64_t sync_ns_max = 0;
 };
 
 struct LogStats : WriteStats {

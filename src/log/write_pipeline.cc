@@ -113,7 +113,7 @@ void WritePipeline::settle(WriteJob& job, Written& written) {
     durable_needed_ = last.needed_segment;
     writer_->set_synced(durable_sequence_);
     ++stats_.syncs;
-    stats_.sync_ns_total += job.write_ns;
+    stats_.sync_latency.record(job.write_ns);
     stats_.sync_ns_max = std::max(stats_.sync_ns_max, job.write_ns);
   }
   stats_.batches += job.items.size();

@@ -3,6 +3,7 @@
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
+#include <limits>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -45,6 +46,17 @@ class Families {
     metric.gauge.value = value;
     add(name, help, prometheus::MetricType::Gauge, std::move(metric));
   }
+  void histogram(const char* name, const char* help, const LatencyBuckets& latency) {
+    prometheus::ClientMetric metric;
+    metric.histogram.sample_count = latency.count();
+    metric.histogram.sample_sum = static_cast<double>(latency.sum_ns()) / 1e9;
+    for (size_t i = 0; i < LatencyBuckets::kEndsUs.size(); ++i) {
+      metric.histogram.bucket.push_back(
+          {latency.count_through(i), static_cast<double>(LatencyBuckets::kEndsUs[i]) / 1e6});
+    }
+    metric.histogram.bucket.push_back({latency.count(), std::numeric_limits<double>::infinity()});
+    add(name, help, prometheus::MetricType::Histogram, std::move(metric));
+  }
   std::string text() const { return prometheus::TextSerializer().Serialize(families_); }
 
  private:
@@ -82,6 +94,12 @@ void add_groups(const host::HostStats& h, Families& f) {
           "Longest single turn of a worker in the last one to two minutes",
           seconds(h.worker_pause_ns_max));
   f.counter("multiraft_entries_applied_total", "Log entries applied", number(h.entries_applied));
+  f.histogram(
+      "multiraft_commit_duration_seconds",
+      "Time from the proposal of a write on this node until it is committed and can be applied",
+      h.commit_latency);
+  f.histogram("multiraft_apply_duration_seconds",
+              "Time that a turn of a worker spends applying entries", h.apply_latency);
   f.counter("multiraft_writes_total", "Writes accepted from clients and other nodes",
             number(h.writes));
   f.counter("multiraft_reads_total", "Reads accepted from clients", number(h.reads));
@@ -136,8 +154,8 @@ void add_log(const log::LogStats& l, Families& f) {
   f.counter("multiraft_log_records_total", "Records written to the log", number(l.records));
   f.counter("multiraft_log_bytes_total", "Bytes written to the log", number(l.bytes_written));
   f.counter("multiraft_log_syncs_total", "Synced writes of the log", number(l.syncs));
-  f.counter("multiraft_log_sync_seconds_total", "Time spent in synced writes",
-            seconds(l.sync_ns_total));
+  f.histogram("multiraft_log_sync_duration_seconds", "Time of a synced write of the log",
+              l.sync_latency);
   f.gauge("multiraft_log_sync_seconds_max", "Longest synced write", seconds(l.sync_ns_max));
   f.gauge("multiraft_log_segments", "Segments of the log", number(l.segments));
   f.counter("multiraft_log_segments_recycled_total", "Log segments used again",
@@ -244,8 +262,8 @@ void add_gossip(const nodes::gossip::AgentStats& g, Families& f) {
   f.counter("multiraft_gossip_probes_failed_total", "Probes without an answer",
             number(g.swim.probes_failed));
   f.counter("multiraft_gossip_acks_total", "Direct answers to probes", number(g.swim.acks));
-  f.counter("multiraft_gossip_round_trip_seconds_total", "Total time until direct answers arrived",
-            seconds(g.swim.round_trip_ns_total));
+  f.histogram("multiraft_peer_round_trip_seconds",
+              "Time from a gossip probe of another node to its direct answer", g.swim.round_trips);
   f.counter("multiraft_gossip_suspicions_total",
             "Times that a node became suspect, seen here or reported by others",
             number(g.swim.suspicions));

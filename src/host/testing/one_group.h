@@ -133,6 +133,7 @@ class FakeServices final : public ReplicaContext {
   void warn(const std::string& text) override { warnings.push_back(text); }
   bool takes_line(raft::LogLevel) override { return true; }
   void log_line(raft::LogLevel, const std::string& line) override { lines.push_back(line); }
+  void count_committed(env::MonotonicTime) override {}
   void count_applied(uint64_t) override {}
   Admission& admission() override { return *admission_; }
   TurnBudget& turn_budget() override { return turn_budget_; }

@@ -15,7 +15,7 @@ constexpr const char* kDirectory = "/log";
 
 std::string describe(const ModelGroup& g) {
   return "replica " + to_string(g.replica) + ", term " + to_string(g.hard_state.term) + ", vote " +
-         to_string(g.hard_state.vote) + ", commit " + to_string(g.hard_state.commit) + ", mark " +
+         to_string(g.hard_state.vote) + ", commit " + to_string(g.hard_state.commit) + ", start " +
          to_string(g.log_start.index) + "@" + to_string(g.log_start.term) + ", announced " +
          (g.announced ? to_string(g.announced->index) : "none") + ", last " +
          std::to_string(g.last_index()) + ", entries " + std::to_string(g.entries.size());

@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/latency_buckets.h"
 #include "base/prng.h"
 #include "env/clock.h"
 #include "env/network.h"
@@ -65,8 +66,8 @@ struct SwimStats {
   uint64_t refutations = 0;     ///< Refuted reports that this node is dead.
   uint64_t malformed = 0;
   uint64_t acks = 0;
-  int64_t round_trip_ns_total = 0;  ///< For direct pings.
-  uint32_t awareness = 0;           ///< At present. 0: this node works well.
+  LatencyBuckets round_trips;  ///< For direct pings.
+  uint32_t awareness = 0;      ///< At present. 0: this node works well.
 };
 
 class Swim {

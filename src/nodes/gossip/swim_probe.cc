@@ -136,7 +136,7 @@ void Swim::ack(env::MonotonicTime now, uint64_t sequence) {
   if (probe != probes_.end()) {
     if (!probe->relayed) {
       ++stats_.acks;
-      stats_.round_trip_ns_total += now - probe->started;
+      stats_.round_trips.record(now - probe->started);
     }
     probes_.erase(probe);
     add_awareness(-1);
