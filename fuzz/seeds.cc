@@ -446,7 +446,7 @@ void meta_seeds() {
   for (const cluster::AdminRequest& question : questions) {
     put(kCorpus, "admin_" + std::to_string(question.index()), 2, cluster::encode(question).view());
   }
-  put(kCorpus, "verdict", 3, cluster::encode(cluster::Verdict::kRemoved).view());
+  put(kCorpus, "verdict", 3, cluster::encode(cluster::MembershipStatus::kRemoved).view());
   put(kCorpus, "uuid", 4, cluster::encode(StateDirId{1, 2}).view());
   put(kCorpus, "leader_known", 5, cluster::encode_leader_known(true).view());
   registry::RegistryOutcome outcome;

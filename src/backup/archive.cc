@@ -47,7 +47,7 @@ class Words {
   bool failed_ = false;
 };
 
-/// Of a file that this program writes: nothing that leads out of the directory.
+/// True for the names that this program gives its files. None of them leads out of the directory.
 bool is_file_name(std::string_view name) {
   if (name == kRegistryFile) return true;
   const size_t dash = name.find('-');

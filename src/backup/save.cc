@@ -12,7 +12,7 @@
 namespace multiraft::backup {
 namespace {
 
-/// Of one file, after which its group counts as unreachable: each is as long as a call may take.
+/// Attempts per file before its group counts as unreachable. Each may take as long as a call.
 constexpr int kAttempts = 5;
 constexpr uint64_t kReportBytes = 4 * limits::kMiB;  ///< Between two reports.
 

@@ -48,7 +48,7 @@ class StreamReader {
   Status finish() const;
   /// Null until it is here.
   const StreamHeader* header() const { return header_ ? &*header_ : nullptr; }
-  /// Of pieces so far.
+  /// Total size of the pieces so far.
   uint64_t state_bytes() const { return bytes_; }
 
  private:

@@ -25,6 +25,12 @@ class Backoff {
     pause_ns_ = std::min(pause_ns_, most_ns_);
     return pause_ns_;
   }
+  /// The pause after `failures` earlier failures in a row, for a caller that counts them itself.
+  int64_t after_ns(uint32_t failures) const {
+    int64_t pause_ns = first_ns_;
+    for (; failures > 0 && pause_ns > 0 && pause_ns < most_ns_; --failures) pause_ns *= 2;
+    return std::min(pause_ns, most_ns_);
+  }
   /// Call this after a success.
   void reset() { pause_ns_ = 0; }
 

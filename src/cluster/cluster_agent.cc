@@ -19,15 +19,17 @@ Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& e
                                        const registry::RegistryEngine& registry,
                                        std::atomic<uint32_t>& serial_floor,
                                        const ControllerOptions& options,
-                                       const ControllerCallbacks& callbacks)
+                                       ControllerListener& listener)
     : options_(options),
-      callbacks_(callbacks),
-      recovered_(host.recovered()),
-      state_dir_(identity.state_dir()),
-      plan_found_(read_plan(env.file_system(), state_dir_)),
-      context_(host, env, registry, identity.facts().node, identity.facts().uuid,
-               Timing{options.heartbeat_ns, options.election_ns}, callbacks.log),
-      files_(context_, identity, serial_floor, callbacks.on_fatal),
+      listener_(listener),
+      found_{host.recovered(), identity.state_dir(),
+             read_plan(env.file_system(), identity.state_dir())},
+      context_(
+          host, env, registry, identity.facts().node, identity.facts().uuid,
+          Timing{options.heartbeat_ns, options.election_ns},
+          [&listener](raft::LogLevel level, std::string_view text) { listener.log(level, text); }),
+      files_(context_, identity, serial_floor,
+             [&listener](const Status& status) { listener.on_fatal(status); }),
       addresses_(context_, files_),
       replicas_(context_, files_,
                 [this] {
@@ -44,35 +46,34 @@ Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& e
       recovery_(context_, operations_),
       search_(context_, files_, addresses_, options.join,
               [this](const std::string& why) { other_cluster(why); }),
-      registration_(context_, files_, options, callbacks),
+      registration_(context_, files_, options, listener),
       leader_hints_(context_),
       departure_(
-          context_, addresses_, [this](Verdict verdict) { removed(verdict); },
+          context_, addresses_, [this](MembershipStatus verdict) { removed(verdict); },
           [this](GroupId group, ReplicaId replica) {
             replicas_.removed(group, replica, *context_.followed);
           },
           [this] { follow_new_registry(); }),
       notices_(context_),
       requests_(context_, addresses_, search_, leader_hints_, departure_, options.raft_address),
-      rollback_guard_(context_, addresses_, files_.facts().boot_count, [this](const Status& why) {
-        if (callbacks_.on_state_rollback) callbacks_.on_state_rollback(why);
-      }) {
-  for (const auto& [group, replica] : recovered_) {
+      rollback_guard_(context_, addresses_, files_.facts().boot_count,
+                      [this](const Status& why) { listener_.on_state_rollback(why); }) {
+  for (const auto& [group, replica] : found_.replicas) {
     if (group == registry::kRegistryGroup) context_.registry_replica = replica;
   }
 }
 
 Status Controller::ClusterAgent::check_start() const {
   const state_dir::SavedIdentity& facts = files_.facts();
-  for (const auto& [group, replica] : recovered_) {
+  for (const auto& [group, replica] : found_.replicas) {
     if (replica.node() != facts.node) {
       return Status(StatusCode::kCorruption, "the log holds a replica of node " +
                                                  to_string(replica.node()) + ", but this is node " +
                                                  to_string(facts.node));
     }
   }
-  if (!plan_found_) return plan_found_.status();
-  if (plan_found_->has_value()) return Status::ok();
+  if (!found_.plan) return found_.plan.status();
+  if (found_.plan->has_value()) return Status::ok();
   if (options_.force_new_registry &&
       (facts.phase != state_dir::NodePhase::kMember || !context_.registry_replica)) {
     return Status(
@@ -97,12 +98,12 @@ void Controller::ClusterAgent::start() {
   if (facts.phase == state_dir::NodePhase::kRemoved) {
     context_.log(raft::LogLevel::kInfo,
                  "this node was removed from its cluster: its state directory can be deleted");
-    if (callbacks_.on_removed) callbacks_.on_removed();
+    listener_.on_removed();
     return;
   }
   addresses_.start();
-  replicas_.recovered(recovered_);
-  if (options_.force_new_registry || *plan_found_ ||
+  replicas_.recovered(found_.replicas);
+  if (options_.force_new_registry || *found_.plan ||
       facts.phase == state_dir::NodePhase::kSeparating) {
     start_restore();
   } else if (context_.registry_replica) {
@@ -110,7 +111,7 @@ void Controller::ClusterAgent::start() {
     search_.look();
   } else if (facts.phase == state_dir::NodePhase::kFounding) {
     context_.after(std::max<int64_t>(0, options_.founding_wait_ns), [this] {
-      if (!other_cluster_) found_cluster();
+      if (!progress_.other_cluster) found_cluster();
     });
   } else {
     join();
@@ -123,23 +124,19 @@ void Controller::ClusterAgent::start() {
 
 void Controller::ClusterAgent::start_restore() {
   RegistryRestore::Callbacks callbacks;
-  callbacks.refused = [this](const Status& status) {
-    if (callbacks_.on_force_refused) callbacks_.on_force_refused(status);
-  };
-  callbacks.fatal = [this](const Status& status) {
-    if (callbacks_.on_fatal) callbacks_.on_fatal(status);
-  };
+  callbacks.refused = [this](const Status& status) { listener_.on_force_refused(status); };
+  callbacks.fatal = [this](const Status& status) { listener_.on_fatal(status); };
   callbacks.done = [this] {
     files_.change(
         [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
         [this] { registry_changed(); });
   };
   const bool separates = files_.facts().phase == state_dir::NodePhase::kSeparating;
-  restore_ = std::make_unique<RegistryRestore>(context_, addresses_, state_dir_,
+  restore_ = std::make_unique<RegistryRestore>(context_, addresses_, found_.state_dir,
                                                separates ? files_.facts().cluster : ClusterId(),
                                                std::move(callbacks));
-  if (*plan_found_) {
-    restore_->resume(**plan_found_);
+  if (*found_.plan) {
+    restore_->resume(**found_.plan);
   } else {
     restore_->start();
   }
@@ -148,9 +145,9 @@ void Controller::ClusterAgent::start_restore() {
 /// Another node has created group 0 again: this node continues with the replica there that was
 /// assigned to it. Its old replica is useless. Replicas of other groups stay.
 void Controller::ClusterAgent::follow_new_registry() {
-  if (following_ || restore_) return;
+  if (progress_.following || restore_) return;
   MR_COVERAGE("meta: node follows a group 0 that was made again");
-  following_ = true;
+  progress_.following = true;
   context_.log(raft::LogLevel::kWarn,
                "group 0 was created again on another node: this node follows that node now");
   // Saved as for a joining node, so that a restart in between continues with the join.
@@ -165,15 +162,15 @@ void Controller::ClusterAgent::follow_new_registry() {
     context_.host.destroy_replica(registry::kRegistryGroup, former, context_.executor,
                                   context_.guard_posted([this](const Status& status) {
                                     if (status) return join();
-                                    if (callbacks_.on_fatal) callbacks_.on_fatal(status);
+                                    listener_.on_fatal(status);
                                   }));
   });
 }
 
 void Controller::ClusterAgent::boots_changed() {
-  if (lives_posted_.exchange(true)) return;
+  if (posted_.boots.exchange(true)) return;
   context_.executor.post(context_.guard([this] {
-    lives_posted_.store(false);
+    posted_.boots.store(false);
     files_.save_boots();
   }));
 }
@@ -188,7 +185,7 @@ void Controller::ClusterAgent::resync() {
       context_.executor,
       context_.guard_posted([this](const std::vector<host::ReplicaStatus>& replicas) {
         for (const host::ReplicaStatus& status : replicas) {
-          if (status.group == registry::kRegistryGroup && !registry_state_known_) {
+          if (status.group == registry::kRegistryGroup && !progress_.registry_state_known) {
             leadership(registry::kRegistryGroup, status.raft.soft_state);
           } else if (status.raft.soft_state.role == raft::Role::kLeader) {
             keeper_.enqueue(status.group);
@@ -245,9 +242,7 @@ void Controller::ClusterAgent::join() {
   request.versions = options_.versions;
   joiner_.emplace(context_, join_targets(), std::move(request));
   joiner_->start([this](const JoinAnswer& answer) { accepted(answer); },
-                 [this](const Status& status) {
-                   if (callbacks_.on_refused) callbacks_.on_refused(status);
-                 });
+                 [this](const Status& status) { listener_.on_refused(status); });
 }
 
 void Controller::ClusterAgent::accepted(const JoinAnswer& answer) {
@@ -286,20 +281,20 @@ void Controller::ClusterAgent::enter_registry(const JoinAnswer& answer) {
 
 void Controller::ClusterAgent::registry_replica_created(const Status& status) {
   if (!status) {
-    if (callbacks_.on_fatal) callbacks_.on_fatal(status);
+    listener_.on_fatal(status);
     return;
   }
   files_.change(
       [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
-      [this] { following_ = false; });
+      [this] { progress_.following = false; });
 }
 
 // -- The registry.
 
 void Controller::ClusterAgent::applied() {
-  if (change_posted_.exchange(true)) return;
+  if (posted_.registry.exchange(true)) return;
   context_.executor.post(context_.guard([this] {
-    change_posted_.store(false);
+    posted_.registry.store(false);
     registry_changed();
   }));
 }
@@ -366,10 +361,8 @@ void Controller::ClusterAgent::called_by_other_cluster(NodeId caller, const std:
 }
 
 void Controller::ClusterAgent::other_cluster(const std::string& why) {
-  if (std::exchange(other_cluster_, true)) return;
-  auto report = [this, why] {
-    if (callbacks_.on_other_cluster) callbacks_.on_other_cluster({StatusCode::kConflict, why});
-  };
+  if (std::exchange(progress_.other_cluster, true)) return;
+  auto report = [this, why] { listener_.on_other_cluster({StatusCode::kConflict, why}); };
   if (context_.registry_replica) return report();
   // No cluster was founded, so the next start may join one.
   files_.change(
@@ -381,25 +374,26 @@ void Controller::ClusterAgent::other_cluster(const std::string& why) {
 }
 
 void Controller::ClusterAgent::check_ready() {
-  if (ready_ || (restore_ && !restore_->is_done())) return;
+  if (progress_.ready || (restore_ && !restore_->is_done())) return;
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::NodeRecord* self = view->node(context_.self);
   if (!self || self->uuid != context_.uuid || !replicas_.up_to_date()) return;
-  ready_ = true;
-  if (callbacks_.on_ready) callbacks_.on_ready();
+  progress_.ready = true;
+  if (options_.before_ready) options_.before_ready();
+  listener_.on_ready();
 }
 
-void Controller::ClusterAgent::removed(Verdict verdict) {
+void Controller::ClusterAgent::removed(MembershipStatus verdict) {
   files_.change(
       [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kRemoved; },
       [this, verdict] {
         operations_.on_removed();
         changes_.on_removed();
-        if (verdict != Verdict::kReplaced) {
-          if (callbacks_.on_removed) callbacks_.on_removed();
-        } else if (callbacks_.on_replaced) {
+        if (verdict != MembershipStatus::kReplaced) {
+          listener_.on_removed();
+        } else {
           MR_COVERAGE("meta: node learns that it was replaced");
-          callbacks_.on_replaced(
+          listener_.on_replaced(
               {StatusCode::kConflict,
                "another machine has taken over node id " + to_string(context_.self) +
                    " with -replace_lost_disk while this node was away. Its state directory is left "
@@ -414,7 +408,7 @@ void Controller::ClusterAgent::removed(Verdict verdict) {
 
 void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& state) {
   if (group == registry::kRegistryGroup) {
-    registry_state_known_ = true;
+    progress_.registry_state_known = true;
     context_.registry_state = state;
     keeper_.on_registry_leadership(state.role == raft::Role::kLeader);
     if (!restore_) {

@@ -35,7 +35,7 @@ class Controller::ClusterAgent {
  public:
   ClusterAgent(host::NodeHost& host, env::Environment& env, state_dir::NodeIdentity& identity,
                const registry::RegistryEngine& registry, std::atomic<uint32_t>& serial_floor,
-               const ControllerOptions& options, const ControllerCallbacks& callbacks);
+               const ControllerOptions& options, ControllerListener& listener);
 
   /// Compares the identity that the last process saved with the contents of the logs.
   Status check_start() const;
@@ -80,15 +80,19 @@ class Controller::ClusterAgent {
   void other_cluster(const std::string& why);
   void called_by_other_cluster(NodeId caller, const std::string& from);
   void check_ready();
-  void removed(Verdict verdict);
+  void removed(MembershipStatus verdict);
   void start_restore();
   void follow_new_registry();
 
   const ControllerOptions& options_;
-  const ControllerCallbacks& callbacks_;
-  const std::vector<std::pair<GroupId, ReplicaId>> recovered_;
-  const std::string state_dir_;
-  const Result<std::optional<RestorePlan>> plan_found_;
+  ControllerListener& listener_;
+  /// What was on the disk at the start.
+  struct Found {
+    std::vector<std::pair<GroupId, ReplicaId>> replicas;
+    std::string state_dir;
+    Result<std::optional<RestorePlan>> plan;
+  };
+  const Found found_;
   NodeContext context_;
   NodeFiles files_;
   AddressPublisher addresses_;
@@ -110,13 +114,21 @@ class Controller::ClusterAgent {
   RollbackGuard rollback_guard_;
   std::optional<Joiner> joiner_;
   std::unique_ptr<RegistryRestore> restore_;
-  bool following_ = false;  ///< This node is joining a group 0 that was created again.
 
-  std::atomic<bool> change_posted_{false};
-  std::atomic<bool> lives_posted_{false};
-  bool registry_state_known_ = false;
-  bool ready_ = false;
-  bool other_cluster_ = false;
+  /// How far the node is on its way into the cluster.
+  struct Progress {
+    bool following = false;  ///< It is joining a group 0 that was created again.
+    bool registry_state_known = false;
+    bool ready = false;
+    bool other_cluster = false;
+  };
+  Progress progress_;
+  /// Changes that other threads have reported and the controller's executor has not handled yet.
+  struct Posted {
+    std::atomic<bool> registry{false};
+    std::atomic<bool> boots{false};
+  };
+  Posted posted_;
 };
 
 }  // namespace multiraft::cluster

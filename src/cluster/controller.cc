@@ -9,12 +9,12 @@ namespace multiraft::cluster {
 
 Controller::Controller(state_dir::NodeIdentity& identity, registry::RegistryEngine& registry,
                        env::Environment& env, ControllerOptions options,
-                       ControllerCallbacks callbacks)
+                       ControllerListener& listener)
     : identity_(identity),
       registry_(registry),
       env_(env),
       options_(std::move(options)),
-      callbacks_(std::move(callbacks)),
+      listener_(listener),
       serial_floor_(identity.facts().serial_floor) {}
 
 Controller::~Controller() { MR_ASSERT_MSG(!live_.load(), "destroyed before it was stopped"); }
@@ -22,7 +22,7 @@ Controller::~Controller() { MR_ASSERT_MSG(!live_.load(), "destroyed before it wa
 Status Controller::attach(host::NodeHost& host) {
   MR_ASSERT(!work_);
   work_ = std::make_unique<ClusterAgent>(host, env_, identity_, registry_, serial_floor_, options_,
-                                         callbacks_);
+                                         listener_);
   if (Status status = work_->check_start(); !status) {
     work_->context().stop();
     work_->close_files();
@@ -260,12 +260,8 @@ void Controller::on_request(NodeId from, wire::Request request,
       }));
 }
 
-void Controller::on_node_down(NodeId node) {
-  if (callbacks_.on_node_down) callbacks_.on_node_down(node);
-}
+void Controller::on_node_down(NodeId node) { listener_.on_node_down(node); }
 
-void Controller::on_fatal(const Status& status) {
-  if (callbacks_.on_fatal) callbacks_.on_fatal(status);
-}
+void Controller::on_fatal(const Status& status) { listener_.on_fatal(status); }
 
 }  // namespace multiraft::cluster

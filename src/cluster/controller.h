@@ -47,35 +47,41 @@ struct ControllerOptions {
   int64_t operation_timeout_ns = 20 * env::kSecond;
   /// A voter of group 0 that is silent for this long is replaced by a live learner.
   int64_t registry_voter_patience_ns = 30 * env::kSecond;
+  /// Optional. Starts the parts of the node that must know its cluster, just before it is ready.
+  std::function<void()> before_ready;
 };
 
-/// Called on the controller's executor unless noted otherwise. They must not call stop().
-struct ControllerCallbacks {
+/// Receives the events of a node's life, on the controller's executor unless noted otherwise. The
+/// methods must not call stop(). By default they do nothing.
+class ControllerListener {
+ public:
+  virtual ~ControllerListener() = default;
+
   /// Called once: the registry contains this node, and the node's replicas exist.
-  std::function<void()> on_ready;
+  virtual void on_ready() {}
   /// Called once: the node has left the cluster, and this is saved. Exit status 0.
-  std::function<void()> on_removed;
+  virtual void on_removed() {}
   /// Like on_removed, but another state directory now has the node's id. Exit status 3.
-  std::function<void(const Status&)> on_replaced;
+  virtual void on_replaced(const Status&) {}
   /// The node is in the wrong cluster: its -join names members of another one, or it is alone and
   /// members of another one believe that it is one of them. Exit status 3.
-  std::function<void(const Status&)> on_other_cluster;
+  virtual void on_other_cluster(const Status&) {}
   /// The program does not support the version of the cluster. Exit status 3.
-  std::function<void(const Status&)> on_unsupported;
+  virtual void on_unsupported(const Status&) {}
   /// ControllerOptions::force_new_registry would be unsafe or is not needed. Exit status 3.
-  std::function<void(const Status&)> on_force_refused;
+  virtual void on_force_refused(const Status&) {}
   /// The cluster has refused the node, and asking again would not help. Exit status 4.
-  std::function<void(const Status&)> on_refused;
+  virtual void on_refused(const Status&) {}
   /// Called once: the state directory is an older copy, or its disk has lost writes, and the node's
   /// groups work without it. Its replicas must be abandoned (repair.h). The text is for the
   /// operator.
-  std::function<void(const Status&)> on_state_rollback;
+  virtual void on_state_rollback(const Status&) {}
   /// The disk failed: exit status 5, or 3 for kCorruption. Any thread.
-  std::function<void(const Status&)> on_fatal;
+  virtual void on_fatal(const Status&) {}
   /// The process of another node has ended. Any thread.
-  std::function<void(NodeId)> on_node_down;
+  virtual void on_node_down(NodeId) {}
   /// A sentence for the log. Any thread.
-  std::function<void(raft::LogLevel, std::string_view)> log;
+  virtual void log(raft::LogLevel, std::string_view) {}
 };
 
 /// Order of use: construct it, start the NodeHost with it as listener, attach(); at the end stop(),
@@ -85,7 +91,7 @@ class Controller final : public host::HostListener {
   /// All must outlive this object. `registry` is the engine that the host uses for group 0. The
   /// identity belongs to the controller from attach() until stop() returns.
   Controller(state_dir::NodeIdentity& identity, registry::RegistryEngine& registry,
-             env::Environment& env, ControllerOptions options, ControllerCallbacks callbacks);
+             env::Environment& env, ControllerOptions options, ControllerListener& listener);
   ~Controller() override;
 
   /// Starts to work. On error the process should end with status 3. Not on a worker's thread.
@@ -167,7 +173,7 @@ class Controller final : public host::HostListener {
   registry::RegistryEngine& registry_;
   env::Environment& env_;
   const ControllerOptions options_;
-  const ControllerCallbacks callbacks_;
+  ControllerListener& listener_;
   std::atomic<uint32_t> serial_floor_;  ///< See SavedIdentity::serial_floor.
   RangeStatsTable range_stats_;
   std::unique_ptr<ClusterAgent> work_;

@@ -11,7 +11,7 @@
 namespace multiraft::cluster {
 namespace {
 
-/// Of one command: a registry may know a hundred thousand groups.
+/// Groups per command: a registry may know a hundred thousand groups.
 constexpr size_t kGroupsAtOnce = 1'000;
 
 std::string list_of(const std::vector<NodeId>& nodes) {

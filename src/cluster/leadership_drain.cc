@@ -63,11 +63,12 @@ void LeadershipDrain::look() {
     return;
   }
   context_.host.list(context_.executor,
-                     context_.guard_posted(
-                         [this](const std::vector<host::ReplicaStatus>& all) { hand_over(all); }));
+                     context_.guard_posted([this](const std::vector<host::ReplicaStatus>& all) {
+                       transfer_leadership_away(all);
+                     }));
 }
 
-void LeadershipDrain::hand_over(const std::vector<host::ReplicaStatus>& replicas) {
+void LeadershipDrain::transfer_leadership_away(const std::vector<host::ReplicaStatus>& replicas) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   size_t left = 0;
   for (const host::ReplicaStatus& status : replicas) {

@@ -20,7 +20,7 @@ class LeadershipDrain {
 
  private:
   void look();
-  void hand_over(const std::vector<host::ReplicaStatus>& replicas);
+  void transfer_leadership_away(const std::vector<host::ReplicaStatus>& replicas);
   void report(NodeId node);
   void watch_others();
 

@@ -154,16 +154,17 @@ Result<AdminRequest> decode_admin_request(std::string_view bytes) {
   return request;
 }
 
-SharedBytes encode(Verdict verdict) {
+SharedBytes encode(MembershipStatus verdict) {
   const char byte = static_cast<char>(verdict);
   return SharedBytes::copy_of({&byte, 1});
 }
 
-Result<Verdict> decode_verdict(std::string_view bytes) {
-  if (bytes.size() != 1 || bytes[0] < 0 || bytes[0] > static_cast<char>(Verdict::kSuperseded)) {
+Result<MembershipStatus> decode_verdict(std::string_view bytes) {
+  if (bytes.size() != 1 || bytes[0] < 0 ||
+      bytes[0] > static_cast<char>(MembershipStatus::kSuperseded)) {
     return malformed("verdict");
   }
-  return static_cast<Verdict>(bytes[0]);
+  return static_cast<MembershipStatus>(bytes[0]);
 }
 
 SharedBytes encode(const RegistryPosition& position) {

@@ -57,7 +57,7 @@ Result<JoinAnswer> decode_join_answer(std::string_view bytes);
 
 // -- Administration. Each comment names the type of the answer.
 
-/// -> Verdict. "Is this replica still a member?"
+/// -> MembershipStatus. "Is this replica still a member?"
 struct MembershipCheck {
   GroupId group;
   ReplicaId replica;
@@ -102,7 +102,7 @@ struct ReplicasQuery {
 using AdminRequest = std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe,
                                   MembersQuery, LeaderHint, RegistryQuery, ReplicasQuery>;
 
-enum class Verdict : uint8_t {
+enum class MembershipStatus : uint8_t {
   kUnknown = 0,
   kMember = 1,
   kRemoved = 2,
@@ -131,8 +131,8 @@ struct RegistryPosition {
 SharedBytes encode(const AdminRequest& request);
 Result<AdminRequest> decode_admin_request(std::string_view bytes);
 
-SharedBytes encode(Verdict verdict);
-Result<Verdict> decode_verdict(std::string_view bytes);
+SharedBytes encode(MembershipStatus verdict);
+Result<MembershipStatus> decode_verdict(std::string_view bytes);
 SharedBytes encode(const Members& members);
 Result<Members> decode_members(std::string_view bytes);
 SharedBytes encode(const RegistryPosition& position);

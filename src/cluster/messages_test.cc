@@ -53,8 +53,9 @@ TEST(Messages, Admin_ComesBackEqual) {
     EXPECT_EQ(*decode_admin_request(encode(request)), request);
     expect_exact(encode(request), decode_admin_request);
   }
-  for (Verdict verdict : {Verdict::kUnknown, Verdict::kMember, Verdict::kRemoved,
-                          Verdict::kReplaced, Verdict::kSuperseded}) {
+  for (MembershipStatus verdict :
+       {MembershipStatus::kUnknown, MembershipStatus::kMember, MembershipStatus::kRemoved,
+        MembershipStatus::kReplaced, MembershipStatus::kSuperseded}) {
     EXPECT_EQ(*decode_verdict(encode(verdict)), verdict);
   }
   const Members members{LogIndex(4), NodeId(2), answer().nodes};
@@ -184,9 +185,9 @@ TEST(Messages, AdminBytes_AreTheDocumentedOnes) {
             "0300000000000000");
   EXPECT_EQ(*decode_registry_position(encode(position)), position);
   expect_exact(encode(position), decode_registry_position);
-  EXPECT_EQ(hex(encode(Verdict::kUnknown)), "00");
-  EXPECT_EQ(hex(encode(Verdict::kMember)), "01");
-  EXPECT_EQ(hex(encode(Verdict::kRemoved)), "02");
+  EXPECT_EQ(hex(encode(MembershipStatus::kUnknown)), "00");
+  EXPECT_EQ(hex(encode(MembershipStatus::kMember)), "01");
+  EXPECT_EQ(hex(encode(MembershipStatus::kRemoved)), "02");
   EXPECT_EQ(hex(encode_leader_known(true)), "01");
   EXPECT_EQ(hex(encode(StateDirId{1, 2})), "01000000000000000200000000000000");
 }

@@ -37,7 +37,7 @@ class RecoveryPlanTest : public ::testing::Test {
                         {},
                         {}});
   }
-  /// Of group 7 alone.
+  /// The plan for group 7 alone.
   RecoveryPlan plan(std::vector<uint64_t> lost, std::vector<uint64_t> answered) {
     const auto ids = [](const std::vector<uint64_t>& numbers) {
       std::vector<NodeId> out;

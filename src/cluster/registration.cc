@@ -13,10 +13,8 @@ bool Registration::check_version(const registry::RegistryView& view) {
   if (!options_.versions.contains(version)) {
     MR_COVERAGE("meta: the cluster's version is not supported");
     unsupported_ = true;
-    if (callbacks_.on_unsupported) {
-      callbacks_.on_unsupported(
-          {StatusCode::kUnsupported, version_conflict(context_.self, options_.versions, version)});
-    }
+    listener_.on_unsupported(
+        {StatusCode::kUnsupported, version_conflict(context_.self, options_.versions, version)});
     return false;
   }
   // An older program must refuse the state directory before it opens anything.
@@ -64,7 +62,7 @@ void Registration::bootstrap() {
   context_.propose(command, [this](const Result<registry::RegistryOutcome>& outcome) {
     bootstrapping_ = false;
     if (outcome && outcome->code == registry::RegistryCode::kInvalid) {
-      if (callbacks_.on_refused) callbacks_.on_refused(outcome->status());
+      listener_.on_refused(outcome->status());
       return;
     }
     if (!outcome) {

@@ -12,11 +12,11 @@ namespace multiraft::cluster {
 class Registration {
  public:
   Registration(NodeContext& context, NodeFiles& files, const ControllerOptions& options,
-               const ControllerCallbacks& callbacks)
+               ControllerListener& listener)
       : context_(context),
         files_(files),
         options_(options),
-        callbacks_(callbacks),
+        listener_(listener),
         bootstrap_backoff_(options.heartbeat_ns / 5, options.election_ns),
         publish_backoff_(options.heartbeat_ns, 10 * options.election_ns),
         raise_backoff_(options.heartbeat_ns, 10 * options.election_ns) {}
@@ -36,7 +36,7 @@ class Registration {
   NodeContext& context_;
   NodeFiles& files_;
   const ControllerOptions& options_;
-  const ControllerCallbacks& callbacks_;
+  ControllerListener& listener_;
   bool bootstrapping_ = false;
   bool publishing_ = false;
   bool raising_ = false;

@@ -49,10 +49,11 @@ TEST(RegistryRestored, HasTheNodesAndGroups_AndOneVoterInGroupZero) {
   EXPECT_GT(apply.view().version(), former.view().version());
   // The node has a new replica now; its old one does not count as removed from the cluster.
   EXPECT_NE(apply.replica(0, 2), other);
-  EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, other), Verdict::kSuperseded);
+  EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, other),
+            MembershipStatus::kSuperseded);
   EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, apply.replica(0, 2)),
-            Verdict::kMember);
-  EXPECT_EQ(verdict_on(apply.view(), GroupId(7), apply.replica(7, 2)), Verdict::kMember);
+            MembershipStatus::kMember);
+  EXPECT_EQ(verdict_on(apply.view(), GroupId(7), apply.replica(7, 2)), MembershipStatus::kMember);
   // It registers again to get the new one.
   const registry::RegistryOutcome again = apply(join(2));
   EXPECT_EQ(again.code, registry::RegistryCode::kOk);
@@ -65,7 +66,7 @@ TEST(RegistryRestored, ReplicaThatTheLostOnesMade_IsNotTakenForRemoved) {
   lost(create(9, {1, 2, 3}));  // The survivor does not know this group.
   Applied apply;
   apply(restore(former, 3));
-  EXPECT_EQ(verdict_on(apply.view(), GroupId(9), lost.replica(9, 2)), Verdict::kUnknown);
+  EXPECT_EQ(verdict_on(apply.view(), GroupId(9), lost.replica(9, 2)), MembershipStatus::kUnknown);
   // Earlier removals stay valid.
   Applied removed = cluster_of(3);
   const ReplicaId gone = removed.replica(7, 2);
@@ -73,7 +74,7 @@ TEST(RegistryRestored, ReplicaThatTheLostOnesMade_IsNotTakenForRemoved) {
   removed.confirm_all();
   Applied after;
   after(restore(removed, 3));
-  EXPECT_EQ(verdict_on(after.view(), GroupId(7), gone), Verdict::kRemoved);
+  EXPECT_EQ(verdict_on(after.view(), GroupId(7), gone), MembershipStatus::kRemoved);
   // No id is used twice.
   apply(create(9, {1, 2, 3}));
   EXPECT_GT(apply.replica(9, 2).serial(), lost.replica(9, 2).serial());
@@ -85,7 +86,7 @@ TEST(RegistryRestored, NodeWhoseDiskIsReplacedAfterwards_IsReplaced) {
   Applied apply;
   apply(restore(former, 3));
   ASSERT_EQ(apply(join(2, 1, 2, uuid_of(2))).code, registry::RegistryCode::kOk);
-  EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, other), Verdict::kReplaced);
+  EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, other), MembershipStatus::kReplaced);
 }
 
 TEST(RegistryRestored, SecondTime_Works) {
@@ -96,7 +97,8 @@ TEST(RegistryRestored, SecondTime_Works) {
   Applied third;
   ASSERT_EQ(third(restore(second, 1)).code, registry::RegistryCode::kOk);
   EXPECT_EQ(third.view().restorations(), 2u);
-  EXPECT_EQ(verdict_on(third.view(), registry::kRegistryGroup, of_second), Verdict::kSuperseded);
+  EXPECT_EQ(verdict_on(third.view(), registry::kRegistryGroup, of_second),
+            MembershipStatus::kSuperseded);
   EXPECT_THAT(third.voters(0), ElementsAre(1));
 }
 

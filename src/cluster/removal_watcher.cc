@@ -20,19 +20,20 @@ constexpr uint64_t kLearnerAsksEveryTicks = 5;
 
 }  // namespace
 
-Verdict verdict_on(const registry::RegistryView& view, GroupId group, ReplicaId replica) {
+MembershipStatus verdict_on(const registry::RegistryView& view, GroupId group, ReplicaId replica) {
   if (view.is_removed(group, replica)) {
     // All replicas of a registered node are above its floor: this one was on another disk.
     const registry::NodeRecord* node =
         group == registry::kRegistryGroup ? view.node(replica.node()) : nullptr;
     if (node && replica.serial() > node->serial_floor && view.precedes_restoration(replica) &&
         view.group(registry::kRegistryGroup)->member_on(node->id)) {
-      return Verdict::kSuperseded;
+      return MembershipStatus::kSuperseded;
     }
-    return node && replica.serial() <= node->serial_floor ? Verdict::kReplaced : Verdict::kRemoved;
+    return node && replica.serial() <= node->serial_floor ? MembershipStatus::kReplaced
+                                                          : MembershipStatus::kRemoved;
   }
   const registry::GroupRecord* record = view.group(group);
-  return record && record->member(replica) ? Verdict::kMember : Verdict::kUnknown;
+  return record && record->member(replica) ? MembershipStatus::kMember : MembershipStatus::kUnknown;
 }
 
 // -- This node.
@@ -134,18 +135,18 @@ void RemovalWatcher::next_question(std::shared_ptr<Inquiry> inquiry) {
 void RemovalWatcher::answered(std::shared_ptr<Inquiry> inquiry,
                               const Result<wire::Response>& response) {
   if (response && response->code == StatusCode::kOk) {
-    const Result<Verdict> verdict = decode_verdict(response->payload);
-    if (verdict && *verdict == Verdict::kSuperseded) {
+    const Result<MembershipStatus> verdict = decode_verdict(response->payload);
+    if (verdict && *verdict == MembershipStatus::kSuperseded) {
       // One such answer is enough: only an operator can have group 0 created again, and nodes that
       // have not heard of it can only repeat the old state.
       asking_.erase(inquiry->replica.value);
       if (inquiry->group == registry::kRegistryGroup) superseded_();
       return;
     }
-    if (verdict && *verdict >= Verdict::kRemoved) {
+    if (verdict && *verdict >= MembershipStatus::kRemoved) {
       ++inquiry->removed;
       inquiry->verdict = std::max(inquiry->verdict, *verdict);
-    } else if (verdict && *verdict == Verdict::kMember) {
+    } else if (verdict && *verdict == MembershipStatus::kMember) {
       ++inquiry->member;
     }
   }
@@ -159,9 +160,9 @@ void RemovalWatcher::end(const Inquiry& inquiry) {
   gone(inquiry.verdict);
 }
 
-void RemovalWatcher::gone(Verdict verdict) {
+void RemovalWatcher::gone(MembershipStatus verdict) {
   if (std::exchange(gone_, true)) return;
-  if (verdict != Verdict::kReplaced) {
+  if (verdict != MembershipStatus::kReplaced) {
     context_.log(raft::LogLevel::kInfo, "this node was removed from the cluster");
   }
   removed_(verdict);
@@ -185,7 +186,7 @@ void RemovalNotices::on_stray(GroupId group, NodeId node, ReplicaId from) {
 
 void RemovalNotices::consider(GroupId group, NodeId node, ReplicaId replica) {
   if (replica.node() != node) return;
-  if (verdict_on(*context_.view(), group, replica) >= Verdict::kRemoved) {
+  if (verdict_on(*context_.view(), group, replica) >= MembershipStatus::kRemoved) {
     send(group, node, replica);
   }
 }

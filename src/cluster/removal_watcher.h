@@ -17,7 +17,7 @@
 namespace multiraft::cluster {
 
 /// What a registry says about a replica. "Removed" is always right, even in an old view.
-Verdict verdict_on(const registry::RegistryView& view, GroupId group, ReplicaId replica);
+MembershipStatus verdict_on(const registry::RegistryView& view, GroupId group, ReplicaId replica);
 
 /// Checks whether this node is still a member of group 0. A removed member receives no messages any
 /// more, so it has to ask. On the controller's executor.
@@ -27,7 +27,7 @@ class RemovalWatcher {
   /// repeatedly. `removed`: the node has left the cluster. `replica_removed`: one of its replicas
   /// was removed from its group.
   RemovalWatcher(NodeContext& context, const AddressPublisher& addresses,
-                 std::function<void(Verdict)> removed,
+                 std::function<void(MembershipStatus)> removed,
                  std::function<void(GroupId, ReplicaId)> replica_removed,
                  std::function<void()> superseded)
       : context_(context),
@@ -55,7 +55,7 @@ class RemovalWatcher {
     size_t next = 0;
     size_t removed = 0;  ///< Number of such answers.
     size_t member = 0;
-    Verdict verdict = Verdict::kUnknown;
+    MembershipStatus verdict = MembershipStatus::kUnknown;
   };
 
   void ask();
@@ -63,11 +63,11 @@ class RemovalWatcher {
   void next_question(std::shared_ptr<Inquiry> inquiry);
   void answered(std::shared_ptr<Inquiry> inquiry, const Result<wire::Response>& response);
   void end(const Inquiry& inquiry);
-  void gone(Verdict verdict);
+  void gone(MembershipStatus verdict);
 
   NodeContext& context_;
   const AddressPublisher& addresses_;
-  const std::function<void(Verdict)> removed_;
+  const std::function<void(MembershipStatus)> removed_;
   const std::function<void(GroupId, ReplicaId)> replica_removed_;
   const std::function<void()> superseded_;
   env::MonotonicTime leader_seen_;

@@ -65,7 +65,7 @@ class ReplicaReconciler {
   void set_wanted(GroupId group, Local& local, ReplicaId wanted);
   bool awaits_birth(Local& local, const registry::GroupRecord& record);
   void create(GroupId group, Local& local, const registry::RegistryView& view);
-  /// Of a group that is recovered: the replica here is replaced by one that goes on with its state.
+  /// Replaces the replica of a recovered group by one that continues with its state.
   void take_over(GroupId group, Local& local);
   void created(GroupId group, ReplicaId replica, const Status& status);
   void destroy_doomed();

@@ -21,7 +21,7 @@ struct ReplicaReport {
   std::vector<ReplicaId> learners;
   Term last_term;  ///< Of the last entry in its log.
   LogIndex last_index;
-  /// Of a range: its borders as in the replica's state. Version 0: not known.
+  /// The borders of a range, as in the replica's state. Version 0: not known.
   uint64_t version = 0;
   std::string start;
   std::string end;
@@ -52,10 +52,10 @@ struct ReplicaReports {
   friend bool operator==(const ReplicaReports&, const ReplicaReports&) = default;
 };
 
-/// Of this node's replicas, but for group 0's, from group `from` on.
+/// Reports this node's replicas, except that of group 0, from group `from` on.
 void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaReports)> done);
 
-/// Of all of these nodes, which may include this one. `done`, on the controller's executor, gets
+/// Asks all of these nodes, which may include this one. `done`, on the controller's executor, gets
 /// the nodes that answered to the end, ascending, with what they reported.
 void collect_reports(NodeContext& context, std::vector<NodeId> nodes,
                      Callback<void(std::vector<NodeId>, std::vector<ReplicaReport>)> done);

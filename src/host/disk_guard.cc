@@ -149,9 +149,9 @@ void DiskGuard::keep_reserve() {
     reserve_held_ = false;
     return;
   }
-  const uint64_t room = free_bytes_;
+  const uint64_t space = free_bytes_;
   if (reserve_held_ || state_ != DiskState::kOk || thresholds_.reserve_bytes == 0 ||
-      room < thresholds_.ok_bytes + thresholds_.reserve_bytes) {
+      space < thresholds_.ok_bytes + thresholds_.reserve_bytes) {
     return;
   }
   auto file = fs.open(reserve_path_, env::OpenMode::kCreate);
@@ -191,7 +191,7 @@ std::string DiskGuard::describe() const {
          " and accepted again from " + mebibytes(thresholds_.ok_bytes) + " on";
 }
 
-Status DiskGuard::spare_room() const {
+Status DiskGuard::check_headroom() const {
   const auto space = env_.file_system().space(state_dir_);
   if (space && space->total_files > 0 && 2 * space->free_files < thresholds_.low_files) {
     return Status(StatusCode::kNoSpace,
@@ -204,7 +204,7 @@ Status DiskGuard::spare_room() const {
                     " of free disk space left in " + state_dir_ + ", which its logs need");
 }
 
-Status DiskGuard::refusal() const {
+Status DiskGuard::no_space_status() const {
   return Status(
       StatusCode::kNoSpace,
       describe() +

@@ -86,9 +86,9 @@ class DiskGuard {
   std::optional<uint64_t> free_files() const;
   /// kNoSpace if only logs and compactions may still use space. Looks at the disk right now, since
   /// the caller may fill it faster than the guard polls.
-  Status spare_room() const;
+  Status check_headroom() const;
   /// The kNoSpace error for a client whose write is refused.
-  Status refusal() const;
+  Status no_space_status() const;
 
  private:
   void poll();

@@ -96,8 +96,8 @@ TEST_F(DiskGuardTest, Disk_FillsAndEmpties_RefusesAndHealsByItself) {
   EXPECT_EQ(guard_->state(), DiskState::kLow);
   EXPECT_TRUE(has_reserve());
   EXPECT_GT(reclaims_, 1);
-  EXPECT_EQ(guard_->refusal().code(), StatusCode::kNoSpace);
-  EXPECT_NE(guard_->refusal().message().find("node 3"), std::string::npos);
+  EXPECT_EQ(guard_->no_space_status().code(), StatusCode::kNoSpace);
+  EXPECT_NE(guard_->no_space_status().message().find("node 3"), std::string::npos);
   ASSERT_TRUE(fs().remove("filler"));
   fill(kTotal - t.reserve_bytes - t.critical_bytes + limits::kMiB);
   run();
@@ -116,12 +116,12 @@ TEST_F(DiskGuardTest, Files_RunOut_RefusesAndHealsByItself) {
   run();
   EXPECT_EQ(guard_->state(), DiskState::kLow);
   EXPECT_EQ(guard_->free_files(), 3u);
-  EXPECT_NE(guard_->refusal().message().find("3 more files (inodes)"), std::string::npos);
-  EXPECT_EQ(guard_->spare_room().code(), StatusCode::kNoSpace);
+  EXPECT_NE(guard_->no_space_status().message().find("3 more files (inodes)"), std::string::npos);
+  EXPECT_EQ(guard_->check_headroom().code(), StatusCode::kNoSpace);
   env_.disk().report_free_files(1'000);
   run();
   EXPECT_EQ(guard_->state(), DiskState::kOk);
-  EXPECT_TRUE(guard_->spare_room().is_ok());
+  EXPECT_TRUE(guard_->check_headroom().is_ok());
 }
 
 TEST_F(DiskGuardTest, StateDirectory_Vanishes_IsToldOnce) {
@@ -134,14 +134,14 @@ TEST_F(DiskGuardTest, StateDirectory_Vanishes_IsToldOnce) {
 
 TEST_F(DiskGuardTest, SpareRoom_GoesBeforeTheLogsRoom) {
   const DiskThresholds t = DiskThresholds::of(kTotal, kSegment);
-  EXPECT_TRUE(guard_->spare_room().is_ok());
+  EXPECT_TRUE(guard_->check_headroom().is_ok());
   fill(kTotal - t.reserve_bytes - t.low_bytes + 4096);
   run();
   EXPECT_TRUE(guard_->low());
-  EXPECT_TRUE(guard_->spare_room().is_ok()) << "what arrives may still make the state smaller";
+  EXPECT_TRUE(guard_->check_headroom().is_ok()) << "what arrives may still make the state smaller";
   fill(kTotal - t.critical_bytes + 4096);
   run();
-  EXPECT_EQ(guard_->spare_room().code(), StatusCode::kNoSpace);
+  EXPECT_EQ(guard_->check_headroom().code(), StatusCode::kNoSpace);
 }
 
 }  // namespace

@@ -22,12 +22,12 @@ bool is_refusal(const Status& status) {
 EngineLane::EngineLane(StateMachineEngine& engine, const Options& options)
     : engine_(engine),
       options_(options),
-      retry_ns_(options.retry_min_ns),
+      retries_(options.retry_min_ns, options.retry_max_ns),
       stall_(options.stall_ns) {}
 
 void EngineLane::add(Replica& group) {
-  if (group.waiting_to_apply || group.applying) return;
-  group.waiting_to_apply = true;
+  if (group.scheduling.waiting_to_apply || group.scheduling.applying) return;
+  group.scheduling.waiting_to_apply = true;
   waiting_.push_back(&group);
 }
 
@@ -62,8 +62,8 @@ size_t EngineLane::apply_piece(size_t bytes_max) {
   size_t taken = 0;
   for (; taken < waiting_.size() && bytes_left > 0; ++taken) {
     Replica* group = waiting_[taken];
-    group->waiting_to_apply = false;
-    group->applying = true;
+    group->scheduling.waiting_to_apply = false;
+    group->scheduling.applying = true;
     applied_.push_back(group);
     group->apply(bytes_left);
   }
@@ -78,11 +78,10 @@ Status EngineLane::commit(env::MonotonicTime now) {
     MR_COVERAGE("engine refused a batch");
     if (!refused_since_) {
       refused_since_ = now;
-      retry_ns_ = options_.retry_min_ns;
+      retries_.reset();
     }
     refusal_ = std::move(status);
-    retry_at_ = now + retry_ns_;
-    retry_ns_ = std::min(2 * retry_ns_, options_.retry_max_ns);
+    retry_at_ = now + retries_.next_ns();
     return Status::ok();
   }
   MR_RETURN_IF_ERROR(status);
@@ -98,7 +97,7 @@ Status EngineLane::commit(env::MonotonicTime now) {
 
 void EngineLane::finish() {
   finishing_ = std::exchange(applied_, {});
-  for (Replica* group : finishing_) group->applying = false;
+  for (Replica* group : finishing_) group->scheduling.applying = false;
   // Callbacks may destroy replicas of this list.
   for (size_t i = 0; i < finishing_.size(); ++i) {  // NOLINT(modernize-loop-convert)
     if (finishing_[i] != nullptr) finishing_[i]->finish_apply();

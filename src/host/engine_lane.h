@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "base/backoff.h"
 #include "env/clock.h"
 #include "host/disk_stall_detector.h"
 #include "multiraft/state_machine.h"
@@ -93,7 +94,7 @@ class EngineLane {
   bool resumed_ = false;
   std::optional<env::MonotonicTime> refused_since_;
   env::MonotonicTime retry_at_;
-  int64_t retry_ns_ = 0;
+  Backoff retries_;
   Status refusal_;
   DiskStallDetector stall_;
 };

@@ -27,9 +27,9 @@ void FormerStates::drop(GroupId group) {
 }
 
 Callback<void(Status)> FormerStates::when_dropped(GroupId group) {
-  return [this, &executor = executor_, alive = alive_, group](Status status) {
-    executor.post([this, alive, group, status = std::move(status)] {
-      if (*alive) dropped(group, status);
+  return [this, &executor = executor_, watch = lifetime_.watch(), group](Status status) {
+    executor.post([this, watch, group, status = std::move(status)] {
+      if (!watch.ended()) dropped(group, status);
     });
   };
 }
@@ -54,9 +54,10 @@ void FormerStates::dropped(GroupId group, const Status& status) {
             ": the data of a removed replica cannot be deleted yet; the node tries again: " +
             status.message());
   }
-  executor_.run_at(env_.clock().now() + options_.heartbeat_ns, [this, alive = alive_, group] {
-    if (*alive && has(group)) drop(group);
-  });
+  executor_.run_at(env_.clock().now() + options_.heartbeat_ns,
+                   [this, watch = lifetime_.watch(), group] {
+                     if (!watch.ended() && has(group)) drop(group);
+                   });
 }
 
 void FormerStates::fail_all(const Status& status) {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/task.h"
 #include "env/env.h"
 #include "host/listener.h"
@@ -31,7 +32,6 @@ class FormerStates {
         executor_(executor),
         listener_(listener),
         fatal_(std::move(fatal)) {}
-  ~FormerStates() { *alive_ = false; }
   FormerStates(const FormerStates&) = delete;
   FormerStates& operator=(const FormerStates&) = delete;
 
@@ -71,7 +71,7 @@ class FormerStates {
   HostListener& listener_;
   Callback<void(const Status&)> fatal_;
   std::map<GroupId, State> states_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace multiraft::host

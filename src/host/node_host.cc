@@ -1,3 +1,6 @@
+// This file is long because NodeHost has many methods. Most of them only pass a request to the
+// worker of its group.
+
 #include "host/node_host.h"
 
 #include <algorithm>
@@ -175,7 +178,7 @@ void NodeHostImpl::find_leftovers() {
 void NodeHostImpl::make_disk_guard() {
   DiskGuard::Hooks hooks;
   hooks.changed = [this](DiskState state, const std::string& text) { disk_changed(state, text); };
-  hooks.reclaim = options_.reclaim;
+  hooks.reclaim = options_.reclaim_space;
   hooks.lost = [this](const Status& status) { listener_.on_fatal(status); };
   disk_ = std::make_unique<DiskGuard>(env_, options_.state_dir, options_.log_segment_bytes,
                                       options_.identity.node, std::move(hooks));
@@ -188,7 +191,7 @@ void NodeHostImpl::disk_changed(DiskState state, const std::string& text) {
   if (disk_is_ok_ || !was_ok) return;
   // Other nodes may have space. Done once: if the next leader has none either, it does the same.
   for (auto& worker : workers_) {
-    worker->executor().post([&worker = *worker] { (void)worker.hand_over(); });
+    worker->executor().post([&worker = *worker] { (void)worker.transfer_leadership_away(); });
   }
 }
 
@@ -222,7 +225,7 @@ void NodeHostImpl::make_snapshot_store() {
       taken(worker.snapshot_arrived(header, std::move(writer)));
     });
   };
-  hooks.room = [this] { return disk_->spare_room(); };
+  hooks.check_headroom = [this] { return disk_->check_headroom(); };
   snapshots_ = std::make_unique<SnapshotStore>(env_.file_system(), options_.state_dir + "/snap",
                                                *snapshot_executor_, std::move(hooks));
 }
@@ -317,9 +320,10 @@ void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& repl
   if (command.empty() || command.size() > limits::kProposalBytesMax) {
     return refuse({StatusCode::kTooLarge, "the command is empty or larger than a proposal may be"});
   }
-  if (disk_->low() && options_.grows && options_.grows(group, command.view())) {
+  if (disk_->low() && options_.increases_state_size &&
+      options_.increases_state_size(group, command.view())) {
     MR_COVERAGE("write refused over a full disk");
-    return refuse(disk_->refusal());
+    return refuse(disk_->no_space_status());
   }
   // The command stays in memory for long, so it must not keep a large receive buffer alive.
   command = std::move(command).trimmed();
@@ -485,7 +489,7 @@ void NodeHostImpl::check_drained(env::MonotonicTime deadline,
   auto missing = std::make_shared<std::atomic<size_t>>(workers_.size());
   for (auto& worker : workers_) {
     worker->executor().post([this, &worker = *worker, busy, missing, deadline, done] {
-      busy->fetch_add(worker.hand_over());
+      busy->fetch_add(worker.transfer_leadership_away());
       if (missing->fetch_sub(1) > 1) return;
       if (busy->load() == 0 || env_.clock().now() >= deadline) {
         (*done)();

@@ -55,10 +55,10 @@ struct HostOptions {
   std::function<bool(ReplicaId)> was_destroyed;
   /// Whether a client's command makes the state grow; such commands are refused while the disk is
   /// nearly full. Null: none does. Any thread.
-  std::function<bool(GroupId, std::string_view command)> grows;
+  std::function<bool(GroupId, std::string_view command)> increases_state_size;
   /// Frees disk space. Called repeatedly while space is low, on a thread of its own; may take long.
   /// May be null.
-  std::function<void()> reclaim;
+  std::function<void()> reclaim_space;
 };
 
 }  // namespace multiraft::host

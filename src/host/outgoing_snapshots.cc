@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "base/coverage.h"
-#include "host/backoff.h"
 
 namespace multiraft::host {
 namespace {
@@ -60,7 +60,7 @@ std::optional<int64_t> OutgoingSnapshots::failed(uint64_t stream, StatusCode why
   const int64_t first_ns = why == StatusCode::kNoSpace ? kNoSpacePauseNs
                            : failures == 0             ? 0
                                                        : heartbeat_ns;
-  return doubled(first_ns, failures, kPauseMaxNs);
+  return Backoff(first_ns, kPauseMaxNs).after_ns(failures);
 }
 
 bool OutgoingSnapshots::in_flight_to(ReplicaId to) const {

@@ -28,7 +28,7 @@ Replica::Replica(ReplicaContext& services, log::GroupLog& log,
       log_cutter_(services, log, *state_machine_, outgoing_) {}
 
 Replica::~Replica() {
-  if (stop_.code() == StatusCode::kUnsupported) services_.count_to_upgrade(-1);
+  if (stop_.why.code() == StatusCode::kUnsupported) services_.count_to_upgrade(-1);
 }
 
 ReplicaStatus Replica::status() const {
@@ -40,7 +40,7 @@ ReplicaStatus Replica::status() const {
   if (const auto term = log_.term(log_.last_index())) status.last_term = *term;
   status.log_bytes = log_.bytes();
   status.change_pending = core_->pending_conf_change();
-  status.stopped = stop_.message();
+  status.stopped = stop_.why.message();
   return status;
 }
 
@@ -54,11 +54,11 @@ Result<std::vector<raft::Entry>> Replica::unapplied_entries() const {
 }
 
 bool Replica::idle() const {
-  return writes_.size() == 0 && !has_apply() && !applying && !install_.under_way() &&
+  return writes_.size() == 0 && !has_apply() && !scheduling.applying && !install_.under_way() &&
          appends_.idle();
 }
 
-bool Replica::hand_over() {
+bool Replica::transfer_leadership_away() {
   if (core_->role() != raft::Role::kLeader) return idle();
   const raft::RaftStatus status = core_->status();
   if (status.transfer_target != raft::kNoReplica) return false;
@@ -110,7 +110,7 @@ void Replica::tick() {
   core_->tick();
   // Most of ten thousand groups have nobody waiting.
   if (busy() || !reads_.empty()) expire(now);
-  if (!stalled) yielded_ = false;
+  if (!stalled) announced_.yielded = false;
   if (!services_.disk_stalled()) save_commit();
   if (core_->has_ready() || writes_.waiting() || reads_.gathering()) services_.activate(*this);
 }
@@ -128,11 +128,11 @@ bool Replica::only_voter() const {
 void Replica::handle_disk_stall() {
   // The only voter of a group keeps its leadership and goes on serving reads.
   if (core_->role() == raft::Role::kLeader && !only_voter()) {
-    if (!yielded_) {
+    if (!announced_.yielded) {
       // The member that has the whole log campaigns at once, without an election timeout.
       MR_COVERAGE("leadership offered over a stalled disk");
-      yielded_ = true;
-      (void)hand_over();
+      announced_.yielded = true;
+      (void)transfer_leadership_away();
     } else {
       MR_COVERAGE("leader stepped down over a stalled disk");
       core_->step_down();
@@ -248,7 +248,7 @@ void Replica::begin_turn() {
 }
 
 void Replica::process_ready() {
-  if (starting_over_) return;
+  if (restarting_) return;
   // While the engine refuses batches, or its disk is read, entries taken out of the core would pile
   // up here without a common limit.
   core_->hold_applying((stopped() && !retirement_) || to_apply_.reading() ||
@@ -263,17 +263,17 @@ void Replica::process_ready() {
     if (ready.append) handle_append(std::move(*ready.append));
     if (ready.apply) to_apply_.add(std::move(*ready.apply));
   }
-  if (core_->term() != announced_term_ && !retirement_) handle_soft_state(soft_state_);
+  if (core_->term() != announced_.term && !retirement_) handle_soft_state(announced_.state);
   note_uncommitted();
-  if (!announcing_ && core_->commit_is_news()) announce_commit_soon();
+  if (!announced_.commit_soon && core_->commit_is_news()) announce_commit_soon();
   if (core_->has_ready()) services_.activate(*this);
 }
 
 /// Soon tells followers the new commit index, unless the next append has done so by then.
 void Replica::announce_commit_soon() {
-  announcing_ = true;
+  announced_.commit_soon = true;
   services_.run_later(id(), replica(), kCommitNewsNs, [](Replica& self) {
-    self.announcing_ = false;
+    self.announced_.commit_soon = false;
     if (self.silent()) return;
     self.core_->announce_commit();
     self.services_.activate(self);
@@ -281,9 +281,9 @@ void Replica::announce_commit_soon() {
 }
 
 void Replica::handle_soft_state(const raft::SoftState& state) {
-  const ReplicaId leader_before = std::exchange(soft_state_, state).leader;
+  const ReplicaId leader_before = std::exchange(announced_.state, state).leader;
   services_.leadership_changed(*this, leader_before);
-  announced_term_ = core_->term();
+  announced_.term = core_->term();
   if (state.leader != leader_before) write_pace_.begin(services_.now());
   if (conf_change_ && state.role != raft::Role::kLeader && conf_change_->term != core_->term()) {
     // Now another leader decides whether the entry survives.
@@ -292,7 +292,7 @@ void Replica::handle_soft_state(const raft::SoftState& state) {
     change.done(
         Status(StatusCode::kUnknownOutcome, "leadership was lost before the change was committed"));
   }
-  services_.listener().on_leadership(id(), state, announced_term_);
+  services_.listener().on_leadership(id(), state, announced_.term);
   if (state.leader != raft::kNoReplica && (writes_.waiting() || reads_.gathering())) {
     services_.activate(*this);
   }

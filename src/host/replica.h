@@ -42,7 +42,7 @@ class Replica {
                                                 LogIndex saved);
   /// Replaces a replica that cannot install the snapshot its core has accepted by one that starts
   /// from what is on disk, as after a restart of the process. Requests that wait in `stuck` fail.
-  static Result<std::unique_ptr<Replica>> start_over(std::unique_ptr<Replica> stuck);
+  static Result<std::unique_ptr<Replica>> restart_from_disk(std::unique_ptr<Replica> stuck);
   ~Replica();
 
   GroupId id() const { return log_.group(); }
@@ -53,7 +53,7 @@ class Replica {
   Result<std::vector<raft::Entry>> unapplied_entries() const;
   /// True if this replica serves nobody any more: it received an impossible message, or reached a
   /// command that this program does not know.
-  bool stopped() const { return !stop_.is_ok(); }
+  bool stopped() const { return !stop_.why.is_ok(); }
 
   // -- Input.
   void step(raft::Message message);
@@ -84,7 +84,7 @@ class Replica {
   /// True if clients are waiting for it.
   bool busy() const;
   /// The leader that was last reported to the worker.
-  ReplicaId known_leader() const { return soft_state_.leader; }
+  ReplicaId known_leader() const { return announced_.state.leader; }
   /// True for a new member that has no configuration yet and waits for its first snapshot.
   bool unfilled() const { return core_->conf_state().empty(); }
   LogTail log_tail() const { return log_cutter_.tail(); }
@@ -132,20 +132,23 @@ class Replica {
   /// True if nothing is in progress.
   bool idle() const;
   /// True while a replica that was split off on this node does not take part in its group yet.
-  bool dividing() const { return !births_.empty(); }
+  bool dividing() const { return !births_.pending.empty(); }
   /// The replica that was split off has started.
   void birth_done(GroupId offspring);
   /// True if no callback of the log is pending, which might reach a successor of this replica.
   bool all_durable() const { return appends_.all_durable(); }
   /// For a node that stops: transfers leadership to the member that has caught up furthest. True
   /// once this replica is idle and not the leader, or if no member can take over.
-  bool hand_over();
+  bool transfer_leadership_away();
 
-  /// Its place in the lists of its worker and its lane.
-  bool active = false;            ///< To be visited in the next turn.
-  bool waiting_to_apply = false;  ///< Has entries to apply.
-  bool applying = false;          ///< Has effects that the engine has not committed.
-  EngineLane* lane = nullptr;     ///< The lane of its engine; null in some tests.
+  /// Its place in the lists of its worker and its lane, which maintain these fields.
+  struct Scheduling {
+    bool active = false;            ///< To be visited in the next turn.
+    bool waiting_to_apply = false;  ///< Has entries to apply.
+    bool applying = false;          ///< Has effects that the engine has not committed.
+  };
+  Scheduling scheduling;
+  EngineLane* lane = nullptr;  ///< The lane of its engine; null in some tests.
 
  private:
   struct PendingConfChange {
@@ -173,8 +176,8 @@ class Replica {
   void stop_before(const raft::Entry& entry, const Status& why);
   void tick_stopped();
   /// True if it ignores all messages and sends none.
-  bool silent() const { return stopped() && !handing_over_; }
-  const Status& stop_status() const { return stop_; }
+  bool silent() const { return stopped() && !stop_.handing_over; }
+  const Status& stop_status() const { return stop_.why; }
   bool refuse_if_stopped(PendingWrite& write);
   Status admit_backlog(size_t bytes);
   /// Fails all requests except writes that are applied but not committed to the engine.
@@ -205,7 +208,7 @@ class Replica {
   void install(std::shared_ptr<raft::StorageAppend> append);
   void replace_state(std::shared_ptr<raft::StorageAppend> append);
   void finish_install(const std::shared_ptr<raft::StorageAppend>& append, const Status& status);
-  void start_over_when_durable();
+  void restart_from_disk_when_durable();
   void abort_install(const raft::Snapshot& snapshot, const Status& why);
 
   void apply_entries(std::span<const raft::Entry> entries);
@@ -228,7 +231,9 @@ class Replica {
   void handle_disk_stall();
   bool only_voter() const;
   /// True if the log may be cut now.
-  bool may_cut() const { return !install_.under_way() && !applying && !dividing() && !retirement_; }
+  bool may_cut() const {
+    return !install_.under_way() && !scheduling.applying && !dividing() && !retirement_;
+  }
   std::string no_leader_text() const;
 
   ReplicaContext& services_;
@@ -238,10 +243,12 @@ class Replica {
   std::unique_ptr<ReplicaLease> lease_;  ///< Null unless HostOptions::leases is set.
   CoreLogger<ReplicaContext> core_logger_;
   std::unique_ptr<raft::Raft> core_;
-  /// Why this replica serves nobody any more; ok if it does. kUnsupported: upgrade the node.
-  Status stop_;
-  bool announcing_ = false;    ///< Members will soon hear the new commit index.
-  bool handing_over_ = false;  ///< Stopped while leading: leads on until another takes over.
+  struct Stop {
+    /// Why this replica serves nobody any more; ok if it does. kUnsupported: upgrade the node.
+    Status why;
+    bool handing_over = false;  ///< Stopped while leading: leads on until another takes over.
+  };
+  Stop stop_;
   struct Retirement {
     /// Where to move the state, with the term there; index 0: nowhere.
     LogIndex skip_to;
@@ -249,8 +256,14 @@ class Replica {
   };
   std::optional<Retirement> retirement_;
 
-  raft::SoftState soft_state_;
-  Term announced_term_;
+  /// What others have heard from this replica, or will hear soon.
+  struct Announced {
+    raft::SoftState state;  ///< To the listener, with the term.
+    Term term;
+    bool commit_soon = false;  ///< The members will soon hear the new commit index.
+    bool yielded = false;      ///< During a disk stall: leadership was offered to another member.
+  };
+  Announced announced_;
 
   std::shared_ptr<Admission::Account> account_;
   WritePace write_pace_;  ///< For writes that were proposed here.
@@ -268,15 +281,17 @@ class Replica {
     std::vector<ApplyResult> results;
   };
   Batch batch_;  ///< For apply_entries(); a member to reuse its memory.
-  std::vector<PendingBirth> births_;
-  int looks_ = 0;             ///< How often the oldest birth was checked for durability.
-  bool looks_again_ = false;  ///< Another check is scheduled.
+  struct Births {
+    std::vector<PendingBirth> pending;
+    int checks = 0;  ///< How often the oldest birth was checked for durability.
+    bool check_scheduled = false;
+  };
+  Births births_;
 
   SnapshotInstall install_;
-  bool starting_over_ = false;  ///< A successor will replace it: it must do nothing more.
+  bool restarting_ = false;  ///< A successor will replace it: it must do nothing more.
   OutgoingSnapshots outgoing_;
   LogCutter log_cutter_;
-  bool yielded_ = false;  ///< During a disk stall: leadership was offered to another.
 };
 
 }  // namespace multiraft::host

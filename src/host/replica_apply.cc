@@ -146,7 +146,7 @@ void Replica::finish_apply() {
 
 void Replica::read(ReadMode mode, PendingRead read) {
   if (stopped()) {
-    fail_read(std::move(read), stop_.code(), stop_.message());
+    fail_read(std::move(read), stop_.why.code(), stop_.why.message());
     return;
   }
   // This replica waits for its first snapshot: only other nodes can serve the read. Group 0 has
@@ -189,7 +189,7 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   std::vector<PendingRead> reads = reads_.confirmed(state.id);
   if (reads.empty()) return;
   if (reads_.gathering()) services_.activate(*this);
-  if (!applying && state.index <= state_machine_->applied_index()) {
+  if (!scheduling.applying && state.index <= state_machine_->applied_index()) {
     for (PendingRead& read : reads) serve(std::move(read));
   } else if (stall_lasts()) {
     fail_reads(std::move(reads), Status(StatusCode::kUnavailable, stall_status().message()));

@@ -52,7 +52,7 @@ TEST_F(GroupChecksumTest, EntryThatChangedBeforeItIsApplied_IsNotApplied) {
   }
   flip_bit(command);
   size_t bytes_left = SIZE_MAX;
-  group_->applying = true;
+  group_->scheduling.applying = true;
   group_->apply(bytes_left);
   EXPECT_EQ(services_->failure.code(), StatusCode::kCorruption);
   EXPECT_THAT(services_->failure.message(), HasSubstr("before it was applied"));

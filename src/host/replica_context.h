@@ -89,8 +89,8 @@ class ReplicaContext {
   /// Then calls `done`. After an error the previous state is intact.
   virtual void install_received(Replica& group, std::unique_ptr<SnapshotWriter> writer,
                                 Callback<void(Replica&, const Status&)> done) = 0;
-  /// Soon replaces this replica by the result of Replica::start_over().
-  virtual void start_over(Replica& group) = 0;
+  /// Soon replaces this replica by the result of Replica::restart_from_disk().
+  virtual void restart_from_disk(Replica& group) = 0;
 
   /// This replica has stopped; see Replica::stopped().
   virtual void note_stopped(const Replica& group) = 0;

@@ -12,13 +12,14 @@ namespace multiraft::host {
 
 Status Replica::retire(ReplicaId successor) {
   if (retirement_) return Status::ok();
-  if (stop_.code() == StatusCode::kUnsupported) return stop_;
+  if (stop_.why.code() == StatusCode::kUnsupported) return stop_.why;
   MR_COVERAGE("replica retires for its successor");
   retirement_.emplace();
-  stop_ = Status(StatusCode::kUnavailable,
-                 "group " + to_string(id()) + " is being recovered after the loss of its majority");
+  stop_.why =
+      Status(StatusCode::kUnavailable,
+             "group " + to_string(id()) + " is being recovered after the loss of its majority");
   core_->set_electable(false);
-  fail_all(stop_);
+  fail_all(stop_.why);
   // The lost members may have committed entries that are in this log, without this replica having
   // heard of it. Nobody can tell them from the others, so all entries count as committed: the core
   // hears that from its successor, as from a leader of the next term.
@@ -36,7 +37,7 @@ Status Replica::retire(ReplicaId successor) {
 
 bool Replica::retired() const {
   const LogIndex applied = std::max(state_machine_->applied_index(), log_.log_start().index);
-  return retirement_ && applied >= core_->last_index() && !applying && !has_apply() &&
+  return retirement_ && applied >= core_->last_index() && !scheduling.applying && !has_apply() &&
          !dividing() && !install_.under_way() && appends_.all_durable();
 }
 

@@ -25,7 +25,7 @@ Result<std::unique_ptr<Replica>> Replica::start(ReplicaContext& services, log::G
   return group;
 }
 
-Result<std::unique_ptr<Replica>> Replica::start_over(std::unique_ptr<Replica> stuck) {
+Result<std::unique_ptr<Replica>> Replica::restart_from_disk(std::unique_ptr<Replica> stuck) {
   // The announcement was the last append and everything is durable. So no callback of the log is
   // pending that could reach the new replica.
   MR_ASSERT(stuck->install_.under_way() && stuck->appends_.all_durable());
@@ -132,8 +132,8 @@ Status Replica::recover_configuration(LogIndex applied) {
 Result<std::shared_ptr<const raft::Snapshot>> Replica::offer_snapshot() {
   const LogIndex applied = state_machine_->applied_index();
   // Effects that the engine has not committed yet cannot be part of a consistent view.
-  if (applying || has_apply() || install_.under_way() || applied < log_.log_start().index ||
-      applied == LogIndex{} || !services_.may_send_snapshot()) {
+  if (scheduling.applying || has_apply() || install_.under_way() ||
+      applied < log_.log_start().index || applied == LogIndex{} || !services_.may_send_snapshot()) {
     return Status(StatusCode::kUnavailable, "no snapshot can be taken right now");
   }
   auto snapshot = std::make_shared<raft::Snapshot>();
@@ -164,7 +164,7 @@ void Replica::snapshot_sent(ReplicaId to, uint64_t stream, const Status& status)
 // -- Installing.
 
 Status Replica::judge_snapshot(Term term, const raft::Snapshot& snapshot) const {
-  if (stopped()) return stop_;
+  if (stopped()) return stop_.why;
   if (term < core_->term()) {
     MR_COVERAGE("snapshot of a leader whose term is over");
     return {StatusCode::kConflict, "the term of the snapshot's leader is over"};
@@ -209,7 +209,7 @@ void Replica::install(std::shared_ptr<raft::StorageAppend> append) {
 
 void Replica::replace_state(std::shared_ptr<raft::StorageAppend> append) {
   // Apply older entries first: a split among them creates a replica that must not get lost.
-  if (applying || has_apply() || dividing()) {
+  if (scheduling.applying || has_apply() || dividing()) {
     services_.run_later(id(), replica(), services_.options().heartbeat_ns / 10,
                         [append](Replica& group) { group.replace_state(append); });
     return;
@@ -258,20 +258,20 @@ void Replica::abort_install(const raft::Snapshot& snapshot, const Status& why) {
       " to install the snapshot at index " + to_string(snapshot.index) +
       "; it was dropped, and another one is accepted in " + std::to_string(wait_ns / env::kSecond) +
       " s: " + why.message());
-  start_over_when_durable();
+  restart_from_disk_when_durable();
 }
 
-void Replica::start_over_when_durable() {
+void Replica::restart_from_disk_when_durable() {
   // A vote may still be on its way to the disk. Its callback would reach the new replica, which
   // numbers its appends from 1 again.
   if (appends_.all_durable()) {
-    starting_over_ = true;
-    services_.start_over(*this);
+    restarting_ = true;
+    services_.restart_from_disk(*this);
     return;
   }
   MR_COVERAGE("starting over waits for a vote");
   services_.run_later(id(), replica(), services_.options().heartbeat_ns / 10,
-                      [](Replica& group) { group.start_over_when_durable(); });
+                      [](Replica& group) { group.restart_from_disk_when_durable(); });
 }
 
 }  // namespace multiraft::host

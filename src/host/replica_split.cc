@@ -44,7 +44,7 @@ ApplyResult Replica::apply_split(const raft::Entry& entry, Offspring offspring) 
     services_.nursery().abandon(group);
     return result;
   }
-  births_.push_back({{newborn, std::move(offspring)}, entry.index, false});
+  births_.pending.push_back({{newborn, std::move(offspring)}, entry.index, false});
   return result;
 }
 
@@ -55,7 +55,7 @@ void Replica::deliver_births() {
   const bool in_memory = state_machine_->in_memory();
   const LogIndex durable = in_memory ? LogIndex{} : state_machine_->durable_index();
   bool waiting = false;
-  for (PendingBirth& pending : births_) {
+  for (PendingBirth& pending : births_.pending) {
     if (pending.delivered) continue;
     // An in-memory state saves that of the offspring first; until then the parent is not saved.
     if (!in_memory && pending.index > durable) {
@@ -65,18 +65,18 @@ void Replica::deliver_births() {
     pending.delivered = true;
     services_.make_offspring(*this, pending.birth, core_->role() == raft::Role::kLeader);
   }
-  if (!waiting || std::exchange(looks_again_, true)) return;
-  if (looks_++ % kLooksPerFlush == 0) services_.options().engine(id()).request_flush();
+  if (!waiting || std::exchange(births_.check_scheduled, true)) return;
+  if (births_.checks++ % kLooksPerFlush == 0) services_.options().engine(id()).request_flush();
   services_.run_later(id(), replica(), kLookNs, [](Replica& self) {
-    self.looks_again_ = false;
+    self.births_.check_scheduled = false;
     self.deliver_births();
   });
 }
 
 void Replica::birth_done(GroupId group) {
-  std::erase_if(births_,
+  std::erase_if(births_.pending,
                 [&](const PendingBirth& pending) { return pending.birth.group.group == group; });
-  if (births_.empty()) looks_ = 0;
+  if (births_.pending.empty()) births_.checks = 0;
 }
 
 }  // namespace multiraft::host

@@ -55,7 +55,7 @@ bool Replica::refuse_if_stopped(PendingWrite& write) {
   if (!stopped()) return false;
   WriteResult result;
   // The node that forwarded the write may find another one that can serve it.
-  result.status = write.forwarded ? Status(StatusCode::kNotLeader, stop_.message()) : stop_;
+  result.status = write.forwarded ? Status(StatusCode::kNotLeader, stop_.why.message()) : stop_.why;
   write.done(std::move(result));
   return true;
 }

@@ -20,8 +20,8 @@ uint64_t RequestTable::add_write(GroupId group, NodeId node, PendingWrite write)
   return id;
 }
 
-uint64_t RequestTable::add_question(NodeId node, env::MonotonicTime deadline,
-                                    Callback<void(Result<SharedBytes>)> done) {
+uint64_t RequestTable::add_request(NodeId node, env::MonotonicTime deadline,
+                                   Callback<void(Result<SharedBytes>)> done) {
   const uint64_t id = next_id_++;
   Pending& pending = pending_[id];
   pending.node = node;

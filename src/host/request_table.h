@@ -37,8 +37,8 @@ class RequestTable {
       : next_id_(first_request_id(worker, random)), again_(std::move(again)) {}
 
   uint64_t add_write(GroupId group, NodeId node, PendingWrite write);
-  uint64_t add_question(NodeId node, env::MonotonicTime deadline,
-                        Callback<void(Result<SharedBytes>)> done);
+  uint64_t add_request(NodeId node, env::MonotonicTime deadline,
+                       Callback<void(Result<SharedBytes>)> done);
   /// The request was not sent after all. A write is tried again.
   void not_sent(uint64_t id);
   /// The same, but the caller gets the error `why`.

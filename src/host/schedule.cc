@@ -12,10 +12,10 @@ void Schedule::start(int64_t tick_ns) {
 }
 
 void Schedule::turn_soon() {
-  if (turn_scheduled_ || !started_ || !*alive_) return;
+  if (turn_scheduled_ || !started_ || lifetime_.ended()) return;
   turn_scheduled_ = true;
-  executor_.defer([this, alive = alive_] {
-    if (!*alive) return;
+  executor_.defer([this, watch = lifetime_.watch()] {
+    if (watch.ended()) return;
     turn_scheduled_ = false;
     hooks_.turn();
   });
@@ -24,21 +24,21 @@ void Schedule::turn_soon() {
 void Schedule::turn_at(env::MonotonicTime when) {
   if (turn_at_ && *turn_at_ <= when && *turn_at_ > clock_.now()) return;
   turn_at_ = when;
-  executor_.run_at(when, [this, alive = alive_] {
-    if (*alive) turn_soon();
+  executor_.run_at(when, [this, watch = lifetime_.watch()] {
+    if (!watch.ended()) turn_soon();
   });
 }
 
 void Schedule::tick_after(int64_t after_ns) {
   tick_time_ = std::max(tick_time_ + after_ns, clock_.now());
-  executor_.run_at(tick_time_, [this, alive = alive_] {
-    if (*alive) hooks_.tick();
+  executor_.run_at(tick_time_, [this, watch = lifetime_.watch()] {
+    if (!watch.ended()) hooks_.tick();
   });
 }
 
 void Schedule::activate(Replica& replica) {
-  if (!replica.active) {
-    replica.active = true;
+  if (!replica.scheduling.active) {
+    replica.scheduling.active = true;
     active_.push_back(&replica);
   }
   turn_soon();

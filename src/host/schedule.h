@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/task.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -29,7 +30,7 @@ class Schedule {
 
   /// The first tick comes after `tick_ns`.
   void start(int64_t tick_ns);
-  void stop() { *alive_ = false; }
+  void stop() { lifetime_.end(); }
 
   /// Schedules a turn, unless one is scheduled already.
   void turn_soon();
@@ -60,14 +61,14 @@ class Schedule {
   env::MonotonicTime tick_time_;
   std::vector<Replica*> active_;
   std::vector<Replica*> visited_;  ///< A member only so that its memory is reused.
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 template <class Visit>
 void Schedule::visit_active(Visit&& visit) {
   visited_.swap(active_);
   for (Replica* replica : visited_) {
-    replica->active = false;
+    replica->scheduling.active = false;
     visit(*replica);
   }
   visited_.clear();

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "host/backoff.h"
+#include "base/backoff.h"
 
 namespace multiraft::host {
 namespace {
@@ -42,7 +42,8 @@ void SnapshotInstall::end() {
 }
 
 int64_t SnapshotInstall::no_space(env::MonotonicTime now) {
-  const int64_t pause_ns = doubled(kNoSpacePauseMinNs, without_space_++, kNoSpacePauseMaxNs);
+  const int64_t pause_ns =
+      Backoff(kNoSpacePauseMinNs, kNoSpacePauseMaxNs).after_ns(without_space_++);
   none_before_ = now + pause_ns;
   return pause_ns;
 }

@@ -69,7 +69,7 @@ class SnapshotStore::Sink final : public transport::ChunkSink {
 
   Status append(std::string_view chunk) override {
     MR_RETURN_IF_ERROR(check_current());
-    MR_RETURN_IF_ERROR(store_.room());
+    MR_RETURN_IF_ERROR(store_.check_headroom());
     return writer_->append(chunk);
   }
   void finish(Callback<void(Status)> done) override {
@@ -299,7 +299,7 @@ void SnapshotStore::next_in_line_later() {
 
 Status SnapshotStore::check(const wire::SnapshotHeader& header) const {
   const auto found = incoming_.find(header.group.value);
-  if (found == incoming_.end()) return room();
+  if (found == incoming_.end()) return check_headroom();
   if (!found->second.sink) {
     MR_COVERAGE("snapshot refused while another is installed");
     return {StatusCode::kUnavailable, "another snapshot of the group is being installed"};
@@ -311,7 +311,7 @@ Status SnapshotStore::check(const wire::SnapshotHeader& header) const {
     MR_COVERAGE("older snapshot refused while a newer one arrives");
     return {StatusCode::kConflict, "a newer snapshot of the group is already arriving"};
   }
-  return room();
+  return check_headroom();
 }
 
 void SnapshotStore::refuse(Answer done, Status why) {

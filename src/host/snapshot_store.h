@@ -53,7 +53,7 @@ class SnapshotStore final : public transport::SnapshotReceiver {
         arrived;
     /// kNoSpace while arriving snapshots must not use the remaining disk space, which the logs
     /// need. May be null.
-    std::function<Status()> room;
+    std::function<Status()> check_headroom;
   };
 
   SnapshotStore(env::FileSystem& fs, std::string directory, env::Executor& executor, Hooks hooks);
@@ -120,7 +120,9 @@ class SnapshotStore final : public transport::SnapshotReceiver {
   /// True if this stream is the one its group is receiving.
   bool is_current(const wire::SnapshotHeader& header) const;
   void forget_incoming(const wire::SnapshotHeader& header);
-  Status room() const { return hooks_.room ? hooks_.room() : Status::ok(); }
+  Status check_headroom() const {
+    return hooks_.check_headroom ? hooks_.check_headroom() : Status::ok();
+  }
 
   env::FileSystem& fs_;
   const std::string directory_;

@@ -75,7 +75,7 @@ class SnapshotStoreTest : public ::testing::Test {
       if (wanted_) arrived_ = std::move(writer);
       taken(wanted_ ? Status::ok() : Status(StatusCode::kConflict, "not wanted any more"));
     };
-    hooks.room = [this] { return room_; };
+    hooks.check_headroom = [this] { return room_; };
     store_ = std::make_unique<SnapshotStore>(env_->file_system(), directory_, executor_,
                                              std::move(hooks));
     EXPECT_TRUE(store_->open().is_ok());

@@ -31,7 +31,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
                      [this](const Status& status) { fatal(status); }),
       campaigns_(3 * node.options().heartbeat_ns),
       schedule_(executor, node.env().clock(), {[this] { turn(); }, [this] { tick(); }}),
-      early_(node.options().election_ns),
+      starting_(node.options().election_ns),
       mail_(node.options().workers),
       arrival_([this](const std::string& text) { warn(text); }),
       requests_(index, random_.next(),
@@ -47,7 +47,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
                 }),
       core_log_(node.listener()) {}
 
-Worker::~Worker() { *alive_ = false; }
+Worker::~Worker() { lifetime_.end(); }
 
 // -- Start and end.
 
@@ -112,8 +112,8 @@ void Worker::close() {
   requests_.fail_all();
   if (log_) log_->close();
   replicas_.clear();
-  newborns_.clear();
-  for (auto& [group, takeover] : std::exchange(takeovers_, {})) takeover.done(stopping);
+  starting_.newborns.clear();
+  for (auto& [group, takeover] : std::exchange(starting_.takeovers, {})) takeover.done(stopping);
   while (!answers_.empty()) run_answers();
 }
 
@@ -143,7 +143,7 @@ void Worker::turn() {
     ++counts_.sums.groups_visited;
     replica.begin_turn();
     replica.process_ready();
-    if (!replica.applying && replica.begin_apply()) replica.lane->add(replica);
+    if (!replica.scheduling.applying && replica.begin_apply()) replica.lane->add(replica);
   });
   log_->flush();
   transport_->flush();
@@ -187,8 +187,8 @@ void Worker::answer(Answers::Read read) {
 void Worker::run_answers_soon() {
   if (!closed_) return schedule_.turn_soon();
   // No more turns will run, but a late request still needs an answer.
-  executor_.post([this, alive = alive_] {
-    if (*alive) run_answers();
+  executor_.post([this, watch = lifetime_.watch()] {
+    if (!watch.ended()) run_answers();
   });
 }
 
@@ -234,8 +234,8 @@ void Worker::tick() {
 void Worker::run_later(GroupId group, ReplicaId id, int64_t delay_ns,
                        Callback<void(Replica&)> task) {
   executor_.run_at(now() + delay_ns,
-                   [this, alive = alive_, group, id, task = std::move(task)]() mutable {
-                     if (!*alive || closed_) return;
+                   [this, watch = lifetime_.watch(), group, id, task = std::move(task)]() mutable {
+                     if (watch.ended() || closed_) return;
                      if (Replica* replica = find(group, id)) task(*replica);
                    });
 }
@@ -244,11 +244,11 @@ void Worker::run_blocking(Replica& replica, Task work, Callback<void(Replica&)> 
   replica.lane->read_began(replica, now());
   node_.pool().post(
       env::BlockingPool::Lane::kUrgent,
-      [this, &executor = executor_, alive = alive_, group = replica.id(), id = replica.replica(),
-       work = std::move(work), done = std::move(done)]() mutable {
+      [this, &executor = executor_, watch = lifetime_.watch(), group = replica.id(),
+       id = replica.replica(), work = std::move(work), done = std::move(done)]() mutable {
         work();
-        executor.post([this, alive, group, id, done = std::move(done)]() mutable {
-          if (!*alive || closed_) return;
+        executor.post([this, watch, group, id, done = std::move(done)]() mutable {
+          if (watch.ended() || closed_) return;
           Replica* const waiting = find(group, id);
           if (!waiting) return;
           waiting->lane->read_ended(*waiting);
@@ -295,16 +295,17 @@ void Worker::leaders_down(NodeId node) {
   for (auto& [rank, entries] : heirs) {
     // The other members must notice the failure, too, before they vote.
     const int64_t delay_ns = options().heartbeat_ns / 10 + static_cast<int64_t>(rank) * step_ns;
-    executor_.run_at(now() + delay_ns, [this, alive = alive_, entries = std::move(entries)] {
-      if (!*alive || closed_) return;
-      for (const CampaignQueue::Entry& entry : entries) {
-        Replica* const replica = find(entry.group, entry.replica);
-        if (replica && replica->core().leader() == raft::kNoReplica) {
-          campaigns_.add(entry, replica->busy());
-        }
-      }
-      start_campaigns();
-    });
+    executor_.run_at(now() + delay_ns,
+                     [this, watch = lifetime_.watch(), entries = std::move(entries)] {
+                       if (watch.ended() || closed_) return;
+                       for (const CampaignQueue::Entry& entry : entries) {
+                         Replica* const replica = find(entry.group, entry.replica);
+                         if (replica && replica->core().leader() == raft::kNoReplica) {
+                           campaigns_.add(entry, replica->busy());
+                         }
+                       }
+                       start_campaigns();
+                     });
   }
 }
 

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/prng.h"
 #include "host/answers.h"
 #include "host/arrival_check.h"
@@ -72,7 +73,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
                Callback<void(Result<LogIndex>)> done);
   void list(std::vector<ReplicaStatus>& out) const;
   /// Transfers leaderships away. Returns how many replicas still lead or have work in progress.
-  size_t hand_over();
+  size_t transfer_leadership_away();
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
            Callback<void(Result<SharedBytes>)> done);
   /// The counters of this worker, without those of the transport.
@@ -156,7 +157,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
                   std::unique_ptr<SnapshotReader> reader) override;
   void install_received(Replica& replica, std::unique_ptr<SnapshotWriter> writer,
                         Callback<void(Replica&, const Status&)> done) override;
-  void start_over(Replica& replica) override;
+  void restart_from_disk(Replica& replica) override;
   void note_stopped(const Replica& replica) override { replicas_.note_stopped(replica.id()); }
   void warn(const std::string& text) override { listener().log(raft::LogLevel::kWarn, text); }
   bool takes_line(raft::LogLevel level) override { return core_log_.takes_line(level, now()); }
@@ -285,9 +286,14 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   bool closed_ = false;
   bool failed_ = false;
 
-  std::map<GroupId, Newborn> newborns_;
-  std::map<GroupId, Takeover> takeovers_;
-  EarlyMessages early_;
+  /// Replicas that do not take part in their groups yet.
+  struct Starting {
+    explicit Starting(int64_t keep_messages_ns) : messages(keep_messages_ns) {}
+    std::map<GroupId, Newborn> newborns;
+    std::map<GroupId, Takeover> takeovers;
+    EarlyMessages messages;
+  };
+  Starting starting_;
 
   std::vector<std::vector<Mail>> mail_;  ///< For other workers; sent at the end of a batch.
   ArrivalCheck arrival_;
@@ -295,7 +301,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   Answers answers_;
   CoreLog core_log_;
   Counts counts_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace multiraft::host

@@ -28,24 +28,24 @@ bool is_empty(const log::GroupLog& log) {
 
 void Worker::make_offspring(Replica& parent, const StateMachineEngine::Birth& birth, bool leads) {
   const GroupId child = birth.group.group;
-  Task done = [this, alive = alive_, group = parent.id(), id = parent.replica(), child] {
-    executor_.post([this, alive, group, id, child] {
-      if (!*alive || closed_) return;
+  Task done = [this, watch = lifetime_.watch(), group = parent.id(), id = parent.replica(), child] {
+    executor_.post([this, watch, group, id, child] {
+      if (watch.ended() || closed_) return;
       if (Replica* const waiting = find(group, id)) waiting->birth_done(child);
     });
   };
   Worker& owner = node_.worker(node_.worker_of(child));
   owner.executor().post(
-      [&owner, alive = owner.alive_, birth, leads, done = std::move(done)]() mutable {
-        if (!*alive || owner.closed_) return;
-        owner.newborns_[birth.group.group] = {birth, leads, std::move(done), nullptr};
+      [&owner, watch = owner.lifetime_.watch(), birth, leads, done = std::move(done)]() mutable {
+        if (watch.ended() || owner.closed_) return;
+        owner.starting_.newborns[birth.group.group] = {birth, leads, std::move(done), nullptr};
         owner.open_newborn(birth.group.group);
       });
 }
 
 void Worker::after(int64_t delay_ns, GroupId group, void (Worker::*step)(GroupId)) {
-  executor_.run_at(now() + delay_ns, [this, alive = alive_, group, step] {
-    if (*alive && !closed_) (this->*step)(group);
+  executor_.run_at(now() + delay_ns, [this, watch = lifetime_.watch(), group, step] {
+    if (!watch.ended() && !closed_) (this->*step)(group);
   });
 }
 
@@ -63,7 +63,7 @@ void Worker::open_newborn(GroupId group) {
   if (!state) return fatal(state.status());
   MR_ASSERT_MSG((*state)->applied_index() == kOffspringIndex, "a split has left no state");
   const bool in_memory = (*state)->in_memory();
-  newborns_[group].state = std::move(*state);
+  starting_.newborns[group].state = std::move(*state);
   if (in_memory) {
     save_newborn(group);
   } else {
@@ -73,13 +73,14 @@ void Worker::open_newborn(GroupId group) {
 
 /// Until this has succeeded the parent is not saved, so that a restart repeats the split.
 void Worker::save_newborn(GroupId group) {
-  const Newborn& newborn = newborns_[group];
+  const Newborn& newborn = starting_.newborns[group];
   auto reader = newborn.state->snapshot();
   if (!reader) return fatal(reader.status());
   node_.snapshots().save_state(group, newborn.birth.replica, log_start_of(newborn.birth.group),
-                               std::move(*reader), [this, alive = alive_, group](Status saved) {
-                                 executor_.post([this, alive, group, saved = std::move(saved)] {
-                                   if (!*alive || closed_) return;
+                               std::move(*reader),
+                               [this, watch = lifetime_.watch(), group](Status saved) {
+                                 executor_.post([this, watch, group, saved = std::move(saved)] {
+                                   if (watch.ended() || closed_) return;
                                    if (saved) return start_newborn(group);
                                    if (saved.code() != StatusCode::kNoSpace) return fatal(saved);
                                    after(StateSaver::kPauseNs, group, &Worker::save_newborn);
@@ -88,7 +89,7 @@ void Worker::save_newborn(GroupId group) {
 }
 
 void Worker::start_newborn(GroupId group) {
-  Newborn newborn = std::move(newborns_.extract(group).mapped());
+  Newborn newborn = std::move(starting_.newborns.extract(group).mapped());
   if (const Status started = start_log(newborn.birth); !started) return fatal(started);
   const LogIndex saved = newborn.state->in_memory() ? kOffspringIndex : LogIndex{};
   auto replica = Replica::start(*this, *log_->group(group), std::move(newborn.state), saved);
@@ -96,9 +97,9 @@ void Worker::start_newborn(GroupId group) {
   add(std::move(*replica));
   log::GroupAppend nothing;
   nothing.group = group;
-  log_->stage(nothing, [this, alive = alive_, id = newborn.birth.replica, group,
+  log_->stage(nothing, [this, watch = lifetime_.watch(), id = newborn.birth.replica, group,
                         leads = newborn.leads, done = std::move(newborn.done)]() mutable {
-    if (!*alive || closed_) return;
+    if (watch.ended() || closed_) return;
     options().engine(group).forget_birth(group);
     node_.nursery().born(group);
     listener().on_born(group, id);
@@ -106,7 +107,7 @@ void Worker::start_newborn(GroupId group) {
     if (leads) lead_first(group, id);
   });
   schedule_.turn_soon();
-  for (EarlyMessages::Early& early : early_.take(group, now())) {
+  for (EarlyMessages::Early& early : starting_.messages.take(group, now())) {
     deliver(early.from, std::move(early.message));
   }
 }

@@ -47,11 +47,11 @@ void Worker::on_batch_end(NodeId) {
   for (uint32_t owner = 0; owner < mail_.size(); ++owner) {
     if (mail_[owner].empty()) continue;
     Worker& other = node_.worker(owner);
-    other.executor().post(
-        [&other, alive = other.alive_, mail = std::exchange(mail_[owner], {})]() mutable {
-          if (!*alive || !other.running()) return;
-          for (Mail& m : mail) other.deliver(m.from, std::move(m.message));
-        });
+    other.executor().post([&other, watch = other.lifetime_.watch(),
+                           mail = std::exchange(mail_[owner], {})]() mutable {
+      if (watch.ended() || !other.running()) return;
+      for (Mail& m : mail) other.deliver(m.from, std::move(m.message));
+    });
   }
 }
 
@@ -66,7 +66,7 @@ void Worker::deliver(NodeId from, wire::GroupMessage message) {
   if (!to) {
     ++counts_.sums.stray_messages;
     listener().on_stray_message(message.group, from, inner.from, inner.to);
-    early_.add(from, std::move(message), now());
+    starting_.messages.add(from, std::move(message), now());
     return;
   }
   const raft::ConfState& conf = to->core().conf_state();
@@ -93,8 +93,8 @@ void Worker::on_request(const transport::Process& from, wire::Request request) {
       return;
     }
     owner.executor().post(
-        [&owner, alive = owner.alive_, from, request = std::move(request)]() mutable {
-          if (*alive && owner.running()) {
+        [&owner, watch = owner.lifetime_.watch(), from, request = std::move(request)]() mutable {
+          if (!watch.ended() && owner.running()) {
             owner.propose_for(from, std::move(request));
           }
         });
@@ -103,17 +103,18 @@ void Worker::on_request(const transport::Process& from, wire::Request request) {
   const uint64_t id = request.id;
   listener().on_request(
       from.node, std::move(request),
-      [this, alive = alive_, from, id](StatusCode code, SharedBytes payload) {
-        executor_.post([this, alive, from, id, code, payload = std::move(payload)]() mutable {
-          if (*alive) respond(from, id, code, std::move(payload));
+      [this, watch = lifetime_.watch(), from, id](StatusCode code, SharedBytes payload) {
+        executor_.post([this, watch, from, id, code, payload = std::move(payload)]() mutable {
+          if (!watch.ended()) respond(from, id, code, std::move(payload));
         });
       });
 }
 
 void Worker::propose_for(const transport::Process& from, wire::Request request) {
   const GroupId id = request.group;
-  auto answer = [this, alive = alive_, from, request_id = request.id](WriteResult result) {
-    if (!*alive) return;
+  auto answer = [this, watch = lifetime_.watch(), from,
+                 request_id = request.id](WriteResult result) {
+    if (watch.ended()) return;
     const StatusCode code = result.status.code();
     respond(from, request_id, code, encode_write_result(result));
   };
@@ -140,10 +141,11 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
     answer(std::move(result));
     return;
   }
-  if (node_.disk().low() && options().grows && options().grows(id, request.payload.view())) {
+  if (node_.disk().low() && options().increases_state_size &&
+      options().increases_state_size(id, request.payload.view())) {
     MR_COVERAGE("forwarded write refused over a full disk");
     WriteResult result;
-    result.status = node_.disk().refusal();
+    result.status = node_.disk().no_space_status();
     answer(std::move(result));
     return;
   }
@@ -196,9 +198,10 @@ void Worker::on_response(NodeId from, wire::Response response) {
   }
   if (asker >= options().workers) return;
   Worker& other = node_.worker(asker);
-  other.executor().post([&other, alive = other.alive_, from, response = std::move(response)] {
-    if (*alive && !other.closed_) other.requests_.answered(from, response);
-  });
+  other.executor().post(
+      [&other, watch = other.lifetime_.watch(), from, response = std::move(response)] {
+        if (!watch.ended() && !other.closed_) other.requests_.answered(from, response);
+      });
 }
 
 void Worker::on_disconnected(NodeId node, bool ever_connected) {

@@ -124,8 +124,8 @@ void Worker::destroy_replica(GroupId group, ReplicaId id, Callback<void(Status)>
 void Worker::destroy_later(GroupId group, ReplicaId id, Callback<void(Status)> done) {
   MR_COVERAGE("destruction waits for a split");
   executor_.run_at(now() + options().heartbeat_ns / 10,
-                   [this, alive = alive_, group, id, done = std::move(done)]() mutable {
-                     if (*alive) destroy_replica(group, id, std::move(done));
+                   [this, watch = lifetime_.watch(), group, id, done = std::move(done)]() mutable {
+                     if (!watch.ended()) destroy_replica(group, id, std::move(done));
                    });
 }
 
@@ -138,8 +138,8 @@ void Worker::release_when_dropped(GroupId group) {
 // First the log, durably: at the next start a state without a log is deleted, but a log without its
 // state would be an error.
 void Worker::remove_from_log(GroupId group, ReplicaId id) {
-  const Status removed = log_->remove_group(group, [this, group, id, alive = alive_] {
-    if (!*alive || closed_) return;
+  const Status removed = log_->remove_group(group, [this, group, id, watch = lifetime_.watch()] {
+    if (watch.ended() || closed_) return;
     node_.snapshots().forget(group, id);
     former_states_.drop(group);
   });

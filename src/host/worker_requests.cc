@@ -116,9 +116,9 @@ void Worker::compact(GroupId group, LogIndex through, env::MonotonicTime deadlin
                        "the log was not shortened: the state could not be stored durably in time, "
                        "or a member that is catching up still needs the log"));
   }
-  executor_.run_at(now() + kCompactAgainNs, [this, alive = alive_, group, through, deadline,
-                                             done = std::move(done)]() mutable {
-    if (*alive) return compact(group, through, deadline, std::move(done));
+  executor_.run_at(now() + kCompactAgainNs, [this, watch = lifetime_.watch(), group, through,
+                                             deadline, done = std::move(done)]() mutable {
+    if (!watch.ended()) return compact(group, through, deadline, std::move(done));
     done(Status(StatusCode::kCancelled, "this node is shutting down"));
   });
 }
@@ -127,15 +127,15 @@ void Worker::list(std::vector<ReplicaStatus>& out) const {
   for (const Replica* replica : replicas_.in_order()) out.push_back(replica->status());
 }
 
-size_t Worker::hand_over() {
+size_t Worker::transfer_leadership_away() {
   size_t busy = 0;
-  for (Replica* replica : replicas_.in_order()) busy += replica->hand_over() ? 0 : 1;
+  for (Replica* replica : replicas_.in_order()) busy += replica->transfer_leadership_away() ? 0 : 1;
   return busy;
 }
 
 void Worker::ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
                  Callback<void(Result<SharedBytes>)> done) {
-  const uint64_t id = requests_.add_question(node, now() + timeout_ns, std::move(done));
+  const uint64_t id = requests_.add_request(node, now() + timeout_ns, std::move(done));
   wire::Request request;
   request.id = id;
   request.kind = kind;

@@ -59,8 +59,8 @@ void Worker::send_snapshot(Replica& group, const raft::Message& message, uint64_
                                     message.term, stream,       *message.snapshot};
   node_.transport().send_snapshot(
       message.to.node(), header, std::make_unique<ReaderSource>(std::move(reader)), executor_,
-      [this, alive = alive_, header](Status status) {
-        if (!*alive || closed_) return;
+      [this, watch = lifetime_.watch(), header](Status status) {
+        if (watch.ended() || closed_) return;
         --node_.snapshots_sending();
         // A member that already has the whole snapshot continues with the log.
         const bool taken = status || status.code() == StatusCode::kAlreadyExists;
@@ -80,9 +80,10 @@ void Worker::save_state(GroupId group, ReplicaId replica, const raft::Snapshot& 
   auto bytes = std::make_shared<std::atomic<uint64_t>>(0);
   node_.snapshots().save_state(
       group, replica, position, std::make_unique<CountingReader>(std::move(reader), bytes),
-      [this, alive = alive_, id = group, replica, index = position.index, bytes](Status status) {
-        executor_.post([this, alive, id, replica, index, bytes, status = std::move(status)] {
-          if (!*alive || closed_) return;
+      [this, watch = lifetime_.watch(), id = group, replica, index = position.index,
+       bytes](Status status) {
+        executor_.post([this, watch, id, replica, index, bytes, status = std::move(status)] {
+          if (watch.ended() || closed_) return;
           if (!status && status.code() != StatusCode::kNoSpace) {
             fatal(status);
           } else if (Replica* self = find(id, replica)) {
@@ -96,20 +97,20 @@ void Worker::install_received(Replica& group, std::unique_ptr<SnapshotWriter> wr
                               Callback<void(Replica&, const Status&)> done) {
   node_.snapshots().install_received(
       group.id(), std::move(writer),
-      [this, alive = alive_, id = group.id(), replica = group.replica(),
+      [this, watch = lifetime_.watch(), id = group.id(), replica = group.replica(),
        done = std::move(done)](Status status) mutable {
-        executor_.post([this, alive, id, replica, done = std::move(done),
+        executor_.post([this, watch, id, replica, done = std::move(done),
                         status = std::move(status)]() mutable {
-          if (!*alive || closed_) return;
+          if (watch.ended() || closed_) return;
           if (Replica* self = find(id, replica)) done(*self, status);
         });
       });
 }
 
-void Worker::start_over(Replica& replica) {
-  executor_.post([this, alive = alive_, group = replica.id(), id = replica.replica()] {
-    if (!*alive || closed_ || !find(group, id)) return;
-    auto restarted = Replica::start_over(remove(group));
+void Worker::restart_from_disk(Replica& replica) {
+  executor_.post([this, watch = lifetime_.watch(), group = replica.id(), id = replica.replica()] {
+    if (watch.ended() || closed_ || !find(group, id)) return;
+    auto restarted = Replica::restart_from_disk(remove(group));
     if (!restarted) return fatal(restarted.status());
     add(std::move(*restarted));
     schedule_.turn_soon();

@@ -31,16 +31,16 @@ void Worker::take_over(GroupId group, ReplicaId from, ReplicaId to, Callback<voi
   if (!former || former->replica() != from) {
     return done(Status(StatusCode::kNotFound, "this node has no such replica"));
   }
-  if (takeovers_.contains(group)) {
+  if (starting_.takeovers.contains(group)) {
     return done(Status(StatusCode::kConflict, "the replica is already being replaced"));
   }
   if (Status status = former->retire(to); !status) return done(std::move(status));
-  takeovers_[group] = {from, to, std::move(done), {}, 0};
+  starting_.takeovers[group] = {from, to, std::move(done), {}, 0};
   await_retired(group);
 }
 
 void Worker::await_retired(GroupId group) {
-  Takeover& takeover = takeovers_.at(group);
+  Takeover& takeover = starting_.takeovers.at(group);
   Replica* const former = find(group, takeover.from);
   MR_ASSERT_MSG(former != nullptr, "a replica was removed while it was being replaced");
   former->retry_reads();
@@ -51,9 +51,9 @@ void Worker::await_retired(GroupId group) {
   takeover.log_start.term = former->core().term();
   takeover.log_start.conf_state.voters = {takeover.to};
   // After a crash the state may be ahead of the log. The announcement tells the restart why.
-  log_->announce_install(group, takeover.log_start, [this, alive = alive_, group] {
-    if (!*alive || closed_) return;
-    const Takeover& announced = takeovers_.at(group);
+  log_->announce_install(group, takeover.log_start, [this, watch = lifetime_.watch(), group] {
+    if (watch.ended() || closed_) return;
+    const Takeover& announced = starting_.takeovers.at(group);
     find(group, announced.from)->skip_to(announced.log_start.index, announced.log_start.term);
     await_skipped(group);
   });
@@ -61,9 +61,9 @@ void Worker::await_retired(GroupId group) {
 }
 
 void Worker::await_skipped(GroupId group) {
-  Takeover& takeover = takeovers_.at(group);
+  Takeover& takeover = starting_.takeovers.at(group);
   Replica& former = *find(group, takeover.from);
-  if (former.waiting_to_apply || former.applying) {
+  if (former.scheduling.waiting_to_apply || former.scheduling.applying) {
     return after(kLookNs, group, &Worker::await_skipped);
   }
   StateMachine& state = former.state_machine();
@@ -75,13 +75,13 @@ void Worker::await_skipped(GroupId group) {
 }
 
 void Worker::save_taken_over(GroupId group) {
-  const Takeover& takeover = takeovers_.at(group);
+  const Takeover& takeover = starting_.takeovers.at(group);
   auto reader = find(group, takeover.from)->state_machine().snapshot();
   if (!reader) return fatal(reader.status());
   node_.snapshots().save_state(group, takeover.to, takeover.log_start, std::move(*reader),
-                               [this, alive = alive_, group](Status saved) {
-                                 executor_.post([this, alive, group, saved = std::move(saved)] {
-                                   if (!*alive || closed_) return;
+                               [this, watch = lifetime_.watch(), group](Status saved) {
+                                 executor_.post([this, watch, group, saved = std::move(saved)] {
+                                   if (watch.ended() || closed_) return;
                                    if (saved) return begin_successor(group);
                                    if (saved.code() != StatusCode::kNoSpace) return fatal(saved);
                                    after(StateSaver::kPauseNs, group, &Worker::save_taken_over);
@@ -91,7 +91,7 @@ void Worker::save_taken_over(GroupId group) {
 
 void Worker::begin_successor(GroupId group) {
   MR_COVERAGE("replica replaced by one that continues with its state");
-  Takeover takeover = std::move(takeovers_.extract(group).mapped());
+  Takeover takeover = std::move(starting_.takeovers.extract(group).mapped());
   std::unique_ptr<StateMachine> state = Replica::take_state(remove(group));
   const LogIndex saved = state->in_memory() ? takeover.log_start.index : LogIndex{};
   log::GroupLog* const log = log_->replace_group(group, takeover.to, takeover.log_start);
@@ -101,9 +101,9 @@ void Worker::begin_successor(GroupId group) {
   (void)node_.nursery().occupy(group, takeover.to, /*empty=*/false);
   log::GroupAppend nothing;
   nothing.group = group;
-  log_->stage(nothing, [this, alive = alive_, group, from = takeover.from,
+  log_->stage(nothing, [this, watch = lifetime_.watch(), group, from = takeover.from,
                         done = std::move(takeover.done)]() mutable {
-    if (!*alive || closed_) return;
+    if (watch.ended() || closed_) return;
     node_.snapshots().forget(group, from);
     done(Status::ok());
   });

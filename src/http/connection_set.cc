@@ -142,18 +142,18 @@ void ConnectionSet::retire(Connection& connection) {
     connections_[place]->place = place;
   }
   connections_.pop_back();
-  if (std::exchange(burial_scheduled_, true)) return;
-  executor_.post([this] { empty_graveyard(); });
+  if (std::exchange(destruction_scheduled_, true)) return;
+  executor_.post([this] { destroy_closed(); });
 }
 
-void ConnectionSet::empty_graveyard() {
-  burial_scheduled_ = false;
+void ConnectionSet::destroy_closed() {
+  destruction_scheduled_ = false;
   closing_.clear();
   report_if_stopped();
 }
 
 void ConnectionSet::report_if_stopped() {
-  if (!stopping_ || !connections_.empty() || burial_scheduled_ || flush_scheduled_) return;
+  if (!stopping_ || !connections_.empty() || destruction_scheduled_ || flush_scheduled_) return;
   if (!stopped_) return;
   if (sweep_timer_ != 0) executor_.cancel(sweep_timer_);
   if (grace_timer_ != 0) executor_.cancel(grace_timer_);

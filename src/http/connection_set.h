@@ -115,7 +115,7 @@ class ConnectionSet {
  private:
   void arm_sweep();
   void sweep();
-  void empty_graveyard();
+  void destroy_closed();
   void report_if_stopped();
 
   const Config config_;
@@ -130,8 +130,7 @@ class ConnectionSet {
   std::vector<std::unique_ptr<Connection>> closing_;
   std::vector<Connection*> to_flush_;  ///< Null: was closed.
   bool flush_scheduled_ = false;
-  bool burial_scheduled_ = false;
-  bool sweeping_ = false;
+  bool destruction_scheduled_ = false;
 
   env::MonotonicTime now_;
   env::TimerId sweep_timer_ = 0;

@@ -1,3 +1,6 @@
+// This file is long because it defines the effect of every command. All replicas must agree on
+// these effects, so they are kept in one place for review.
+
 #include "kv/applier.h"
 
 #include <absl/container/flat_hash_map.h>

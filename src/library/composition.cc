@@ -50,10 +50,12 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   host.engine = [&engine](GroupId) -> StateMachineEngine& { return engine; };
   host.engines = {&engine};
   // Commands of other state machines are opaque: any of them can increase the state.
-  host.grows = [](GroupId, std::string_view) { return true; };
+  host.increases_state_size = [](GroupId, std::string_view) { return true; };
   if (auto* keys = dynamic_cast<kv::KvEngine*>(&engine)) {
-    host.grows = [](GroupId, std::string_view command) { return kv::grows(command); };
-    host.reclaim = [keys] { keys->reclaim(); };
+    host.increases_state_size = [](GroupId, std::string_view command) {
+      return kv::grows(command);
+    };
+    host.reclaim_space = [keys] { keys->reclaim(); };
   }
   return host;
 }

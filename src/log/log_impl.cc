@@ -171,13 +171,13 @@ void LogImpl::close() {
   readers_->stop();
   failed_ |= !pipeline_->stop();
   if (!failed_) {
-    Status written = write_rest();
+    Status written = flush_on_close();
     (void)written;  // Nothing in it was reported as durable.
   }
   lock_.reset();
 }
 
-Status LogImpl::write_rest() {
+Status LogImpl::flush_on_close() {
   const auto write_now = [this] {
     while (const auto id = pipeline_->missing_segment()) {
       MR_RETURN_IF_ERROR(supply_->make_now(*id));

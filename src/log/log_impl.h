@@ -91,7 +91,7 @@ class LogImpl final : public Log {
   void on_idle();
   void verify_next();
   void fail(Status status);
-  Status write_rest();
+  Status flush_on_close();
 
   const LogOptions options_;
   env::Environment& env_;

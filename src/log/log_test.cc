@@ -373,7 +373,7 @@ TEST(Log_Fault, NoSpaceForTheNextSegment_WaitsAndHealsByItself) {
 }
 
 TEST(Log_Fault, NoSpaceForReusingASegment_HealsByItself) {
-  const auto hits = [](std::string_view log_start) { return CoverageMark::hits_of(log_start); };
+  const auto hits = [](std::string_view name) { return CoverageMark::hits_of(name); };
   constexpr std::string_view kNotRetired = "log.segment_retired_later";
   constexpr std::string_view kNoHeader = "log.no_space_for_the_header_of_a_spare";
   const uint64_t not_retired_before = hits(kNotRetired);

@@ -73,7 +73,6 @@ class WritePipeline {
   uint64_t durable_sequence() const { return durable_sequence_; }
   /// The oldest segment that is needed according to durable batches.
   uint64_t durable_needed() const { return durable_needed_; }
-  void set_durable_needed(uint64_t segment) { durable_needed_ = segment; }
   /// True if the disk does not yet record that the last synced batch is durable.
   bool mark_is_behind() const { return marked_sequence_ < durable_sequence_; }
   /// True if some batches, written or waiting, are not covered by such a record.

@@ -111,28 +111,10 @@ void Node::make_gossip(NodeOptions& options) {
 }
 
 void Node::start_controller(cluster::ControllerOptions options) {
-  cluster::ControllerCallbacks callbacks;
-  callbacks.on_ready = [this] {
-    // A node that has just joined did not know its cluster before.
-    gossip_->start(*host_, registry_.view()->cluster());
-    listener_.on_ready();
-  };
-  callbacks.on_removed = [this] { listener_.on_removed(); };
-  callbacks.on_replaced = [this](const Status& status) { listener_.on_replaced(status); };
-  callbacks.on_other_cluster = [this](const Status& status) { listener_.on_other_cluster(status); };
-  callbacks.on_unsupported = [this](const Status& status) { listener_.on_unsupported(status); };
-  callbacks.on_force_refused = [this](const Status& status) { listener_.on_force_refused(status); };
-  callbacks.on_refused = [this](const Status& status) { listener_.on_refused(status); };
-  callbacks.on_state_rollback = [this](const Status& status) {
-    listener_.on_state_rollback(status);
-  };
-  callbacks.on_fatal = [this](const Status& status) { listener_.on_fatal(status); };
-  callbacks.on_node_down = [this](NodeId node) { listener_.on_node_down(node); };
-  callbacks.log = [this](raft::LogLevel level, std::string_view text) {
-    listener_.log(level, text);
-  };
+  // A node that has just joined did not know its cluster before.
+  options.before_ready = [this] { gossip_->start(*host_, registry_.view()->cluster()); };
   controller_ = std::make_unique<cluster::Controller>(*identity_, registry_, env_,
-                                                      std::move(options), std::move(callbacks));
+                                                      std::move(options), listener_);
 }
 
 host::HostOptions Node::complete(NodeOptions& options) {
@@ -149,8 +131,9 @@ host::HostOptions Node::complete(NodeOptions& options) {
   };
   host.was_destroyed = [this](ReplicaId replica) { return controller_->was_destroyed(replica); };
   host.engines.insert(host.engines.begin(), &registry_);
-  if (host.grows) {
-    host.grows = [grows = std::move(host.grows)](GroupId group, std::string_view command) {
+  if (host.increases_state_size) {
+    host.increases_state_size = [grows = std::move(host.increases_state_size)](
+                                    GroupId group, std::string_view command) {
       return group != registry::kRegistryGroup && grows(group, command);
     };
   }

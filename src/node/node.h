@@ -27,42 +27,15 @@ namespace multiraft::node {
 /// Receives events of a node. Methods are called on any thread, some while a replica is
 /// being processed: they must not block or call Node::stop(). By default they do
 /// nothing.
-class NodeListener {
+class NodeListener : public cluster::ControllerListener {
  public:
-  virtual ~NodeListener() = default;
-
-  // -- The life of the node. Each of these is called at most once.
-  /// The registry contains this node, and the node's replicas exist.
-  virtual void on_ready() {}
-  /// The node has left the cluster, and this is saved.
-  virtual void on_removed() {}
-  /// Like on_removed, but another state directory now has the node's id.
-  virtual void on_replaced(const Status&) {}
-  /// The node is in the wrong cluster.
-  virtual void on_other_cluster(const Status&) {}
-  /// The program does not support the version of the cluster.
-  virtual void on_unsupported(const Status&) {}
-  /// Why the registry was not created again (ControllerOptions::force_new_registry).
-  virtual void on_force_refused(const Status&) {}
-  /// The cluster has refused the node, and asking again would not help.
-  virtual void on_refused(const Status&) {}
-  /// The state directory is an older copy, or its disk has lost writes, and the node's groups work
-  /// without it: its replicas must be abandoned (state_dir/repair.h).
-  virtual void on_state_rollback(const Status&) {}
-  /// The disk failed, so nothing more can be promised. The process must end.
-  virtual void on_fatal(const Status&) {}
-
-  // -- Other events.
   /// Another node says that this node's state directory is older than what it knows. May be
   /// followed by on_state_rollback.
   virtual void on_rollback_claimed(const transport::StateRollback&) {}
   virtual void on_leadership(GroupId, const raft::SoftState&, Term) {}
   /// A configuration change of the group was applied on this node.
   virtual void on_conf_state(GroupId, const raft::ConfState&) {}
-  virtual void on_node_down(NodeId) {}
   virtual void on_disk_state(host::DiskState, const std::string&) {}
-  /// A line for the log: an event of the cluster or of a group's core, or a warning.
-  virtual void log(raft::LogLevel, std::string_view) {}
 };
 
 struct NodeOptions {

@@ -25,7 +25,7 @@ constexpr uint8_t kLeavingFlag = 2;
 constexpr uint8_t kConfirmedFlag = 4;
 constexpr uint8_t kNodeStaysFlag = 8;  ///< From version 4 on.
 
-// Of a group, since version 4: what follows.
+// Flags of a group that say which parts follow (since version 4).
 constexpr uint8_t kRangeFlag = 1;
 constexpr uint8_t kTakeoverFlag = 2;
 

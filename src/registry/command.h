@@ -256,7 +256,7 @@ struct KnownGroup {
   GroupId group;
   std::vector<ReplicaId> voters;  ///< Ascending, as are the learners.
   std::vector<ReplicaId> learners;
-  /// Of the borders of a range; 0: an explicit group.
+  /// Version of the borders of a range; 0: an explicit group.
   uint64_t version = 0;
   std::string start = {};
   std::string end = {};

@@ -92,7 +92,7 @@ Status RegistryStateMachine::apply(std::span<const Command> commands, LogIndex l
 
 void RegistryStateMachine::publish() {
   if (!std::exchange(unpublished_, false)) return;
-  engine_.board_.publish(registry_.share());
+  engine_.publisher_.publish(registry_.share());
 }
 
 Result<std::unique_ptr<SnapshotReader>> RegistryStateMachine::snapshot() {
@@ -115,7 +115,7 @@ Result<std::unique_ptr<StateMachine>> RegistryEngine::open(GroupId group) {
 
 Status RegistryEngine::destroy(std::span<const GroupId>) {
   MR_ASSERT_MSG(open_ == nullptr, "the registry is destroyed while it is open");
-  board_.publish(std::make_shared<const RegistryView>());
+  publisher_.publish(std::make_shared<const RegistryView>());
   return Status::ok();
 }
 

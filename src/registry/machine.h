@@ -65,7 +65,7 @@ class RegistryStateMachine final : public StateMachine {
 };
 
 /// Holds the single registry of a node. All calls are for group 0 and come from its worker, or,
-/// while it is not open, from any thread. board() may be used by everybody.
+/// while it is not open, from any thread. view() may be used by everybody.
 class RegistryEngine final : public StateMachineEngine {
  public:
   Result<std::unique_ptr<StateMachine>> open(GroupId group) override;
@@ -73,13 +73,12 @@ class RegistryEngine final : public StateMachineEngine {
   Status commit(uint32_t worker) override;
   void request_flush() override {}
 
-  const RegistryPublisher& board() const { return board_; }
-  std::shared_ptr<const RegistryView> view() const { return board_.view(); }
+  std::shared_ptr<const RegistryView> view() const { return publisher_.view(); }
 
  private:
   friend class RegistryStateMachine;
 
-  RegistryPublisher board_;
+  RegistryPublisher publisher_;
   RegistryStateMachine* open_ = nullptr;
 };
 

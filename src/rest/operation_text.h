@@ -16,16 +16,16 @@ std::string operation_text(const service::OperationRecord& operation);
 /// {"operations":[...],"next_page_token"?}
 std::string operations_text(const service::OperationPage& page);
 
-/// 201 for a new group, 200 for one that already existed.
+/// 201 for a new group, 200 for one that already existed, 202 if no leader was seen in time.
 uint16_t status_of(const service::NewGroupResult& group);
 std::optional<service::Error> error_of(const service::NewGroupResult& group);
 /// [{"id":7,"status":201},{"id":8,"status":409,"detail":"..."}]
 std::string new_groups_text(const std::vector<service::NewGroupResult>& groups);
 
-/// Of groups that lost their majority: what would be done, or what was.
+/// What was done for groups that lost their majority, or what would be done.
 std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run);
 
-/// Of a registry: what it lacks, or has learnt.
+/// What the registry lacks, or what it has learnt.
 std::string rebuild_text(const service::RebuildAnswer& answer, bool dry_run);
 
 }  // namespace multiraft::rest

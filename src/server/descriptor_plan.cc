@@ -23,10 +23,12 @@ constexpr uint64_t kLeast = 16;
 
 }  // namespace
 
-DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers) {
+DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files) {
   const uint64_t fixed = kFixed + kPerWorker * workers;
   const uint64_t free = limit > fixed ? limit - fixed : 0;
-  const uint64_t engine = std::clamp(free / 4, kLeast, kEngineFilesMax);
+  const uint64_t engine = engine_files == 0
+                              ? std::clamp(free / 4, kLeast, kEngineFilesMax)
+                              : std::max(kLeast, std::min<uint64_t>(engine_files, free / 2));
   const uint64_t log = std::min(free / 8, kLogFilesMax);
   const uint64_t raft = std::clamp(free / 8, kLeast, kRaftConnectionsMax);
   const uint64_t forwards = std::clamp<uint64_t>(free / 16 / workers, 1, kForwardsMax);

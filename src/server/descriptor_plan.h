@@ -16,8 +16,9 @@ struct DescriptorPlan {
   size_t http_probes_max = 0;       ///< More clients, for probes and refusals.
 };
 
-/// `limit`: the limit for open files (RLIMIT_NOFILE).
-DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers);
+/// `limit`: the limit for open files (RLIMIT_NOFILE). `engine_files`: what the operator wants the
+/// engine to have, which gets at most half of the limit; 0: the default.
+DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files = 0);
 
 /// Below this limit clients are noticeably restricted, and the operator is warned.
 inline constexpr uint64_t kDescriptorsComfortable = 8'192;

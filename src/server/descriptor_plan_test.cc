@@ -43,5 +43,12 @@ TEST(DescriptorPlan, AbsurdLimit_StillAllowsAFew) {
   EXPECT_GE(plan.http_probes_max, 8u);
 }
 
+TEST(DescriptorPlan, EngineFiles_AsTheOperatorWants_AreTakenFromTheClients_UpToHalfOfTheLimit) {
+  EXPECT_EQ(plan_for_descriptors(8'192, 2, 3'000).engine_files_max, 3'000);
+  EXPECT_LT(plan_for_descriptors(8'192, 2, 3'000).http_connections_max,
+            plan_for_descriptors(8'192, 2).http_connections_max);
+  EXPECT_LE(plan_for_descriptors(8'192, 2, 100'000).engine_files_max, 4'096);
+}
+
 }  // namespace
 }  // namespace multiraft::server

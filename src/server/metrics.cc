@@ -145,8 +145,8 @@ void add_disk(const host::HostStats& h, Families& f) {
   f.gauge("multiraft_engine_stalled_seconds",
           "How long the engine has accepted no writes; 0 while it is not stalled",
           seconds(h.engine_stalled_ns));
-  f.gauge("multiraft_log_waits_for_room", "1 while there is no disk space for the next log segment",
-          h.log.no_space ? 1 : 0);
+  f.gauge("multiraft_log_waits_for_space",
+          "1 while there is no disk space for the next log segment", h.log.no_space ? 1 : 0);
 }
 
 void add_log(const log::LogStats& l, Families& f) {

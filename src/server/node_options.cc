@@ -73,11 +73,13 @@ host::HostOptions host_options(const ServerOptions& flags, const DiskBudget& dis
   options.compaction.tail_bytes =
       flags.log_keep_bytes != 0 ? flags.log_keep_bytes : disk.log_keep_bytes;
   options.compaction.bytes = 2 * options.compaction.tail_bytes;
-  options.grows = [](GroupId, std::string_view command) { return kv::grows(command); };
-  options.reclaim = [&engine] { engine.reclaim(); };
+  options.increases_state_size = [](GroupId, std::string_view command) {
+    return kv::grows(command);
+  };
+  options.reclaim_space = [&engine] { engine.reclaim(); };
   options.heartbeat_ns = flags.heartbeat_ns;
   options.election_ns = flags.election_ns;
-  options.leases = flags.lease_reads;
+  options.leases = flags.leases;
   options.snapshot_bytes_per_second = flags.snapshot_bytes_per_second;
   options.log_writer = writer_kind(flags.log_writer);
   options.engine = [&engine](GroupId) -> StateMachineEngine& { return engine; };

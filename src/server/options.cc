@@ -56,6 +56,8 @@ ABSL_FLAG(bool, redirect, true,
 ABSL_FLAG(uint32_t, workers, 0,
           "worker threads; 0: one per core. Fixed once the state directory exists");
 ABSL_FLAG(std::string, engine, "rocksdb", "storage engine for keys and values: rocksdb or memory");
+ABSL_FLAG(uint32_t, engine_files, 0,
+          "table files that the engine keeps open; 0: a quarter of the limit of open files");
 ABSL_FLAG(uint32_t, engine_jobs, 0,
           "threads that flush and compact RocksDB's files, 2 to 64; 0: by the number of cores");
 ABSL_FLAG(std::string, log_format, "text", "log lines as text or json");
@@ -66,6 +68,8 @@ ABSL_FLAG(uint32_t, election_ms, 1000,
           "-heartbeat_ms");
 ABSL_FLAG(std::string, read, "linearizable",
           "how a leader confirms reads: by a quorum (linearizable) or by its lease (lease)");
+ABSL_FLAG(bool, leases, false,
+          "keep leases for reads that ask for consistency=lease; -read=lease implies it");
 ABSL_FLAG(std::string, log_writer, "auto", "how the log is written: auto, pwrite or uring");
 ABSL_FLAG(uint32_t, snapshot_mb_per_s, 64,
           "MiB per second for all snapshots that this node sends; 0: no limit");
@@ -106,12 +110,14 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "redirect",
                                    "workers",
                                    "engine",
+                                   "engine_files",
                                    "engine_jobs",
                                    "log_format",
                                    "log_level",
                                    "heartbeat_ms",
                                    "election_ms",
                                    "read",
+                                   "leases",
                                    "log_writer",
                                    "config",
                                    "check_config",
@@ -388,6 +394,10 @@ Status check(ServerOptions& o) {
   o.heartbeat_ns = heartbeat_ms * env::kMillisecond;
   o.election_ns = election_ms * env::kMillisecond;
   o.workers = absl::GetFlag(FLAGS_workers);
+  o.engine_files = absl::GetFlag(FLAGS_engine_files);
+  if (o.engine_files != 0 && (o.engine_files < 16 || o.engine_files > 1'000'000)) {
+    return usage("-engine_files must be 0, or from 16 to 1000000");
+  }
   o.engine_jobs = absl::GetFlag(FLAGS_engine_jobs);
   if (o.engine_jobs == 1 || o.engine_jobs > 64) {
     return usage("-engine_jobs must be 0, or from 2 to 64");
@@ -405,6 +415,7 @@ Status check(ServerOptions& o) {
   const std::string read = absl::GetFlag(FLAGS_read);
   MR_RETURN_IF_ERROR(one_of("read", read, {"linearizable", "lease"}));
   o.lease_reads = read == "lease";
+  o.leases = o.lease_reads || absl::GetFlag(FLAGS_leases);
   o.snapshot_bytes_per_second = absl::GetFlag(FLAGS_snapshot_mb_per_s) * limits::kMiB;
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);
   const uint32_t cache_mb = absl::GetFlag(FLAGS_cache_mb);

@@ -36,14 +36,16 @@ struct ServerOptions {
   int64_t gone_ns = 0;
   std::string labels;
   bool redirect = true;
-  uint32_t workers = 0;      ///< 0: one per core.
-  uint32_t engine_jobs = 0;  ///< 0: depends on the number of cores.
+  uint32_t workers = 0;       ///< 0: one per core.
+  uint32_t engine_files = 0;  ///< 0: depends on the limit of open files.
+  uint32_t engine_jobs = 0;   ///< 0: depends on the number of cores.
   bool memory_engine = false;
   bool json_log = false;
   std::string log_level;
   int64_t heartbeat_ns = 0;
   int64_t election_ns = 0;
-  bool lease_reads = false;
+  bool leases = false;
+  bool lease_reads = false;  ///< Reads use the lease unless they ask for something else.
   uint64_t snapshot_bytes_per_second = 0;  ///< 0: no limit.
   uint64_t cache_bytes = 0;      ///< Size of the engine's block cache. 0: depends on the memory.
   uint64_t range_bytes_max = 0;  ///< 0: ranges are not split automatically.

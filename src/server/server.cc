@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +20,7 @@
 #include "server/logging.h"
 #include "server/metrics.h"
 #include "server/node_options.h"
+#include "server/node_reporter.h"
 #include "server/process_watch.h"
 #include "server/restore_job.h"
 #include "service/cold_reads.h"
@@ -35,47 +34,12 @@
 namespace multiraft::server {
 namespace {
 
-/// A node that fails again after this time is reported again.
-constexpr int64_t kReportAgainNs = 10 * env::kSecond;
 constexpr int64_t kDrainTimeoutNs = 5 * env::kSecond;
-Severity severity_of(raft::LogLevel level) {
-  switch (level) {
-    case raft::LogLevel::kDebug:
-    case raft::LogLevel::kRoutine:
-      return Severity::kDebug;
-    case raft::LogLevel::kInfo:
-      return Severity::kInfo;
-    case raft::LogLevel::kWarn:
-      return Severity::kWarn;
-    case raft::LogLevel::kError:
-    case raft::LogLevel::kFatal:
-      return Severity::kError;
-  }
-  return Severity::kInfo;
-}
-
-/// Only an error of the disk itself means a failed disk. Memory or descriptors may simply be used
-/// up, which a new process solves.
-ExitStatus status_of_fatal(StatusCode code) {
-  switch (code) {
-    case StatusCode::kIoError:
-    case StatusCode::kNoSpace:
-    case StatusCode::kNotFound:  // The directory was removed.
-      return ExitStatus::kDiskFailure;
-    case StatusCode::kOverloaded:
-    case StatusCode::kUnavailable:
-    case StatusCode::kCancelled:
-      return ExitStatus::kTryAgain;
-    default:
-      return ExitStatus::kStateDirectory;
-  }
-}
-
 constexpr uint64_t kCacheBytesMin = 64 * limits::kMiB;
 /// The same as for other requests.
 constexpr int64_t kColdReadTimeoutNs = 5 * env::kSecond;
 
-class ServerImpl final : public Server, node::NodeListener {
+class ServerImpl final : public Server {
  public:
   ServerImpl(const ServerOptions& options, env::Environment& env, ShutdownRequest& shutdown_request,
              std::function<bool(int64_t)> pause)
@@ -84,7 +48,8 @@ class ServerImpl final : public Server, node::NodeListener {
         shutdown_request_(shutdown_request),
         pause_(std::move(pause)),
         comparer_(comparer_options()),
-        node_(env, *this) {}
+        reporter_(env.clock(), shutdown_request, [this] { on_ready(); }),
+        node_(env, reporter_) {}
   ~ServerImpl() override { stop(); }
 
   Status start();
@@ -94,6 +59,9 @@ class ServerImpl final : public Server, node::NodeListener {
   upkeep::StateComparerOptions comparer_options() const;
   Status open_state();
   uint32_t worker_count() const;
+  DescriptorPlan descriptors(uint32_t workers) const {
+    return plan_for_descriptors(descriptors_max_, workers, options_.engine_files);
+  }
   Status check_engine();
   Status wait_until_addresses_are_there();
   Status start_node();
@@ -103,22 +71,7 @@ class ServerImpl final : public Server, node::NodeListener {
   void start_range_sizer();
   void drain();
   std::string metrics(const host::HostStats& stats);
-
-  // -- node::NodeListener
-  void on_ready() override;
-  void on_removed() override;
-  void on_replaced(const Status& status) override;
-  void on_other_cluster(const Status& status) override;
-  void on_unsupported(const Status& status) override;
-  void on_force_refused(const Status& status) override;
-  void on_refused(const Status& status) override;
-  void on_state_rollback(const Status&) override { shutdown_request_.request_rejoin(); }
-  void on_fatal(const Status& status) override;
-  void on_node_down(NodeId node) override;
-  void on_disk_state(host::DiskState state, const std::string& text) override;
-  void log(raft::LogLevel level, std::string_view text) override {
-    log_event(severity_of(level), text);
-  }
+  void on_ready();
 
   const ServerOptions options_;
   env::Environment& env_;
@@ -129,7 +82,8 @@ class ServerImpl final : public Server, node::NodeListener {
   upkeep::StateComparer comparer_;
   service::WatchFeed watch_feed_;
   std::unique_ptr<kv::KvEngine> kv_;  ///< After the objects it reports to.
-  node::Node node_;                   ///< After the engine, which it uses.
+  NodeReporter reporter_;
+  node::Node node_;  ///< After the engine, which it uses.
   service::NodeServiceContext context_;
   std::unique_ptr<ProcessWatch> watch_;
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
@@ -137,8 +91,6 @@ class ServerImpl final : public Server, node::NodeListener {
   std::unique_ptr<service::ColdReads> cold_reads_;
   std::vector<std::unique_ptr<service::NodeService>> services_;
   std::unique_ptr<rest::RestServer> rest_;
-  Mutex down_mutex_;
-  std::map<NodeId, env::MonotonicTime> reported_down_ MR_GUARDED_BY(down_mutex_);
   std::unique_ptr<RestoreJob> restore_;
   size_t http_connections_max_ = 0;
   uint64_t disk_total_bytes_ = 0;
@@ -157,8 +109,7 @@ Status ServerImpl::start() {
     log_event(Severity::kWarn, "few file descriptors",
               {{"limit", std::to_string(descriptors_max_)},
                {"client_connections_max",
-                std::to_string(
-                    plan_for_descriptors(descriptors_max_, worker_count()).http_connections_max)},
+                std::to_string(descriptors(worker_count()).http_connections_max)},
                {"advice", "raise the limit of open files (ulimit -n, LimitNOFILE)"}});
   }
   MR_RETURN_IF_ERROR(open_state());
@@ -249,7 +200,7 @@ Status ServerImpl::open_state() {
                                 : std::max<uint64_t>(kCacheBytesMin, env::memory_bytes() / 8);
   rocks.write_buffer_bytes = disk_budget_.write_buffer_bytes;
   rocks.table_bytes_target = disk_budget_.table_bytes;
-  rocks.open_files_max = plan_for_descriptors(descriptors_max_, worker_count()).engine_files_max;
+  rocks.open_files_max = descriptors(worker_count()).engine_files_max;
   rocks.background_jobs_max = static_cast<int>(
       options_.engine_jobs != 0 ? options_.engine_jobs : engine_jobs_for(env::processor_count()));
   rocks.on_warning = [](std::string_view text) {
@@ -289,64 +240,6 @@ Status ServerImpl::prepare_restore() {
   return Status::ok();
 }
 
-void ServerImpl::on_fatal(const Status& status) {
-  // A failed write is never retried, and nothing more can be promised. So the process ends at once,
-  // without any message that might be wrong (trap 30).
-  const ExitStatus exit = status_of_fatal(status.code());
-  const char* what = exit == ExitStatus::kStateDirectory ? "damaged state directory"
-                     : exit == ExitStatus::kTryAgain     ? "cannot continue"
-                                                         : "disk failure";
-  log_event(Severity::kError, what, {{"reason", status.to_string()}});
-  flush_log();
-  std::_Exit(static_cast<int>(exit));
-}
-
-void ServerImpl::on_removed() {
-  log_event(Severity::kInfo, "removed from the cluster");
-  shutdown_request_.request(ExitStatus::kOk);
-}
-
-void ServerImpl::on_replaced(const Status& status) {
-  log_event(Severity::kError, "replaced", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void ServerImpl::on_other_cluster(const Status& status) {
-  log_event(Severity::kError, "state directory of another cluster", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void ServerImpl::on_unsupported(const Status& status) {
-  log_event(Severity::kError, "version of the cluster", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void ServerImpl::on_force_refused(const Status& status) {
-  log_event(Severity::kError, "new registry refused", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void ServerImpl::on_refused(const Status& status) {
-  log_event(Severity::kError, "join refused", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kJoinRefused);
-}
-
-/// Each worker has connections of its own to the node, and reports it.
-void ServerImpl::on_node_down(NodeId node) {
-  {
-    MutexLock lock(down_mutex_);
-    const env::MonotonicTime now = env_.clock().now();
-    const auto [known, is_new] = reported_down_.try_emplace(node, now);
-    if (!is_new && now - std::exchange(known->second, now) < kReportAgainNs) return;
-  }
-  log_event(Severity::kWarn, "node down", {{"node", to_string(node)}});
-}
-
-void ServerImpl::on_disk_state(host::DiskState state, const std::string& text) {
-  log_event(state == host::DiskState::kOk ? Severity::kInfo : Severity::kWarn, "disk",
-            {{"state", std::string(host::disk_state_name(state))}, {"detail", text}});
-}
-
 Status ServerImpl::start_node() {
   node::NodeOptions options;
   options.id = options_.id;
@@ -355,8 +248,7 @@ Status ServerImpl::start_node() {
   options.host = host_options(options_, disk_budget_, *kv_);
   options.host.workers = worker_count();
   // This node opens as many connections to others.
-  options.host.connections_max =
-      plan_for_descriptors(descriptors_max_, worker_count()).raft_connections_max / 2;
+  options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
   return node_.start(std::move(options));
 }
@@ -402,7 +294,7 @@ Status ServerImpl::start_rest() {
   context_.render_metrics = [this](const host::HostStats& stats) { return metrics(stats); };
   context_.registry_silence_ns = [this] { return node_.gossip().registry_silence_ns(); };
   context_.is_leaderless = [this](GroupId group) { return node_.gossip().is_leaderless(group); };
-  const DescriptorPlan plan = plan_for_descriptors(descriptors_max_, node_.host().workers());
+  const DescriptorPlan plan = descriptors(node_.host().workers());
   http_connections_max_ = plan.http_connections_max;
   std::vector<env::Executor*> executors;
   std::vector<service::Service*> services;

@@ -28,8 +28,8 @@ std::vector<env::KeptEvent> EventWatch::take(size_t count) {
 }
 
 void EventWatch::look_later() {
-  executor_.run_at(clock_.now() + kLookNs, [this, alive = alive_] {
-    if (!*alive) return;
+  executor_.run_at(clock_.now() + kLookNs, [this, watch = lifetime_.watch()] {
+    if (watch.ended()) return;
     look_later();
     if (history_.last_id() > last_) wake_();
   });

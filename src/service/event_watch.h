@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/task.h"
 #include "env/event_history.h"
 #include "env/executor.h"
@@ -16,7 +17,6 @@ class EventWatch {
   /// `history`, `executor` and `clock` must outlive it.
   EventWatch(const env::EventHistory& history, env::Executor& executor, env::Clock& clock,
              uint64_t after, Task wake);
-  ~EventWatch() { *alive_ = false; }
   EventWatch(const EventWatch&) = delete;
   EventWatch& operator=(const EventWatch&) = delete;
 
@@ -31,7 +31,7 @@ class EventWatch {
   env::Clock& clock_;
   uint64_t last_;
   Task wake_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace multiraft::service

@@ -133,7 +133,7 @@ void NodeAdministration::health(Callback<void(const Health&)> done) {
         };
         const host::DiskGuard& disk = context_.host->disk();
         const HealthFacts facts{*view, nodes, context_.registry_silence_ns() == 0, has_leader,
-                                disk.low() ? disk.refusal().message() : std::string()};
+                                disk.low() ? disk.no_space_status().message() : std::string()};
         executor_.post(
             [done = std::move(done), health = assess_health(facts)]() mutable { done(health); });
       });

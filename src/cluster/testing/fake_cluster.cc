@@ -27,6 +27,26 @@ std::vector<uint64_t> nodes_of(const std::vector<ReplicaId>& ids) {
   return nodes;
 }
 
+/// Keeps the reports of a controller in its node.
+class Reports final : public ControllerListener {
+ public:
+  explicit Reports(FakeNode& node) : node_(node) {}
+
+  void on_ready() override { ++node_.ready; }
+  void on_removed() override { ++node_.removed; }
+  void on_replaced(const Status& status) override { node_.replaced = status; }
+  void on_other_cluster(const Status& status) override { node_.other_cluster = status; }
+  void on_unsupported(const Status& status) override { node_.unsupported = status; }
+  void on_refused(const Status& status) override { node_.refused = status; }
+  void on_force_refused(const Status& status) override { node_.force_refused = status; }
+  void on_state_rollback(const Status& status) override { node_.older = status; }
+  void on_fatal(const Status& status) override { node_.fatal = status; }
+  void log(raft::LogLevel, std::string_view line) override { node_.lines.emplace_back(line); }
+
+ private:
+  FakeNode& node_;
+};
+
 }  // namespace
 
 FakeCluster::FakeCluster(uint64_t seed)
@@ -79,19 +99,9 @@ Status FakeCluster::start(uint64_t id, std::optional<StartOptions> given) {
   options.has_keyspace = start.has_keyspace;
   options.registry_voter_patience_ns = kVoterPatienceNs;
   options.versions = node.versions;
-  ControllerCallbacks callbacks;
-  callbacks.on_ready = [&node] { ++node.ready; };
-  callbacks.on_removed = [&node] { ++node.removed; };
-  callbacks.on_replaced = [&node](const Status& status) { node.replaced = status; };
-  callbacks.on_other_cluster = [&node](const Status& status) { node.other_cluster = status; };
-  callbacks.on_unsupported = [&node](const Status& status) { node.unsupported = status; };
-  callbacks.on_refused = [&node](const Status& status) { node.refused = status; };
-  callbacks.on_force_refused = [&node](const Status& status) { node.force_refused = status; };
-  callbacks.on_state_rollback = [&node](const Status& status) { node.older = status; };
-  callbacks.on_fatal = [&node](const Status& status) { node.fatal = status; };
-  callbacks.log = [&node](raft::LogLevel, std::string_view line) { node.lines.emplace_back(line); };
+  node.listener = std::make_unique<Reports>(node);
   node.controller = std::make_unique<Controller>(*node.identity, *node.registry, *node.env,
-                                                 std::move(options), std::move(callbacks));
+                                                 std::move(options), *node.listener);
   node.host = std::make_unique<FakeHost>(*this, node);
   if (Status status = node.controller->attach(*node.host); !status) {
     node.env->kill();

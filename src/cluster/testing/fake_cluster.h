@@ -33,6 +33,7 @@ struct FakeNode {
   std::map<GroupId, StoredReplica> log;
   std::unique_ptr<state_dir::NodeIdentity> identity;
   std::unique_ptr<registry::RegistryEngine> registry;
+  std::unique_ptr<ControllerListener> listener;
   std::unique_ptr<Controller> controller;  ///< Declared before the host, whose listener it is.
   std::unique_ptr<FakeHost> host;
   std::string raft_address;

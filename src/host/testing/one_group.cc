@@ -126,8 +126,8 @@ Status ReplicaTest::start_again() {
 
 void ReplicaTest::run() {
   for (int round = 0; round < 20; ++round) {
-    if (std::exchange(services_->asked_to_start_over, false)) {
-      auto restarted = Replica::start_over(std::move(group_));
+    if (std::exchange(services_->asked_to_restart, false)) {
+      auto restarted = Replica::restart_from_disk(std::move(group_));
       ASSERT_TRUE(restarted.is_ok()) << restarted.status().to_string();
       group_ = std::move(*restarted);
       services_->attach(log_.get(), group_.get());
@@ -138,10 +138,10 @@ void ReplicaTest::run() {
     log_->flush();
     env_.run_until_idle();
     if (!group_->begin_apply()) continue;
-    group_->applying = true;
+    group_->scheduling.applying = true;
     size_t bytes_left = SIZE_MAX;
     group_->apply(bytes_left);
-    group_->applying = false;
+    group_->scheduling.applying = false;
     group_->finish_apply();
   }
 }

@@ -128,7 +128,7 @@ class FakeServices final : public ReplicaContext {
                         Callback<void(Replica&, const Status&)> done) override {
     installs.push_back({std::move(writer), std::move(done)});
   }
-  void start_over(Replica&) override { asked_to_start_over = true; }
+  void restart_from_disk(Replica&) override { asked_to_restart = true; }
   void note_stopped(const Replica&) override {}
   void warn(const std::string& text) override { warnings.push_back(text); }
   bool takes_line(raft::LogLevel) override { return true; }
@@ -156,7 +156,7 @@ class FakeServices final : public ReplicaContext {
   std::vector<std::string> lines;
   int installed = 0;
   int to_upgrade = 0;
-  bool asked_to_start_over = false;
+  bool asked_to_restart = false;
   Status failure;
 
   /// Call this before there is a replica.

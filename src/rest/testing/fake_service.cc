@@ -1,3 +1,5 @@
+// This file is long because it implements every method of service::Service.
+
 #include "rest/testing/fake_service.h"
 
 #include <algorithm>

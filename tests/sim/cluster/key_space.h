@@ -58,7 +58,7 @@ class KeySpace final : kv::ChangeFeed {
   bool is_applied(const std::string& value) const { return values_.contains(value); }
 
   size_t count() const { return owners_.size(); }
-  /// Of the range's keys, with the number of its borders; as of now.
+  /// The current borders of the range and their version.
   const kv::RangeDescriptor* borders(GroupId range) const;
 
  private:

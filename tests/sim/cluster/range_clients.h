@@ -30,7 +30,7 @@ class RangeClients {
   void check_deadlines();
   bool idle() const { return walks_.empty(); }
 
-  /// Of the histories; empty if they are linearizable.
+  /// What is wrong with the histories; empty if they are linearizable.
   std::string judge() const;
   uint64_t answered() const { return answered_; }
 

@@ -13,7 +13,7 @@ class RangeJudge {
  public:
   explicit RangeJudge(Machines& machines) : machines_(machines) {}
 
-  /// Of all nodes that answer. What is wrong is a violation at once.
+  /// Checks all nodes that answer. Anything that is wrong is a violation at once.
   void look();
   /// Every node's index says how the ranges are now; else `missing` names one that does not.
   bool indexes_agree(std::string& missing);

@@ -81,7 +81,7 @@ int64_t RangeSchedules::elections(double most) {
 
 // -- Power.
 
-/// Of one node, or of all of them at operations of their own.
+/// Crashes one node, or all of them, each at a different operation.
 void RangeSchedules::crash_around_split() {
   const std::string key = any_border();
   const uint64_t only = random_.chance(0.5) ? orders_.leader_of(key) : 0;

@@ -128,7 +128,9 @@ host::HostOptions SimNode::host_options() {
   options.compaction = settings_.compaction;
   options.engines = {engine_.get()};
   options.engine = [this](GroupId) -> StateMachineEngine& { return *engine_; };
-  options.grows = [](GroupId, std::string_view command) { return kv::grows(command); };
+  options.increases_state_size = [](GroupId, std::string_view command) {
+    return kv::grows(command);
+  };
   return options;
 }
 
