@@ -20,6 +20,7 @@ enum class StopReason : uint8_t {
   kWrongCluster,   ///< The nodes in Options::join belong to another cluster.
   kUnsupported,    ///< The cluster requires a newer version of this library.
   kStateRollback,  ///< Its state directory is an older copy: see give_up_replicas().
+  kForceRefused,   ///< Options::force_new_registry is unsafe or not needed; the status says why.
 };
 
 struct GroupMember {

@@ -72,6 +72,43 @@ struct NodeStatus {
   bool connected = false;  ///< Always true for this node.
 };
 
+/// Whether a change may leave a group without a majority of live voters. The last voter can never
+/// be removed.
+enum class Force : uint8_t { kNo, kYes };
+
+/// A change of the cluster that takes a while. It continues if the node that started it fails.
+struct OperationStatus {
+  enum class Kind : uint8_t { kChangeMembers, kDeleteGroup, kRemoveNode, kDrainNode, kOther };
+  enum class State : uint8_t { kRunning, kDone, kFailed, kCancelled };
+
+  uint64_t id = 0;
+  Kind kind = Kind::kOther;
+  State state = State::kRunning;
+  GroupId group;  ///< 0: not about one group.
+  NodeId node;    ///< 0: not about one node.
+  uint32_t steps_total = 0, steps_left = 0;
+  std::string detail;  ///< Why it failed.
+};
+
+/// Whether a repair is carried out, or only reports what it would do.
+enum class RepairMode : uint8_t { kDryRun, kExecute };
+
+struct RecoveryReport {
+  struct Group {
+    GroupId group;
+    NodeId survivor;          ///< The node whose replica the group continues from.
+    LogIndex last_index;      ///< The end of its log. Later writes are lost.
+    bool has_leader = false;  ///< False in a dry run, and if no leader was seen in time.
+  };
+  std::vector<Group> groups;
+  std::vector<GroupId> gone;  ///< Groups of which no replica is left.
+};
+
+struct RebuildReport {
+  std::vector<GroupId> groups;  ///< Groups whose records are added or corrected.
+  std::vector<NodeId> silent;   ///< Nodes that did not answer; their groups may still be missing.
+};
+
 class NodeHost {
  public:
   /// Starts a node and recovers its replicas. `listener` must outlive the node; it can be null.
@@ -131,16 +168,25 @@ class NodeHost {
   virtual Status delete_group(GroupId group) = 0;
   /// Adds a member or changes its role. A new voter first receives all data. kConflict: the group
   /// would lose its majority.
-  virtual Status set_member(GroupId group, GroupMember member) = 0;
-  virtual Status remove_member(GroupId group, NodeId node) = 0;
+  virtual Status set_member(GroupId group, GroupMember member, Force force = Force::kNo) = 0;
+  virtual Status remove_member(GroupId group, NodeId node, Force force = Force::kNo) = 0;
   /// Replaces all members in one joint change.
-  virtual Status set_members(GroupId group, std::vector<GroupMember> members) = 0;
+  virtual Status set_members(GroupId group, std::vector<GroupMember> members,
+                             Force force = Force::kNo) = 0;
   /// Removes a node, which can be dead, from the cluster. Other nodes replace it in its groups if
   /// possible.
-  virtual Status remove_node(NodeId node) = 0;
+  virtual Status remove_node(NodeId node, Force force = Force::kNo) = 0;
+  /// Moves all leaderships away from a node, and keeps them away until undrain_node().
+  virtual Status drain_node(NodeId node) = 0;
+  virtual Status undrain_node(NodeId node) = 0;
+  /// The running operations and those that ended last, as far as this node knows. Sorted by id.
+  virtual std::vector<OperationStatus> operations() = 0;
+  /// Cancels an operation and undoes its unfinished part. kNotFound: there is no such operation.
+  /// kConflict: it cannot be cancelled.
+  virtual Status cancel_operation(uint64_t id) = 0;
 
   /// Returns ok when node `to` is the leader; without `to`, the most suitable voter is chosen.
-  /// kNotLeader: call this on the node of the leader.
+  /// kNotLeader: call this on the node of the leader. kUnknownOutcome: it may still take over.
   virtual Status transfer_leadership(GroupId group, NodeId to = {}) = 0;
   /// Saves the state of the replica on this node and cuts its log. This also happens automatically.
   /// Returns the index up to which the state is saved.
@@ -152,6 +198,15 @@ class NodeHost {
   virtual std::vector<GroupId> groups() = 0;
   /// All nodes of the cluster, sorted.
   virtual std::vector<NodeStatus> nodes() = 0;
+
+  // -- After a disaster. Both need the registry: see Options::force_new_registry if it is lost.
+
+  /// Lets each group that has no majority without the `lost` nodes continue from its best survivor.
+  /// **Acknowledged writes can be lost.** kConflict: no group needs this, a lost node answers, or
+  /// another node does not. kUnavailable: the registry has no leader.
+  virtual Result<RecoveryReport> unsafe_recover(std::vector<NodeId> lost, RepairMode mode) = 0;
+  /// Adds the groups that have replicas but are missing from the registry.
+  virtual Result<RebuildReport> unsafe_rebuild_registry(RepairMode mode) = 0;
 
  protected:
   /// Calls `look` on the worker thread of the group and waits for it.

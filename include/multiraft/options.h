@@ -44,6 +44,9 @@ struct Options {
   /// The address that other nodes use, if it differs from `listen`. Danger: an address without a
   /// host (":8080") only works on the same machine.
   std::string advertise{};
+  /// Keys that encrypt the gossip between nodes (UDP), each 64 hexadecimal digits. The first one
+  /// encrypts, and all of them decrypt. Empty: no encryption. They do not protect the TCP port.
+  std::vector<std::string> gossip_keys{};
 
   // -- Timing. Use the same values on all nodes.
 
@@ -77,6 +80,20 @@ struct Options {
   /// Limit for all snapshots that leave this node, in bytes per second; 0 means no limit. Danger:
   /// without a limit, a new member of a large group can use up the network.
   uint64_t snapshot_bytes_per_second = 64ULL << 20;
+
+  // -- After a disaster (docs/library.md). Set at most one of them, and for one start only.
+
+  /// With `join` and an empty `state_dir`: takes over the number of a node whose disk is lost.
+  /// Danger: the former `state_dir` can never be used again.
+  bool replace_lost_disk = false;
+  /// When most voters of the registry are lost for good: creates the registry again on this node,
+  /// which must be the survivor with its longest log. Call NodeHost::unsafe_recover() afterwards.
+  /// Danger: recent changes of groups and members may be forgotten.
+  bool force_new_registry = false;
+  /// When all other nodes are lost for good: makes a new cluster of what this node has. `join` must
+  /// be empty. Danger: writes that had not reached this node are lost, and the former cluster
+  /// refuses this node from then on.
+  bool force_new_cluster = false;
 };
 
 }  // namespace multiraft

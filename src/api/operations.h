@@ -86,7 +86,7 @@ inline constexpr Operation kOperations[] = {
     {Resource::kV1Groups, http::Method::kGet, "/v1/groups", "Lists the groups of the cluster",
      "200", "limit page_token node state"},
     {Resource::kV1Groups, http::Method::kPost, "/v1/groups", "Creates one group or several",
-     "200 201 409", "wait"},
+     "200 201 202 409", "wait"},
     {Resource::kV1Group, http::Method::kGet, "/v1/groups/{group}", "The state of a group", "200"},
     {Resource::kV1Group, http::Method::kDelete, "/v1/groups/{group}",
      "Deletes a group and all of its data", "202 204 409", "wait"},

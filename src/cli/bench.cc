@@ -103,9 +103,15 @@ class Bench {
     });
   }
 
-  /// "There is no such key" counts as an answer, too.
+  /// For a read, "there is no such key" is an answer, too; "there is no such group" is not.
+  bool is_success(const client::Response& response) const {
+    if (response.status / 100 == 2) return true;
+    return !options_.writes && response.status == 404 &&
+           response.body.find("\"no_such_key\"") != std::string::npos;
+  }
+
   void record(env::MonotonicTime start, const Result<client::Response>& response) {
-    if (response && (response->status / 100 == 2 || response->status == 404)) {
+    if (response && is_success(*response)) {
       report_.latency_ns.record(static_cast<uint64_t>(env_->clock().now() - start));
       return;
     }

@@ -39,10 +39,24 @@ std::string text_of(const json::value& document, std::string_view field) {
   return value != nullptr && value->is_string() ? std::string(value->as_string()) : std::string();
 }
 
-/// Shows the progress of the operation until it ends.
-Exit follow(Session& session, const std::string& id) {
+/// Shows the progress of the operation until it ends. `is_started`: a server has reported this id.
+Exit follow(Session& session, const std::string& id, bool is_started) {
   for (;;) {
-    const Answer answer = session.get("/v1/operations/" + client::percent_encode(id) + "?wait=1s");
+    client::Request request;
+    request.target = "/v1/operations/" + client::percent_encode(id) + "?wait=500ms";
+    auto response = session.client().call(std::move(request));
+    // A poll that fails says nothing about the operation.
+    if (!response || response->status >= 500 || response->status == 429 ||
+        (is_started && response->status != 200)) {
+      const std::string why =
+          response ? "status " + std::to_string(response->status) : response.status().message();
+      session.show_progress("");
+      session.complain("cannot follow operation " + id + ": " + why +
+                       "; it may still be running. Continue with: multiraftctl operation wait " +
+                       id);
+      return Exit::kUnknown;
+    }
+    const Answer answer = session.judge(std::move(response));
     if (!answer) return answer.exit;
     const json::value operation = answer.json();
     const std::string state = text_of(operation, "state");
@@ -78,7 +92,7 @@ Exit change(Session& session, const Arguments& arguments, std::string method, st
   if (!answer) return answer.exit;
   const std::string id = answer.response.body.empty() ? "" : text_of(answer.json(), "operation");
   if (id.empty()) return Exit::kOk;  // Nothing had to change.
-  if (!arguments.has("no-wait")) return follow(session, id);
+  if (!arguments.has("no-wait")) return follow(session, id, /*is_started=*/true);
   session.write(id + "\n");
   return Exit::kOk;
 }
@@ -116,11 +130,13 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
   if (!group || !members) return session.refuse_usage("as in: group create 7 1,2,3:learner");
   client::Request request;
   request.method = "POST";
-  // Makes the server answer before this program gives up.
-  request.target = "/v1/groups?wait=" + std::to_string(session.options().timeout_ms * 2 / 3) + "ms";
+  request.target = "/v1/groups?" + session.wait_parameter();
   request.body = json::serialize(json::object{{"id", *group}, {"members", *members}});
   request.content_type = "application/json";
-  return session.call(std::move(request)).exit;
+  const Answer answer = session.call(std::move(request));
+  if (!answer || answer.response.status != 202) return answer.exit;
+  session.complain("group " + std::to_string(*group) + " exists, but has no leader yet");
+  return Exit::kUnknown;
 }
 
 Exit run_group_delete(Session& session, const Arguments& arguments) {
@@ -138,8 +154,7 @@ Exit run_group_delete(Session& session, const Arguments& arguments) {
   for (bool begun = false;; begun = true) {
     client::Request request;
     request.method = "DELETE";
-    request.target =
-        target + "?wait=" + std::to_string(session.options().timeout_ms * 2 / 3) + "ms";
+    request.target = target + "?" + session.wait_parameter();
     const Answer answer = session.call(std::move(request));
     if (begun && answer.exit == Exit::kNotFound) return Exit::kOk;
     if (!answer || answer.response.status != 202) return answer.exit;
@@ -233,7 +248,7 @@ Exit run_operation_show(Session& session, const Arguments& arguments) {
   return answer.exit;
 }
 Exit run_operation_wait(Session& session, const Arguments& arguments) {
-  return follow(session, arguments.text("ID"));
+  return follow(session, arguments.text("ID"), /*is_started=*/false);
 }
 Exit run_operation_cancel(Session& session, const Arguments& arguments) {
   client::Request request;

@@ -16,7 +16,7 @@ namespace json = boost::json;
 
 const std::vector<Column>& member_columns() {
   static const std::vector<Column> columns = {
-      {"NODE", "id"},     {"TYPE", "type"}, {"LEADER", "leader"},   {"STATE", "progress"},
+      {"NODE", "id"},     {"TYPE", "type"}, {"LEADER", "leader"},   {"STATE", "state"},
       {"MATCH", "match"}, {"LAG", "lag"},   {"API", "api_address"},
   };
   return columns;
@@ -81,6 +81,7 @@ Exit run_group_show(Session& session, const Arguments& arguments) {
   if (!answer) return answer.exit;
   const json::value group = answer.json();
   session.show_card({{"group", "id"},
+                     {"kind", "kind"},
                      {"leader", "leader"},
                      {"role here", "role"},
                      {"term", "term"},
@@ -88,6 +89,7 @@ Exit run_group_show(Session& session, const Arguments& arguments) {
                      {"applied", "applied"},
                      {"first index", "first_index"},
                      {"last index", "last_index"},
+                     {"bytes", "size_bytes"},
                      {"stopped", "stopped"}},
                     group);
   if (session.options().format == Format::kTable) {

@@ -6,6 +6,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
 #include <chrono>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -112,7 +113,7 @@ Exit run_del(Session& session, const Arguments& arguments) {
   return answer.exit;
 }
 
-/// Prints each page when it arrives. JSON and YAML output has one object per line.
+/// Prints each page when it arrives.
 Exit run_scan(Session& session, const Arguments& arguments) {
   uint64_t left = UINT64_MAX;
   if (arguments.has("limit")) {
@@ -146,7 +147,7 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     }
     for (const json::value& item : items->as_array()) {
       if (session.options().format != Format::kTable) {
-        session.write(to_json(item));
+        session.show_item(item);
       } else {
         session.write(printable(bytes_of(item, "key")));
         if (!arguments.has("keys-only")) {
@@ -192,31 +193,71 @@ void print_event(Session& session, const ServerEvent& event) {
     json::object line = data.as_object();
     line["event"] = event.name;
     line["index"] = event.id;
-    session.write(to_json(line));
+    session.show_item(line);
   }
   session.flush();
 }
+
+/// Where a watch continues. Several changes can have the same index, and a stream can break between
+/// them. Such an index is requested again, and the changes that were printed are skipped.
+class WatchPosition {
+ public:
+  explicit WatchPosition(std::optional<uint64_t> from) : index_(from) {}
+
+  /// Begins a new stream. Returns the index after which it must start, if that is known.
+  std::optional<uint64_t> resume() {
+    received_ = 0;
+    return printed_ > 0 ? std::optional<uint64_t>(*index_ - 1) : index_;
+  }
+  /// True if the event is a change that has not been printed yet.
+  bool take(const ServerEvent& event) {
+    if (event.name == "lagging") end_in_order();
+    const std::optional<uint64_t> index = parse_number(event.id);
+    if (!index || index < index_) return false;  // Progress of a member that is behind.
+    const bool is_progress = event.name == "progress";
+    if (index != index_ || is_progress) printed_ = received_ = 0;
+    index_ = index;
+    if (is_progress || ++received_ <= printed_) return false;
+    ++printed_;
+    return true;
+  }
+  /// The server has ended the stream, which it never does in the middle of an index.
+  void end_in_order() {
+    if (received_ > 0) printed_ = received_ = 0;
+  }
+  bool is_known() const { return index_.has_value(); }
+
+ private:
+  std::optional<uint64_t> index_;
+  uint64_t printed_ = 0;   ///< Changes of `index_`; 0 if it is known to be complete.
+  uint64_t received_ = 0;  ///< Changes of `index_` in the current stream.
+};
 
 /// Runs until interrupted. If the stream breaks it continues at the same place, on any server.
 Exit run_watch(Session& session, const Arguments& arguments) {
   constexpr std::chrono::milliseconds kPause(200);
   std::string target = session.keyspace() + "/watch";
   add_parameter(target, "prefix", arguments.text("PREFIX"));
-  std::string last_id = arguments.text("from-index");
+  const std::optional<uint64_t> from = parse_number(arguments.text("from-index"));
+  if (arguments.has("from-index") && !from) return session.refuse_usage("--from-index is a number");
+  WatchPosition position(from);
   for (;;) {
     client::Request request;
     request.target = target;
-    if (!last_id.empty()) request.fields.push_back({"Last-Event-ID", last_id});
+    if (const auto after = position.resume()) {
+      request.fields.push_back({"Last-Event-ID", std::to_string(*after)});
+    }
     EventStream events([&](const ServerEvent& event) {
-      if (!event.id.empty()) last_id = event.id;
-      if (event.name != "progress") print_event(session, event);
+      if (position.take(event)) print_event(session, event);
     });
     auto response = session.client().call(std::move(request), [&](std::string_view bytes) {
       events.feed(bytes);
       return true;
     });
-    const bool broke = response ? response->status / 100 == 2 : !last_id.empty();
+    const bool broke = response ? response->status / 100 == 2 : position.is_known();
     if (!broke) return session.judge(std::move(response)).exit;
+    // Only with chunks can the end of a stream be distinguished from a broken connection.
+    if (response && response->field("Transfer-Encoding") == "chunked") position.end_in_order();
     std::this_thread::sleep_for(kPause);
   }
 }

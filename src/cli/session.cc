@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/json/parse.hpp>
 #include <charconv>
 #include <utility>
@@ -89,6 +90,11 @@ std::string Session::keyspace() const {
   return options_.group.empty() ? "/v1" : "/v1/groups/" + options_.group;
 }
 
+std::string Session::wait_parameter() const {
+  constexpr int64_t kWaitMaxMs = 300'000;  // Servers refuse more.
+  return "wait=" + std::to_string(std::min(options_.timeout_ms * 2 / 3, kWaitMaxMs)) + "ms";
+}
+
 /// Servers send errors as application/problem+json; a proxy may send anything.
 Exit Session::explain(const client::Response& response) {
   boost::system::error_code error;
@@ -127,6 +133,10 @@ void Session::show_card(const std::vector<Column>& columns, const json::value& d
   if (options_.format == Format::kJson) return write(to_json(document));
   if (options_.format == Format::kYaml) return write(to_yaml(document));
   write(to_card(columns, document));
+}
+
+void Session::show_item(const json::value& item) {
+  write(options_.format == Format::kYaml ? "---\n" + to_yaml(item) : to_json(item));
 }
 
 void Session::complain(std::string_view text) {

@@ -52,6 +52,8 @@ class Session {
 
   /// The path before /kv, /txn and /watch: "/v1/groups/7", or "/v1" if there is no --group.
   std::string keyspace() const;
+  /// "wait=10000ms": makes the server answer before this program gives up.
+  std::string wait_parameter() const;
 
   /// Writes to `out`.
   void write(std::string_view text);
@@ -60,6 +62,8 @@ class Session {
   void show_rows(const std::vector<Column>& columns, const boost::json::value& document,
                  std::string_view rows_field);
   void show_card(const std::vector<Column>& columns, const boost::json::value& document);
+  /// Writes one item of a stream: a line of JSON, or a YAML document. Not for tables.
+  void show_item(const boost::json::value& item);
   /// Writes "multiraftctl: TEXT" to `err`.
   void complain(std::string_view text);
   Exit refuse_usage(std::string_view text);

@@ -136,7 +136,7 @@ Exit run_top(Session& session, const Arguments& arguments) {
 // -- events
 
 void print_event(Session& session, const json::value& event) {
-  if (session.options().format != Format::kTable) return session.write(to_json(event));
+  if (session.options().format != Format::kTable) return session.show_item(event);
   std::string line = text_of(event, "time") + "  " + text_of(event, "severity");
   line.resize(std::max(line.size(), text_of(event, "time").size() + 10), ' ');
   line += " " + printable(text_of(event, "text"));

@@ -50,7 +50,7 @@ void Caller::call(Request request, BodySink sink, Done done) {
   sink_ = std::move(sink);
   done_ = std::move(done);
   deadline_ = env_.clock().now() + times_.call_ns;
-  pause_ns_ = kPauseMinNs;
+  backoff_.reset();
   begin_round();
 }
 
@@ -146,9 +146,8 @@ void Caller::ask_next(const env::Address& failed, std::string why) {
 
 /// Tries again after a pause, when there may be a leader. `otherwise`: the result at a timeout.
 void Caller::ask_again_later(int64_t pause_min_ns, Result<Response> otherwise) {
-  const int64_t pause = std::max(pause_ns_, pause_min_ns);
+  const int64_t pause = std::max(backoff_.next_ns(), pause_min_ns);
   if (pause >= time_left()) return finish(std::move(otherwise));
-  pause_ns_ = std::min(pause_ns_ * 2, kPauseMaxNs);
   preferred_ = (preferred_ + 1) % endpoints_.size();
   timer_ = executor_.run_at(env_.clock().now() + pause, [this] {
     timer_ = 0;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/backoff.h"
 #include "client/connection.h"
 #include "env/env.h"
 #include "multiraft/client.h"
@@ -69,7 +70,7 @@ class Caller {
   bool redirected_ = false;    ///< The server being asked is none of endpoints_.
   size_t asked_in_round_ = 0;  ///< Number of endpoints, from `preferred_` on.
   std::string failures_;       ///< Errors of this round, by endpoint.
-  int64_t pause_ns_ = kPauseMinNs;
+  Backoff backoff_{kPauseMinNs, kPauseMaxNs};
   env::TimerId timer_ = 0;
   /// A connection attempt cannot be cancelled. Its result is ignored if the number has changed.
   std::shared_ptr<uint64_t> call_number_ = std::make_shared<uint64_t>(0);

@@ -101,7 +101,8 @@ void ChangeRequests::propose(const RequestPtr& request) {
   if (!find(request->id)) return;  // Answered, as the node stops.
   context_.after(kProposalNs, [this, id = request->id] {
     const RequestPtr late = find(id);
-    if (!late || late->operation) return;
+    // After group 0 has answered, the request waits for an operation or for leaders of new groups.
+    if (!late || late->operation || !late->result.groups.empty()) return;
     refuse(late, Status(StatusCode::kUnknownOutcome,
                         "group 0 did not answer in time; GET /v1/operations shows whether the "
                         "change has begun"));

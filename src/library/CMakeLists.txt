@@ -1,7 +1,7 @@
 # Implements include/multiraft/node_host.h.
 mr_module(library
   SOURCES composition.cc key_value_store.cc memory_engine.cc node_host.cc reports.cc
-  DEPS mr_node mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
+  DEPS mr_node mr_nodes mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
   PRIVATE_DEPS mr_env_posix)
 
 mr_test(library_test

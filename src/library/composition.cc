@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
+#include "nodes/gossip/packet.h"
 
 namespace multiraft::library {
 namespace {
@@ -27,6 +28,8 @@ cluster::ControllerOptions controller_options(const Options& options,
   controller.founding_wait_ns = kFoundingWaitNs;
   controller.initial_group = options.initial_group;
   controller.has_keyspace = false;
+  controller.replaces_lost_disk = options.replace_lost_disk;
+  controller.force_new_registry = options.force_new_registry;
   controller.heartbeat_ns = options.heartbeat_ms * env::kMillisecond;
   controller.election_ns = options.election_ms * env::kMillisecond;
   controller.operation_timeout_ns = options.change_timeout_ms * env::kMillisecond;
@@ -78,6 +81,13 @@ Status check(const Options& options) {
   if (options.log_segment_bytes < limits::kLogSegmentBytesMin) {
     return wrong("log_segment_bytes is 13 MiB or more");
   }
+  if (options.replace_lost_disk && options.join.empty())
+    return wrong("replace_lost_disk needs join");
+  if (options.force_new_cluster && !options.join.empty())
+    return wrong("force_new_cluster excludes join");
+  if (options.force_new_registry && (options.replace_lost_disk || options.force_new_cluster)) {
+    return wrong("force_new_registry excludes replace_lost_disk and force_new_cluster");
+  }
   return Status::ok();
 }
 
@@ -114,6 +124,11 @@ Result<node::NodeOptions> node_options(const Options& options, const env::Addres
     auto address = env::Address::parse(text);
     if (!address) return wrong("join: " + address.status().message());
     node.cluster.join.push_back(std::move(*address));
+  }
+  for (const std::string& text : options.gossip_keys) {
+    const auto keys = nodes::gossip::parse_keys(text);
+    if (!keys || keys->size() != 1) return wrong("each of gossip_keys is 64 hexadecimal digits");
+    node.gossip.keys.push_back(keys->front());
   }
   node.host = host_options(options, listen, advertised);
   return node;

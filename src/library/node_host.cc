@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/sorted_ids.h"
 #include "env/posix/posix_env.h"
 #include "library/composition.h"
 #include "library/reports.h"
@@ -61,7 +62,8 @@ Status status_of(const cluster::ChangeResult& result) {
     case registry::OperationState::kDone:
       return Status::ok();
     case registry::OperationState::kRunning:
-      return {StatusCode::kUnknownOutcome, "the change has begun and goes on"};
+      return {StatusCode::kUnknownOutcome,
+              "the change continues as operation " + to_string(result.operation)};
     case registry::OperationState::kFailed:
       return {StatusCode::kConflict, "the change has failed"};
     case registry::OperationState::kCancelled:
@@ -72,6 +74,29 @@ Status status_of(const cluster::ChangeResult& result) {
 
 registry::MemberPlace place_of(const GroupMember& member) {
   return {member.node, member.voter ? registry::Place::kVoter : registry::Place::kLearner};
+}
+
+OperationStatus::Kind kind_of(registry::OperationKind kind) {
+  using Kind = OperationStatus::Kind;
+  if (kind == registry::OperationKind::kChangeMembers) return Kind::kChangeMembers;
+  if (kind == registry::OperationKind::kDeleteGroup) return Kind::kDeleteGroup;
+  if (kind == registry::OperationKind::kRemoveNode) return Kind::kRemoveNode;
+  if (kind == registry::OperationKind::kDrainNode) return Kind::kDrainNode;
+  return Kind::kOther;  // The library cannot start it.
+}
+
+OperationStatus::State state_of(registry::OperationState state) {
+  switch (state) {
+    case registry::OperationState::kRunning:
+      return OperationStatus::State::kRunning;
+    case registry::OperationState::kDone:
+      return OperationStatus::State::kDone;
+    case registry::OperationState::kFailed:
+      return OperationStatus::State::kFailed;
+    case registry::OperationState::kCancelled:
+      return OperationStatus::State::kCancelled;
+  }
+  MR_UNREACHABLE("an operation state that does not exist");
 }
 
 class EmbeddedNode final : public NodeHost {
@@ -93,10 +118,16 @@ class EmbeddedNode final : public NodeHost {
 
   Status create_group(GroupId group, std::vector<NodeId> voters) override;
   Status delete_group(GroupId group) override;
-  Status set_member(GroupId group, GroupMember member) override;
-  Status remove_member(GroupId group, NodeId node) override;
-  Status set_members(GroupId group, std::vector<GroupMember> members) override;
-  Status remove_node(NodeId node) override;
+  Status set_member(GroupId group, GroupMember member, Force force) override;
+  Status remove_member(GroupId group, NodeId node, Force force) override;
+  Status set_members(GroupId group, std::vector<GroupMember> members, Force force) override;
+  Status remove_node(NodeId node, Force force) override;
+  Status drain_node(NodeId node) override { return change(registry::DrainNode{node, true}); }
+  Status undrain_node(NodeId node) override { return change(registry::DrainNode{node, false}); }
+  std::vector<OperationStatus> operations() override;
+  Status cancel_operation(uint64_t id) override {
+    return change(registry::CancelOperation{registry::OperationId(id)});
+  }
   Status transfer_leadership(GroupId group, NodeId to) override;
   Result<LogIndex> take_snapshot(GroupId group) override;
 
@@ -104,10 +135,13 @@ class EmbeddedNode final : public NodeHost {
   std::vector<GroupId> groups() override;
   std::vector<NodeStatus> nodes() override;
 
+  Result<RecoveryReport> unsafe_recover(std::vector<NodeId> lost, RepairMode mode) override;
+  Result<RebuildReport> unsafe_rebuild_registry(RepairMode mode) override;
+
  private:
   Status visit(GroupId group, Consistency consistency,
                absl::AnyInvocable<void(const StateMachine&)> look) override;
-  Status change(registry::RegistryCommand command);
+  Status change(registry::RegistryCommand command, Force force = Force::kNo);
   env::Executor& executor_of(GroupId group) {
     return node_.host().executor(node_.host().worker_of(group));
   }
@@ -143,6 +177,8 @@ Status EmbeddedNode::start() {
   address_ = options_.advertise.empty() ? listen->to_string() : options_.advertise;
   auto node = node_options(options_, *listen, address_);
   if (!node) return node.status();
+  // This cannot be undone, so it comes after all checks of the options.
+  if (options_.force_new_cluster) MR_RETURN_IF_ERROR(node_.separate());
   return node_.start(std::move(*node));
 }
 
@@ -228,8 +264,9 @@ Status EmbeddedNode::create_group(GroupId group, std::vector<NodeId> voters) {
       .value_or(cancelled());
 }
 
-Status EmbeddedNode::change(registry::RegistryCommand command) {
-  const cluster::ChangeOptions how{options_.change_timeout_ms * env::kMillisecond, false};
+Status EmbeddedNode::change(registry::RegistryCommand command, Force force) {
+  const cluster::ChangeOptions how{options_.change_timeout_ms * env::kMillisecond,
+                                   force == Force::kYes};
   const auto result = await<cluster::ChangeResult>([&](SlotFiller<cluster::ChangeResult> filler) {
     node_.controller().change(std::move(command), how, node_.host().executor(0), std::move(filler));
   });
@@ -242,32 +279,42 @@ Status EmbeddedNode::delete_group(GroupId group) {
   return change(std::move(command));
 }
 
-Status EmbeddedNode::set_member(GroupId group, GroupMember member) {
+Status EmbeddedNode::set_member(GroupId group, GroupMember member, Force force) {
   registry::ChangeMembers command;
   command.group = group;
   command.members = {place_of(member)};
-  return change(std::move(command));
+  return change(std::move(command), force);
 }
 
-Status EmbeddedNode::remove_member(GroupId group, NodeId node) {
+Status EmbeddedNode::remove_member(GroupId group, NodeId node, Force force) {
   registry::ChangeMembers command;
   command.group = group;
   command.members = {{node, registry::Place::kNone}};
-  return change(std::move(command));
+  return change(std::move(command), force);
 }
 
-Status EmbeddedNode::set_members(GroupId group, std::vector<GroupMember> members) {
+Status EmbeddedNode::set_members(GroupId group, std::vector<GroupMember> members, Force force) {
   registry::ChangeMembers command;
   command.group = group;
   command.whole = true;
   for (const GroupMember& member : members) command.members.push_back(place_of(member));
-  return change(std::move(command));
+  return change(std::move(command), force);
 }
 
-Status EmbeddedNode::remove_node(NodeId node) {
+Status EmbeddedNode::remove_node(NodeId node, Force force) {
   registry::RemoveNode command;
   command.node = node;
-  return change(std::move(command));
+  return change(std::move(command), force);
+}
+
+std::vector<OperationStatus> EmbeddedNode::operations() {
+  std::vector<OperationStatus> list;
+  const auto view = node_.controller().view();
+  for (const auto& record : view->operations().all()) {
+    list.push_back({record->id.value, kind_of(record->kind), state_of(record->state), record->group,
+                    record->node, record->steps_total, record->steps_left, record->detail});
+  }
+  return list;
 }
 
 Status EmbeddedNode::transfer_leadership(GroupId group, NodeId to) {
@@ -325,6 +372,42 @@ std::vector<NodeStatus> EmbeddedNode::nodes() {
                      here || node_.host().transport().contact(node.id).alive(now, kSilentNs)});
   }
   return nodes;
+}
+
+// -- After a disaster.
+
+Result<RecoveryReport> EmbeddedNode::unsafe_recover(std::vector<NodeId> lost, RepairMode mode) {
+  if (lost.empty()) return Status(StatusCode::kInvalidArgument, "name at least one lost node");
+  cluster::RecoveryRequest request{std::move(lost), mode == RepairMode::kDryRun,
+                                   options_.change_timeout_ms * env::kMillisecond};
+  const auto result =
+      await<cluster::RecoveryResult>([&](SlotFiller<cluster::RecoveryResult> filler) {
+        node_.controller().recover_groups(std::move(request), node_.host().executor(0),
+                                          std::move(filler));
+      });
+  if (!result) return cancelled();
+  if (!result->status) return result->status;
+  RecoveryReport report;
+  for (const cluster::RecoveryPlan::Group& group : result->plan.groups) {
+    report.groups.push_back(
+        {group.group, group.survivor.node(), group.last_index, contains(result->led, group.group)});
+  }
+  report.gone = result->plan.gone;
+  return report;
+}
+
+Result<RebuildReport> EmbeddedNode::unsafe_rebuild_registry(RepairMode mode) {
+  const auto result = await<cluster::RebuildResult>([&](SlotFiller<cluster::RebuildResult> filler) {
+    node_.controller().rebuild_registry(mode == RepairMode::kDryRun, node_.host().executor(0),
+                                        std::move(filler));
+  });
+  if (!result) return cancelled();
+  if (!result->status) return result->status;
+  RebuildReport report;
+  for (const registry::KnownGroup& known : result->plan.groups)
+    report.groups.push_back(known.group);
+  report.silent = result->silent;
+  return report;
 }
 
 }  // namespace

@@ -34,6 +34,7 @@ class Reports final : public node::NodeListener, public env::EventLog {
   void on_other_cluster(const Status& status) override { stop(StopReason::kWrongCluster, status); }
   void on_unsupported(const Status& status) override { stop(StopReason::kUnsupported, status); }
   void on_refused(const Status& status) override { stop(StopReason::kJoinRefused, status); }
+  void on_force_refused(const Status& status) override { stop(StopReason::kForceRefused, status); }
   void on_state_rollback(const Status& status) override {
     stop(StopReason::kStateRollback, status);
   }

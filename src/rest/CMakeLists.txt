@@ -4,7 +4,7 @@ mr_module(rest
           key_bounds.cc key_text.cc key_walk.cc keyspace_handlers.cc kv_handlers.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
-          watch_stream.cc
+          failure_log.cc watch_stream.cc
   DEPS mr_service mr_http mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
 

@@ -108,8 +108,9 @@ TEST_F(AdminTest, NewGroup_Is201WithItsPlace) {
   EXPECT_EQ(s_.request("POST", "/v1/groups", R"({"id":9,"members":[1,2]})").status, 200);
   made.has_leader = false;
   s_.cluster.set_change_answer({{}, false, {made}});
-  expect_problem(s_.request("POST", "/v1/groups", R"({"id":9,"members":[1,2]})"), 504,
-                 "outcome_unknown");
+  answer = s_.request("POST", "/v1/groups", R"({"id":9,"members":[1,2]})");
+  EXPECT_EQ(answer.status, 202);
+  EXPECT_EQ(answer.header("location"), "/v1/groups/9");
 }
 
 TEST_F(AdminTest, ListOfGroups_SaysWhatCameOfEach) {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "api/text.h"
+#include "base/range_groups.h"
 
 namespace multiraft::rest {
 namespace {
@@ -52,6 +53,7 @@ const char* type_of(const service::MemberInfo& member) {
   return member.voter ? "voter" : "learner";
 }
 
+/// For the original interface, whose indexes are numbers.
 void add_progress(const service::MemberInfo& member, json::object& out) {
   if (member.match) out["match"] = *member.match;
   if (member.next) out["next"] = *member.next;
@@ -70,13 +72,18 @@ json::object member_json(const service::MemberInfo& member) {
   out["type"] = type_of(member);
   out["leader"] = member.leader;
   if (member.leaving) out["leaving"] = true;
-  add_progress(member, out);
+  if (member.match) out["match"] = std::to_string(*member.match);
+  if (member.next) out["next"] = std::to_string(*member.next);
+  if (member.lag) out["lag"] = *member.lag;
+  if (member.active) out["active"] = *member.active;
+  if (!member.progress.empty()) out["state"] = member.progress;
   return out;
 }
 
 json::object group_json(const service::GroupInfo& group) {
   json::object out;
   out["id"] = group.id.value;
+  out["kind"] = is_range_group(group.id) ? "range" : "explicit";
   out["hosted"] = group.hosted;
   out["state"] = group.state;
   if (group.hosted) {
@@ -87,10 +94,11 @@ json::object group_json(const service::GroupInfo& group) {
       out["leader"] = nullptr;
     }
     out["term"] = group.term.value;
-    out["commit"] = group.commit.value;
-    out["applied"] = group.applied.value;
-    out["first_index"] = group.first.value;
-    out["last_index"] = group.last.value;
+    out["commit"] = to_string(group.commit);
+    out["applied"] = to_string(group.applied);
+    out["first_index"] = to_string(group.first);
+    out["last_index"] = to_string(group.last);
+    if (group.size_bytes) out["size_bytes"] = std::to_string(*group.size_bytes);
     if (!group.stopped.empty()) out["stopped"] = group.stopped;
   } else {
     out["leader"] = group.leader ? json::value(group.leader.value) : json::value(nullptr);

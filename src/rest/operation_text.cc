@@ -101,19 +101,14 @@ std::string operations_text(const service::OperationPage& page) {
 
 uint16_t status_of(const service::NewGroupResult& group) {
   if (const auto error = error_of(group)) return api::status_problem(*error, {}, false).status;
+  if (!group.has_leader) return 202;
   return group.outcome.created ? 201 : 200;
 }
 
 std::optional<service::Error> error_of(const service::NewGroupResult& group) {
-  if (group.outcome.code != service::RegistryCode::kOk) {
-    const Status status = service::status_of(group.outcome.code, group.outcome.text);
-    return service::Error{status.code(), status.message(), {}};
-  }
-  if (group.has_leader) return std::nullopt;
-  return service::Error{StatusCode::kUnknownOutcome,
-                        "group " + to_string(group.outcome.group) +
-                            " exists, but has no leader yet: not enough of its nodes respond",
-                        {}};
+  if (group.outcome.code == service::RegistryCode::kOk) return std::nullopt;
+  const Status status = service::status_of(group.outcome.code, group.outcome.text);
+  return service::Error{status.code(), status.message(), {}};
 }
 
 std::string new_groups_text(const std::vector<service::NewGroupResult>& groups) {

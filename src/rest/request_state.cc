@@ -2,6 +2,7 @@
 
 #include "base/coverage.h"
 #include "base/reuse.h"
+#include "rest/failure_log.h"
 
 #include <utility>
 
@@ -17,6 +18,8 @@ bool has_retry_after(uint16_t status) { return status == 429 || status == 503; }
 
 void RequestState::clear() {
   group.reset();
+  term = {};
+  failures = nullptr;
   clear_for_reuse(if_match, http::kReusedTextBytesMax);
   clear_for_reuse(if_none_match, http::kReusedTextBytesMax);
   wants_json = false;
@@ -40,6 +43,10 @@ void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
   response.value = SharedBytes();
   response.tail = {};
   if (has_retry_after(problem.status)) response.add_header("Retry-After", kRetryAfterSeconds);
+  const RequestState& state = state_of(exchange);
+  if (problem.status >= 500 && state.failures != nullptr && !exchange.is_abandoned()) {
+    state.failures->write(exchange, state, problem);
+  }
 }
 
 void fill_text(http::Exchange& exchange, std::string_view type, std::string text) {

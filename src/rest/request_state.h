@@ -13,8 +13,12 @@
 
 namespace multiraft::rest {
 
+class FailureLog;
+
 struct RequestState final : http::HandlerState {
   std::optional<GroupId> group;
+  Term term;                       ///< The group's term, if the service has reported it.
+  FailureLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.
   // -- For a read: the answer depends on these fields, but the request's head is gone by then.
   std::string if_match;
   std::string if_none_match;

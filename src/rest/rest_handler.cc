@@ -82,6 +82,7 @@ bool RestHandler::is_probe(const http::RequestHead& head) {
 
 void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& head,
                          std::string_view body) {
+  state_of(*exchange).failures = &failures_;
   const api::Resource resource = api::find_route(head.target).resource;
   // Clients need not know where a key of the sharded keyspace is; groups have known members.
   const bool is_keyspace = api::is_keyspace(resource);
@@ -247,7 +248,7 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const api::Route& route,
       return list_groups(std::move(exchange), route);
     case api::Resource::kV1Group:
       if (!is_safe(head.method)) return admin_.delete_group(std::move(exchange), route, query_);
-      return service_.group_info(
+      return service_.measure_group(
           route.group, answer<&RestHandler::on_group, service::GroupInfo>(std::move(exchange)));
     case api::Resource::kV1Nodes:
       return list_nodes(std::move(exchange), route);
@@ -296,6 +297,7 @@ void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head
 
 void RestHandler::add_position(http::Exchange& exchange, const service::Position& position) {
   http::Response& response = exchange.response;
+  state_of(exchange).term = position.term;
   if (position.term) response.add_header("Multiraft-Term", position.term.value);
   if (position.index) response.add_header("Multiraft-Index", position.index.value);
   if (position.leader) response.add_header("Multiraft-Leader", position.leader.value);

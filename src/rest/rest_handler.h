@@ -14,6 +14,7 @@
 #include "http/connection_set.h"
 #include "kv/command.h"
 #include "rest/admin_handler.h"
+#include "rest/failure_log.h"
 #include "rest/forwarder.h"
 #include "rest/recovery_handler.h"
 #include "rest/report_handler.h"
@@ -36,11 +37,12 @@ class RestHandler final : public http::Handler {
     std::vector<const http::AccessStats*> all_stats;  ///< One per worker, for /metrics.
   };
 
-  /// `forwarder` must outlive it.
-  RestHandler(Config config, service::Service& service, Forwarder& forwarder)
+  /// `env` and `forwarder` must outlive it.
+  RestHandler(Config config, env::Environment& env, service::Service& service, Forwarder& forwarder)
       : config_(std::move(config)),
         service_(service),
         forwarder_(forwarder),
+        failures_(env),
         admin_(service, [this](http::Exchange& exchange, const service::Error& error,
                                NodeId leader) { fail(exchange, error, leader); }),
         recovery_(service, [this](http::Exchange& exchange, const service::Error& error,
@@ -184,6 +186,7 @@ class RestHandler final : public http::Handler {
   const Config config_;
   service::Service& service_;
   Forwarder& forwarder_;
+  FailureLog failures_;
   AdminHandler admin_;
   RecoveryHandler recovery_;
   ReportHandler reports_;

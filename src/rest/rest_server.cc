@@ -33,7 +33,7 @@ class RestServerImpl final : public RestServer {
       budgets_.push_back(std::make_shared<MemoryBudget>(options.limits.held_bytes_per_worker_max));
       service->set_budget(budgets_.back());
       handlers_.push_back(
-          std::make_unique<RestHandler>(config, *service, *forwarders_[handlers_.size()]));
+          std::make_unique<RestHandler>(config, env, *service, *forwarders_[handlers_.size()]));
     }
   }
 

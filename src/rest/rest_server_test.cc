@@ -479,11 +479,13 @@ TEST_P(RestServerTest, Listings_OfV1) {
   EXPECT_EQ(group.at("id").to_number<int>(), 1);
   EXPECT_EQ(group.at("role"), "leader");
   EXPECT_EQ(group.at("leader").to_number<int>(), 7);
-  for (const char* field : {"term", "commit", "applied", "first_index", "last_index"}) {
-    EXPECT_GE(group.at(field).to_number<int>(), 1) << field;
+  EXPECT_EQ(group.at("kind"), "explicit");
+  EXPECT_GE(group.at("term").to_number<int>(), 1);
+  for (const char* field : {"commit", "applied", "first_index", "last_index"}) {
+    EXPECT_GE(std::stoi(group.at(field).as_string().c_str()), 1) << field;
   }
   EXPECT_EQ(group.at("members").as_array().size(), 3U);
-  EXPECT_EQ(group.at("members").at(0).at("progress"), "replicate");
+  EXPECT_EQ(group.at("members").at(0).at("state"), "replicate");
   const json::array groups =
       json::parse(s_.request("GET", "/v1/groups").body).at("groups").as_array();
   ASSERT_EQ(groups.size(), 2U);

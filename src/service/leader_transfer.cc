@@ -4,17 +4,18 @@
 #include <memory>
 #include <utility>
 
+#include "base/sorted_ids.h"
+
 namespace multiraft::service {
 namespace {
 
 constexpr int64_t kTimeoutNs = 5 * env::kSecond;
+/// How long a voter has to show that it is fit. The leader forgets who was active at each check of
+/// its quorum, so a healthy voter looks silent until it answers the next heartbeat.
+constexpr int64_t kChoiceNs = 2 * env::kSecond;
 constexpr int64_t kLookNs = 10 * env::kMillisecond;
 /// Entries that the next leader may lack: they are sent during the transfer.
 constexpr uint64_t kBehindMax = 10'000;
-
-bool contains(const std::vector<ReplicaId>& ids, ReplicaId id) {
-  return std::binary_search(ids.begin(), ids.end(), id);
-}
 
 /// Kept alive by pending callbacks.
 class Transfer final : public std::enable_shared_from_this<Transfer> {
@@ -26,7 +27,7 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
         clock_(clock),
         group_(group),
         to_(to),
-        deadline_(clock.now() + kTimeoutNs),
+        deadline_(clock.now() + kChoiceNs),
         done_(std::move(done)) {}
 
   void look() {
@@ -43,8 +44,9 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
     if (target_) {
       if (leader == target_.node()) return done_({Status::ok(), leader});
       if (clock_.now() < deadline_) return look_later();
-      return done_(
-          {Status(StatusCode::kUnavailable, "the member has not taken over in time"), leader});
+      return done_({Status(StatusCode::kUnknownOutcome,
+                           "the member has not taken over in time, but still may"),
+                    leader});
     }
     if (to_ && leader == to_) return done_({Status::ok(), leader});
     if (raft.soft_state.role != raft::Role::kLeader) {
@@ -52,14 +54,25 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
     }
     target_ = choose(status);
     if (!target_) {
+      if (has_candidate(raft) && clock_.now() < deadline_) return look_later();
       return done_({Status(StatusCode::kConflict,
                            to_ ? "node " + to_string(to_) +
-                                     " is not a voter of the group, or is too far behind"
+                                     " is not a voter of the group, is silent, or is too far behind"
                                : "no other voter has caught up"),
                     leader});
     }
+    deadline_ = clock_.now() + kTimeoutNs;
     host_.transfer_leadership(group_, target_);
     look_later();
+  }
+
+  bool is_candidate(const raft::RaftStatus& raft, ReplicaId id) const {
+    return (to_ ? id.node() == to_ : id != raft.id) && contains(raft.conf_state.voters, id);
+  }
+
+  bool has_candidate(const raft::RaftStatus& raft) const {
+    return std::any_of(raft.members.begin(), raft.members.end(),
+                       [&](const auto& member) { return is_candidate(raft, member.id); });
   }
 
   ReplicaId choose(const host::ReplicaStatus& status) const {
@@ -67,9 +80,7 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
     ReplicaId best;
     LogIndex best_match;
     for (const raft::MemberProgress& member : raft.members) {
-      const bool wanted = to_ ? member.id.node() == to_ : member.id != raft.id;
-      if (!wanted || !contains(raft.conf_state.voters, member.id) || !member.recent_active)
-        continue;
+      if (!is_candidate(raft, member.id) || !member.recent_active) continue;
       if (member.match_index + kBehindMax < status.last_index) continue;
       if (best && member.match_index <= best_match) continue;
       best = member.id;
@@ -87,7 +98,7 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
   env::Clock& clock_;
   const GroupId group_;
   const NodeId to_;
-  const env::MonotonicTime deadline_;
+  env::MonotonicTime deadline_;  ///< First for the choice of the target, then for the transfer.
   Callback<void(TransferResult)> done_;
   ReplicaId target_;  ///< Set when it was told to take over.
 };

@@ -13,7 +13,8 @@ namespace multiraft::service {
 /// The result, and the leader of the group as far as this node knows.
 struct TransferResult {
   /// kNotFound: no replica here. kNotLeader: only the leader can do this. kConflict: the target
-  /// does not vote or is too far behind. kUnavailable: it did not take over in time.
+  /// does not vote, is silent or is too far behind. kUnknownOutcome: it was told to take over, but
+  /// has not done so in time.
   Status status;
   NodeId leader;
 };

@@ -302,6 +302,26 @@ void NodeService::read_state(GroupId group, const ReadOptions& options, bool che
          });
 }
 
+void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> done) {
+  if (group == registry::kRegistryGroup) return group_info(group, std::move(done));  // No keys.
+  Callback<void(Reply<uint64_t>)> measured =
+      [this, group, done = std::move(done)](const Reply<uint64_t>& size) mutable {
+        group_info(group, [size, done = std::move(done)](Reply<GroupInfo> reply) mutable {
+          if (reply.is_ok() && size.is_ok())
+            std::get<GroupInfo>(reply.result).size_bytes = size.value();
+          done(std::move(reply));
+        });
+      };
+  permit(group, Consistency::kLocal,
+         [this, measured = std::move(measured)](const host::ReadPermit& permit) mutable {
+           if (!permit.status) return answer<uint64_t>({}, permit.status, std::move(measured));
+           read_cold<uint64_t>(
+               reader_of(permit), {},
+               [](const kv::KvReader& reader, kv::ReadTier) { return reader.approximate_bytes(); },
+               std::move(measured));
+         });
+}
+
 void NodeService::scan(GroupId group, ScanQuery query, const ReadOptions& options,
                        Callback<void(Reply<ScanAnswer>)> done) {
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;

@@ -115,7 +115,10 @@ void NodeService::add_status(const registry::RegistryView& view, const host::Rep
       info.members.push_back(std::move(m));
     }
   };
-  add(conf.voters, true);
+  // In a joint configuration the outgoing voters still vote, also those that become learners.
+  std::vector<ReplicaId> voters = conf.voters;
+  for (const ReplicaId id : conf.voters_outgoing) insert_id(voters, id);
+  add(voters, true);
   add(conf.learners, false);
   std::sort(info.members.begin(), info.members.end(),
             [](const auto& a, const auto& b) { return a.id < b.id; });
@@ -408,7 +411,7 @@ std::vector<ReadinessCheck> NodeService::readiness() {
             "stalled: a write of the log has been waiting for " +
                 std::to_string(*stalled_ns / env::kMillisecond) + " ms"};
   } else if (host.disk().low()) {
-    disk.detail = host.disk().refusal().message();  // It still serves reads and deletions.
+    disk.detail = host.disk().no_space_status().message();  // It still serves reads and deletions.
   }
   ReadinessCheck engine{"engine", true, ""};
   if (const std::optional<int64_t> stalled_ns = host.engine_stalled_ns()) {

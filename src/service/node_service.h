@@ -68,6 +68,7 @@ class NodeService final : public Service {
              Callback<void(Reply<WatchAnswer>)> done) override;
   void list_groups(GroupId from, size_t limit, Callback<void(Reply<GroupPage>)> done) override;
   void group_info(GroupId group, Callback<void(Reply<GroupInfo>)> done) override;
+  void measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> done) override;
   void list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) override;
   void cluster_info(Callback<void(Reply<ClusterInfo>)> done) override;
   void create_group(GroupId group, std::vector<NodeId> nodes,

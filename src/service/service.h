@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -136,6 +137,8 @@ struct GroupInfo {
   NodeId leader;
   Term term;
   LogIndex commit, applied, first, last;
+  /// Approximate size of the keys and values here. Set only by Service::measure_group().
+  std::optional<uint64_t> size_bytes;
   std::string stopped;              ///< Why this node's replica serves nobody any more, or empty.
   std::vector<MemberInfo> members;  ///< Sorted by id.
   /// For a group without a replica here: how long this node has had no contact to the registry, so
@@ -225,6 +228,10 @@ class Service {
   /// time only for those, however many groups there are.
   virtual void list_groups(GroupId from, size_t limit, Callback<void(Reply<GroupPage>)> done) = 0;
   virtual void group_info(GroupId group, Callback<void(Reply<GroupInfo>)> done) = 0;
+  /// Like group_info(), but also with the size if it is known. This may read the disk.
+  virtual void measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> done) {
+    group_info(group, std::move(done));
+  }
   virtual void list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) = 0;
   virtual void cluster_info(Callback<void(Reply<ClusterInfo>)> done) = 0;
 

@@ -54,7 +54,7 @@ def test_Groups_MadeDeletedAndMadeAgain_StartEmpty(new_cluster):
     assert cluster[2].get(7, "old").json()["code"] == "no_such_key"
     assert cluster[2].put(7, "new", "value").status == 204
     after = cluster[2].request("GET", "/v1/groups/7").json()
-    assert after["last_index"] <= before["last_index"]
+    assert int(after["last_index"]) <= int(before["last_index"])
     assert {m["replica"] for m in after["members"]}.isdisjoint(
         m["replica"] for m in before["members"]
     )
@@ -213,7 +213,7 @@ def test_Snapshot_CutsTheLog(cluster):
         assert cluster[1].put(1, f"snapshot-{number}", "v").status == 204
     index = int(change(cluster[1], "POST", "/v1/groups/1/snapshot").json()["index"])
     shown = cluster[1].request("GET", "/v1/groups/1").json()
-    assert shown["first_index"] > index >= 30
+    assert int(shown["first_index"]) > index >= 30
 
 
 def test_Lists_ArePagedAndFiltered(cluster):

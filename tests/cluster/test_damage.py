@@ -241,7 +241,7 @@ def test_Tool_AgreesWithWhatTheNodeSays(new_cluster):
     report = inspect(node)
     group = next(g for g in report["logs"][0]["groups"] if g["group"] == 1)
     assert report["node"] == report["node"] | {"id": 1, "phase": "member"}
-    assert group["last_index"] == told["last_index"]
+    assert group["last_index"] == int(told["last_index"])
     assert group["hard_state"]["term"] == told["term"]
     status, out, _ = tool("dump", f"-state_dir={node.state_dir}", "-group=1", "-o", "json")
     assert status == 0

@@ -277,7 +277,7 @@ def test_Probes_AndListings_Answer(cluster):
         groups = node.request("GET", "/v1/groups")
         assert groups.status == 200 and groups.json()
         group = node.request("GET", "/v1/groups/1").json()
-        assert group["term"] >= 1 and group["applied"] >= 1
+        assert group["term"] >= 1 and int(group["applied"]) >= 1
         assert len(group["members"]) == 3
         nodes = node.request("GET", "/v1/nodes")
         assert nodes.status == 200 and nodes.json()

@@ -53,7 +53,7 @@ class Roles:
 
     def force(self):
         """As documented: the survivor that has most of group 0, once with the flag."""
-        chosen = max(self.survivors, key=lambda n: registry(n)["last_index"])
+        chosen = max(self.survivors, key=lambda n: int(registry(n)["last_index"]))
         chosen.stop()
         return chosen.start(FORCE)
 

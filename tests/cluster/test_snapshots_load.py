@@ -54,7 +54,7 @@ def leave_behind(leader, last_index, prefix):
     A state in memory is saved before the log is cut, which takes seconds at this rate."""
 
     def is_cut():
-        return group_status(leader)["first_index"] > last_index + 1
+        return int(group_status(leader)["first_index"]) > last_index + 1
 
     values = {}
     for part in range(20):
@@ -113,7 +113,7 @@ def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
     values = put_large(leader, "first", 40)
     with Load([leader, other], clients=4) as load:
         for round_number in range(3):
-            last_index = group_status(lagging)["last_index"]
+            last_index = int(group_status(lagging)["last_index"])
             lagging.kill()
             values |= leave_behind(leader, last_index, f"round-{round_number}")
             lagging.start()
@@ -188,7 +188,7 @@ def test_Log_OfLargeValues_StaysSmall(new_cluster):
         # What is on its way into a table file is kept, too: the write buffers of the engine.
         assert log_bytes_on_disk(node) <= before + 3 * 9 * 1024 * 1024, (node.id, before)
     status = group_status(leader)
-    kept = status["last_index"] - status["first_index"] + 1
+    kept = int(status["last_index"]) - int(status["first_index"]) + 1
     print(f"{kept} entries kept, {before >> 20} MiB of files, then "
           f"{[log_bytes_on_disk(node) >> 20 for node in cluster]}")
     assert kept < 400

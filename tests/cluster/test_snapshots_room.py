@@ -49,7 +49,7 @@ def test_Snapshot_TooLargeForTheDisk_IsRefused_UntilThereIsRoom(new_cluster):
     with contextlib.ExitStack() as disks:
         small = start_with_small_third(cluster, disks, 64)
         assert small.put(2, "other", "before").status == 204
-        last_index = group_status(small)["last_index"]
+        last_index = int(group_status(small)["last_index"])
         small.kill()
         leader = cluster.leader()
         values = put_large(leader, "big", 1400)
@@ -80,7 +80,7 @@ def test_Installation_WithoutRoom_IsUndone_AndDoneOnceThereIs(new_cluster):
     cluster = new_cluster(flags=FLAGS + ["-snapshot_mb_per_s=32"])
     with contextlib.ExitStack() as disks:
         small = start_with_small_third(cluster, disks, 192)
-        last_index = group_status(small)["last_index"]
+        last_index = int(group_status(small)["last_index"])
         small.kill()
         leader = cluster.leader()
         put_large(leader, "big", 400)
