@@ -116,7 +116,8 @@ void WriteQueue::give_up_applied(std::string_view text) {
 }
 
 void WriteQueue::give_up_proposed(std::string_view text) {
-  const std::string message = std::string(kUnknownText) + ". " + std::string(text);
+  std::string message(kUnknownText);
+  message.append(". ").append(text);
   for (PendingWrite& write : std::exchange(proposed_, {})) {
     answer(write, StatusCode::kUnknownOutcome, message);
   }
