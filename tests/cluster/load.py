@@ -10,8 +10,9 @@ import time
 import http_client
 from harness import BIN, PROGRESS_DEADLINE_S, eventually
 
-# Statuses by which the server promises that a write did not happen (api: errors).
-NOT_APPLIED = {400, 404, 405, 409, 412, 413, 421, 429, 503, 507}
+# Statuses by which the server promises that a write did not happen (api: errors). A node redirects
+# while it is not a member of the group.
+NOT_APPLIED = {307, 400, 404, 405, 409, 412, 413, 421, 429, 503, 507}
 
 
 class History:
