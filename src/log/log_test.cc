@@ -372,6 +372,28 @@ TEST(Log_Fault, NoSpaceForTheNextSegment_WaitsAndHealsByItself) {
   EXPECT_EQ(h.check(), "");
 }
 
+TEST(Log_Fault, LittleSpace_IsLeftToTheStateMachines_AndTwoFilesTakeTurns) {
+  // With space for one more segment, and with less than that.
+  for (const uint64_t free_bytes : {96U * 1024, 16U * 1024}) {
+    LogHarness h;
+    h.options.segments_kept = 1;
+    h.options.spares_max = 0;
+    ASSERT_TRUE(h.open());
+    h.create(1);
+    h.settle();
+    const uint64_t used = h.env().disk().used_bytes();
+    h.env().disk().set_space_limit(used + free_bytes);
+    for (int round = 0; round < 100; ++round) {
+      churn(h, 1);
+      ASSERT_EQ(h.env().disk().used_bytes(), used) << "round " << round;
+      ASSERT_FALSE(h.log().oldest_pending_write()) << "round " << round;
+    }
+    EXPECT_GT(h.log().stats().segments_recycled, 3u);
+    ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+    EXPECT_EQ(h.check(), "");
+  }
+}
+
 TEST(Log_Fault, NoSpaceForReusingASegment_HealsByItself) {
   const auto hits = [](std::string_view name) { return CoverageMark::hits_of(name); };
   constexpr std::string_view kNotRetired = "log.segment_retired_later";

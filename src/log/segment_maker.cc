@@ -13,10 +13,10 @@ constexpr uint64_t kZeroBytes = 4 * 1024 * 1024;
 
 }  // namespace
 
-Result<std::shared_ptr<SegmentFile>> SegmentMaker::prepare(uint64_t id) {
+Result<std::shared_ptr<SegmentFile>> SegmentMaker::prepare(uint64_t id, Need need) {
   Result<std::string> source = recycled_file();
   const bool recycled = source && !source->empty();
-  if (source && source->empty()) source = zeroed_file(id);
+  if (source && source->empty()) source = zeroed_file(id, need);
   if (!source) return source.status();
   auto segment = name_segment(*source, id);
   // On copy-on-write file systems even a reused file needs space. It is kept for the next attempt.
@@ -66,13 +66,14 @@ Result<std::string> SegmentMaker::recycled_file() {
   return std::string();
 }
 
-Result<std::string> SegmentMaker::zeroed_file(uint64_t id) {
+Result<std::string> SegmentMaker::zeroed_file(uint64_t id, Need need) {
   env::FileSystem& files = env_.file_system();
   const std::string name = segment_file_name(id) + std::string(kNewSuffix);
   auto make = [&]() -> Status {
     // The attempt must not use space, not even for a moment, that others need.
     auto space = files.space(directory_);
-    if (space && space->free_bytes < segment_bytes_ + segment_bytes_ / 8) {
+    const uint64_t headroom = need == Need::kNow ? segment_bytes_ / 8 : segment_bytes_;
+    if (space && space->free_bytes < segment_bytes_ + headroom) {
       return {StatusCode::kNoSpace, path(name) + ": no disk space for a segment of " +
                                         std::to_string(segment_bytes_) + " bytes"};
     }
@@ -93,10 +94,10 @@ Result<std::string> SegmentMaker::zeroed_file(uint64_t id) {
   return made;
 }
 
-Status SegmentMaker::retire(uint64_t id) {
+Status SegmentMaker::retire(uint64_t id, bool wanted) {
   env::FileSystem& files = env_.file_system();
   const std::string name = segment_file_name(id);
-  if (spares_.size() >= spares_max_) {
+  if (spares_.size() >= std::max<size_t>(spares_max_, wanted ? 1 : 0)) {
     MR_RETURN_IF_ERROR(files.remove(path(name)));
     return files.sync_directory(directory_);
   }

@@ -19,6 +19,13 @@ namespace multiraft::log {
 /// *.new is being filled with zeros.
 class SegmentMaker {
  public:
+  enum class Need : uint8_t {
+    kNow,
+    /// No write waits for the segment yet. A new file must then leave as much space as it takes:
+    /// old segments only become free when the state machines have space to save their data.
+    kInAdvance,
+  };
+
   SegmentMaker(env::Environment& env, std::string directory, uint64_t segment_bytes,
                uint64_t log_id, size_t spares_max)
       : env_(env),
@@ -35,9 +42,10 @@ class SegmentMaker {
 
   /// Returns a durable, empty segment with this id: a reused file, or a new one full of zeros.
   /// Overwriting existing blocks costs half as much as allocating them with each write.
-  Result<std::shared_ptr<SegmentFile>> prepare(uint64_t id);
+  Result<std::shared_ptr<SegmentFile>> prepare(uint64_t id, Need need = Need::kNow);
   /// The segment is no longer needed. Keeps its file for reuse, or deletes it if there are enough.
-  Status retire(uint64_t id);
+  /// `wanted`: the next segment lacks a file, so one is kept whatever the limit says.
+  Status retire(uint64_t id, bool wanted = false);
   /// Opens a segment that prepare() has made, perhaps in an earlier process.
   static Result<std::shared_ptr<SegmentFile>> open(env::FileSystem& files, const std::string& path);
   static Status open_directly(env::FileSystem& files, SegmentFile& segment);
@@ -45,7 +53,7 @@ class SegmentMaker {
  private:
   /// Writes a header into the file and gives it the segment's name.
   Result<std::shared_ptr<SegmentFile>> name_segment(const std::string& source, uint64_t id);
-  Result<std::string> zeroed_file(uint64_t id);
+  Result<std::string> zeroed_file(uint64_t id, Need need);
   Result<std::string> recycled_file();
   std::string path(std::string_view name) const { return directory_ + "/" + std::string(name); }
 

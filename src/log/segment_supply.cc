@@ -42,16 +42,20 @@ void SegmentSupply::hurry() {
 }
 
 void SegmentSupply::prepare_next() {
-  if (preparing_ || retry_waits_ || lifetime_.ended()) return;
+  if (preparing_ || lifetime_.ended()) return;
   // Several may be missing if much was staged at once. The oldest is needed first.
   uint64_t id = segments_.last_id();
   if (segments_.at(id).file) return;
   while (id > segments_.first_id() && !segments_.at(id - 1).file) --id;
+  const auto need =
+      id <= segments_.active_id() ? SegmentMaker::Need::kNow : SegmentMaker::Need::kInAdvance;
+  if (failed_ == need) return;
   preparing_ = std::make_shared<Preparation>();
   preparing_->id = id;
+  preparing_->need = need;
   thread_->post([maker = maker_.get(), made = preparing_, owner = &owner_,
                  done = if_alive(lifetime_, [this] { on_prepared(); })]() mutable {
-    made->result.emplace(maker->prepare(made->id));
+    made->result.emplace(maker->prepare(made->id, made->need));
     owner->post(std::move(done));
   });
 }
@@ -65,25 +69,36 @@ void SegmentSupply::on_prepared() {
     MR_COVERAGE("log.no_space_for_segment");
     // If the segment was only created in advance, nothing waits for it yet.
     no_space_ = why.code() == StatusCode::kNoSpace && made->id <= segments_.active_id() + 1;
-    retry_waits_ = true;
-    owner_.run_at(clock_.now() + kRetryNs, if_alive(lifetime_, [this] {
-                    retry_waits_ = false;
-                    prepare_next();
-                  }));
-    return;
+    failed_ = made->need;
+    if (!std::exchange(retry_scheduled_, true)) {
+      owner_.run_at(clock_.now() + kRetryNs, if_alive(lifetime_, [this] {
+                      retry_scheduled_ = false;
+                      try_again();
+                    }));
+    }
+    return prepare_next();  // A write may have begun to wait for it meanwhile.
   }
+  failed_.reset();
   no_space_ = false;
   segments_.at(made->id).file = std::move(**made->result);
   prepare_next();
   callbacks_.ready();
 }
 
+void SegmentSupply::try_again() {
+  failed_.reset();
+  prepare_next();
+}
+
 void SegmentSupply::retire(uint64_t id) {
-  thread_->post([this, maker = maker_.get(), id, owner = &owner_, watch = lifetime_.watch()] {
-    Status retired = maker->retire(id);
-    if (retired) return;
-    owner->post(if_alive(watch, [this, id, retired] { on_not_retired(id, retired); }));
-  });
+  const uint64_t next = segments_.active_id() + 1;
+  const bool wanted = !segments_.contains(next) || !segments_.at(next).file;
+  thread_->post(
+      [this, maker = maker_.get(), id, wanted, owner = &owner_, watch = lifetime_.watch()] {
+        const Status retired = maker->retire(id, wanted);
+        owner->post(if_alive(
+            watch, [this, id, retired] { retired ? try_again() : on_not_retired(id, retired); }));
+      });
 }
 
 void SegmentSupply::on_not_retired(uint64_t id, const Status& why) {

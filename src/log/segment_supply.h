@@ -20,7 +20,7 @@ namespace multiraft::log {
 /// the owner's thread.
 ///
 /// If the disk has no space for another segment, the log continues with what it has, and the next
-/// attempt follows after a second.
+/// attempt follows after a second, or as soon as an old segment can be used again.
 class SegmentSupply {
  public:
   struct Callbacks {
@@ -57,10 +57,12 @@ class SegmentSupply {
  private:
   struct Preparation {
     uint64_t id = 0;
+    SegmentMaker::Need need = SegmentMaker::Need::kNow;
     std::optional<Result<std::shared_ptr<SegmentFile>>> result;
   };
 
   void prepare_next();
+  void try_again();
   void on_prepared();
   void on_not_retired(uint64_t id, const Status& why);
 
@@ -72,7 +74,9 @@ class SegmentSupply {
   const Callbacks callbacks_;
   uint64_t ahead_ = 1;
   std::shared_ptr<Preparation> preparing_;  ///< Null if none is under way.
-  bool retry_waits_ = false;
+  /// The attempt that failed last, until it is worth repeating.
+  std::optional<SegmentMaker::Need> failed_;
+  bool retry_scheduled_ = false;
   bool no_space_ = false;
   Lifetime lifetime_;
 };

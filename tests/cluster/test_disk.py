@@ -104,6 +104,9 @@ def test_Node_WithASmallDiskFilledUp_RefusesAndRecoversAfterDeletes(new_cluster)
             node.start()
         cluster.wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
+        # 11.5 MiB of log and hardly any state: the next segment begins while the disk fills up.
+        for _ in range(46):
+            eventually(lambda: full.put(1, "same", "x" * 256 * 1024).status == 204, "a write")
         check_full_and_healing(cluster, full)
         for node in cluster:
             node.kill()
