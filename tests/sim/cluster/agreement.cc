@@ -25,7 +25,9 @@ std::string Agreement::applied(GroupId id, const Command& command) {
   mix(command.index.value);
   mix(checksum);
   if (!first.known) {
-    first = {command.term, checksum, true};
+    std::string_view request = command.data;
+    if (kv::takes_time(request)) request.remove_suffix(sizeof(uint64_t));
+    first = {command.term, checksum, crc32c(request), true};
     return remember(id, group, command);
   }
   if (first.term == command.term && first.checksum == checksum) return "";
@@ -92,7 +94,7 @@ std::string Agreement::acknowledged(GroupId id, LogIndex index, std::string_view
     return "LOST: a write to group " + to_string(id) + " was acknowledged at index " +
            to_string(index) + ", where nobody has applied anything";
   }
-  if (group.log[index.value].checksum == crc32c(command)) return "";
+  if (group.log[index.value].request_checksum == crc32c(command)) return "";
   return "LOST: a write to group " + to_string(id) +
          " was acknowledged by the answer to another one, that of index " + to_string(index);
 }

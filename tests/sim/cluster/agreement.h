@@ -56,6 +56,7 @@ class Agreement {
   struct Applied {
     Term term;
     uint32_t checksum = 0;
+    uint32_t request_checksum = 0;  ///< Without the time that a leader appends.
     bool known = false;
   };
   /// The value of a key from index `since` on.

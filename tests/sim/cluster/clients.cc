@@ -54,7 +54,7 @@ void Clients::ask(uint64_t client) {
   const uint64_t node = choose_node(group);
   if (node == 0) return next(client, think_ns_);
   const uint64_t number = next_number_++;
-  Request request = requests_.draw(group, number);
+  Request request = requests_.draw_for_explicit_group(group, number);
   request.client = client;
   request.node = node;
   request.call = machines_.now();
@@ -203,6 +203,19 @@ void Clients::check_deadlines() {
                       to_string(request.group));
     return;
   }
+}
+
+bool Clients::all_expired(std::string& missing) const {
+  for (const GroupId group : groups_) {
+    const GroupModel* const model = machines_.agreement().model(group);
+    if (model == nullptr || model->changes().empty()) continue;
+    for (const auto& [key, value] : model->content_at(model->changes().back().index)) {
+      if (!key.starts_with(kExpiringPrefix)) continue;
+      missing = key + " of group " + to_string(group);
+      return false;
+    }
+  }
+  return true;
 }
 
 std::string Clients::judge() const {

@@ -32,6 +32,8 @@ class Clients {
   void check_deadlines();
   bool idle() const { return waiting_.empty(); }
 
+  /// True if no key with a time to live is left; otherwise `missing` names one.
+  bool all_expired(std::string& missing) const;
   /// Checks the recorded histories. Returns an empty string if they are linearizable.
   std::string judge() const;
   uint64_t answered() const { return answered_; }

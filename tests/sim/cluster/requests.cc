@@ -1,5 +1,6 @@
 #include "requests.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/coverage.h"
@@ -86,6 +87,30 @@ Request Requests::draw(GroupId group, uint64_t number, bool repeatable) {
   return request;
 }
 
+Request Requests::draw_for_explicit_group(GroupId group, uint64_t number) {
+  constexpr double kShare = 0.04;
+  if (!random_.chance(kShare)) return draw(group, number);
+  Request request;
+  request.group = group;
+  if (random_.chance(0.5)) {
+    request.kind = Kind::kExpiring;
+    request.key = std::string(kExpiringPrefix) + std::to_string(random_.below(3));
+    kv::WriteOptions options;
+    options.ttl_seconds = 1;
+    request.command = kv::encode_put(request.key, value_of('e', number), options).view();
+    return request;
+  }
+  request.kind = Kind::kDeleteRange;
+  request.key = "k" + std::to_string(random_.below(keys_));
+  const std::string end = std::max(request.key, "k" + std::to_string(random_.below(keys_))) + "!";
+  for (uint64_t i = 0; i < keys_; ++i) {
+    const std::string key = "k" + std::to_string(i);
+    if (request.key <= key && key < end) add(request, key, OpKind::kWrite);
+  }
+  request.command = kv::encode_delete_range(request.key, end).view();
+  return request;
+}
+
 void Requests::draw_transaction(Request& request, uint64_t number, std::string_view token) {
   const std::string other = "k" + std::to_string(random_.below(keys_));
   const Known& known = known_[history_of(request.group, request.key)];
@@ -121,6 +146,11 @@ void Requests::learn(GroupId group, const std::string& key,
 }
 
 void Requests::settle(Request& request, const kv::Outcome& outcome) {
+  if (request.kind == Kind::kExpiring) {
+    MR_COVERAGE("sim: key written that expires");
+    return;
+  }
+  if (request.kind == Kind::kDeleteRange) MR_COVERAGE("sim: several keys removed");
   bool applied = outcome.code == kv::ResultCode::kApplied;
   if (request.kind == Kind::kTransaction) applied = outcome.succeeded;
   Operation& first = request.operations.front();

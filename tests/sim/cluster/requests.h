@@ -18,6 +18,10 @@
 
 namespace multiraft::sim {
 
+/// Keys that expire have no history, because no client asks for their removal. Scans and watchers
+/// compare them with the model of their group.
+inline constexpr std::string_view kExpiringPrefix = "expiring";
+
 struct Request {
   enum class Kind : uint8_t {
     kRead,
@@ -27,6 +31,8 @@ struct Request {
     kCreate,       ///< Writes only if the key does not exist.
     kReplace,      ///< Writes only if the client knows the last write.
     kTransaction,  ///< Writes two keys if the first has a known value.
+    kDeleteRange,
+    kExpiring,  ///< Writes a key with a time to live.
   };
   Kind kind = Kind::kRead;
   uint64_t client = 0;
@@ -55,6 +61,8 @@ class Requests {
 
   /// The written values contain `number`, so that no value is written twice.
   Request draw(GroupId group, uint64_t number, bool repeatable = false);
+  /// Like draw(), but sometimes a request that removes several keys or writes one that expires.
+  Request draw_for_explicit_group(GroupId group, uint64_t number);
   /// A client was told that the key has this value.
   void learn(GroupId group, const std::string& key, const std::optional<kv::KvValue>& value);
   /// The write was applied with this outcome.

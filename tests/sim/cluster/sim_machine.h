@@ -42,6 +42,8 @@ class SimEngine final : public StateMachineEngine {
   void request_flush() override { flush_asked_ = true; }
   Status keeps_up() const override;
 
+  /// The engine that holds the keys.
+  kv::KvEngine& keys() { return *memory_; }
   /// A stalled engine accepts no batches, like RocksDB in a write stall.
   void set_stalled(bool stalled) { stalled_ = stalled; }
 

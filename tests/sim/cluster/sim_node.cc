@@ -61,6 +61,8 @@ Status SimNode::compose() {
   options.cluster = controller_options();
   options.host = host_options();
   MR_RETURN_IF_ERROR(node_->start(std::move(options)));
+  sweeper_ = std::make_unique<upkeep::ExpirySweeper>(settings_.id, node_->host(), engine_->keys(),
+                                                     env_.clock());
   service_ = std::make_unique<SimService>(settings_.id, *node_, env_, *feed_,
                                           settings_.range_bytes_max, 2 * settings_.election_ns);
   return Status::ok();
@@ -135,6 +137,7 @@ host::HostOptions SimNode::host_options() {
 }
 
 void SimNode::stop() {
+  sweeper_.reset();
   if (service_) service_->stop();
   node_->stop();
   destroy();
@@ -170,6 +173,7 @@ Status SimNode::give_up_replicas() {
 
 void SimNode::destroy() {
   running_ = false;
+  sweeper_.reset();
   if (service_) service_->stop();
   if (node_) node_->abandon();
   service_.reset();

@@ -13,6 +13,7 @@
 #include "service/watch/watch_feed.h"
 #include "sim_machine.h"
 #include "sim_service.h"
+#include "upkeep/expiry_sweeper.h"
 
 namespace multiraft::sim {
 
@@ -141,6 +142,7 @@ class SimNode final : public node::NodeListener {
   std::unique_ptr<service::WatchFeed> feed_;  ///< From the last process. It outlives the engine.
   std::unique_ptr<SimEngine> engine_;
   std::unique_ptr<node::Node> node_;
+  std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
   std::unique_ptr<SimService> service_;
   bool running_ = false;
   bool ready_ = false;

@@ -99,6 +99,9 @@ class World {
     if (!machines_.wait([&] { return all_written(missing); }, limit_ns)) {
       return stuck("a group takes no writes");
     }
+    if (!machines_.wait([&] { return clients_.all_expired(missing); }, limit_ns)) {
+      return stuck("a key does not expire");
+    }
     if (!machines_.wait([&] { return operators_.equal_everywhere(missing); }, limit_ns)) {
       return stuck("replicas do not come to the same end");
     }
