@@ -67,6 +67,19 @@ TEST_F(ChangeRequestsTest, Groups_AreMadeWithOneCommandAndHaveLeaders) {
   EXPECT_THAT(cluster_.voters(result.groups[2].outcome.group.value), ElementsAre(1, 3));
 }
 
+TEST_F(ChangeRequestsTest, NewGroupWithoutALeader_IsAwaitedAsLongAsTheCallerWants) {
+  cluster_of(3);
+  cluster_.kill(3);
+  const env::MonotonicTime asked = cluster_.scheduler().clock().now();
+  registry::CreateGroups command;
+  command.groups.push_back({GroupId(8), voters({3})});
+  const ChangeResult result = cluster_.change(1, command, {30 * env::kSecond, false});
+  ASSERT_TRUE(result.status) << result.status.to_string();
+  ASSERT_EQ(result.groups.size(), 1u);
+  EXPECT_FALSE(result.groups[0].has_leader);
+  EXPECT_GE(cluster_.scheduler().clock().now() - asked, 30 * env::kSecond);
+}
+
 TEST_F(ChangeRequestsTest, DeletedGroup_IsGoneEverywhereAndItsNumberIsFree) {
   cluster_of(3);
   const ChangeResult result = cluster_.change(2, registry::DeleteGroup{GroupId(7)}, kPatient);

@@ -101,6 +101,7 @@ class LibraryTest : public ::testing::Test {
     Options options{.id = NodeId(id), .state_dir = folder(id)};
     options.state_machines = in_memory<Counter>();
     options.log_segment_bytes = 13 << 20;
+    options.gossip_keys = {std::string(64, 'a')};
     for (const Member& member : members_) {
       if (member.host) options.join.push_back(member.host->address());
     }
@@ -127,6 +128,31 @@ class LibraryTest : public ::testing::Test {
       return result.outcome != Outcome::kNotApplied;
     });
     return result;
+  }
+
+  /// Starts three nodes that vote in the registry and in kGroup. Node 1 has applied the sum 5.
+  void start_three() {
+    for (const uint64_t id : {1, 2, 3}) start(id);
+    for (const GroupId group : {GroupId(0), kGroup}) {
+      EXPECT_TRUE(eventually([&] {
+        const auto status = host(1).group_status(group);
+        return status &&
+               status->members == std::vector<GroupMember>{{NodeId(1)}, {NodeId(2)}, {NodeId(3)}};
+      }));
+    }
+    propose(host(1), kGroup, "5");
+    EXPECT_TRUE(reads(1, 5));
+  }
+  bool reads(uint64_t id, uint64_t expected) {
+    return eventually([&] {
+      const auto sum = host(id).read<Counter>(kGroup, Consistency::kLinearizable, sum_of);
+      return sum && *sum == expected;
+    });
+  }
+  Options options_with(uint64_t id, bool Options::*flag) {
+    Options given = options(id);
+    given.*flag = true;
+    return given;
   }
 
   std::string directory_;
@@ -225,6 +251,73 @@ TEST_F(LibraryTest, RemovedNode_HearsOfIt) {
   EXPECT_EQ(NodeHost::start(options(2)).status().code(), StatusCode::kConflict);
 }
 
+TEST_F(LibraryTest, DrainedNode_GivesUpItsLeaderships) {
+  start_three();
+  ASSERT_TRUE(eventually([&] { return host(2).drain_node(NodeId(1)).is_ok(); }));
+  EXPECT_TRUE(eventually([&] { return host(1).group_status(kGroup)->role != Role::kLeader; }));
+  EXPECT_TRUE(eventually([&] { return host(2).undrain_node(NodeId(1)).is_ok(); }));
+}
+
+TEST_F(LibraryTest, ForcedChange_IsListedAndCancelled) {
+  Options impatient = options(1);
+  impatient.change_timeout_ms = 200;
+  NodeHost& one = start(1, std::move(impatient));
+  start(2);  // Of two nodes, only the first votes in the registry.
+  constexpr GroupId kOther{7};
+  ASSERT_TRUE(host(2).create_group(kOther, {NodeId(1)}));
+  stop(2);
+  EXPECT_EQ(one.set_member(kOther, {NodeId(2)}).code(), StatusCode::kConflict);
+  EXPECT_EQ(one.set_member(kOther, {NodeId(2)}, Force::kYes).code(), StatusCode::kUnknownOutcome);
+  ASSERT_TRUE(eventually([&] { return !one.operations().empty(); }));
+  const OperationStatus operation = one.operations().back();
+  EXPECT_EQ(operation.kind, OperationStatus::Kind::kChangeMembers);
+  EXPECT_EQ(operation.state, OperationStatus::State::kRunning);
+  EXPECT_EQ(operation.group, kOther);
+  ASSERT_TRUE(one.cancel_operation(operation.id));
+  EXPECT_TRUE(eventually(
+      [&] { return one.operations().back().state == OperationStatus::State::kCancelled; }));
+  EXPECT_EQ(one.cancel_operation(operation.id + 1'000).code(), StatusCode::kNotFound);
+}
+
+TEST_F(LibraryTest, LostMajority_IsRecovered_AndALostDiskReplaced) {
+  start_three();
+  for (const uint64_t id : {1, 2, 3}) stop(id);
+  NodeHost& one = start(1, options_with(1, &Options::force_new_registry));
+  const std::vector<NodeId> lost = {NodeId(2), NodeId(3)};
+  ASSERT_TRUE(eventually([&] { return one.unsafe_recover(lost, RepairMode::kDryRun).is_ok(); }));
+  const auto report = one.unsafe_recover(lost, RepairMode::kExecute);
+  ASSERT_TRUE(report) << report.status().to_string();
+  ASSERT_EQ(report->groups.size(), 1u);
+  EXPECT_EQ(report->groups[0].survivor, NodeId(1));
+  EXPECT_TRUE(report->groups[0].has_leader);
+  EXPECT_EQ(propose(one, kGroup, "1").result.data.view(), "6");
+  const auto rebuilt = one.unsafe_rebuild_registry(RepairMode::kExecute);
+  ASSERT_TRUE(rebuilt) << rebuilt.status().to_string();
+  EXPECT_EQ(rebuilt->silent, lost);
+  std::filesystem::remove_all(folder(2));
+  start(2, options_with(2, &Options::replace_lost_disk));
+  EXPECT_TRUE(reads(2, 6));
+}
+
+TEST_F(LibraryTest, NewRegistry_IsRefusedWhileItWorks_ButANewClusterIsNot) {
+  start_three();
+  stop(1);
+  {
+    const auto refused =
+        NodeHost::start(options_with(1, &Options::force_new_registry), &members_[0].ears);
+    ASSERT_TRUE(refused) << refused.status().to_string();
+    EXPECT_TRUE(eventually([&] {
+      return members_[0].ears.heard("stopped " +
+                                    std::to_string(static_cast<int>(StopReason::kForceRefused)));
+    }));
+  }
+  Options alone = options_with(1, &Options::force_new_cluster);
+  alone.join.clear();
+  start(1, std::move(alone));
+  EXPECT_TRUE(reads(1, 5));
+  EXPECT_EQ(host(1).nodes().size(), 1u);
+}
+
 TEST_F(LibraryTest, OptionsThatMakeNoSense_AreRefused) {
   const auto code_of = [&](const std::function<void(Options&)>& change) {
     Options given = options(1);
@@ -237,6 +330,10 @@ TEST_F(LibraryTest, OptionsThatMakeNoSense_AreRefused) {
   EXPECT_EQ(code_of([](Options& o) { o.election_ms = 250; }), StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of([](Options& o) { o.listen = "nonsense"; }), StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of([](Options& o) { o.join = {"nonsense"}; }), StatusCode::kInvalidArgument);
+  EXPECT_EQ(code_of([](Options& o) { o.gossip_keys = {"abc"}; }), StatusCode::kInvalidArgument);
+  EXPECT_EQ(code_of([](Options& o) { o.replace_lost_disk = true; }), StatusCode::kInvalidArgument);
+  EXPECT_EQ(code_of([](Options& o) { o.force_new_cluster = o.force_new_registry = true; }),
+            StatusCode::kInvalidArgument);
 }
 
 class KeyValueTest : public LibraryTest, public ::testing::WithParamInterface<bool> {

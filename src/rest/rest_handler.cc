@@ -82,8 +82,9 @@ bool RestHandler::is_probe(const http::RequestHead& head) {
 
 void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& head,
                          std::string_view body) {
-  state_of(*exchange).failures = &failures_;
   const api::Resource resource = api::find_route(head.target).resource;
+  // The 503 of a node that is not ready is an answer to the probe, not a failure.
+  if (resource != api::Resource::kReady) state_of(*exchange).failures = &failures_;
   // Clients need not know where a key of the sharded keyspace is; groups have known members.
   const bool is_keyspace = api::is_keyspace(resource);
   std::string target;

@@ -40,6 +40,16 @@ class NodeServiceClusterTest : public ::testing::Test {
     EXPECT_TRUE(cluster_.run_until([&] { return reply.has_value(); }));
     return std::move(*reply);
   }
+  /// Starts three nodes with group 7, which node 1 leads.
+  void start_three() {
+    for (const uint64_t id : {1, 2, 3}) {
+      ASSERT_TRUE(cluster_.start(id, id == 1 ? StartOptions{} : StartOptions{1}));
+      ASSERT_TRUE(cluster_.run_until([&] { return cluster_.ready(id); }));
+    }
+    ASSERT_TRUE(cluster_.create_group(1, 7, {1, 2, 3}));
+    cluster_.run_for(env::kSecond);
+    cluster_.elect(7, 1);
+  }
 
   cluster::testing::FakeCluster cluster_;
   NodeServiceContext context_;
@@ -86,6 +96,37 @@ TEST_F(NodeServiceClusterTest, UnknownGroup_WhileTheRegistryIsSilent_IsAnsweredS
   const env::MonotonicTime asked_again = clock.now();
   EXPECT_THAT(info().error().detail, HasSubstr("as of 12 s ago"));
   EXPECT_EQ(clock.now(), asked_again) << "at once";
+}
+
+TEST_F(NodeServiceClusterTest, Transfer_ToASilentVoter_IsUnknownOnceStarted_AndWaitsOtherwise) {
+  start_three();
+  NodeService& service = serve(1);
+  const auto transfer = [&](auto done) {
+    service.transfer_leadership(GroupId(7), NodeId(3), std::move(done));
+  };
+  cluster_.node(3).connected = false;  // The leader has not noticed it yet.
+  EXPECT_EQ(ask<GroupInfo>(transfer).error().code, StatusCode::kUnknownOutcome);
+  EXPECT_EQ(ask<GroupInfo>(transfer).error().code, StatusCode::kConflict);
+  const auto reply = ask<GroupInfo>([&](auto answer) {
+    transfer(std::move(answer));
+    cluster_.run_for(100 * env::kMillisecond);
+    cluster_.node(3).connected = true;
+  });
+  ASSERT_TRUE(reply.is_ok()) << reply.error().detail;
+  EXPECT_EQ(reply.value().leader, NodeId(3));
+}
+
+TEST_F(NodeServiceClusterTest, Members_InAJointChange_IncludeTheOutgoingVoters) {
+  start_three();
+  for (const uint64_t id : {2, 3}) cluster_.kill(id);  // So that the change cannot end.
+  raft::ConfState& conf = cluster_.group(7).conf;
+  conf.voters_outgoing = conf.voters;
+  conf.voters.pop_back();
+  NodeService& service = serve(1);
+  const auto reply =
+      ask<GroupInfo>([&](auto done) { service.group_info(GroupId(7), std::move(done)); });
+  ASSERT_EQ(reply.value().members.size(), 3u);
+  EXPECT_TRUE(reply.value().members[2].voter);
 }
 
 TEST_F(NodeServiceClusterTest, Command_OfALaterVersionThanTheClusters_IsNotProposed) {

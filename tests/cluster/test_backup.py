@@ -106,6 +106,9 @@ def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
     later = nodes[1].request("PUT", "/v1/groups/7/kv/k", b"after the backup").headers["ETag"]
     ctl(nodes[0], "backup", "save", tmp_path / "b", status=4)  # It holds one already.
     listed = json.loads(ctl(nodes[0], "backup", "verify", tmp_path / "b", "-o", "json"))
+    inspected = json.loads(ctl(nodes[0], "backup", "inspect", tmp_path / "b", "-o", "json"))
+    for brief, full in zip(inspected["files"], listed["files"], strict=True):
+        assert brief.items() <= full.items()
     names = [file["file"] for file in listed["files"]]
     assert names == ["registry", "group-1", "group-7", "range-1", "range-2", "range-3"]
     for node in nodes:

@@ -173,22 +173,28 @@ def serves(node):
 
 
 def test_RollingRestart_WithDrains_WithoutAFailedWrite(new_cluster):
-    cluster = new_cluster(flags=FAST).start(3)
+    # An election by timeout can leave a write in doubt, so a busy machine must not cause one.
+    cluster = new_cluster(flags=["-election_ms", "2000"]).start(3)
     failed = []
     stop = threading.Event()
 
+    def is_written():
+        for node in cluster:
+            try:
+                answer = node.put(1, "k", "v")
+            except ConnectionError:
+                continue  # It is not there, or has stopped before it accepted the connection.
+            if answer.status == 204:
+                return True
+            assert answer.json()["retryable"], answer
+        return False
+
     def write():
-        number = 0
-        while not stop.is_set():
-            number += 1
-            for node in (cluster[1], cluster[2], cluster[3]):
-                try:
-                    if node.put(1, "k", str(number)).status == 204:
-                        break
-                except OSError:
-                    continue  # It is not there: nothing was sent.
-            else:
-                failed.append(number)
+        try:
+            while not stop.is_set():
+                eventually(is_written, "a node takes the write")
+        except Exception as error:
+            failed.append(error)
 
     writer = threading.Thread(target=write)
     writer.start()

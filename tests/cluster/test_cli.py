@@ -9,7 +9,7 @@ import time
 import pytest
 from harness import BIN, eventually
 
-OK, USAGE, NOT_FOUND, PRECONDITION, UNAVAILABLE = 0, 2, 3, 4, 5
+OK, FAILURE, USAGE, NOT_FOUND, PRECONDITION, UNAVAILABLE = 0, 1, 2, 3, 4, 5
 
 
 @pytest.fixture
@@ -55,6 +55,54 @@ def test_Scan_GoesThroughAllPages(ctl, cluster):
     lines = ctl("scan", "cli/scan/").splitlines()
     assert lines == [f"cli/scan/{number:02}\t{number}" for number in range(25)]
     assert ctl("scan", "cli/scan/", "--keys-only", "--limit", "2") == "cli/scan/00\ncli/scan/01\n"
+
+
+def test_Scan_BetweenBounds_AlsoAsYaml(ctl):
+    for key in "abcd":
+        ctl("put", f"cli/bounds/{key}", key)
+    bounds = ("--start", "cli/bounds/b", "--end", "cli/bounds/d")
+    assert ctl("scan", *bounds) == "cli/bounds/b\tb\ncli/bounds/c\tc\n"
+    documents = ctl("scan", *bounds, "-o", "yaml").split("---\n")[1:]
+    assert [d.splitlines()[0] for d in documents] == ["key: cli/bounds/b", "key: cli/bounds/c"]
+    ctl("scan", "cli/", *bounds, status=USAGE)
+
+
+def test_Put_WithATtl_SetsTheExpiry(ctl):
+    ctl("put", "cli/ttl", "v", "--ttl", "3600")
+    assert "\nexpires_at: " in ctl("get", "cli/ttl", "-o", "yaml")
+
+
+def test_GroupAndLeader_AreShown(ctl, cluster):
+    group = json.loads(ctl("group", "show", "1", "-o", "json"))
+    assert group["kind"] == "explicit"
+    for field in ("commit", "applied", "first_index", "last_index", "size_bytes"):
+        assert group[field].isdigit(), field
+    eventually(
+        lambda: ctl("group", "show", "1", endpoints=cluster.leader().url).count("replicate") == 3,
+        "the leader shows the state of each member",
+    )
+    eventually(
+        lambda: ctl("leader", "show").split()[:2] == ["leader", str(cluster.leader().id)],
+        "the leader is shown",
+    )
+    ctl("group", "show", "987654", status=NOT_FOUND)
+
+
+def test_Bench_CountsAMissingGroupAsFailure_ButNotAMissingKey(new_cluster, ctl):
+    node = new_cluster().add(1).start().wait_ready()  # Alone, it never loses its leadership.
+    options = ("--seconds", "1", "--connections", "1", "-o", "json")
+    for verb in ("get", "put"):
+        report = json.loads(ctl("bench", verb, *options, endpoints=node.url))
+        assert report["requests"] > 0 and report["failed"] == 0
+    shown = ctl("-g", "9", "bench", "put", *options, endpoints=node.url, status=FAILURE)
+    assert json.loads(shown)["requests"] == 0
+
+
+def test_VersionAndCompletion_NeedNoServer(ctl):
+    assert ctl("version", endpoints="127.0.0.1:1").startswith("multiraftctl ")
+    for shell in ("bash", "zsh"):
+        assert "rebuild-registry" in ctl("completion", shell, endpoints="127.0.0.1:1")
+    ctl("completion", "fish", status=USAGE)
 
 
 def test_Transaction_SaysWhetherItsComparisonsHeld(ctl):

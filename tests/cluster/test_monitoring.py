@@ -27,6 +27,28 @@ def test_EveryMetricOfAlertsAndBoard_Exists(cluster):
         assert named <= known, named - known
 
 
+def test_LatencyHistograms_CountWhatHappens(cluster):
+    def count(name):
+        total = 0
+        for node in cluster:
+            text = node.request("GET", "/metrics").text()
+            found = re.findall(rf"^multiraft_{name}_seconds_bucket\S+ (\S+)$", text, re.MULTILINE)
+            buckets = [float(value) for value in found]
+            assert len(buckets) > 5 and buckets == sorted(buckets), name
+            assert f"multiraft_{name}_seconds_count {found[-1]}\n" in text
+            total += buckets[-1]
+        return total
+
+    names = ("commit_duration", "apply_duration", "log_sync_duration", "peer_round_trip")
+    before = {name: count(name) for name in names}
+
+    def all_have_grown():
+        cluster[1].put(1, "k", "v")
+        return all(count(name) > before[name] for name in names)
+
+    eventually(all_have_grown, "each histogram has new samples")
+
+
 def test_GroupMetrics_HaveALineForEachGroup(cluster):
     leaders = 0
     for node in cluster:

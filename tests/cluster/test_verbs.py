@@ -1,5 +1,5 @@
-"""Every verb that changes something, over HTTP and by multiraftctl, on five nodes under load, one of
-which dies in the middle."""
+"""Every verb that changes something, over HTTP and by multiraftctl, on three and five nodes under
+load, one of which dies in the middle."""
 
 import json
 import subprocess
@@ -9,6 +9,7 @@ import http_client
 import pytest
 from harness import BIN, eventually
 from load import Load
+from test_lost_registry import voters_of
 
 GROUP = 7
 MEMBERS = f"/v1/groups/{GROUP}/members"
@@ -38,6 +39,26 @@ AFTER_NODE_3_DIED = [
     ("range split m", "POST", "/v1/ranges/split", {"keys": ["m"]}),
     ("node remove 3 --yes", "DELETE", "/v1/nodes/3", None),
 ]
+# On three nodes, group 7 begins on nodes 1 and 2.
+BEFORE_ONE_OF_THREE_DIES = [
+    ("member add 3 --learner", "POST", MEMBERS, {"id": 3, "type": "learner"}),
+    ("member promote 3", "PATCH", f"{MEMBERS}/3", {"type": "voter"}),
+    ("member remove 3", "DELETE", f"{MEMBERS}/3", None),
+    ("member add 3", "POST", MEMBERS, voter(3)),
+    ("leader transfer 3", "POST", f"/v1/groups/{GROUP}/leader", {"id": 3}),
+]
+AFTER_ONE_OF_THREE_DIED = [
+    ("leader transfer 2", "POST", f"/v1/groups/{GROUP}/leader", {"id": 2}),
+    ("member demote 3", "PATCH", f"{MEMBERS}/3", {"type": "learner"}),
+    ("member set 1,2", "PUT", MEMBERS, [voter(1), voter(2)]),
+    ("snapshot take", "POST", f"/v1/groups/{GROUP}/snapshot", None),
+    ("node drain 1", "POST", "/v1/nodes/1/drain", None),
+    ("node undrain 1", "DELETE", "/v1/nodes/1/drain", None),
+    ("group create 8 1,2", "POST", "/v1/groups", {"id": 8, "members": [1, 2]}),
+    ("group delete 8 --yes", "DELETE", "/v1/groups/8", None),
+    ("range split m", "POST", "/v1/ranges/split", {"keys": ["m"]}),
+    ("node remove 3 --yes", "DELETE", "/v1/nodes/3", None),
+]
 
 
 def by_command_line(cluster, verb, *_):
@@ -60,33 +81,34 @@ def voters(cluster):
     return [member["id"] for member in members if member["type"] == "voter"]
 
 
+def do(cluster, send, steps):
+    for step in steps:
+        last = []
+
+        def succeeds(step=step, last=last):
+            # What was certainly not done, over an election say, may be asked for again.
+            done, answer = send(cluster, *step)
+            last[:] = [answer]
+            return done
+
+        try:
+            eventually(succeeds, step[0])
+        except AssertionError as error:
+            raise AssertionError(f"{step}: {last}") from error
+
+
 @pytest.mark.parametrize("send", [by_http, by_command_line])
 def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send):
     cluster = new_cluster(flags=["-election_ms", "500"]).start(5)
     made = cluster[1].request("POST", "/v1/groups", {"id": GROUP, "members": [1, 2, 3]}, timeout=40)
     assert made.status == 201, made
 
-    def do(steps):
-        for step in steps:
-            last = []
-
-            def succeeds(step=step, last=last):
-                # What was certainly not done, over an election say, may be asked for again.
-                done, answer = send(cluster, *step)
-                last[:] = [answer]
-                return done
-
-            try:
-                eventually(succeeds, step[0])
-            except AssertionError as error:
-                raise AssertionError(f"{step}: {last}") from error
-
     with Load([cluster[1], cluster[2]], group=GROUP) as load:
         load.wait_progress()
-        do(BEFORE_A_NODE_DIES)
+        do(cluster, send, BEFORE_A_NODE_DIES)
         assert voters(cluster) == [1, 2, 3, 4]
         cluster[3].kill()
-        do(AFTER_NODE_3_DIED)
+        do(cluster, send, AFTER_NODE_3_DIED)
         assert voters(cluster) == [1, 2, 5]
         load.wait_progress()
     load.check(cluster[2], tmp_path)
@@ -95,3 +117,26 @@ def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send
     listed = cluster[1].request("GET", "/v1/operations").json()["operations"]
     assert not [operation for operation in listed if operation["state"] == "running"], listed
     assert json.loads(cluster[1].request("GET", "/v1/ranges").body)["ranges"]
+
+
+@pytest.mark.parametrize("send", [by_http, by_command_line])
+def test_EveryVerb_OnThreeNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send):
+    cluster = new_cluster(flags=["-election_ms", "500"]).start(3)
+    eventually(lambda: voters_of(cluster[1]) == [1, 2, 3], "group 0 has three voters")
+
+    def voters_of_ranges():
+        ranges = cluster[1].request("GET", "/v1/ranges").json().get("ranges", [])
+        return [sum(m["type"] == "voter" for m in r["members"]) for r in ranges]
+
+    eventually(lambda: voters_of_ranges() == [3], "the first range can lose a node")
+    do(cluster, send, [("group create 7 1,2", "POST", "/v1/groups", {"id": 7, "members": [1, 2]})])
+    with Load([cluster[1], cluster[2]], group=GROUP) as load:
+        load.wait_progress()
+        do(cluster, send, BEFORE_ONE_OF_THREE_DIES)
+        cluster.wait_voters(GROUP, [1, 2, 3])
+        cluster[3].kill()
+        do(cluster, send, AFTER_ONE_OF_THREE_DIED)
+        cluster.wait_voters(GROUP, [1, 2])
+        load.wait_progress()
+    load.check(cluster[2], tmp_path)
+    assert [node["id"] for node in cluster[1].request("GET", "/v1/nodes").json()["nodes"]] == [1, 2]
