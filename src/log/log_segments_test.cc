@@ -1,0 +1,204 @@
+// Collecting and reusing segments, also on a disk that is full or fails.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string_view>
+
+#include "base/coverage.h"
+#include "log/testing/simulated_log.h"
+
+namespace multiraft::log {
+namespace {
+
+using ::testing::HasSubstr;
+
+/// Appends to group 1 and compacts it, in `rounds` rounds of about 4 KiB each.
+void churn(LogHarness& h, uint64_t rounds) {
+  for (uint64_t r = 0; r < rounds; ++r) {
+    const uint64_t next = h.group(1).last_index().value + 1;
+    h.append(1, next, 10, 1, 350);
+    if (next > 20) h.compact(1, next - 10);
+    h.flush_and_run();
+  }
+}
+
+TEST(Log_Collect, CompactedSegments_AreUsedAgain) {
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  churn(h, 300);
+  h.settle();
+  EXPECT_EQ(h.check(), "");
+  EXPECT_GT(h.log().stats().segments_recycled, 5u);
+  EXPECT_LE(h.segment_files().size(), 5u);
+  EXPECT_GT(CoverageMark::hits_of("log.segment_recycled"), 0u);
+  ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+  EXPECT_EQ(h.check(), "");
+}
+
+TEST(Log_Collect, ColdGroups_AreRewrittenAndDoNotPinSegments) {
+  // trap 35
+  LogHarness h;
+  h.options.cache_bytes = 2000;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  for (uint64_t g = 2; g <= 20; ++g) {
+    h.create(g);
+    h.save_state(g, {Term(3), ReplicaId(g), LogIndex(0)});
+    h.append(g, 1, 8, 3, 100);
+  }
+  h.announce(5, snapshot_at(77, 4));
+  h.flush_and_run();
+  churn(h, 400);
+  h.settle();
+  EXPECT_EQ(h.check(), "");
+  EXPECT_GT(h.log().stats().entries_rewritten, 0u);
+  EXPECT_LE(h.segment_files().size(), 6u);
+  ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+  EXPECT_EQ(h.check(), "");
+  churn(h, 400);
+  h.append(7, 9, 5, 4, 200);  // An idle group writes again, so its log is now in two places.
+  h.flush_and_run();
+  churn(h, 50);
+  ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+  EXPECT_EQ(h.check(), "");
+}
+
+TEST(Log_Collect, TruncationBetweenAnEntryAndItsRewrittenPredecessors_IsRecovered) {
+  // Recovery finds these records of the group in order: entries after a gap, the log start before
+  // the gap, a truncation into the gap, and only then the rewritten entries that fill it.
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  h.create(2);
+  h.append(2, 1, 10, 1, 300);
+  h.flush_and_run();
+  churn(h, 15);
+  h.append(2, 11, 2, 1, 300);
+  h.compact(2, 2);
+  h.append(2, 5, 2, 2, 300);
+  h.flush_and_run();
+  for (int i = 0; i < 20; ++i) {
+    churn(h, 5);
+    ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+    ASSERT_EQ(h.check(), "");
+  }
+}
+
+TEST(Log_Fault, FailedSync_IsFatalAndNeverRetried) {
+  // trap 30
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  h.settle();
+  const size_t number = h.append(1, 1, 1, 1);
+  h.env().disk().fail_sync(1);
+  h.flush_and_run();
+  EXPECT_EQ(h.fatal().code(), StatusCode::kIoError);
+  EXPECT_THAT(h.fatal().message(), HasSubstr(".seg"));
+  EXPECT_FALSE(h.is_durable(number));
+  const uint64_t operations = h.env().disk().operation_count();
+  h.append(1, 2, 1, 1);
+  h.flush_and_run();
+  h.env().advance(10 * env::kSecond);
+  EXPECT_EQ(h.env().disk().operation_count(), operations);
+  h.close();
+  EXPECT_EQ(h.env().disk().operation_count(), operations);
+}
+
+TEST(Log_Fault, FailedWrite_IsFatal) {
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  h.settle();
+  const size_t number = h.append(1, 1, 1, 1);
+  h.env().disk().fail_operation(1, env::SimFault::kShortWrite);
+  h.flush_and_run();
+  EXPECT_EQ(h.fatal().code(), StatusCode::kIoError);
+  EXPECT_FALSE(h.is_durable(number));
+}
+
+TEST(Log_Fault, NoSpaceForTheNextSegment_WaitsAndHealsByItself) {
+  // trap 36
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  h.settle();
+  h.env().disk().set_space_limit(h.env().disk().used_bytes() + 1000);
+  size_t number = 0;
+  for (uint64_t i = 1; i <= 60; ++i) {
+    number = h.append(1, i, 1, 1, 4000);
+    h.flush_and_run();
+  }
+  EXPECT_TRUE(h.fatal().is_ok());
+  EXPECT_FALSE(h.is_durable(number));
+  EXPECT_TRUE(h.log().stats().no_space);
+  EXPECT_TRUE(h.log().oldest_pending_write());
+  h.env().disk().set_space_limit(std::nullopt);
+  h.env().advance(3 * env::kSecond);
+  EXPECT_TRUE(h.is_durable(number));
+  EXPECT_FALSE(h.log().stats().no_space);
+  ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+  EXPECT_EQ(h.check(), "");
+}
+
+TEST(Log_Fault, LittleSpace_IsLeftToTheStateMachines_AndTwoFilesTakeTurns) {
+  // With space for one more segment, and with less than that.
+  for (const uint64_t free_bytes : {96U * 1024, 16U * 1024}) {
+    LogHarness h;
+    h.options.segments_kept = 1;
+    h.options.spares_max = 0;
+    ASSERT_TRUE(h.open());
+    h.create(1);
+    h.settle();
+    const uint64_t used = h.env().disk().used_bytes();
+    h.env().disk().set_space_limit(used + free_bytes);
+    for (int round = 0; round < 100; ++round) {
+      churn(h, 1);
+      ASSERT_EQ(h.env().disk().used_bytes(), used) << "round " << round;
+      ASSERT_FALSE(h.log().oldest_pending_write()) << "round " << round;
+    }
+    EXPECT_GT(h.log().stats().segments_recycled, 3u);
+    ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+    EXPECT_EQ(h.check(), "");
+  }
+}
+
+TEST(Log_Fault, NoSpaceForReusingASegment_HealsByItself) {
+  const auto hits = [](std::string_view name) { return CoverageMark::hits_of(name); };
+  constexpr std::string_view kNotRetired = "log.segment_retired_later";
+  constexpr std::string_view kNoHeader = "log.no_space_for_the_header_of_a_spare";
+  const uint64_t not_retired_before = hits(kNotRetired);
+  const uint64_t no_header_before = hits(kNoHeader);
+  uint64_t operations = 0;  // Counted by the first run, which has no fault.
+  for (uint64_t nth = 0; nth <= operations; ++nth) {
+    SCOPED_TRACE("operation " + std::to_string(nth));
+    LogHarness h;
+    ASSERT_TRUE(h.open());
+    h.create(1);
+    churn(h, 60);
+    h.settle();
+    const uint64_t before = h.env().disk().operation_count();
+    const uint64_t marks_before = hits(kNotRetired) + hits(kNoHeader);
+    if (nth > 0) h.env().disk().fail_operation(nth, env::SimFault::kNoSpace);
+    churn(h, 40);
+    if (nth == 0) operations = h.env().disk().operation_count() - before;
+    // Other operations have tests of their own; a failed write of a batch ends the log.
+    if (hits(kNotRetired) + hits(kNoHeader) == marks_before) continue;
+    h.env().advance(3 * env::kSecond);
+    churn(h, 40);
+    const size_t last = h.append(1, h.group(1).last_index().value + 1, 1, 1);
+    h.settle();
+    EXPECT_TRUE(h.fatal().is_ok()) << h.fatal().to_string();
+    EXPECT_TRUE(h.is_durable(last));
+    EXPECT_LE(h.segment_files().size(), 5u);
+    ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
+    EXPECT_EQ(h.check(), "");
+  }
+  EXPECT_GT(hits(kNotRetired), not_retired_before);
+  EXPECT_GT(hits(kNoHeader), no_header_before);
+}
+
+}  // namespace
+}  // namespace multiraft::log
