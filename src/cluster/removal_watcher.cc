@@ -55,7 +55,7 @@ void RemovalWatcher::tick() {
 
 bool RemovalWatcher::wants_to_know() {
   if (!context_.registry_replica || context_.leads_registry()) return false;
-  if (leaving_ || !is_in_conf_) return true;
+  if (leaving_ || !is_in_conf_ || in_doubt_) return true;
   if (context_.now() - leader_seen_ >= 2 * context_.timing.election_ns) return true;
   return learner_ && ticks_ % kLearnerAsksEveryTicks == 0;
 }
@@ -115,8 +115,8 @@ void RemovalWatcher::next_question(std::shared_ptr<Inquiry> inquiry) {
   // If answers differ, the removal is not believed yet, but the question is repeated later.
   if (inquiry->next == nodes || enough) {
     asking_.erase(inquiry->replica.value);
-    if (enough || (inquiry->removed > 0 && inquiry->member == 0)) end(*inquiry);
-    return;
+    if (enough || (inquiry->removed > 0 && inquiry->member == 0)) return end(*inquiry);
+    return weigh_doubt(*inquiry);
   }
   const auto& [node, address] = inquiry->nodes[inquiry->next++];
   // Use a connection of its own: a node that no longer knows this one could not answer otherwise.
@@ -151,6 +151,21 @@ void RemovalWatcher::answered(std::shared_ptr<Inquiry> inquiry,
     }
   }
   next_question(std::move(inquiry));
+}
+
+void RemovalWatcher::weigh_doubt(const Inquiry& inquiry) {
+  if (inquiry.group != registry::kRegistryGroup) return;
+  if (inquiry.removed == 0) {
+    in_doubt_ = false;
+    return;
+  }
+  context_.read_barrier([this](const Status& status) { in_doubt_ = !status.is_ok(); });
+}
+
+MembershipStatus RemovalWatcher::testify(GroupId group, ReplicaId replica) const {
+  const MembershipStatus verdict = verdict_on(*context_.view(), group, replica);
+  return verdict == MembershipStatus::kMember && (in_doubt_ || gone_) ? MembershipStatus::kUnknown
+                                                                      : verdict;
 }
 
 void RemovalWatcher::end(const Inquiry& inquiry) {

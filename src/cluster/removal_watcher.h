@@ -43,6 +43,9 @@ class RemovalWatcher {
   /// Another node claims that this replica was removed from its group. This may be wrong or even a
   /// lie, so other nodes are asked.
   void on_notice(GroupId group, ReplicaId replica);
+  /// The answer to another node's inquiry. A node that may have been removed itself does not say
+  /// "member": two removed nodes would otherwise contradict a lone survivor for ever.
+  MembershipStatus testify(GroupId group, ReplicaId replica) const;
 
  private:
   void tick();
@@ -62,6 +65,7 @@ class RemovalWatcher {
   void inquire(GroupId group, ReplicaId replica);
   void next_question(std::shared_ptr<Inquiry> inquiry);
   void answered(std::shared_ptr<Inquiry> inquiry, const Result<wire::Response>& response);
+  void weigh_doubt(const Inquiry& inquiry);
   void end(const Inquiry& inquiry);
   void gone(MembershipStatus verdict);
 
@@ -75,6 +79,8 @@ class RemovalWatcher {
   bool leaving_ = false;
   bool learner_ = false;
   absl::flat_hash_set<uint64_t> asking_;  ///< Replicas with a running inquiry.
+  /// Some node says that this one was removed, and no leader of group 0 confirms its registry.
+  bool in_doubt_ = false;
   bool gone_ = false;
   uint64_t ticks_ = 0;
 };

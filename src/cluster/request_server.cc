@@ -32,7 +32,7 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     return;
   }
   if (const auto* check = std::get_if<MembershipCheck>(&request)) {
-    respond(StatusCode::kOk, encode(verdict_on(*context_.view(), check->group, check->replica)));
+    respond(StatusCode::kOk, encode(removal_.testify(check->group, check->replica)));
   } else if (const auto* notice = std::get_if<RemovedNotice>(&request)) {
     removal_.on_notice(notice->group, notice->replica);
     respond(StatusCode::kOk, {});

@@ -102,6 +102,23 @@ TEST_F(TrustTest, NoticeThatOneNodeOfSeveralConfirms_ChangesNothing) {
   EXPECT_EQ(replica(3, 2), own);
 }
 
+TEST_F(TrustTest, TwoRemovedNodes_DoNotContradictTheSurvivorForEver) {
+  cluster_of(3);
+  // Both miss the entries that record their removal.
+  cluster_.after_change = [&](GroupId group, const raft::ConfState& conf) {
+    if (group != registry::kRegistryGroup || !conf.voters_outgoing.empty()) return;
+    if (conf.voters.size() == 1) cluster_.node(2).connected = cluster_.node(3).connected = false;
+  };
+  (void)cluster_.propose(1, registry::RemoveMember{GroupId(1), NodeId(3)});
+  (void)cluster_.propose(1, registry::RemoveMember{GroupId(1), NodeId(2)});
+  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.view(1).nodes().size() == 1; }));
+  ASSERT_EQ(cluster_.node(2).removed + cluster_.node(3).removed, 0);
+  cluster_.after_change = nullptr;
+  cluster_.node(2).connected = cluster_.node(3).connected = true;
+  EXPECT_TRUE(cluster_.run_until(
+      [&] { return cluster_.node(2).removed == 1 && cluster_.node(3).removed == 1; }));
+}
+
 // -- Another cluster, another machine, another address.
 
 TEST_F(TrustTest, FounderThatOthersTakeForAMemberOfTheirCluster_SaysSo) {
