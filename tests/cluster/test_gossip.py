@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from harness import Cluster, eventually
+from harness import PORTS, Cluster, eventually
 from networks import Network
 
 NODES = range(1, 6)
@@ -108,6 +108,7 @@ def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
 
             eventually(is_sent_there, f"node {node_id} sends writes to the next leader", 60)
         took("next leader known", since, NEWS_S)
+        assert five[4].put(20, "key", "value").headers["Multiraft-Leader"] == str(successor)
     finally:
         five[leader].signal(signal.SIGCONT)
     wait_states(five, {leader: "live"})
@@ -116,13 +117,17 @@ def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
 def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five):
     since = time.monotonic()
     five[4].kill()
-    eventually(lambda: states(five[1])[4] != "live", "node 1 misses node 4", 60)
+    eventually(lambda: states(five[1])[4] == "suspect", "node 1 misses node 4", 60)
     took("suspected", since, SUSPECTED_S)
     wait_states(five, {4: "dead"})
     took("dead for all", since, DEAD_S)
     node = next(n for n in five[1].request("GET", "/v1/nodes").json()["nodes"] if n["id"] == 4)
     assert node["last_heard_ms"] > 0
     assert node["api_address"] == f"{five[4].address}:{five[4].api_port}"
+    assert metric(five[1], "multiraft_gossip_suspicions_total") > 0
+    dead = 'multiraft_gossip_members{state="dead"}'
+    eventually(lambda: metric(five[1], dead) == 1, "the metric counts the dead node")
+    eventually(lambda: "node 4 is dead" in five[1].request("GET", "/v1/events").text(), "its event")
     five[4].start().wait_ready()
     since = time.monotonic()
     wait_states(five, {i: "live" for i in NODES})
@@ -133,7 +138,7 @@ def test_StoppedNode_IsDead_UntilItGoesOn(five):
     since = time.monotonic()
     five[3].signal(signal.SIGSTOP)
     try:
-        eventually(lambda: states(five[1])[3] != "live", "node 1 misses node 3", 60)
+        eventually(lambda: states(five[1])[3] == "suspect", "node 1 misses node 3", 60)
         took("frozen node suspected", since, SUSPECTED_S)
         wait_states(five, {3: "dead"}, seen_by=(1, 2, 4, 5))
         took("frozen node dead for all", since, DEAD_S)
@@ -150,6 +155,7 @@ def test_Partition_BothSidesAnswer_AndAgreeOnceItIsOver(five, net):
     since = time.monotonic()
     net.split((1, 2, 3))
     try:
+        eventually(lambda: states(five[1])[5] == "suspect", "node 1 misses node 5", 60)
         wait_states(five, {4: "dead", 5: "dead"}, seen_by=(1, 2, 3))
         # Cut off from the registry, whose majority is on the other side.
         wait_states(five, {1: "dead", 2: "dead", 3: "dead", 4: "live", 5: "live"}, seen_by=(4, 5))
@@ -274,3 +280,22 @@ def test_Key_IsReplaced_NodeByNode(new_cluster, tmp_path):
         for node in cluster:
             eventually(lambda n=node: metric(n, "multiraft_gossip_acks_total") > 0, "an answer")
             assert refused(node, "wrong_key") == 0
+
+
+def test_Facts_OfANodeWithItsOwnGossipPort_ReachTheOthers(new_cluster):
+    cluster = new_cluster()
+    first = cluster.add(1).start().wait_ready()
+    flags = ["-labels", "zone=b,rack=7", "-gossip", f":{PORTS.take()}"]
+    second = cluster.add(2, join=first, flags=flags).start().wait_ready()
+
+    def facts():
+        node = first.request("GET", "/v1/nodes/2").json()
+        return node if node.get("labels") and int(node["disk"]["free_bytes"]) > 0 else None
+
+    node = eventually(facts, "node 1 knows the facts of node 2")
+    assert node["labels"] == {"zone": "b", "rack": "7"}
+    assert int(node["disk"]["total_bytes"]) >= int(node["disk"]["free_bytes"])
+    own = second.request("GET", "/v1/nodes/2").json()
+    assert (node["version"], node["started"]) == (own["version"], own["started"])
+    for name in ("acks", "packets_sent", "packets_received", "bytes_sent", "bytes_received"):
+        eventually(lambda n=name: metric(first, f"multiraft_gossip_{n}_total") > 0, name)

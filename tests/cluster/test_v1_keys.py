@@ -208,13 +208,17 @@ def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(new_cluster):
 
 
 def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(new_cluster):
-    cluster = new_cluster().start(3)
+    cluster = new_cluster(flags=["-leases"]).start(3)
     node = cluster[1]
     first = put(node, "k", "1", Idempotency_Key="a")
     assert node.request("PUT", f"{path_of('short')}?ttl=2", b"v").status == 204
     for i in range(5):
         put(node, f"r{i}", "v")
     page = get_json(node, f"{KEYS}?prefix=r&limit=3")
+    puts = [{"put": {"key": key, "value": "v"}} for key in ("t1", "t2", "t3a", "t3b", "t4")]
+    assert node.request("POST", TXN, {"then": puts}).status == 200
+    assert node.request("DELETE", path_of("t2")).status == 204
+    assert node.request("DELETE", f"{KEYS}?prefix=t3").status == 204
 
     def check():
         """Reads, conditions, tokens and remembered answers are what they were."""
@@ -227,6 +231,14 @@ def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(new_cluster):
             assert member.request("GET", path_of("k")).headers["ETag"] == first.headers["ETag"]
             rest = get_json(member, f"{KEYS}?prefix=r&page_token={page['next_page_token']}")
             assert [item["key"] for item in rest["items"]] == ["r3", "r4"]
+            left = get_json(member, f"{KEYS}?prefix=t&consistency=lease")
+            assert [item["key"] for item in left["items"]] == ["t1", "t4"]
+            etag = first.headers["ETag"]
+            assert member.request("HEAD", path_of("k")).headers["ETag"] == etag
+            unchanged = member.request("GET", path_of("k"), headers={"If-None-Match": etag})
+            assert unchanged.status == 304
+            swap = {"compare": [{"key": "t2", "exists": False}], "then": puts[:1]}
+            assert member.request("POST", TXN, swap).json()["succeeded"]
 
     leader = cluster.leader()
     leader.kill()

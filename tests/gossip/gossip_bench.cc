@@ -1,11 +1,12 @@
 // Measures clusters of Swim state machines and prints one line of comma-separated values per
 // result. tests/gossip/report turns them into the tables and the plot of docs/gossip.md.
 //
-//   gossip_bench [detection|false_positives|healing|cost]
+//   gossip_bench [detection|false_positives|pauses|healing|cost]
 
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -90,6 +91,32 @@ void false_positives(size_t slow, bool lifeguard) {
               static_cast<double>(healthy) / kMinutes);
 }
 
+/// One node in twenty stands still for a while. Counts the nodes that anybody considers dead, and
+/// measures how long after the pause all nodes know that the paused ones are live.
+void pause(World& world, int64_t pause_ns) {
+  const size_t paused = world.size() / 20;
+  std::set<size_t> dead_paused, dead_others;
+  world.on_state = [&](size_t, size_t node, MemberState state) {
+    if (state == MemberState::kDead) (node < paused ? dead_paused : dead_others).insert(node);
+  };
+  for (size_t i = 0; i < paused; ++i) world.pause(i);
+  world.run_for(pause_ns);
+  for (size_t i = 0; i < paused; ++i) world.resume(i);
+  const env::MonotonicTime resumed = world.now();
+  const auto all_live = [&] {
+    for (size_t i = 0; i < paused; ++i) {
+      if (!world.all_see(i, MemberState::kLive)) return false;
+    }
+    return true;
+  };
+  world.run_until(all_live, kLong);
+  const double live_after = seconds(world.now() - resumed);
+  world.run_for(15 * env::kSecond);
+  world.on_state = nullptr;
+  std::printf("pauses,%zu,%.0f,%zu,%zu,%zu,%.2f\n", world.size(), seconds(pause_ns), paused,
+              dead_paused.size(), dead_others.size(), live_after);
+}
+
 int64_t cpu_ns() {
   const env::ProcessUsage usage = env::process_usage();
   return usage.cpu_user_ns + usage.cpu_system_ns;
@@ -133,7 +160,7 @@ void cost(size_t nodes, size_t groups) {
 
 void healing(size_t nodes, double loss) {
   Spread healed;
-  for (uint64_t seed = 1; seed <= 5; ++seed) {
+  for (uint64_t seed = 1; seed <= (nodes <= 100 ? 5U : 1U); ++seed) {
     World world({.nodes = nodes, .seed = seed, .loss = loss});
     world.run_for(20 * env::kSecond);
     for (size_t i = 0; i < nodes / 2; ++i) world.set_part(i, 1);
@@ -176,7 +203,13 @@ int main(int argc, char** argv) {
     if (!wanted("false_positives")) break;
     for (const size_t slow : {1U, 2U, 4U, 8U, 16U, 32U}) false_positives(slow, lifeguard);
   }
-  for (const size_t nodes : {5U, 100U}) {
+  for (const size_t nodes : {100U, 1'000U}) {
+    if (!wanted("pauses")) break;
+    World world({.nodes = nodes, .seed = nodes});
+    world.run_for(40 * multiraft::env::kSecond);
+    for (const int64_t pause_s : {4, 20}) pause(world, pause_s * multiraft::env::kSecond);
+  }
+  for (const size_t nodes : {5U, 100U, 1'000U}) {
     if (!wanted("healing")) break;
     for (const double loss : {0.0, 0.1, 0.2}) healing(nodes, loss);
   }
