@@ -40,7 +40,22 @@ bool is_out_of_range(uint8_t first, uint8_t second) {
          (first == 0xf0 && second < 0x90) || (first == 0xf4 && second > 0x8f);
 }
 
-bool needs_escape(char c) { return static_cast<uint8_t>(c) < 0x20 || c == '"' || c == '\\'; }
+uint8_t needs_escape(char c) {
+  return static_cast<uint8_t>((static_cast<uint8_t>(c) < 0x20) | (c == '"') | (c == '\\'));
+}
+
+/// The position of the first character from `at` on that needs an escape, or the size of the text.
+size_t next_escape(std::string_view text, size_t at) {
+  // Blocks of a fixed size and without a branch, so that the compiler uses vector instructions.
+  constexpr size_t kBlockBytes = 32;
+  for (; at + kBlockBytes <= text.size(); at += kBlockBytes) {
+    uint8_t found = 0;
+    for (size_t i = 0; i < kBlockBytes; ++i) found |= needs_escape(text[at + i]);
+    if (found != 0) break;
+  }
+  while (at < text.size() && !needs_escape(text[at])) ++at;
+  return at;
+}
 
 }  // namespace
 
@@ -75,8 +90,7 @@ bool is_utf8(std::string_view bytes) {
 void append_quoted(std::string& out, std::string_view text) {
   out += '"';
   size_t copied = 0;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (!needs_escape(text[i])) continue;
+  for (size_t i = next_escape(text, 0); i < text.size(); i = next_escape(text, i + 1)) {
     out.append(text, copied, i - copied);
     copied = i + 1;
     if (text[i] == '"' || text[i] == '\\') {

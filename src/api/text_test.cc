@@ -77,5 +77,15 @@ TEST(Text_Duration, HasAUnitOrMeansSeconds) {
 
 TEST(Text_Time, IsRfc3339) { EXPECT_EQ(time_text(1'700'000'000'123), "2023-11-14T22:13:20.123Z"); }
 
+TEST(Text, Escape_AtAnyPositionOfALongText_IsFound) {
+  for (size_t at = 0; at < 100; ++at) {
+    const std::string before(at, 'a');
+    const std::string after(99 - at, 'b');
+    std::string out;
+    append_quoted(out, before + '\n' + after + '"');
+    EXPECT_EQ(out, '"' + before + "\\u000a" + after + "\\\"\"");
+  }
+}
+
 }  // namespace
 }  // namespace multiraft::api

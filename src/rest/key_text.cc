@@ -43,11 +43,19 @@ std::string key_text(std::string_view key, const service::ReadAnswer& answer) {
   out += ',';
   api::append_number(out, "etag", answer.revision.value);
   append_expiry(out, answer.expires_at);
-  return out + "}\n";
+  out += "}\n";
+  return out;
 }
 
 std::string page_text(const kv::ScanPage& page, bool keys_only, std::string_view token) {
-  std::string out = "{\"items\":[";
+  // A page may have megabytes, which would be copied each time the text outgrows its memory.
+  constexpr size_t kFramingBytes = 64;
+  size_t bytes = kFramingBytes + token.size();
+  for (const kv::KvItem& item : page.items)
+    bytes += kFramingBytes + item.key.size() + item.value.size();
+  std::string out;
+  out.reserve(bytes);
+  out += "{\"items\":[";
   for (const kv::KvItem& item : page.items) {
     out += &item == page.items.data() ? "{" : ",{";
     api::append_bytes(out, "key", item.key);
@@ -63,7 +71,8 @@ std::string page_text(const kv::ScanPage& page, bool keys_only, std::string_view
   out += "],";
   if (!token.empty()) out.append("\"next_page_token\":\"").append(token) += "\",";
   api::append_number(out, "index", page.revision.value);
-  return out + "}\n";
+  out += "}\n";
+  return out;
 }
 
 std::string outcome_text(const kv::Outcome& outcome) {
@@ -75,7 +84,8 @@ std::string outcome_text(const kv::Outcome& outcome) {
     if (&result != outcome.results.data()) out += ',';
     append_result(out, result);
   }
-  return out + "]}\n";
+  out += "]}\n";
+  return out;
 }
 
 void append_event(std::string& out, const kv::Change& change) {

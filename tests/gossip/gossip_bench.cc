@@ -211,7 +211,10 @@ int main(int argc, char** argv) {
   }
   for (const size_t nodes : {5U, 100U, 1'000U}) {
     if (!wanted("healing")) break;
-    for (const double loss : {0.0, 0.1, 0.2}) healing(nodes, loss);
+    for (const double loss : {0.0, 0.1, 0.2}) {
+      // A thousand nodes that suspect each other all the time take too long to simulate.
+      if (nodes <= 100 || loss == 0) healing(nodes, loss);
+    }
   }
   for (const size_t nodes : {3U, 10U, 100U}) {
     if (!wanted("cost")) break;
