@@ -185,10 +185,12 @@ std::string DiskGuard::describe() const {
            std::to_string(thresholds_.low_files) + " and accepted again from " +
            std::to_string(thresholds_.ok_files) + " on";
   }
+  const uint64_t needed_bytes =
+      thresholds_.ok_bytes + (state() == DiskState::kCritical ? thresholds_.reserve_bytes : 0);
   return "node " + to_string(node_) + " has " + mebibytes(free_bytes_) +
          " of free disk space left in " + state_dir_ +
          "; writes that need space are refused below " + mebibytes(thresholds_.low_bytes) +
-         " and accepted again from " + mebibytes(thresholds_.ok_bytes) + " on";
+         " and accepted again from " + mebibytes(needed_bytes) + " on";
 }
 
 Status DiskGuard::check_headroom() const {
