@@ -47,6 +47,7 @@ void RemovalWatcher::tick() {
   if (gone_) return;
   ++ticks_;
   if (context_.registry_state.leader != raft::kNoReplica) leader_seen_ = context_.now();
+  if (context_.leads_registry()) in_doubt_ = false;
   if (wants_to_know()) ask();
   const bool soon = leaving_ || !is_in_conf_;
   context_.after(soon ? 2 * context_.timing.heartbeat_ns : context_.timing.election_ns,
