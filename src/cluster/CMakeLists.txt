@@ -1,12 +1,13 @@
 mr_module(cluster
   PUBLIC admin_operations.h change_requests.h controller.h group_recovery.h node_context.h
          node_files.h range_stats.h rebuild_plan.h recovery_plan.h replica_reports.h
+         range_stats_query.h
   SOURCES admin_operations.cc change_requests.cc cluster_agent.cc controller.cc deletion_reporter.cc
           group_recovery.cc rebuild_plan.cc recovery_plan.cc replica_reports.cc
           join.cc leader_hints.cc leadership_drain.cc membership_reconciler.cc messages.cc
           node_context.cc node_files.cc node_search.cc plan.cc quorum_check.cc range_divider.cc
           range_keeper.cc range_plan.cc registration.cc registry_restore.cc registry_voters.cc
-          removal_watcher.cc
+          range_stats_query.cc removal_watcher.cc
           replica_reconciler.cc request_server.cc roll_call.cc rollback_guard.cc
   DEPS mr_host mr_registry mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)

@@ -18,6 +18,7 @@ Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& e
                                        state_dir::NodeIdentity& identity,
                                        const registry::RegistryEngine& registry,
                                        std::atomic<uint32_t>& serial_floor,
+                                       const RangeStatsTable& range_stats,
                                        const ControllerOptions& options,
                                        ControllerListener& listener)
     : options_(options),
@@ -55,7 +56,8 @@ Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& e
           },
           [this] { follow_new_registry(); }),
       notices_(context_),
-      requests_(context_, addresses_, search_, leader_hints_, departure_, options.raft_address),
+      requests_(context_, addresses_, search_, leader_hints_, departure_, range_stats,
+                options.raft_address),
       rollback_guard_(context_, addresses_, files_.facts().boot_count,
                       [this](const Status& why) { listener_.on_state_rollback(why); }) {
   for (const auto& [group, replica] : found_.replicas) {

@@ -35,7 +35,8 @@ class Controller::ClusterAgent {
  public:
   ClusterAgent(host::NodeHost& host, env::Environment& env, state_dir::NodeIdentity& identity,
                const registry::RegistryEngine& registry, std::atomic<uint32_t>& serial_floor,
-               const ControllerOptions& options, ControllerListener& listener);
+               const RangeStatsTable& range_stats, const ControllerOptions& options,
+               ControllerListener& listener);
 
   /// Compares the identity that the last process saved with the contents of the logs.
   Status check_start() const;

@@ -47,6 +47,16 @@ void registry_position_fields(Io& io, M& m) {
   io(m.last_index);
 }
 
+template <class Io, class M>
+void range_stats_fields(Io& io, M& m) {
+  io(m.size_bytes);
+  io(m.writes_per_s);
+  io(m.reads_per_s);
+  io(m.bytes_per_s);
+  io(m.is_full);
+  io(m.not_split);
+}
+
 template <class Io>
 struct AdminFields {
   Io& io;
@@ -63,6 +73,7 @@ struct AdminFields {
   void operator()(LeaderHint& m) { io(m.group); }
   void operator()(RegistryQuery&) {}
   void operator()(ReplicasQuery& m) { io(m.from); }
+  void operator()(RangeStatsQuery& m) { io(m.range); }
 };
 
 template <size_t I = 0>
@@ -226,6 +237,25 @@ Result<Members> decode_members(std::string_view bytes) {
   members_fields(io, members);
   if (!in.complete()) return malformed("list of members");
   return members;
+}
+
+SharedBytes encode(const RangeStats& stats) {
+  std::string bytes;
+  ByteWriter out(bytes);
+  out.u8(kVersion);
+  FieldEncoder io{out};
+  range_stats_fields(io, stats);
+  return SharedBytes::copy_of(bytes);
+}
+
+Result<RangeStats> decode_range_stats(std::string_view bytes) {
+  ByteReader in(bytes);
+  MR_RETURN_IF_ERROR(check_version(in));
+  RangeStats stats;
+  FieldDecoder io{in};
+  range_stats_fields(io, stats);
+  if (!in.complete()) return malformed("measurements of a range");
+  return stats;
 }
 
 SharedBytes encode_leader_known(bool known) {

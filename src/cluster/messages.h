@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/range_stats.h"
 #include "cluster/replica_reports.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
@@ -99,8 +100,14 @@ struct ReplicasQuery {
   GroupId from;
   friend bool operator==(const ReplicasQuery&, const ReplicasQuery&) = default;
 };
-using AdminRequest = std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe,
-                                  MembersQuery, LeaderHint, RegistryQuery, ReplicasQuery>;
+/// -> RangeStats, or kNotFound. "What have you measured of this range, which you lead?"
+struct RangeStatsQuery {
+  GroupId range;
+  friend bool operator==(const RangeStatsQuery&, const RangeStatsQuery&) = default;
+};
+using AdminRequest =
+    std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
+                 LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,
@@ -139,6 +146,8 @@ SharedBytes encode(const RegistryPosition& position);
 Result<RegistryPosition> decode_registry_position(std::string_view bytes);
 SharedBytes encode(const ReplicaReports& reports);
 Result<ReplicaReports> decode_replica_reports(std::string_view bytes);
+SharedBytes encode(const RangeStats& stats);
+Result<RangeStats> decode_range_stats(std::string_view bytes);
 SharedBytes encode_leader_known(bool known);
 Result<bool> decode_leader_known(std::string_view bytes);
 SharedBytes encode_leader_hint(NodeId leader);

@@ -50,6 +50,10 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     leader_hints_.answer(hint->group, [respond = std::move(respond)](NodeId leader) mutable {
       respond(StatusCode::kOk, encode_leader_hint(leader));
     });
+  } else if (const auto* measured = std::get_if<RangeStatsQuery>(&request)) {
+    const std::optional<RangeStats> stats = range_stats_.find(measured->range);
+    if (!stats) return respond(StatusCode::kNotFound, text_bytes("the range is not measured here"));
+    respond(StatusCode::kOk, encode(*stats));
   } else if (std::get_if<IdentityProbe>(&request)) {
     respond(StatusCode::kOk, encode(context_.uuid));
   } else if (std::get_if<RegistryQuery>(&request)) {

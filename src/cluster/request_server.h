@@ -19,12 +19,14 @@ class RequestServer {
 
   /// `raft_address` is that of this node.
   RequestServer(NodeContext& context, const AddressPublisher& addresses, const NodeSearch& search,
-                LeaderHints& leader_hints, RemovalWatcher& removal, std::string raft_address)
+                LeaderHints& leader_hints, RemovalWatcher& removal,
+                const RangeStatsTable& range_stats, std::string raft_address)
       : context_(context),
         addresses_(addresses),
         search_(search),
         leader_hints_(leader_hints),
         removal_(removal),
+        range_stats_(range_stats),
         raft_address_(std::move(raft_address)),
         join_server_(context) {}
 
@@ -39,6 +41,7 @@ class RequestServer {
   const NodeSearch& search_;
   LeaderHints& leader_hints_;
   RemovalWatcher& removal_;
+  const RangeStatsTable& range_stats_;
   const std::string raft_address_;
   JoinServer join_server_;
 };

@@ -1,6 +1,6 @@
 mr_module(kv
-  PUBLIC change_feed.h command.h kv_engine.h outcome.h range_descriptor.h record.h rocks_verify.h
-         snapshot_format.h state_hash.h types.h
+  PUBLIC change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_split.h record.h
+         rocks_verify.h snapshot_format.h state_hash.h types.h
   SOURCES applier.cc command.cc command_decode.cc cow_map.cc idempotency.cc kv_engine.cc memory_engine.cc
           memory_state.cc outcome.cc passing_errors.cc pending_rows.cc rocks_births.cc rocks_engine.cc
           rocks_listener.cc rocks_options.cc rocks_reader.cc rocks_removal.cc rocks_rows.cc

@@ -289,6 +289,15 @@ void add_process(const MetricsInput& input, Families& f) {
           number(input.ranges));
   f.counter("multiraft_range_splits_total", "Ranges that were split while this node led them",
             number(input.range_splits));
+  const RangeMetrics& led = input.led_ranges;
+  f.counters("multiraft_range_automatic_splits_total", "Splits that this node decided on", "reason",
+             {{"size", number(led.splits_by_size)}, {"load", number(led.splits_by_load)}});
+  f.gauge("multiraft_ranges_full", "Ranges led here that refuse to grow until they are split",
+          number(led.full));
+  f.gauge("multiraft_range_largest_bytes", "Size of the largest range led here",
+          number(led.bytes_max));
+  f.gauge("multiraft_range_busiest_ops",
+          "Reads and writes per second of the busiest range led here", number(led.ops_per_s_max));
   f.counter("multiraft_states_equal_total",
             "Comparisons of a group's state in which all of its members agreed",
             number(input.states_equal));

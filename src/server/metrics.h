@@ -11,6 +11,15 @@
 
 namespace multiraft::server {
 
+/// About the ranges that this node leads.
+struct RangeMetrics {
+  uint64_t splits_by_size = 0;
+  uint64_t splits_by_load = 0;
+  uint64_t full = 0;
+  uint64_t bytes_max = 0;
+  uint64_t ops_per_s_max = 0;
+};
+
 struct MetricsInput {
   NodeId node;
   host::HostStats host;
@@ -19,6 +28,7 @@ struct MetricsInput {
   uint64_t watch_history_bytes = 0;  ///< From service::WatchFeed.
   uint64_t ranges = 0;
   uint64_t range_splits = 0;
+  RangeMetrics led_ranges;
   uint64_t states_equal = 0;  ///< From upkeep::StateComparer.
   uint64_t states_different = 0;
   int64_t uptime_ns = 0;

@@ -84,6 +84,8 @@ ABSL_FLAG(uint32_t, log_segment_mb, 0,
           "size of a log file in MiB, 13 to 1024; 0: by the size of the disk");
 ABSL_FLAG(uint32_t, range_max_mb, 128,
           "MiB of keys and values above which a range is split automatically; 0: never");
+ABSL_FLAG(uint32_t, split_ops, 10000,
+          "reads and writes per second at which a range is split automatically; 0: never");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
 ABSL_FLAG(bool, check_config, false, "check flags and configuration, then exit");
 ABSL_FLAG(bool, version, false, "print the version and exit");
@@ -129,6 +131,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "log_keep_mb",
                                    "log_segment_mb",
                                    "range_max_mb",
+                                   "split_ops",
                                    "gossip",
                                    "gossip_keys",
                                    "suspect_s",
@@ -424,6 +427,7 @@ Status check(ServerOptions& o) {
   }
   o.cache_bytes = cache_mb * limits::kMiB;
   o.range_bytes_max = absl::GetFlag(FLAGS_range_max_mb) * limits::kMiB;
+  o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
   const uint32_t keep_mb = absl::GetFlag(FLAGS_log_keep_mb);
   if (keep_mb > 1024 * 1024) return usage("-log_keep_mb must be from 0 to 1048576");
   o.log_keep_bytes = keep_mb * limits::kMiB;

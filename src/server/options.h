@@ -48,7 +48,8 @@ struct ServerOptions {
   bool lease_reads = false;  ///< Reads use the lease unless they ask for something else.
   uint64_t snapshot_bytes_per_second = 0;  ///< 0: no limit.
   uint64_t cache_bytes = 0;      ///< Size of the engine's block cache. 0: depends on the memory.
-  uint64_t range_bytes_max = 0;  ///< 0: ranges are not split automatically.
+  uint64_t range_bytes_max = 0;  ///< 0: ranges are not split by size.
+  uint64_t split_ops_per_s = 0;  ///< 0: ranges are not split by load.
   uint64_t log_keep_entries = 0;
   uint64_t log_keep_bytes = 0;     ///< 0: depends on the size of the disk.
   uint64_t log_segment_bytes = 0;  ///< 0: depends on the size of the disk.

@@ -22,13 +22,13 @@
 #include "server/node_options.h"
 #include "server/node_reporter.h"
 #include "server/process_watch.h"
+#include "server/range_upkeep.h"
 #include "server/restore_job.h"
 #include "service/cold_reads.h"
 #include "service/node_service.h"
 #include "service/watch/watch_feed.h"
 #include "state_dir/repair.h"
 #include "upkeep/expiry_sweeper.h"
-#include "upkeep/range_sizer.h"
 #include "upkeep/state_comparer.h"
 
 namespace multiraft::server {
@@ -68,7 +68,6 @@ class ServerImpl final : public Server {
   Status start_rest();
   Status prepare_restore();
   void be_ready();
-  void start_range_sizer();
   void drain();
   std::string metrics(const host::HostStats& stats);
   void on_ready();
@@ -81,13 +80,13 @@ class ServerImpl final : public Server {
   DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX);
   upkeep::StateComparer comparer_;
   service::WatchFeed watch_feed_;
+  RangeUpkeep range_upkeep_{watch_feed_};
   std::unique_ptr<kv::KvEngine> kv_;  ///< After the objects it reports to.
   NodeReporter reporter_;
   node::Node node_;  ///< After the engine, which it uses.
   service::NodeServiceContext context_;
   std::unique_ptr<ProcessWatch> watch_;
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
-  std::unique_ptr<upkeep::RangeSizer> range_sizer_;
   std::unique_ptr<service::ColdReads> cold_reads_;
   std::vector<std::unique_ptr<service::NodeService>> services_;
   std::unique_ptr<rest::RestServer> rest_;
@@ -187,7 +186,7 @@ Status ServerImpl::open_state() {
     disk_budget_ = disk_budget_for(space->total_bytes);
   }
   MR_RETURN_IF_ERROR(check_engine());
-  const kv::KvListeners listeners{&watch_feed_, &comparer_};
+  const kv::KvListeners listeners{&range_upkeep_.feed(), &comparer_};
   if (options_.memory_engine) {
     kv_ = kv::make_memory_engine(listeners);
     return Status::ok();
@@ -253,28 +252,6 @@ Status ServerImpl::start_node() {
   return node_.start(std::move(options));
 }
 
-void ServerImpl::start_range_sizer() {
-  upkeep::RangeSizerOptions options;
-  options.node = options_.id;
-  options.bytes_max = options_.range_bytes_max;
-  options.ranges = [this] {
-    const auto view = node_.controller().view();
-    std::vector<GroupId> ranges;
-    if (view->range_count_of(options_.id) == 0) return ranges;
-    view->ranges().for_each([&](const registry::RangeEntry& range) {
-      const registry::GroupRecord* record = view->group(range.group);
-      if (record && record->member_on(options_.id)) ranges.push_back(range.group);
-    });
-    return ranges;
-  };
-  options.split = [this](GroupId range, std::string key, Task done) {
-    node_.controller().split_range(range, std::move(key), node_.host().executor(0),
-                                   [done = std::move(done)](const Status&) mutable { done(); });
-  };
-  range_sizer_ =
-      std::make_unique<upkeep::RangeSizer>(std::move(options), node_.host(), env_.clock());
-}
-
 Status ServerImpl::start_rest() {
   context_.node = options_.id;
   context_.host = &node_.host();
@@ -287,7 +264,7 @@ Status ServerImpl::start_rest() {
   context_.events = &event_history();
   watch_ = std::make_unique<ProcessWatch>(env_, node_.host());
   sweeper_ = std::make_unique<upkeep::ExpirySweeper>(options_.id, node_.host(), *kv_, env_.clock());
-  if (options_.range_bytes_max != 0) start_range_sizer();
+  range_upkeep_.start(context_, {options_.range_bytes_max, options_.split_ops_per_s});
   comparer_.start(node_.host(), env_.clock());
   context_.program_version = MULTIRAFT_VERSION;
   context_.leaders = [this] { return watch_->leaders(); };
@@ -334,6 +311,7 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.gossip = node_.gossip().stats();
   input.ranges = node_.controller().view()->ranges().size();
   input.range_splits = node_.controller().range_splits();
+  input.led_ranges = range_upkeep_.metrics();
   return render_metrics(input);
 }
 
@@ -382,7 +360,7 @@ void ServerImpl::stop() {
   restore_.reset();
   if (watch_) watch_->stop();
   sweeper_.reset();
-  range_sizer_.reset();
+  range_upkeep_.stop();
   comparer_.stop();
   node_.stop();
   rest_.reset();

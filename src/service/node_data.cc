@@ -64,6 +64,19 @@ bool follow_borders(std::shared_ptr<const kv::KvReader> reader, WatchRequest& re
   return owned;
 }
 
+Error range_too_large(GroupId range) {
+  Error error{StatusCode::kOverloaded,
+              "the range accepts no more data until it is split: GET /v1/ranges/" +
+                  to_string(range) + " shows what it is waiting for",
+              {}};
+  error.reason = "range_too_large";
+  return error;
+}
+
+size_t bytes_of(const Result<std::optional<kv::KvValue>>& value) {
+  return value && *value ? (*value)->value.size() : 0;
+}
+
 size_t bytes_of(const ScanAnswer& answer) {
   size_t bytes = 0;
   for (const kv::KvItem& item : answer.page.items) bytes += item.key.size() + item.value.size();
@@ -89,6 +102,9 @@ void NodeService::write(GroupId group, SharedBytes command,
                                             ": upgrade all nodes first",
                                         {}}));
     }
+  }
+  if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
+    return done(failure<WriteAnswer>(range_too_large(group)));
   }
   context_.host->write(
       group, std::move(command), executor_,
@@ -200,15 +216,20 @@ void NodeService::read(GroupId group, std::string key, const ReadOptions& option
            // The permission is still valid in a later round: the state only advances, and if the
            // replica is gone the reader reports it.
            context_.read_slices[context_.host->worker_of(group)]->run(
-               [this, reader = reader_of(permit), position = position_of(group, permit),
+               [this, group, reader = reader_of(permit), position = position_of(group, permit),
                 key = std::move(key), done = std::move(done)]() mutable {
-                 return serve_read(std::move(reader), position, std::move(key), std::move(done));
+                 return serve_read(group, std::move(reader), position, std::move(key),
+                                   std::move(done));
                });
          });
 }
 
-size_t NodeService::serve_read(std::shared_ptr<const kv::KvReader> reader, const Position& position,
-                               std::string key, ReadDone done) {
+void NodeService::count_read(GroupId group, std::string_view key, size_t bytes) const {
+  if (is_range_group(group)) context_.on_range_read(group, key, bytes);
+}
+
+size_t NodeService::serve_read(GroupId group, std::shared_ptr<const kv::KvReader> reader,
+                               const Position& position, std::string key, ReadDone done) {
   if (budget_->exhausted()) {
     answer<ReadAnswer>(position, too_many_bytes(), std::move(done));
     return 0;
@@ -216,13 +237,18 @@ size_t NodeService::serve_read(std::shared_ptr<const kv::KvReader> reader, const
   ReadValue value = reader->get(key, kv::ReadTier::kCached);
   if (!value && value.status().code() == StatusCode::kUnavailable) {
     // Uses no time of the worker, so it does not count for the slice.
+    std::string counted = is_range_group(group) ? key : std::string();
     context_.cold_reads->get(std::move(reader), std::move(key),
-                             [this, position, done = std::move(done)](ReadValue read) mutable {
+                             [this, group, position, counted = std::move(counted),
+                              done = std::move(done)](ReadValue read) mutable {
+                               if (read)
+                                 count_read(group, counted, counted.size() + bytes_of(read));
                                answer_read(position, std::move(read), std::move(done));
                              });
     return 0;
   }
-  const size_t bytes = value && *value ? (*value)->value.size() : 0;
+  const size_t bytes = bytes_of(value);
+  if (value) count_read(group, key, key.size() + bytes);
   answer_read(position, std::move(value), std::move(done));
   return bytes;
 }
@@ -325,7 +351,7 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
 void NodeService::scan(GroupId group, ScanQuery query, const ReadOptions& options,
                        Callback<void(Reply<ScanAnswer>)> done) {
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
-  Fetch<ScanAnswer> fetch = [budget = budget_, query = std::move(query)](
+  Fetch<ScanAnswer> fetch = [this, group, budget = budget_, query = std::move(query)](
                                 const kv::KvReader& reader,
                                 kv::ReadTier tier) -> Result<ScanAnswer> {
     // Reserve memory before reading, because the size of the page is unknown.
@@ -343,7 +369,9 @@ void NodeService::scan(GroupId group, ScanQuery query, const ReadOptions& option
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
     ScanAnswer read{std::move(*page), nullptr};
-    read.charge = MemoryCharge::take(budget, bytes_of(read));
+    const size_t bytes = bytes_of(read);
+    count_read(group, query.start, bytes);
+    read.charge = MemoryCharge::take(budget, bytes);
     if (!read.charge) return too_many_bytes();
     return read;
   };
@@ -352,7 +380,7 @@ void NodeService::scan(GroupId group, ScanQuery query, const ReadOptions& option
 
 void NodeService::read_transaction(GroupId group, SharedBytes command,
                                    Callback<void(Reply<WriteAnswer>)> done) {
-  Fetch<WriteAnswer> fetch = [command = std::move(command)](
+  Fetch<WriteAnswer> fetch = [this, group, command = std::move(command)](
                                  const kv::KvReader& reader,
                                  kv::ReadTier tier) -> Result<WriteAnswer> {
     kv::CommandView view;
@@ -360,7 +388,11 @@ void NodeService::read_transaction(GroupId group, SharedBytes command,
     MR_ASSERT(code == kv::ResultCode::kApplied && view.kind == kv::CommandKind::kTransaction);
     Result<kv::Outcome> outcome = reader.read(view.transaction, tier);
     if (!outcome) return outcome.status();
-    return WriteAnswer{std::move(*outcome)};
+    WriteAnswer read{std::move(*outcome)};
+    if (is_range_group(group)) {
+      context_.on_range_read(group, kv::remembering_key(view.transaction), bytes_of(read));
+    }
+    return read;
   };
   read_state(group, Consistency::kLinearizable, true, std::move(fetch), std::move(done));
 }

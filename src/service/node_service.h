@@ -43,6 +43,11 @@ struct NodeServiceContext {
   std::function<int64_t()> registry_silence_ns = [] { return 0; };
   /// Whether a replica on this node has lost its group's leader and knows no other.
   std::function<bool(GroupId)> is_leaderless = [](GroupId) { return false; };
+  /// A read that begins at `key` was served from a range. Any thread.
+  std::function<void(GroupId, std::string_view key, size_t bytes)> on_range_read =
+      [](GroupId, std::string_view, size_t) {};
+  /// Whether a range refuses to grow until it is split. Any thread.
+  std::function<bool(GroupId)> is_range_full = [](GroupId) { return false; };
   std::vector<std::unique_ptr<ReadSlices>> read_slices;  ///< One per worker of the host.
   std::atomic<bool> ready{false};                        ///< Set by the controller, forever.
   std::atomic<bool> draining{false};
@@ -107,8 +112,10 @@ class NodeService final : public Service {
   void refuse_read(GroupId group, const ReadOptions& options, const host::ReadPermit& permit,
                    Callback<void(Reply<T>)> done);
   /// Returns the number of bytes that were read on this thread.
-  size_t serve_read(std::shared_ptr<const kv::KvReader> reader, const Position& position,
-                    std::string key, ReadDone done);
+  size_t serve_read(GroupId group, std::shared_ptr<const kv::KvReader> reader,
+                    const Position& position, std::string key, ReadDone done);
+  /// Any thread. Does nothing for explicit groups.
+  void count_read(GroupId group, std::string_view key, size_t bytes) const;
   void answer_read(const Position& position, ReadValue value, ReadDone done);
   /// The explicit groups of a node.
   struct NodeGroups {

@@ -1,6 +1,7 @@
 #include "upkeep/range_sizer.h"
 
 #include <deque>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -9,26 +10,34 @@
 namespace multiraft::upkeep {
 namespace {
 
-/// Ranges processed at the same time.
-constexpr size_t kRangesAtOnce = 4;
+constexpr size_t kVisitsAtOnce = 4;
+constexpr size_t kSplitsAtOnce = 8;
 
-/// The key at which the range should be split; nullopt if it is small enough. Reads the disk.
-std::optional<std::string> border_for(const kv::KvReader& reader, uint64_t bytes_max) {
-  const Result<uint64_t> bytes = reader.approximate_bytes();
-  if (!bytes || *bytes <= bytes_max) return std::nullopt;
-  Result<std::optional<std::string>> key = reader.split_key();
-  return key ? std::move(*key) : std::nullopt;
-}
+/// What a visit finds out about the replica on this node.
+struct Reading {
+  NodeId leader;
+  std::shared_ptr<const kv::KvReader> reader;  ///< Null: it was not measured.
+  uint64_t version = 0;
+  uint64_t size_bytes = 0;
+};
 
 }  // namespace
 
 /// The object that callbacks keep alive. If they come after the sizer is gone they do nothing.
 class RangeSizer::Work : public std::enable_shared_from_this<Work> {
  public:
-  Work(RangeSizerOptions options, host::NodeHost& host, const env::Clock& clock)
-      : options_(std::move(options)), host_(host), clock_(clock), executor_(host.executor(0)) {}
+  Work(RangeSizerOptions options, host::NodeHost& host, const env::Clock& clock, RangeMeter& meter,
+       cluster::RangeStatsTable& stats)
+      : options_(std::move(options)),
+        host_(host),
+        clock_(clock),
+        meter_(meter),
+        stats_(stats),
+        executor_(host.executor(0)) {}
 
-  void start() { look_later(); }
+  void start() {
+    post([this] { arm_timer(); });
+  }
   void stop() {
     executor_.run_and_wait([this] {
       stopped_ = true;
@@ -37,66 +46,157 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   }
 
  private:
-  void look_later() {
-    executor_.post([self = shared_from_this()] {
-      if (self->stopped_) return;
-      self->timer_ = self->executor_.run_at(self->clock_.now() + self->options_.interval_ns,
-                                            [self] { self->look(); });
+  struct Range {
+    env::MonotonicTime visited_at;
+    uint64_t version = 0;
+    /// Null unless this node leads the range. Shared with a split in progress.
+    std::shared_ptr<SplitPolicy> policy = nullptr;
+  };
+
+  /// Any thread.
+  void post(Task task) {
+    executor_.post([self = shared_from_this(), task = std::move(task)]() mutable {
+      if (!self->stopped_) task();
     });
   }
-  void look() {
-    timer_ = 0;
-    if (waiting_.empty() && under_way_ == 0) {
-      for (const GroupId range : options_.ranges()) waiting_.push_back(range);
-    }
-    next();
-    look_later();
+  void arm_timer() {
+    timer_ = executor_.run_at(clock_.now() + options_.interval_ns, [self = shared_from_this()] {
+      if (self->waiting_.empty() && self->visits_ == 0) self->begin_round();
+      self->arm_timer();
+    });
   }
-  void next() {
-    while (!stopped_ && !waiting_.empty() && under_way_ < kRangesAtOnce) {
-      const GroupId range = waiting_.front();
+
+  void begin_round() {
+    const env::MonotonicTime now = clock_.now();
+    std::map<GroupId, Range> former = std::exchange(ranges_, {});
+    for (const GroupId id : options_.ranges()) {
+      auto known = former.extract(id);
+      if (!known || meter_.has_traffic(id) || meter_.is_full(id) ||
+          now - known.mapped().visited_at >= options_.idle_interval_ns) {
+        waiting_.push_back(id);
+      }
+      ranges_.emplace(id, known ? std::move(known.mapped()) : Range{now + -options_.interval_ns});
+    }
+    for (const auto& gone : former) {
+      stats_.erase(gone.first);
+      meter_.forget(gone.first);
+    }
+    visit_next();
+  }
+  void visit_next() {
+    while (!waiting_.empty() && visits_ < kVisitsAtOnce) {
+      const GroupId id = waiting_.front();
       waiting_.pop_front();
-      ++under_way_;
-      host_.read(range, host::ReadMode::kLocal,
-                 [self = shared_from_this(), range](const host::ReadPermit& permit) {
-                   self->measure(range, permit);
+      ++visits_;
+      const bool active = meter_.has_traffic(id) || meter_.is_full(id);
+      host_.read(id, host::ReadMode::kLocal,
+                 [self = shared_from_this(), id, active](const host::ReadPermit& permit) {
+                   self->measure(id, active, permit);
                  });
     }
   }
+  void end_visit() {
+    --visits_;
+    visit_next();
+  }
+
   /// On the thread of the range's worker.
-  void measure(GroupId range, const host::ReadPermit& permit) {
-    if (!permit.status || permit.leader.node() != options_.node) return judged(range, std::nullopt);
+  void measure(GroupId id, bool active, const host::ReadPermit& permit) {
+    const NodeId leader = permit.leader.node();
+    if (!permit.status || (leader != options_.node && !active)) {
+      return post([this, id] { measured(id, Reading()); });
+    }
     host_.pool().post(
         env::BlockingPool::Lane::kUrgent,
-        [self = shared_from_this(), range,
+        [this, self = shared_from_this(), id, leader,
          reader = static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader()] {
-          self->judged(range, border_for(*reader, self->options_.bytes_max));
+          // The version first: a size from before a split must not count for the new borders.
+          const uint64_t version = reader->descriptor().version;
+          const Result<uint64_t> bytes = reader->approximate_bytes();
+          post([this, id, reading = bytes ? Reading{leader, reader, version, *bytes} : Reading()] {
+            measured(id, reading);
+          });
         });
   }
-  /// Any thread.
-  void judged(GroupId range, std::optional<std::string> border) {
-    executor_.post([self = shared_from_this(), range, border = std::move(border)]() mutable {
-      if (self->stopped_ || !border) return self->done();
-      self->options_.split(range, std::move(*border), [self] { self->done(); });
-    });
+  void measured(GroupId id, const Reading& reading) {
+    Range& range = ranges_.at(id);
+    const env::MonotonicTime now = clock_.now();
+    const int64_t duration_ns = now - std::exchange(range.visited_at, now);
+    Traffic traffic = meter_.take(id);
+    if (reading.leader != options_.node) return follow(id, reading);
+    if (!range.policy || range.version != reading.version) {
+      range.policy = std::make_shared<SplitPolicy>(options_.limits);
+      range.version = reading.version;
+      traffic.keys.clear();  // They may belong to another range now.
+    }
+    range.policy->measured(reading.size_bytes, std::move(traffic), duration_ns);
+    range.policy->wants_middle() ? find_middle(id, reading) : lead(id);
   }
-  void done() {
-    --under_way_;
-    next();
+  void find_middle(GroupId id, const Reading& reading) {
+    host_.pool().post(
+        env::BlockingPool::Lane::kUrgent, [this, self = shared_from_this(), id, reading] {
+          post([this, id, reading, middle = border_by_size(*reading.reader, options_.entity_of)] {
+            if (reading.reader->descriptor().version != reading.version) return end_visit();
+            ranges_.at(id).policy->set_middle(middle);
+            lead(id);
+          });
+        });
+  }
+
+  void lead(GroupId id) {
+    const std::shared_ptr<SplitPolicy> policy = ranges_.at(id).policy;
+    std::optional<SplitOrder> order;
+    if (splits_ < kSplitsAtOnce) order = policy->start_split(options_.entity_of);
+    const cluster::RangeStats stats = policy->stats();
+    if (stats.is_full && !meter_.is_full(id) && options_.on_full) options_.on_full(id, stats);
+    stats_.put(id, stats);
+    meter_.set_full(id, stats.is_full);
+    meter_.set_sampling(id, policy->wants_samples());
+    if (order) {
+      ++splits_;
+      options_.split(id, std::move(*order),
+                     [self = shared_from_this(), policy](const Status& status) {
+                       --self->splits_;
+                       policy->split_ended(status);
+                     });
+    }
+    end_visit();
+  }
+  /// Followers accept writes too, so they must know whether the range is full. They cannot decide
+  /// that themselves: their estimate may include garbage that the leader has compacted away.
+  void follow(GroupId id, const Reading& reading) {
+    ranges_.at(id).policy = nullptr;
+    stats_.erase(id);
+    meter_.set_sampling(id, false);
+    if (!options_.ask_if_full || !reading.leader ||
+        !options_.limits.is_too_large(reading.size_bytes)) {
+      meter_.set_full(id, false);
+      return end_visit();
+    }
+    options_.ask_if_full(id, reading.leader, [self = shared_from_this(), id](bool full) {
+      if (self->stopped_) return;
+      self->meter_.set_full(id, full);
+      self->end_visit();
+    });
   }
 
   const RangeSizerOptions options_;
   host::NodeHost& host_;
   const env::Clock& clock_;
+  RangeMeter& meter_;
+  cluster::RangeStatsTable& stats_;
   env::Executor& executor_;
   bool stopped_ = false;
   env::TimerId timer_ = 0;
+  std::map<GroupId, Range> ranges_;  ///< Ranges come and go only between two rounds.
   std::deque<GroupId> waiting_;
-  size_t under_way_ = 0;
+  size_t visits_ = 0;
+  size_t splits_ = 0;
 };
 
-RangeSizer::RangeSizer(RangeSizerOptions options, host::NodeHost& host, const env::Clock& clock)
-    : work_(std::make_shared<Work>(std::move(options), host, clock)) {
+RangeSizer::RangeSizer(RangeSizerOptions options, host::NodeHost& host, const env::Clock& clock,
+                       RangeMeter& meter, cluster::RangeStatsTable& stats)
+    : work_(std::make_shared<Work>(std::move(options), host, clock, meter, stats)) {
   work_->start();
 }
 

@@ -1,34 +1,45 @@
 #pragma once
-// Splits ranges that have grown too large.
+// Measures ranges, and splits those that are too large or too busy.
 
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <string>
 #include <vector>
 
+#include "cluster/range_stats.h"
 #include "env/clock.h"
 #include "host/node_host.h"
 #include "multiraft/types.h"
+#include "upkeep/range_meter.h"
+#include "upkeep/split_policy.h"
 
 namespace multiraft::upkeep {
 
+/// Except for `entity_of`, the functions are called on executor 0 of the host, and must call `done`
+/// there, even after an error.
 struct RangeSizerOptions {
   NodeId node;
-  uint64_t bytes_max = 0;  ///< Split ranges with more bytes (approximately).
-  int64_t interval_ns = 3 * env::kSecond;
-  /// The ranges that this node may lead. Called on one executor of the host.
+  SplitLimits limits;
+  EntityLookup entity_of;
+  int64_t interval_ns = env::kSecond;
+  int64_t idle_interval_ns = 3 * env::kSecond;  ///< For ranges without traffic.
+  /// The ranges that have a replica on this node.
   std::function<std::vector<GroupId>()> ranges;
-  /// Splits the range at `key`. Calls `done` on the same executor, even after an error.
-  std::function<void(GroupId range, std::string key, Task done)> split;
+  std::function<void(GroupId range, SplitOrder order, Callback<void(Status)> done)> split;
+  /// Asks the leader whether the range is full; false without an answer. May be null.
+  std::function<void(GroupId range, NodeId leader, Callback<void(bool)> done)> ask_if_full;
+  /// A range that this node leads has become full. May be null.
+  std::function<void(GroupId range, const cluster::RangeStats& stats)> on_full;
 };
 
-/// One per node. Checks the ranges that this node leads, a few at a time, and reads sizes and keys
-/// on the pool. A range that is still too large after a split is found the next time.
+/// One per node. Visits its ranges a few at a time, and reads sizes and keys on the pool. Keeps
+/// the measurements of those that it leads in `stats`, and marks the full ones in `meter`, whoever
+/// leads them. A range that is still too large after a split is found at the next visit.
 class RangeSizer {
  public:
-  /// Both must outlive this object. Starts to work at once.
-  RangeSizer(RangeSizerOptions options, host::NodeHost& host, const env::Clock& clock);
+  /// All must outlive this object. Starts to work at once.
+  RangeSizer(RangeSizerOptions options, host::NodeHost& host, const env::Clock& clock,
+             RangeMeter& meter, cluster::RangeStatsTable& stats);
   /// Destroy it before the host stops, and not on one of the host's threads.
   ~RangeSizer();
   RangeSizer(const RangeSizer&) = delete;

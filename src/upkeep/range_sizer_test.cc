@@ -31,18 +31,28 @@ class RangeSizerTest : public ::testing::Test {
   void start(size_t i, uint64_t bytes_max) {
     RangeSizerOptions options;
     options.node = NodeId(i + 1);
-    options.bytes_max = bytes_max;
-    options.ranges = [] { return std::vector<GroupId>{kFirstRangeGroup}; };
-    options.split = [this](GroupId range, std::string key, Task done) {
-      EXPECT_EQ(range, kFirstRangeGroup);
-      borders_.push_back(std::move(key));
-      done();
+    options.limits.bytes_max = bytes_max;
+    options.entity_of = [](std::string_view) { return EntityRule{"/", 1}; };
+    options.ask_if_full = [this](GroupId, NodeId, Callback<void(bool)> done) {
+      done(full_at_leader_);
     };
-    sizer_ =
-        std::make_unique<RangeSizer>(std::move(options), hosts_.host(i), hosts_.machine(i).clock());
+    options.ranges = [] { return std::vector<GroupId>{kFirstRangeGroup}; };
+    options.split = [this](GroupId range, SplitOrder order, Callback<void(Status)> done) {
+      EXPECT_EQ(range, kFirstRangeGroup);
+      borders_.push_back(std::move(order.key));
+      done(Status::ok());
+    };
+    sizer_ = std::make_unique<RangeSizer>(std::move(options), hosts_.host(i),
+                                          hosts_.machine(i).clock(), meter_, stats_);
+  }
+  void fill(const std::string& prefix) {
+    for (char c = 'a'; c <= 'h'; ++c) ASSERT_TRUE(hosts_.put(0, prefix + c, std::string(500, 'x')));
   }
 
   SimHosts hosts_{1, {}, kFirstRangeGroup};
+  RangeMeter meter_;
+  cluster::RangeStatsTable stats_;
+  bool full_at_leader_ = false;
   std::vector<std::string> borders_;
   std::unique_ptr<RangeSizer> sizer_;
 };
@@ -59,6 +69,38 @@ TEST_F(RangeSizerTest, RangeThatGrowsTooLarge_DividesInside) {
   }
   hosts_.pass(10 * env::kSecond);
   EXPECT_THAT(borders_, AllOf(Not(IsEmpty()), Each(AllOf(Gt("a"), Le("p")))));
+}
+
+TEST_F(RangeSizerTest, LargeEntity_IsOnlySplitFromOtherKeys) {
+  start(0, 1'000);
+  fill("m/");
+  hosts_.pass(10 * env::kSecond);
+  EXPECT_THAT(borders_, IsEmpty());
+  ASSERT_TRUE(hosts_.put(0, "z", "v"));
+  ASSERT_TRUE(hosts_.until([&] { return !borders_.empty(); }));
+  EXPECT_EQ(borders_.back(), "m0");
+  ASSERT_TRUE(hosts_.put(0, "a", "v"));
+  EXPECT_TRUE(hosts_.until([&] { return borders_.back() == "m/"; }));
+}
+
+TEST_F(RangeSizerTest, Measurements_EndWithTheLeadership) {
+  fill("k");
+  start(0, 0);
+  ASSERT_TRUE(hosts_.until([&] { return !stats_.all().empty(); }));
+  EXPECT_GE(stats_.all().front().second.size_bytes, 4'000u);
+  hosts_.cut(0, 1, true);
+  hosts_.cut(0, 2, true);
+  EXPECT_TRUE(hosts_.until([&] { return stats_.all().empty(); }));
+}
+
+TEST_F(RangeSizerTest, Follower_IsFullWhileTheLeaderSaysSo) {
+  fill("k");
+  meter_.count_read(kFirstRangeGroup, "k", 1);
+  full_at_leader_ = true;
+  start(1, 100);
+  EXPECT_TRUE(hosts_.until([&] { return meter_.is_full(kFirstRangeGroup); }));
+  full_at_leader_ = false;
+  EXPECT_TRUE(hosts_.until([&] { return !meter_.is_full(kFirstRangeGroup); }));
 }
 
 TEST_F(RangeSizerTest, Follower_LeavesItToTheLeader) {

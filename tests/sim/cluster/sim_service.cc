@@ -45,14 +45,16 @@ SimService::SimService(NodeId id, node::Node& node, env::Environment& env, servi
   if (range_bytes_max == 0) return;
   upkeep::RangeSizerOptions options;
   options.node = id;
-  options.bytes_max = range_bytes_max;
+  options.limits.bytes_max = range_bytes_max;
   options.interval_ns = look_ns;
+  options.idle_interval_ns = 0;
   options.ranges = [id, &node] { return ranges_of(id, *node.controller().view()); };
-  options.split = [&node](GroupId range, std::string key, Task done) {
-    node.controller().split_range(range, std::move(key), node.host().executor(0),
-                                  [done = std::move(done)](const Status&) mutable { done(); });
+  options.split = [&node](GroupId range, upkeep::SplitOrder order, Callback<void(Status)> done) {
+    node.controller().split_range(range, std::move(order.key), node.host().executor(0),
+                                  std::move(done));
   };
-  sizer_ = std::make_unique<upkeep::RangeSizer>(std::move(options), node.host(), env.clock());
+  sizer_ = std::make_unique<upkeep::RangeSizer>(std::move(options), node.host(), env.clock(),
+                                                meter_, node.controller().range_stats());
 }
 
 void SimService::post(std::function<void(service::Service&)> task) {

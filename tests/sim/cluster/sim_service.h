@@ -25,6 +25,7 @@ class SimService {
   void post(std::function<void(service::Service&)> task);
 
  private:
+  upkeep::RangeMeter meter_;
   service::NodeServiceContext context_;
   env::Executor& executor_;
   std::unique_ptr<service::ColdReads> cold_reads_;

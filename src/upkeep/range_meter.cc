@@ -1,0 +1,77 @@
+#include "upkeep/range_meter.h"
+
+#include <utility>
+
+namespace multiraft::upkeep {
+
+/// Reservoir sampling (Vitter's algorithm R).
+void RangeMeter::Entry::sample(std::string_view key, Prng& random) {
+  if (!sampling) return;
+  if (++keys_seen <= kSampledKeysMax) {
+    traffic.keys.emplace_back(key);
+  } else if (const uint64_t slot = random.below(keys_seen); slot < kSampledKeysMax) {
+    traffic.keys[slot] = key;
+  }
+}
+
+void RangeMeter::count_read(GroupId range, std::string_view key, size_t bytes) {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  Entry& entry = shard.ranges[range];
+  entry.traffic.reads += 1;
+  entry.traffic.bytes += bytes;
+  entry.sample(key, shard.random);
+}
+
+void RangeMeter::count_writes(GroupId range, std::span<const kv::Change> changes) {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  Entry& entry = shard.ranges[range];
+  entry.traffic.writes += changes.size();
+  for (const kv::Change& change : changes) {
+    entry.traffic.bytes += change.key.size() + change.value.size();
+    entry.sample(change.key, shard.random);
+  }
+}
+
+Traffic RangeMeter::take(GroupId range) {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  Entry& entry = shard.ranges[range];
+  entry.keys_seen = 0;
+  return std::exchange(entry.traffic, {});
+}
+
+bool RangeMeter::has_traffic(GroupId range) const {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  const auto it = shard.ranges.find(range);
+  return it != shard.ranges.end() && it->second.traffic.writes + it->second.traffic.reads > 0;
+}
+
+void RangeMeter::set_sampling(GroupId range, bool on) {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  shard.ranges[range].sampling = on;
+}
+
+bool RangeMeter::is_full(GroupId range) const {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  const auto it = shard.ranges.find(range);
+  return it != shard.ranges.end() && it->second.full;
+}
+
+void RangeMeter::set_full(GroupId range, bool full) {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  shard.ranges[range].full = full;
+}
+
+void RangeMeter::forget(GroupId range) {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  shard.ranges.erase(range);
+}
+
+}  // namespace multiraft::upkeep

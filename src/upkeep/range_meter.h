@@ -1,0 +1,94 @@
+#pragma once
+// The part of range upkeep that is on the data path: it counts the reads and writes of each range,
+// and knows which ranges refuse to grow.
+
+#include <absl/container/flat_hash_map.h>
+
+#include <array>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/mutex.h"
+#include "base/prng.h"
+#include "base/range_groups.h"
+#include "kv/change_feed.h"
+#include "multiraft/types.h"
+
+namespace multiraft::upkeep {
+
+/// How a range was used during an interval.
+struct Traffic {
+  uint64_t writes = 0;  ///< Keys that were written or removed.
+  uint64_t reads = 0;
+  uint64_t bytes = 0;
+  std::vector<std::string> keys = {};  ///< A uniform sample, if sampling is on.
+};
+
+/// One per node. Any thread. A read, or a whole batch of writes, costs one lock that is rarely
+/// contended.
+class RangeMeter {
+ public:
+  static constexpr size_t kSampledKeysMax = 32;
+
+  void count_read(GroupId range, std::string_view key, size_t bytes);
+  void count_writes(GroupId range, std::span<const kv::Change> changes);
+  /// Returns the traffic since the previous call.
+  Traffic take(GroupId range);
+  bool has_traffic(GroupId range) const;
+  void set_sampling(GroupId range, bool on);
+
+  /// See cluster::RangeStats::is_full.
+  bool is_full(GroupId range) const;
+  void set_full(GroupId range, bool full);
+
+  void forget(GroupId range);
+
+ private:
+  struct Entry {
+    Traffic traffic;
+    uint64_t keys_seen = 0;  ///< Candidates for the sample.
+    bool sampling = false;
+    bool full = false;
+
+    void sample(std::string_view key, Prng& random);
+  };
+  struct Shard {
+    Mutex mutex;
+    absl::flat_hash_map<GroupId, Entry> ranges MR_GUARDED_BY(mutex);
+    Prng random MR_GUARDED_BY(mutex){0};
+  };
+  /// A prime, because the ids of ranges grow in regular steps.
+  static constexpr size_t kShards = 61;
+
+  Shard& shard_of(GroupId range) const { return shards_[range.value % kShards]; }
+
+  mutable std::array<Shard, kShards> shards_;
+};
+
+/// Counts the changes of ranges on their way from the engine to another feed.
+class MeteredFeed final : public kv::ChangeFeed {
+ public:
+  /// Both must outlive this object. Only the changes that `next` wants are counted.
+  MeteredFeed(RangeMeter& meter, kv::ChangeFeed& next) : meter_(meter), next_(next) {}
+
+  bool wants(GroupId group) override { return next_.wants(group); }
+  void committed(GroupId group, kv::Revision after, kv::Revision through,
+                 std::span<const kv::Change> changes) override {
+    if (is_range_group(group)) meter_.count_writes(group, changes);
+    next_.committed(group, after, through, changes);
+  }
+  void replaced(GroupId group, kv::Revision at) override { next_.replaced(group, at); }
+  void closed(GroupId group) override {
+    if (is_range_group(group)) meter_.forget(group);
+    next_.closed(group);
+  }
+
+ private:
+  RangeMeter& meter_;
+  kv::ChangeFeed& next_;
+};
+
+}  // namespace multiraft::upkeep
