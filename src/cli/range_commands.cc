@@ -80,7 +80,11 @@ Exit run_range_list(Session& session, const Arguments& arguments) {
     const json::value* next = page.as_object().if_contains("next_page_token");
     token = next != nullptr ? std::string(next->as_string()) : "";
   } while (!token.empty());
-  session.show_rows(range_columns(), json::object{{"ranges", std::move(ranges)}}, "ranges");
+  std::vector<Column> columns = range_columns();
+  columns.push_back({"SIZE", "size_bytes"});
+  columns.push_back({"WRITES/S", "writes_per_s"});
+  columns.push_back({"READS/S", "reads_per_s"});
+  session.show_rows(columns, json::object{{"ranges", std::move(ranges)}}, "ranges");
   return Exit::kOk;
 }
 
@@ -95,7 +99,13 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
                      {"from", "from"},
                      {"to", "to"},
                      {"version", "version"},
-                     {"leader", "leader"}},
+                     {"leader", "leader"},
+                     {"size", "size_bytes"},
+                     {"writes/s", "writes_per_s"},
+                     {"reads/s", "reads_per_s"},
+                     {"bytes/s", "bytes_per_s"},
+                     {"full", "full"},
+                     {"not split", "not_split"}},
                     range);
   if (is_table) {
     session.write("\n");
@@ -132,7 +142,7 @@ std::vector<Command> range_commands() {
        {{"key", "KEY", "only the range that holds this key"}},
        run_range_list},
       {"range show",
-       "Shows a range and its members.",
+       "Shows a range, its load and its members.",
        {{"RANGE", "the number of the range"}},
        {},
        run_range_show},

@@ -168,6 +168,18 @@ TEST(Messages, JoinBytes_AreTheDocumentedOnes) {
             "00000000000000000000000000000000");
 }
 
+TEST(Messages, RangeStatsBytes_AreTheDocumentedOnes) {
+  EXPECT_EQ(hex(encode(AdminRequest(RangeStatsQuery{GroupId(5)}))), "01090500000000000000");
+  const RangeStats stats{1, 2, 3, 4, true, {"a"}};
+  EXPECT_EQ(hex(encode(stats)),
+            "01"
+            "0100000000000000020000000000000003000000000000000400000000000000"
+            "01"
+            "010000000100000061");
+  EXPECT_EQ(*decode_range_stats(encode(stats)), stats);
+  expect_exact(encode(stats), decode_range_stats);
+}
+
 TEST(Messages, AdminBytes_AreTheDocumentedOnes) {
   const std::vector<AdminRequest> requests = admin_requests();
   EXPECT_EQ(hex(encode(requests[0])), "010101000000000000000200000000000000");

@@ -251,6 +251,8 @@ TEST_F(KeyspaceTest, Ranges_AreListed) {
   EXPECT_EQ(first.at("end"), "m");
   EXPECT_EQ(first.at("version"), 2);
   EXPECT_EQ(first.at("leader"), 7);
+  EXPECT_EQ(first.at("size_bytes"), 1'000);
+  EXPECT_EQ(first.at("reads_per_s"), 30);
   EXPECT_EQ(first.at("members").as_array().size(), 3u);
   EXPECT_THAT(starts_of(here_.request("GET", "/v1/ranges?key=z")), ElementsAre("m"));
   EXPECT_THAT(starts_of(here_.request("GET", "/v1/ranges?start=n")), ElementsAre("m"));
@@ -261,6 +263,7 @@ TEST_F(KeyspaceTest, Ranges_AreListed) {
               ElementsAre("m"));
   const Answer one = here_.request("GET", "/v1/ranges/" + std::to_string(kLow));
   EXPECT_EQ(json::parse(one.body).at("end"), "m");
+  EXPECT_EQ(json::parse(one.body).at("not_split").at(0), "it is small");
   EXPECT_EQ(here_.request("GET", "/v1/ranges/5").status, 404);
   EXPECT_THAT(starts_of(here_.request("POST", "/v1/ranges/lookup", R"({"keys":["z","a","b"]})")),
               ElementsAre("", "m"));

@@ -186,13 +186,24 @@ std::string node_text(const service::NodeInfo& node) {
   return text_of(out);
 }
 
-std::string range_text(const service::KeyRange& range, const service::GroupInfo& group) {
+std::string range_text(const service::KeyRange& range, const service::GroupInfo& group,
+                       const service::RangeStats* stats) {
   std::string out = "{\"id\":\"" + to_string(range.id) + "\",";
   api::append_bytes(out, "start", range.start);
   out += ',';
   api::append_bytes(out, "end", range.end);
   out += ",\"version\":" + std::to_string(range.version);
   out += ",\"leader\":" + (group.leader ? to_string(group.leader) : std::string("null"));
+  if (stats != nullptr) {
+    out += ",\"size_bytes\":" + std::to_string(stats->size_bytes);
+    out += ",\"writes_per_s\":" + std::to_string(stats->writes_per_s);
+    out += ",\"reads_per_s\":" + std::to_string(stats->reads_per_s);
+    out += ",\"bytes_per_s\":" + std::to_string(stats->bytes_per_s);
+    out += stats->is_full ? ",\"full\":true" : ",\"full\":false";
+    json::array reasons;
+    for (const std::string& reason : stats->not_split) reasons.emplace_back(reason);
+    out += ",\"not_split\":" + json::serialize(reasons);
+  }
   json::array members;
   for (const service::MemberInfo& member : group.members) members.push_back(member_json(member));
   return out + ",\"members\":" + json::serialize(members) + "}";

@@ -1,6 +1,7 @@
 // The part of RestHandler that describes ranges: their borders, members and leaders.
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "api/node_answers.h"
@@ -30,6 +31,11 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
         ranges_(std::move(ranges)),
         token_(std::move(token)) {}
 
+  /// Like next(), but also asks the leaders for their measurements.
+  void start_with_stats() {
+    with_stats_ = true;
+    next();
+  }
   void next() {
     if (exchange_->is_abandoned()) return;
     if (described_ == ranges_.size()) return finish();
@@ -42,8 +48,19 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
 
  private:
   void describe(const service::GroupInfo& group) {
+    if (!with_stats_ || !group.leader || silent_.contains(group.leader)) return add(group, nullptr);
+    service_.range_stats(
+        ranges_[described_].id, group.leader,
+        [self = shared_from_this(), group](const Result<service::RangeStats>& stats) {
+          if (!stats && stats.status().code() != StatusCode::kNotFound) {
+            self->silent_.insert(group.leader);
+          }
+          self->add(group, stats ? &*stats : nullptr);
+        });
+  }
+  void add(const service::GroupInfo& group, const service::RangeStats* stats) {
     if (described_ > 0) text_ += ',';
-    text_ += range_text(ranges_[described_++], group);
+    text_ += range_text(ranges_[described_++], group, stats);
     next();
   }
   void finish() {
@@ -59,6 +76,8 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   const std::string token_;
   std::string text_ = "{\"ranges\":[";
   size_t described_ = 0;
+  bool with_stats_ = false;
+  std::set<NodeId> silent_;  ///< A node that hangs delays the list only once.
 };
 
 /// Creates one border after the other. Each split is done by the leader of the range with the key.
@@ -189,7 +208,7 @@ void RestHandler::list_ranges(http::ExchangePtr exchange) {
     }
   }
   std::make_shared<RangeList>(service_, std::move(exchange), std::move(ranges), std::move(token))
-      ->next();
+      ->start_with_stats();
 }
 
 void RestHandler::show_range(http::ExchangePtr exchange, const api::Route& route) {
@@ -205,12 +224,18 @@ void RestHandler::show_range(http::ExchangePtr exchange, const api::Route& route
   service_.group_info(route.group, [this, range, exchange = std::move(exchange)](
                                        const service::Reply<service::GroupInfo>& reply) mutable {
     if (exchange->is_abandoned()) return;
-    if (reply.is_ok()) {
-      fill_text(*exchange, kJsonType, range_text(*range, reply.value()) + "\n");
-    } else {
+    if (!reply.is_ok()) {
       fail(*exchange, reply.error(), reply.position.leader);
+      return exchange->finish();
     }
-    exchange->finish();
+    auto show = [range, group = reply.value(),
+                 exchange = std::move(exchange)](const Result<service::RangeStats>& stats) {
+      if (exchange->is_abandoned()) return;
+      fill_text(*exchange, kJsonType, range_text(*range, group, stats ? &*stats : nullptr) + "\n");
+      exchange->finish();
+    };
+    if (!reply.value().leader) return show(Status(StatusCode::kNotFound, "no leader"));
+    service_.range_stats(range->id, reply.value().leader, std::move(show));
   });
 }
 

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
+#include "cluster/range_stats_query.h"
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"
@@ -231,6 +232,16 @@ void NodeService::group_info(GroupId group, Callback<void(Reply<GroupInfo>)> don
           });
         }
       });
+}
+
+void NodeService::range_stats(GroupId range, NodeId leader,
+                              Callback<void(Result<RangeStats>)> done) {
+  if (leader != context_.node) {
+    return cluster::ask_range_stats(*context_.host, leader, range, executor_, std::move(done));
+  }
+  std::optional<RangeStats> stats = context_.controller->range_stats().find(range);
+  if (!stats) return done(Status(StatusCode::kNotFound, "the range is not measured yet"));
+  done(std::move(*stats));
 }
 
 const NodeService::GroupsByNode& NodeService::groups_by_node(

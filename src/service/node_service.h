@@ -74,6 +74,7 @@ class NodeService final : public Service {
   void list_groups(GroupId from, size_t limit, Callback<void(Reply<GroupPage>)> done) override;
   void group_info(GroupId group, Callback<void(Reply<GroupInfo>)> done) override;
   void measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> done) override;
+  void range_stats(GroupId range, NodeId leader, Callback<void(Result<RangeStats>)> done) override;
   void list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) override;
   void cluster_info(Callback<void(Reply<ClusterInfo>)> done) override;
   void create_group(GroupId group, std::vector<NodeId> nodes,

@@ -17,6 +17,7 @@
 #include "base/memory_budget.h"
 #include "base/task.h"
 #include "base/version_range.h"
+#include "cluster/range_stats.h"
 #include "kv/kv_engine.h"
 #include "kv/outcome.h"
 #include "kv/types.h"
@@ -65,6 +66,8 @@ struct Reply {
 };
 
 struct Done {};
+
+using cluster::RangeStats;
 
 struct WriteAnswer {
   kv::Outcome outcome;
@@ -232,6 +235,9 @@ class Service {
   virtual void measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> done) {
     group_info(group, std::move(done));
   }
+  /// Asks the leader of a range for its size and load. kNotFound: it has no measurements.
+  virtual void range_stats(GroupId range, NodeId leader,
+                           Callback<void(Result<RangeStats>)> done) = 0;
   virtual void list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) = 0;
   virtual void cluster_info(Callback<void(Reply<ClusterInfo>)> done) = 0;
 

@@ -163,6 +163,9 @@ class FakeService final : public service::Service, service::RangeDirectory {
   void cluster_info(Callback<void(service::Reply<service::ClusterInfo>)> done) override;
   void create_group(GroupId group, std::vector<NodeId> nodes,
                     Callback<void(service::Reply<service::Done>)> done) override;
+  void range_stats(GroupId, NodeId, Callback<void(Result<service::RangeStats>)> done) override {
+    done(service::RangeStats{1'000, 20, 30, 400, false, {"it is small"}});
+  }
   void split_range(GroupId range, std::string key,
                    Callback<void(service::Reply<service::Done>)> done) override;
   void transfer_leadership(GroupId group, NodeId to,
