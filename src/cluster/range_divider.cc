@@ -35,6 +35,26 @@ Offspring offspring_of(const registry::GroupRecord& record) {
   return offspring;
 }
 
+/// True if the index lacks these borders, and no report of a split can bring them there.
+bool is_index_wrong(const registry::RegistryView& view, GroupId range,
+                    const kv::RangeDescriptor& truth) {
+  const registry::GroupRecord* record = view.group(range);
+  if (record && record->range && !record->is_reserved()) {
+    const registry::RangeRecord& known = *record->range;
+    const bool expected = truth.version == known.version + 1 && truth.last_child == known.offspring;
+    return truth.version > known.version && !expected;
+  }
+  // Keys are never taken from another range: only its own leader knows that it has lost them.
+  const registry::RangeEntry* next = view.ranges().find_from(truth.start);
+  return view.ranges().size() > 0 && (!next || (!truth.end.empty() && next->start >= truth.end));
+}
+
+/// True while the range is being recovered, and afterwards for its former members.
+bool is_superseded(const registry::RegistryView& view, GroupId range, ReplicaId leader) {
+  const registry::GroupRecord* record = view.group(range);
+  return record && (record->takeover || view.is_removed(range, leader));
+}
+
 }  // namespace
 
 void RangeDivider::split(GroupId range, std::string key, Callback<void(Status)> done) {
@@ -56,7 +76,11 @@ void RangeDivider::on_registry(const registry::RegistryView& before,
   registry::RegistryView::for_each_change(before, after, [&](GroupId id) {
     if (!is_range_group(id) || work_.contains(id)) return;
     const registry::GroupRecord* group = after.group(id);
-    if (!group || group->range->offspring) on_leading(id);
+    const registry::GroupRecord* former = before.group(id);
+    if (!group || group->range->offspring ||
+        (former && former->range->version > group->range->version)) {
+      on_leading(id);
+    }
   });
 }
 
@@ -165,7 +189,7 @@ void RangeDivider::read_descriptor(GroupId range, const host::ReplicaStatus& lea
           facts = permit.status;
         } else if (permit.term == term && permit.leader == id) {
           const auto& state = static_cast<const kv::KvStateMachine&>(*permit.state_machine);
-          facts = Facts{term, std::move(members), state.reader()->descriptor()};
+          facts = Facts{term, id, std::move(members), state.reader()->descriptor()};
         }
         context_.executor.post(context_.guard(
             [facts = std::move(facts), done = std::move(done)]() mutable { done(facts); }));
@@ -178,6 +202,10 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   const registry::GroupRecord* record = view->group(range);
   // It has not claimed its keys yet.
   if (facts.descriptor.version == 0) return look_again(range, context_.timing.heartbeat_ns);
+  if (is_superseded(*view, range, facts.leader)) {
+    return look_again(range, context_.timing.heartbeat_ns);
+  }
+  if (is_index_wrong(*view, range, facts.descriptor)) return correct(range, facts);
   // Its parent's leader has yet to report it, or this node's registry is behind.
   if (!record || !record->range || record->is_reserved()) {
     return look_again(range, context_.timing.heartbeat_ns);
@@ -199,6 +227,29 @@ void RangeDivider::report(GroupId range, const Facts& facts) {
                      const bool done = outcome && outcome->code == registry::RegistryCode::kOk;
                      look_again(range, done ? kLookNs : context_.timing.heartbeat_ns);
                    });
+}
+
+void RangeDivider::correct(GroupId range, const Facts& facts) {
+  // Usually the index is right, and only this node's copy of it is behind.
+  context_.read_barrier([this, range, facts](const Status& fresh) {
+    const std::shared_ptr<const registry::RegistryView> view = context_.view();
+    const kv::RangeDescriptor& truth = facts.descriptor;
+    if (!fresh || is_joint(facts.members) || is_superseded(*view, range, facts.leader) ||
+        !is_index_wrong(*view, range, truth)) {
+      return look_again(range, context_.timing.heartbeat_ns);
+    }
+    const registry::KnownGroup known{range,         facts.members.voters, facts.members.learners,
+                                     truth.version, truth.start,          truth.end};
+    context_.propose(registry::LearnGroups{{known}},
+                     [this, range](const Result<registry::RegistryOutcome>& outcome) {
+                       if (outcome && outcome->code == registry::RegistryCode::kOk) {
+                         context_.log(raft::LogLevel::kWarn,
+                                      "range " + to_string(range) +
+                                          " has corrected its borders in the registry");
+                       }
+                       look_again(range, context_.timing.election_ns);
+                     });
+  });
 }
 
 void RangeDivider::drop(GroupId range, Term term) {

@@ -10,6 +10,9 @@
 // while no split is in the log that is not applied. Then the version of the borders says whether
 // the split has happened: it is reported, or the reservation is dropped. Nothing else is evidence,
 // least of all a request that failed.
+//
+// A registry that was restored from an older state may lack whole splits. Then each leader corrects
+// the record of its own range: first the parent gives up keys, then its offspring fill the gap.
 
 #include <absl/container/flat_hash_map.h>
 
@@ -47,6 +50,7 @@ class RangeDivider {
   /// What a range's leader knows for sure in its term.
   struct Facts {
     Term term;
+    ReplicaId leader;
     raft::ConfState members;
     kv::RangeDescriptor descriptor;
   };
@@ -75,6 +79,7 @@ class RangeDivider {
                        Callback<void(Result<Facts>)> done);
   void settle(GroupId range, const Facts& facts);
   void report(GroupId range, const Facts& facts);
+  void correct(GroupId range, const Facts& facts);
   void drop(GroupId range, Term term);
   void begin(GroupId range, const Facts& facts);
   void reserve(GroupId range, const Facts& facts);

@@ -71,7 +71,8 @@ class RangeDividerTest : public ::testing::Test {
   /// Group 0 hears no report of a split from this node.
   void silence(uint64_t node) {
     cluster_.takes_command = [node](NodeId from, const registry::RegistryCommand& command) {
-      return from != NodeId(node) || !std::holds_alternative<registry::SplitDone>(command);
+      return from != NodeId(node) || !(std::holds_alternative<registry::SplitDone>(command) ||
+                                       std::holds_alternative<registry::LearnGroups>(command));
     };
   }
 
@@ -148,6 +149,20 @@ TEST_F(RangeDividerTest, ReplicaOfARangeThatTheRegistryLacks_IsKept) {
   ASSERT_EQ(cluster_.propose(2, wrong).code, registry::RegistryCode::kOk);
   cluster_.run_for(10 * env::kSecond);
   for (uint64_t id = 1; id <= 3; ++id) EXPECT_TRUE(cluster_.hosts(id, upper.value));
+}
+
+TEST_F(RangeDividerTest, SplitThatTheRegistryHasForgotten_IsCorrectedByBothLeaders) {
+  silence(1);
+  (void)start_split(1, "m");
+  cluster_.run_for(env::kSecond);
+  const GroupId upper = reserved();
+  const registry::DropReservation wrong{kFirstRangeGroup, cluster_.group(kRange).term};
+  ASSERT_EQ(cluster_.propose(2, wrong).code, registry::RegistryCode::kOk);
+  cluster_.takes_command = nullptr;
+  ASSERT_TRUE(divides({"", "m"}));
+  EXPECT_EQ(cluster_.view(1).ranges().find("m")->group, upper);
+  EXPECT_TRUE(split(1, "c"));
+  expect_confirmed();
 }
 
 TEST_F(RangeDividerTest, OrderThatCannotBeCarriedOut_IsAnswered) {

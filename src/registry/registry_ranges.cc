@@ -16,6 +16,9 @@ constexpr size_t kFoundersMax = 3;
 RegistryOutcome stale(std::string text) {
   return refuse(RegistryCode::kStaleDecision, std::move(text));
 }
+/// Members that were given up may still run, and split a range of which the survivor keeps all
+/// keys. The recovered range reports for itself once it has a leader.
+RegistryOutcome being_recovered() { return stale("the range is being recovered"); }
 RegistryOutcome no_such_range(GroupId range) {
   return not_found("there is no range " + to_string(range));
 }
@@ -56,6 +59,7 @@ RegistryOutcome Registry::run(const EnableRanges& c) {
 RegistryOutcome Registry::run(const ReserveSplit& c) {
   const GroupRecord* found = view_->group(c.range);
   if (!found || !found->range || found->is_reserved()) return no_such_range(c.range);
+  if (found->takeover) return being_recovered();
   const RangeRecord& range = *found->range;
   if (range.version != c.version) return stale("the borders of the range have changed");
   if (range.offspring && c.term < range.offspring_term) {
@@ -95,6 +99,7 @@ RegistryOutcome Registry::run(const SplitDone& c) {
   const GroupRecord* found = view_->group(c.range);
   if (!found || !found->range) return no_such_range(c.range);
   if (found->range->version >= c.version) return nothing_to_do();  // Already reported.
+  if (found->takeover) return being_recovered();
   const GroupRecord* reserved = view_->group(c.offspring);
   if (found->range->offspring != c.offspring || found->range->version + 1 != c.version ||
       !reserved) {
@@ -118,6 +123,7 @@ RegistryOutcome Registry::run(const DropReservation& c) {
   const GroupRecord* found = view_->group(c.range);
   if (!found || !found->range) return no_such_range(c.range);
   if (!found->range->offspring) return nothing_to_do();
+  if (found->takeover) return being_recovered();
   if (c.term < found->range->offspring_term) {
     return stale("a later leader of the range has reserved a group");
   }

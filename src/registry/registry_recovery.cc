@@ -70,10 +70,16 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
       }
     }
     if (known.version > 0) {
-      if (!record.range) record.range.emplace();
-      record.range->version = known.version;
-      record.range->start = known.start;
-      record.range->end = known.end;
+      const std::optional<RangeRecord>& had = record.range;
+      if (had && had->version > known.version) {
+        return refuse(RegistryCode::kStaleDecision, "newer borders are known already");
+      }
+      // A reservation ends with the borders for which it was made. The reserved group may hold keys
+      // by now, so the next leader must not be able to drop it.
+      if (!had || had->version != known.version || had->start != known.start ||
+          had->end != known.end) {
+        record.range = RangeRecord{known.start, known.end, known.version};
+      }
     }
     records.push_back(std::move(record));
   }

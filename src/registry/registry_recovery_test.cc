@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "base/range_groups.h"
 #include "registry/codec.h"
 #include "registry/testing/commands.h"
 
@@ -27,6 +28,13 @@ class RegistryRecoveryTest : public ::testing::Test {
   RegistryOutcome recover(uint64_t group, ReplicaId survivor) {
     return apply_(RecoverGroups{{{GroupId(group), survivor}}});
   }
+  /// Creates the first range and prepares its split. Returns the reserved group.
+  GroupId reserve() {
+    apply_(EnableRanges{{NodeId(1)}});
+    apply_(ReserveSplit{kFirstRangeGroup, 1, Term(1), {on_node_1(kFirstRangeGroup)}, {}});
+    return apply_.group(kFirstRangeGroup.value).range->offspring;
+  }
+  ReplicaId on_node_1(GroupId group) { return apply_.replica(group.value, 1); }
   std::string encoded() {
     std::string all;
     std::string piece;
@@ -74,6 +82,32 @@ TEST_F(RegistryRecoveryTest, Snapshot_DuringARecovery_ComesBackEqual) {
   ASSERT_TRUE(read) << read.status().message();
   EXPECT_EQ(read->group(GroupId(2))->takeover, apply_.group(2).takeover);
   EXPECT_EQ(hash_of(std::make_shared<const RegistryView>(*read)), hash_of(apply_.registry.share()));
+}
+
+TEST_F(RegistryRecoveryTest, RangeThatIsBeingRecovered_TakesNoReportsOfSplits) {
+  const GroupId range = kFirstRangeGroup;
+  const SplitDone split{range, reserve(), "m", 2};
+  const ReplicaId survivor = on_node_1(range);
+  ASSERT_EQ(recover(range.value, survivor).code, RegistryCode::kOk);
+  EXPECT_EQ(apply_(split).code, RegistryCode::kStaleDecision);
+  EXPECT_EQ(apply_(DropReservation{range, Term(9)}).code, RegistryCode::kStaleDecision);
+  EXPECT_EQ(apply_(ReserveSplit{range, 1, Term(9), {survivor}, {}}).code,
+            RegistryCode::kStaleDecision);
+  apply_(MemberConfirmed{range, on_node_1(range), true});
+  EXPECT_EQ(apply_(split).code, RegistryCode::kOk);
+}
+
+TEST_F(RegistryRecoveryTest, LearnedSplit_EndsItsReservation) {
+  const GroupId lower = kFirstRangeGroup;
+  const GroupId upper = reserve();
+  KnownGroup parent{lower, {on_node_1(lower)}, {}, 2, "", "m"};
+  const KnownGroup child{upper, {on_node_1(upper)}, {}, 2, "m", ""};
+  ASSERT_EQ(apply_(LearnGroups{{parent, child}}).code, RegistryCode::kOk);
+  EXPECT_TRUE(RegistryReader::read(encoded()));
+  apply_(DropReservation{lower, Term(9)});
+  EXPECT_EQ(apply_.view().ranges().size(), 2u);
+  parent.version = 1;
+  EXPECT_EQ(apply_(LearnGroups{{parent}}).code, RegistryCode::kStaleDecision);
 }
 
 TEST_F(RegistryRecoveryTest, NewCluster_KeepsWhatTheSurvivorHas) {
