@@ -4,7 +4,7 @@ mr_module(rest
           key_bounds.cc key_text.cc key_walk.cc keyspace_handlers.cc kv_handlers.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
-          failure_log.cc watch_stream.cc
+          failure_log.cc merged_watch.cc remote_stream.cc watch_position.cc watch_stream.cc
   DEPS mr_service mr_http mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
 
@@ -16,5 +16,5 @@ mr_test(rest_test
   SOURCES accept_test.cc admin_test.cc etag_test.cc forwarder_test.cc http_server_test.cc
           keyspace_test.cc report_test.cc
           redirect_test.cc request_state_test.cc
-          rest_server_test.cc v1_keys_test.cc watch_test.cc
+          rest_server_test.cc v1_keys_test.cc watch_position_test.cc watch_test.cc
   DEPS mr_rest_testing mr_env_sim Boost::json)

@@ -307,12 +307,18 @@ void Forwarder::close_idle() {
   if (closing_idle_) after(kIdleNs, [this] { close_idle(); });
 }
 
+std::unique_ptr<RemoteStream> Forwarder::open_stream(RemoteStream::Options options) {
+  if (static_cast<size_t>(streams_.use_count()) > connections_max_) return nullptr;
+  return std::make_unique<RemoteStream>(env_, executor_, std::move(options), streams_);
+}
+
 void Forwarder::after(int64_t ns, Task task) {
   executor_.run_at(env_.clock().now() + ns, if_alive(lifetime_, std::move(task)));
 }
 
 void Forwarder::stop() {
   lifetime_.end();
+  held_.clear();
   calls_.clear();
   servers_.clear();
 }

@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "env/env.h"
 #include "http/exchange.h"
 #include "http/message.h"
+#include "rest/remote_stream.h"
 
 namespace multiraft::rest {
 
@@ -46,6 +48,11 @@ class Forwarder {
   /// counted there until `done` gets it, or the server answers too slowly for all who ask it.
   void ask(std::shared_ptr<MemoryBudget> budget, std::vector<std::string> servers,
            std::shared_ptr<const client::Request> request, bool follows, Done done);
+  /// Null if too many streams are open. They do not use the connections of ask().
+  std::unique_ptr<RemoteStream> open_stream(RemoteStream::Options options);
+  /// Keeps a request that waits for streams alive, until release() or stop().
+  void hold(std::shared_ptr<void> request) { held_.insert(std::move(request)); }
+  void release(const std::shared_ptr<void>& request) { held_.erase(request); }
   /// Runs `task` later, unless stop() is called before.
   void after(int64_t ns, Task task);
   /// Pending requests get no answer any more.
@@ -106,6 +113,9 @@ class Forwarder {
   uint64_t next_id_ = 1;
   std::map<std::string, Server> servers_;  ///< By "HOST:PORT".
   bool closing_idle_ = false;              ///< close_idle() is scheduled.
+  std::set<std::shared_ptr<void>> held_;
+  /// Each open stream has a reference to it.
+  const std::shared_ptr<const void> streams_ = std::make_shared<char>();
   Lifetime lifetime_;
 };
 

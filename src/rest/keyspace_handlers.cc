@@ -8,6 +8,7 @@
 #include "api/transaction_body.h"
 #include "base/coverage.h"
 #include "rest/key_bounds.h"
+#include "rest/merged_watch.h"
 #include "rest/range_calls.h"
 #include "rest/rest_handler.h"
 
@@ -90,23 +91,32 @@ std::optional<GroupId> RestHandler::place(http::Exchange& exchange, const api::R
   return range->id;
 }
 
-std::optional<GroupId> RestHandler::place(http::Exchange& exchange, const api::Route& route,
-                                          const service::WatchRequest& request) {
-  if (route.has_group) return route.group;
+void RestHandler::keyspace_watch(http::ExchangePtr exchange, const http::RequestHead& head) {
+  service::WatchRequest request;
+  if (std::string wrong = take_watch(request); !wrong.empty()) {
+    return refuse_with(*exchange, std::move(wrong));
+  }
+  const std::string end = request.keys_end();
+  WatchPosition from;
+  if (!head.last_event_id.empty()) {
+    std::optional<WatchPosition> last = parse_position(head.last_event_id, request.key, end);
+    if (!last) return refuse_with(*exchange, "Last-Event-ID is not the id of an event");
+    from = std::move(*last);
+    request.from = from.begin()->second;
+  }
   const std::optional<service::KeyRange> range = service_.ranges().find(request.key);
-  if (!range) {
-    fill_problem(exchange, api::no_owner());
-    return std::nullopt;
+  if (!range) return refuse_with(*exchange, api::no_owner());
+  if (from.size() <= 1 && (range->end.empty() || (!end.empty() && end <= range->end))) {
+    name_range(*exchange, *range);
+    return watch_group(std::move(exchange), range->id, std::move(request));
   }
-  name_range(exchange, *range);
-  const std::string end = request.prefix ? kv::prefix_end(request.key) : std::string();
-  if (!request.prefix || range->end.empty() || (!end.empty() && end <= range->end)) {
-    return range->id;
+  // The index of an answer of one range says nothing about the others.
+  if (request.confirm || (request.from && from.empty())) {
+    return refuse_with(*exchange,
+                       api::cross_range("\"from_index\" and \"confirm\" are for keys of one range: "
+                                        "continue a watch of several with Last-Event-ID"));
   }
-  fill_problem(exchange,
-               api::cross_range("the changes of several ranges have no common order: watch each "
-                                "range on its own; GET /v1/ranges shows the borders"));
-  return std::nullopt;
+  watch_ranges({service_, forwarder_, true}, std::move(exchange), request.key, end, from);
 }
 
 // -- Several keys.

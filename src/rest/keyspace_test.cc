@@ -178,9 +178,25 @@ TEST_F(KeyspaceTest, BatchWhoseNodeIsDown_SaysWhatWasNotApplied) {
   EXPECT_EQ(document.at("results").at(1).at("outcome"), "not_applied");
 }
 
-TEST_F(KeyspaceTest, Watch_IsForKeysOfOneRange) {
+TEST_F(KeyspaceTest, WatchOfSeveralRanges_MergesThem_AndContinuesAnywhere) {
+  auto client = here_.connect();
+  client->send("GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n");
+  const std::string first = client->receive_until("progress\ndata: {}\n\n");
+  const size_t at = first.rfind("id: ") + 4;
+  const std::string id = first.substr(at, first.find('\n', at) - at);
+  EXPECT_THAT(id, HasSubstr(".bQ."));
+  put("a");
+  EXPECT_THAT(client->receive_until("\"etag\""), HasSubstr("\"key\":\"a\""));
+  auto again = there_.connect();
+  again->send("GET /v1/watch HTTP/1.1\r\nHost: x\r\nLast-Event-ID: " + id + "\r\n\r\n");
+  EXPECT_THAT(again->receive_until("\"etag\""), HasSubstr("\"key\":\"a\""));
+  put("z");
+  EXPECT_THAT(client->receive_until("\"etag\""), HasSubstr("\"key\":\"z\""));
+}
+
+TEST_F(KeyspaceTest, WatchOfOneRange_IsServedByItsMembers) {
   EXPECT_EQ(here_.request("GET", "/v1/watch?prefix=z").status, 307);
-  EXPECT_EQ(code_of(here_.request("GET", "/v1/watch")), "cross_range");
+  EXPECT_EQ(code_of(here_.request("GET", "/v1/watch?from_index=1")), "cross_range");
   auto client = here_.connect();
   client->send("GET /v1/watch?prefix=a HTTP/1.1\r\nHost: x\r\n\r\n");
   client->receive_until("progress\ndata: {}\n\n");

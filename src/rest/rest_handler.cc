@@ -199,7 +199,7 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const api::Route& route,
     case api::Resource::kKeyspaceBatch:
       return batch(std::move(exchange), body);
     case api::Resource::kKeyspaceWatch:
-      return watch(std::move(exchange), route, head);
+      return keyspace_watch(std::move(exchange), head);
     case api::Resource::kRangeSplit:
       return split_ranges(std::move(exchange), body);
     case api::Resource::kRanges:

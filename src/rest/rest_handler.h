@@ -99,7 +99,8 @@ class RestHandler final : public http::Handler {
   void transaction(http::ExchangePtr exchange, const api::Route& route,
                    const http::RequestHead& head, std::string_view body);
   void watch(http::ExchangePtr exchange, const api::Route& route, const http::RequestHead& head);
-  std::string take_watch(const http::RequestHead& head, service::WatchRequest& request) const;
+  void watch_group(http::ExchangePtr exchange, GroupId group, service::WatchRequest request);
+  std::string take_watch(service::WatchRequest& request) const;
   void on_page(http::Exchange& exchange, const service::ScanAnswer& answer);
   void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer);
 
@@ -111,8 +112,7 @@ class RestHandler final : public http::Handler {
   /// The same for several keys, which must be in the same range.
   std::optional<GroupId> place(http::Exchange& exchange, const api::Route& route,
                                const kv::Transaction& transaction);
-  std::optional<GroupId> place(http::Exchange& exchange, const api::Route& route,
-                               const service::WatchRequest& request);
+  void keyspace_watch(http::ExchangePtr exchange, const http::RequestHead& head);
   void keyspace_keys(http::ExchangePtr exchange, const http::RequestHead& head);
   void scan_range(http::ExchangePtr exchange, service::ScanQuery query,
                   const service::ReadOptions& options);

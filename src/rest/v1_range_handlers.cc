@@ -123,8 +123,7 @@ void RestHandler::on_transaction(http::Exchange& exchange, const service::WriteA
   fill_charged_text(exchange, kJsonType, outcome_text(answer.outcome));
 }
 
-std::string RestHandler::take_watch(const http::RequestHead& head,
-                                    service::WatchRequest& request) const {
+std::string RestHandler::take_watch(service::WatchRequest& request) const {
   std::optional<std::string> key, prefix;
   std::string wrong = query_.take_bytes("key", key);
   if (wrong.empty()) wrong = query_.take_bytes("prefix", prefix);
@@ -134,29 +133,39 @@ std::string RestHandler::take_watch(const http::RequestHead& head,
   if (key && prefix) return "watch a \"key\" or a \"prefix\", not both";
   if (key && key->empty()) return "a key must have at least one byte";
   request.prefix = !key;
-  request.key = std::move(key ? key : prefix).value_or("");
+  request.key = (key ? key : prefix).value_or("");
   if (query_.find("from_index") != nullptr) request.from = kv::Revision(from);
-  // A client that reconnects repeats its request and sends the last event that it has received.
-  if (!head.last_event_id.empty()) {
-    if (!api::parse_number(head.last_event_id, from))
-      return "Last-Event-ID is not the id of an event";
-    request.from = kv::Revision(from);
+  KeyBounds bounds;
+  wrong = take_bounds(query_, bounds);
+  if (!wrong.empty()) return wrong;
+  if (bounds.given && !prefix) {
+    if (key) return "\"key\" cannot be combined with \"start\" and \"end\"";
+    request.key = std::move(bounds.start);
+    request.end = std::move(bounds.end);
   }
-  return {};
+  return query_.take_flag("confirm", request.confirm);
 }
 
 void RestHandler::watch(http::ExchangePtr exchange, const api::Route& route,
                         const http::RequestHead& head) {
   service::WatchRequest request;
-  if (std::string wrong = take_watch(head, request); !wrong.empty()) {
+  if (std::string wrong = take_watch(request); !wrong.empty()) {
     return refuse_with(*exchange, std::move(wrong));
   }
-  const std::optional<GroupId> group = place(*exchange, route, request);
-  if (!group) return exchange->finish();
+  // A client that reconnects repeats its request and sends the last event that it has received.
+  if (!head.last_event_id.empty() &&
+      !api::parse_number(head.last_event_id, request.from.emplace().value)) {
+    return refuse_with(*exchange, "Last-Event-ID is not the id of an event");
+  }
+  watch_group(std::move(exchange), route.group, std::move(request));
+}
+
+void RestHandler::watch_group(http::ExchangePtr exchange, GroupId group,
+                              service::WatchRequest request) {
   // The exchange owns the stream, which owns the watch. So the exchange exists whenever this runs.
   Task wake = [stream = &*exchange] { stream->resume(); };
   service_.watch(
-      *group, std::move(request), std::move(wake),
+      group, std::move(request), std::move(wake),
       [this, exchange = std::move(exchange)](service::Reply<service::WatchAnswer> reply) mutable {
         if (exchange->is_abandoned()) return;
         add_position(*exchange, reply.position);
@@ -166,11 +175,8 @@ void RestHandler::watch(http::ExchangePtr exchange, const api::Route& route,
           MR_COVERAGE("watch refused: history gone");
           fill_problem(*exchange, api::history_compacted());
         } else {
-          http::Response& response = exchange->response;
-          response.content_type = "text/event-stream";
-          response.headers.append("Cache-Control: no-store\r\n");
-          response.stream =
-              std::make_unique<WatchStream>(std::move(watch), exchange->budget(), last_event_);
+          send_events(exchange->response, std::make_unique<WatchStream>(
+                                              std::move(watch), exchange->budget(), last_event_));
         }
         exchange->finish();
       });

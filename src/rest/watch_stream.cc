@@ -9,13 +9,16 @@
 namespace multiraft::rest {
 namespace {
 
-/// Tells the client to reconnect, starting after the last event it has received.
-constexpr std::string_view kLaggingEvent = "event: lagging\ndata: {}\n\n";
-
 /// Larger events are copied for each client; sending them takes longer than copying.
 constexpr size_t kKeptEventBytesMax = 64 * limits::kKiB;
 
 }  // namespace
+
+void send_events(http::Response& response, std::unique_ptr<http::BodyStream> events) {
+  response.content_type = "text/event-stream";
+  response.headers.append("Cache-Control: no-store\r\n");
+  response.stream = std::move(events);
+}
 
 const http::BodyPiece* LastEvent::find_or_make(const service::Watch::Batch& batch,
                                                const std::shared_ptr<MemoryBudget>& budget) {
@@ -54,7 +57,7 @@ http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
   if (batch.progress) {
     // Without an id the client keeps its old position.
     if (batch.through) text.append("id: ").append(to_string(*batch.through)).append("\n");
-    text += "event: progress\ndata: {}\n\n";
+    text += kProgressEvent;
   }
   std::shared_ptr<const MemoryCharge> charge;
   if (text.size() >= kChargedBytesMin) {

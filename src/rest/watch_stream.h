@@ -7,9 +7,17 @@
 
 #include "base/memory_budget.h"
 #include "http/body_stream.h"
+#include "http/message.h"
 #include "service/watch/watch.h"
 
 namespace multiraft::rest {
+
+/// Tells the client to reconnect, starting after the last event it has received.
+inline constexpr std::string_view kLaggingEvent = "event: lagging\ndata: {}\n\n";
+inline constexpr std::string_view kProgressEvent = "event: progress\ndata: {}\n\n";
+
+/// Makes `events` the body of the response.
+void send_events(http::Response& response, std::unique_ptr<http::BodyStream> events);
 
 /// Keeps the text of the last event. Thousands of clients may watch the same key: the text is made
 /// once, and all share its memory. One per worker, used on its thread.

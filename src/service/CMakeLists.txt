@@ -5,7 +5,7 @@ mr_module(service
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
   SOURCES cold_reads.cc event_watch.cc group_backup.cc group_finder.cc group_metrics.cc health.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
-          node_service.cc read_slices.cc redirect_order.cc registry_ranges.cc
+          node_service.cc node_watches.cc read_slices.cc redirect_order.cc registry_ranges.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc
   DEPS mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 

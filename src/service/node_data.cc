@@ -52,18 +52,6 @@ std::shared_ptr<const kv::KvReader> reader_of(const host::ReadPermit& permit) {
   return static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader();
 }
 
-/// False if the range does not contain the keys to be watched. Otherwise makes the watch end when
-/// the range loses some of these keys.
-bool follow_borders(std::shared_ptr<const kv::KvReader> reader, WatchRequest& request) {
-  const kv::RangeDescriptor range = reader->descriptor();
-  const bool owned = request.prefix ? range.owns(request.key, kv::prefix_end(request.key))
-                                    : range.owns(request.key);
-  request.is_whole = [reader = std::move(reader), version = range.version] {
-    return reader->descriptor().version == version;
-  };
-  return owned;
-}
-
 Error range_too_large(GroupId range) {
   Error error{StatusCode::kOverloaded,
               "the range accepts no more data until it is split: GET /v1/ranges/" +
@@ -395,27 +383,6 @@ void NodeService::read_transaction(GroupId group, SharedBytes command,
     return read;
   };
   read_state(group, Consistency::kLinearizable, true, std::move(fetch), std::move(done));
-}
-
-void NodeService::watch(GroupId group, WatchRequest request, Task wake,
-                        Callback<void(Reply<WatchAnswer>)> done) {
-  // Any member can serve a watch: what it has not applied yet will come later.
-  const ReadOptions options(Consistency::kLocal);
-  permit(group, options,
-         [this, group, options, request = std::move(request), wake = std::move(wake),
-          done = std::move(done)](const host::ReadPermit& permit) mutable {
-           if (!permit.status) return refuse_read(group, options, permit, std::move(done));
-           if (is_range_group(group) && !follow_borders(reader_of(permit), request)) {
-             return answer<WatchAnswer>({}, Status(StatusCode::kConflict, ""), std::move(done));
-           }
-           on(executor_, [this, position = position_of(group, permit), request = std::move(request),
-                          feed = context_.watch_feed->open(group, revision_of(group, permit)),
-                          wake = std::move(wake), done = std::move(done)]() mutable {
-             WatchAnswer answer{Watch::start(std::move(feed), std::move(request), executor_,
-                                             *context_.clock, std::move(wake))};
-             done({std::move(answer), position});
-           });
-         });
 }
 
 }  // namespace multiraft::service

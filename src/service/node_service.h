@@ -89,6 +89,7 @@ class NodeService final : public Service {
  private:
   using ReadValue = Result<std::optional<kv::KvValue>>;
   using ReadDone = Callback<void(Reply<ReadAnswer>)>;
+  using WatchDone = Callback<void(Reply<WatchAnswer>)>;
   using PermitDone = Callback<void(host::ReadPermit)>;
   /// Reads from a group's state. Called again with kAny if the data was not in memory.
   template <class T>
@@ -118,6 +119,9 @@ class NodeService final : public Service {
   /// Any thread. Does nothing for explicit groups.
   void count_read(GroupId group, std::string_view key, size_t bytes) const;
   void answer_read(const Position& position, ReadValue value, ReadDone done);
+  /// On the thread of the group's worker.
+  void start_watch(GroupId group, const host::ReadPermit& permit, WatchRequest request, Task wake,
+                   WatchDone done);
   /// The explicit groups of a node.
   struct NodeGroups {
     std::set<GroupId> all;

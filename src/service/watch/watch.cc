@@ -4,8 +4,14 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "kv/kv_engine.h"
 
 namespace multiraft::service {
+
+std::string WatchRequest::keys_end() const {
+  if (end) return *end;
+  return prefix ? kv::prefix_end(key) : key + '\0';
+}
 
 Watch::Watch(std::shared_ptr<GroupFeed> feed, WatchRequest request, env::Executor& executor,
              env::Clock& clock, Task wake)
@@ -48,6 +54,7 @@ void Watch::arm_progress() {
 }
 
 bool Watch::matches(std::string_view key) const {
+  if (request_.end) return key >= request_.key && (request_.end->empty() || key < *request_.end);
   return request_.prefix ? key.substr(0, request_.key.size()) == request_.key : key == request_.key;
 }
 
@@ -114,7 +121,16 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
     if (batch.changes.size() > changes_before) batch.owners.push_back(slice->owner);
   }
   busy_ = !batch.changes.empty();
+  if (request_.confirm && busy_) {
+    batch.progress = true;
+    batch.through = after_;
+  }
   if (full) return State::kOpen;
+  if (request_.split_at) {
+    batch.progress = true;
+    batch.through = request_.split_at;
+    return State::kLagging;
+  }
   after_ = std::max(after_, end.applied);
   if (closed) return State::kGone;
   if (std::exchange(progress_due_, false)) {

@@ -21,6 +21,15 @@ struct WatchRequest {
   std::optional<kv::Revision> from;
   /// For ranges: returns false when the range has lost some of its keys. Null: always true.
   std::function<bool()> is_whole = nullptr;
+  /// If set, the keys are those in [key, end). Empty: the end of the keyspace.
+  std::optional<std::string> end = {};
+  bool confirm = false;  ///< Each batch of changes comes with a sign of life.
+  /// The keys have left the group by a split at this revision. The watch delivers their earlier
+  /// changes, reports this revision as its progress, and ends.
+  std::optional<kv::Revision> split_at = {};
+
+  /// The first key after the watched ones; empty if there is none.
+  std::string keys_end() const;
 };
 
 /// Reads the group's history at the speed of its client and stores nothing itself, so that slow
