@@ -7,18 +7,19 @@ import json
 
 @dataclasses.dataclass
 class Event:
-    id: int
+    id: int | str  # Text for a watch of several ranges.
     kind: str
     data: dict
 
 
 class Events:
-    """One connection. Iterate over it, or take() the next change."""
+    """One connection. Iterate over it, or take() the next change. Without a group: the keyspace."""
 
     def __init__(self, node, query="", group=1, last_event_id=None, timeout=20):
         self.connection = http.client.HTTPConnection("127.0.0.1", node.api_port, timeout=timeout)
         headers = {} if last_event_id is None else {"Last-Event-ID": str(last_event_id)}
-        self.connection.request("GET", f"/v1/groups/{group}/watch{query}", headers=headers)
+        path = "/v1/watch" if group is None else f"/v1/groups/{group}/watch"
+        self.connection.request("GET", path + query, headers=headers)
         self.response = self.connection.getresponse()
         self.status = self.response.status
         self.last_id = last_event_id
@@ -32,7 +33,8 @@ class Events:
                 if name:
                     fields[name] = value
                     continue
-                self.last_id = int(fields.get("id", self.last_id or 0))
+                text = fields.get("id", str(self.last_id or 0))
+                self.last_id = int(text) if text.isdigit() else text
                 yield Event(self.last_id, fields["event"], json.loads(fields["data"]))
                 fields = {}
         except (OSError, http.client.HTTPException):

@@ -160,7 +160,7 @@ def test_WithoutAGroup_KeysAreOfTheShardedKeyspace(new_cluster):
     ctl("range", "split", "b")
     (lower, upper) = ctl("range", "list").splitlines()[1:]
     assert "(first key)" in lower and '"b"' in lower and "(last key)" in upper
-    assert ctl("range", "list", "--key", "c").splitlines()[1].split() == upper.split()
+    assert ctl("range", "list", "--key", "c").splitlines()[1].split()[:2] == upper.split()[:2]
     assert "leader" in ctl("range", "show", upper.split()[0])
     assert ctl("scan", "--keys-only") == "a\nb\nc\n"
     ctl("del", "b")

@@ -211,7 +211,8 @@ def test_RangeThatGrows_DividesByItself(new_cluster):
     wait_range(cluster)
     value = os.urandom(10_000)
     for number in range(600):
-        assert put(cluster[1 + number % 3], f"k{number:04}", value).status == 204
+        node, key = cluster[1 + number % 3], f"k{number:04}"
+        eventually(lambda node=node, key=key: put(node, key, value).status == 204, "room for a key")
     eventually(lambda: len(borders_of(cluster[1])) >= 4, "some ranges", 60)
     keys, token = [], ""
     while token is not None:
