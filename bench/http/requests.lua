@@ -1,7 +1,7 @@
 -- wrk script: writes or reads random keys of one of the two systems under comparison.
--- Arguments behind `--`: SYSTEM (multiraft|etcd|plain) OPERATION (put|get|fill) KEYS VALUE_BYTES
--- or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the ports in
--- the environment's PORTS, "9090,9091", in turn.
+-- Arguments behind `--`: SYSTEM (multiraft|keyspace|etcd|plain) OPERATION (put|get|fill) KEYS
+-- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
+-- ports in the environment's PORTS, "9090,9091", in turn.
 
 local alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
@@ -32,6 +32,10 @@ local function request_for(system, operation, key, value)
     end
     local body = '{"key":"' .. base64(key) .. '","value":"' .. base64(value) .. '"}'
     return wrk.format("POST", "/v3/kv/put", json, body)
+  end
+  if system == "keyspace" then
+    if operation == "get" then return wrk.format("GET", "/v1/kv/" .. key) end
+    return wrk.format("PUT", "/v1/kv/" .. key, {}, value)
   end
   if operation == "get" then return wrk.format("GET", "/1/" .. key) end
   return wrk.format("PUT", "/1", json, '{"Key":"' .. key .. '","Value":"' .. value .. '"}')
