@@ -240,21 +240,37 @@ Exit run_watch(Session& session, const Arguments& arguments) {
   add_parameter(target, "prefix", arguments.text("PREFIX"));
   const std::optional<uint64_t> from = parse_number(arguments.text("from-index"));
   if (arguments.has("from-index") && !from) return session.refuse_usage("--from-index is a number");
+  if (from) add_parameter(target, "from_index", std::to_string(*from));
   WatchPosition position(from);
+  std::string merged_id;  // Replaces `position` once the keys are in several ranges.
+  bool has_begun = false;
   for (;;) {
     client::Request request;
     request.target = target;
-    if (const auto after = position.resume()) {
+    if (!merged_id.empty()) {
+      request.fields.push_back({"Last-Event-ID", merged_id});
+    } else if (const auto after = position.resume(); after && has_begun) {
       request.fields.push_back({"Last-Event-ID", std::to_string(*after)});
     }
+    std::vector<ServerEvent> unconfirmed;  // They come again if the stream breaks.
     EventStream events([&](const ServerEvent& event) {
-      if (position.take(event)) print_event(session, event);
+      has_begun = true;
+      if (event.id.empty() && (event.name == "put" || event.name == "delete")) {
+        unconfirmed.push_back(event);
+      } else if (!event.id.empty() && !parse_number(event.id)) {
+        for (const ServerEvent& change : std::exchange(unconfirmed, {}))
+          print_event(session, change);
+        merged_id = event.id;
+      } else if (position.take(event)) {
+        print_event(session, event);
+      }
     });
     auto response = session.client().call(std::move(request), [&](std::string_view bytes) {
       events.feed(bytes);
       return true;
     });
-    const bool broke = response ? response->status / 100 == 2 : position.is_known();
+    const bool broke =
+        response ? response->status / 100 == 2 : position.is_known() || !merged_id.empty();
     if (!broke) return session.judge(std::move(response)).exit;
     // Only with chunks can the end of a stream be distinguished from a broken connection.
     if (response && response->field("Transfer-Encoding") == "chunked") position.end_in_order();

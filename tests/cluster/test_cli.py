@@ -134,6 +134,24 @@ def test_Watch_PrintsChanges(ctl, cluster, tmp_path):
             watch.wait()
 
 
+def test_Watch_ContinuesAcrossASplit(new_cluster, tmp_path):
+    node = new_cluster().add(1).start().wait_ready()
+    eventually(lambda: node.request("PUT", "/v1/kv/a", b"v").status == 204, "the first key")
+    command = [BIN / "multiraftctl", "--endpoints", node.url, "watch"]
+    path = tmp_path / "out"
+    with open(path, "wb") as out:
+        watch = subprocess.Popen(command, stdout=out)
+    try:
+        eventually(lambda: node.request("PUT", "/v1/kv/a", b"v") and path.read_text(), "a change")
+        assert node.request("POST", "/v1/ranges/split", {"keys": ["m"]}, timeout=30).status == 200
+        for key in "bz":
+            eventually(lambda k=key: node.request("PUT", f"/v1/kv/{k}", b"v").status == 204, "put")
+            eventually(lambda k=key: f"put\t{k}\tv\n" in path.read_text(), "its change")
+    finally:
+        watch.kill()
+        watch.wait()
+
+
 def test_Group_IsCreatedAndListed(new_cluster):
     node = new_cluster().add(1).start().wait_ready()
 
