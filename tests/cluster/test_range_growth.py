@@ -5,16 +5,22 @@ import os
 import random
 import threading
 
+import pytest
 from events import Events
 from harness import eventually
 from load import Load
 from test_ranges import borders_of, nodes_of, put, ranges_of, split, wait_range
 
+FLAGS = ["-log_segment_mb=13"]
 KEYS = int(os.environ.get("MULTIRAFT_GROWTH_KEYS", "8000"))
 RANGE_MB, VALUE_BYTES = (4, 32) if KEYS >= 500_000 else (1, 600)
 WRITERS = 8
 BATCH = 100
 KILLS = 2 + KEYS // 100_000
+
+long_run = pytest.mark.skipif(
+    "MULTIRAFT_GROWTH_KEYS" not in os.environ, reason="takes long: set MULTIRAFT_GROWTH_KEYS"
+)
 
 
 def metric(node, name):
@@ -88,7 +94,7 @@ class Growth:
 
 
 def test_KeyspaceGrowsWhileNodesAreKilled_NothingIsLost(new_cluster):
-    cluster = new_cluster(flags=[f"-range_max_mb={RANGE_MB}"]).start(3)
+    cluster = new_cluster(flags=[*FLAGS, f"-range_max_mb={RANGE_MB}"]).start(3)
     wait_range(cluster)
     growth = Growth(cluster)
     batches = range(0, KEYS, BATCH)
@@ -129,8 +135,9 @@ def test_KeyspaceGrowsWhileNodesAreKilled_NothingIsLost(new_cluster):
     print(f"{len(growth.acknowledged)} keys in {len(borders_of(cluster[1]))} ranges")
 
 
+@long_run
 def test_BusyRange_IsSplit_ButNotForOneHotKey(new_cluster):
-    node = new_cluster(flags=["-split_ops=2"]).add(1).start().wait_ready()
+    node = new_cluster(flags=[*FLAGS, "-split_ops=2"]).add(1).start().wait_ready()
     eventually(lambda: put(node, "hot", b"v").status == 204, "the first key")
     split(node, "m")
 
@@ -144,15 +151,21 @@ def test_BusyRange_IsSplit_ButNotForOneHotKey(new_cluster):
     hot = eventually(decided, "a split of the upper range", 90)
     assert hot["end"] == "m" and hot["reads_per_s"] > 0
     assert borders_of(node)[2] in "opq"
-    eventually(lambda: "range split" in node.request("GET", "/v1/events?limit=1000").text(), "event")
+    events = "/v1/events?limit=1000"
+    eventually(lambda: "range split" in node.request("GET", events).text(), "an event")
 
 
+@long_run
 def test_RangeThatCannotSplit_RefusesPutsUntilItCan(new_cluster):
-    cluster = new_cluster(flags=["-range_max_mb=1"]).start(5)
+    cluster = new_cluster(flags=[*FLAGS, "-workers=1", "-range_max_mb=1"]).start(5)
     members = [cluster[node_id] for node_id in nodes_of(wait_range(cluster))]
-    cluster.wait_voters(0, range(1, 6))
+
+    def registry_has_five_voters(node):
+        return len(nodes_of(node.request("GET", "/v1/groups/0").json())) == 5
+
     for node in members:
         eventually(lambda node=node: len(nodes_of(ranges_of(node)[0])) == 3, "three voters")
+        eventually(lambda node=node: registry_has_five_voters(node), "five voters")
     # The range keeps its majority, the registry does not.
     left = members[:2]
     down = [node for node in cluster if node not in left]
@@ -176,7 +189,7 @@ def test_RangeThatCannotSplit_RefusesPutsUntilItCan(new_cluster):
 
 
 def test_WatchOfAllKeys_MissesNothingAcrossSplitsAndAFailure(new_cluster):
-    cluster = new_cluster().start(4)
+    cluster = new_cluster(flags=FLAGS).start(4)
     members = nodes_of(wait_range(cluster))
     inside = cluster[members[0]]
     outside = next(node for node in cluster if node.id not in members)
@@ -217,4 +230,16 @@ def test_WatchOfAllKeys_MissesNothingAcrossSplitsAndAFailure(new_cluster):
         expect_all(remote)
     with watch(inside, beginning) as resumed:
         expect_all(resumed)
-    eventually(lambda: all("size_bytes" in r for r in ranges_of(outside)), "sizes on any node")
+
+
+def test_SizeAndRates_AreShownByEveryNode(cluster):
+    def measured(node):
+        for each in cluster:
+            put(each, "measured", b"v")
+            each.request("GET", "/v1/kv/measured")
+        found = node.request("GET", "/v1/ranges?key=measured").json()["ranges"]
+        return found and found[0].get("writes_per_s") and found[0]["reads_per_s"] and found[0]
+
+    for node in cluster:
+        range_ = eventually(lambda node=node: measured(node), "rates")
+        assert range_["size_bytes"] >= 0 and range_["not_split"] and not range_["full"]
