@@ -66,7 +66,8 @@ def test_Watch_ThatBreaksWithinAnIndex_PrintsEveryChangeOnce():
         answer(410),
     )
     assert done.stdout.splitlines() == [f"put\t{key}\tv" for key in "abcdef"]
-    assert [int(r.headers["Last-Event-ID"]) for r in requests] == [3, 6, 6, 6, 7, 8, 9]
+    assert "from_index=3" in requests[0].path
+    assert [int(r.headers["Last-Event-ID"]) for r in requests[1:]] == [6, 6, 6, 7, 8, 9]
     assert done.returncode == FAILURE
 
 
