@@ -97,7 +97,8 @@ RangeReport Planner::State::explain_range(RangeIndex index) {
     }
   }
   if (!waiting_.empty()) report.reasons.push_back(waiting_);
-  report.reasons.push_back(explain_balance(round, index));
+  report.reasons.push_back(options_.essentials_only ? std::string(obstacle_text(Obstacle::kOff))
+                                                    : explain_balance(round, index));
   return report;
 }
 
@@ -114,6 +115,7 @@ Summary Planner::State::summary() const {
   summary.imbalance = excess(data);
   summary.leader_imbalance = excess(load);
   summary.unfit_ranges = unmet_.size() + spreadable_.size();
+  summary.unmet_ranges = unmet_.size();
   summary.moves = model_.moves();
   const std::vector<const Labels*> labels = model_.lasting_labels();
   for (const Rule& rule : model_.rules().all()) {

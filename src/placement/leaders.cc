@@ -116,6 +116,7 @@ void balance_leaders(Round& round) {
       const RangeState& range = model.ranges()[index];
       if (range.leader != model.nodes()[giver].facts.id || !may_transfer(round, index)) continue;
       if (!has_rested(round, range)) continue;
+      if (round.now_ms() - range.changed_ms < round.options().split_pause_ms) continue;
       const Replica* next = next_leader(model, range);
       if (next == nullptr) continue;
       if (is_preferred(model, range, *range.replica_on(range.leader)) &&

@@ -368,8 +368,11 @@ RangeIndex Model::put_range(const Range& told) {
   }
   const auto planned = planned_.find(index);
   if (planned != planned_.end()) {
+    const bool is_divided = moves_borders && planned->second.kind == ActionKind::kDivide;
     // This is old information from before the action was planned.
-    if (planned->second.members == told.members) return moves_borders ? index : kNowhere;
+    if (!is_divided && planned->second.members == told.members) {
+      return moves_borders ? index : kNowhere;
+    }
     planned_.erase(planned);
   }
   if (!is_new && members_of(range) == told.members) return moves_borders ? index : kNowhere;

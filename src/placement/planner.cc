@@ -22,6 +22,8 @@ constexpr size_t kDivisionsMax = 4;
 constexpr uint64_t kFactsMs = 20'000;
 /// If a replica did not become ready on a node, that node is avoided for this long.
 constexpr uint64_t kAvoidMs = 1'800'000;
+/// The move of a very large range is not stuck unless it is slower than this.
+constexpr uint64_t kSlowestBytesPerMs = 1'000;
 
 }  // namespace
 
@@ -101,11 +103,18 @@ std::vector<Action> Planner::State::plan(uint64_t now_ms) {
   for (size_t i = 0; i < kChecksMax && unchecked_.size() > 0; ++i) check(unchecked_.take(model_));
   waiting_ = why_waiting();
   is_done_ = false;
-  if (!waiting_.empty()) return {};
+  if (!waiting_.empty()) {
+    // Keeps the summary true: operators may repair ranges themselves.
+    for (size_t left = std::min(unmet_.size(), kChecksMax); left > 0; --left) {
+      check(unmet_.take(model_));
+    }
+    return {};
+  }
 
   Round round = this->round();
   give_up_stuck_moves(round);
   const bool repairs_wait = repair(round, unmet_);
+  if (options_.essentials_only) return round.take_actions();
   const bool spreads_wait = repair(round, spreadable_);
   divide(round);
   relieve_full_disks(round);
@@ -135,14 +144,19 @@ void Planner::State::give_up_stuck_moves(Round& round) {
     }
     const bool is_dead = model_.nodes()[coming->node].standing.presence == Presence::kDead;
     const uint64_t since_ms = std::max(range.busy_ms, started_ms_);
-    if (!is_dead && round.now_ms() - since_ms < options_.stuck_after_ms) continue;
+    const uint64_t limit_ms =
+        std::max(options_.stuck_after_ms, range.size_bytes / kSlowestBytesPerMs);
+    const bool leaves = model_.nodes()[coming->node].facts.leaving;
+    if (!is_dead && !leaves && round.now_ms() - since_ms < limit_ms) continue;
     Action cancel;
     cancel.kind = ActionKind::kCancelMove;
     cancel.range = range.id;
     cancel.from = leaving == nullptr ? NodeId{} : leaving->member.node;
     cancel.to = coming->member.node;
     cancel.role = coming->member.role;
-    cancel.reason = is_dead ? Reason::kDeadNode : Reason::kNoProgress;
+    cancel.reason = is_dead  ? Reason::kDeadNode
+                    : leaves ? Reason::kLeavingNode
+                             : Reason::kNoProgress;
     range.avoided = cancel.to;
     range.avoided_until_ms = round.now_ms() + kAvoidMs;
     round.begin(cancel);

@@ -41,6 +41,7 @@ struct Summary {
   double imbalance = 0;            ///< How far the fullest node exceeds the mean, as a fraction.
   double leader_imbalance = 0;     ///< The same for the load of leaders.
   uint64_t unfit_ranges = 0;       ///< Ranges that do not meet their rule perfectly.
+  uint64_t unmet_ranges = 0;       ///< Those of them that break a requirement of the rule.
   uint32_t moves = 0;              ///< Replicas that are being moved.
   std::vector<std::string> unmet;  ///< "rule fast: needs 3 nodes with disk=ssd, there are 2".
 };

@@ -21,6 +21,7 @@ class Repair {
 
   Step next() const {
     if (fit_.is_perfect()) return {};
+    if (round_.options().essentials_only && !is_essential()) return {{}, Obstacle::kOff};
     if (!has_majority(model_, range_)) return {{}, Obstacle::kNoMajority};
     if (range_.replicas.size() > wanted_.all()) return remove();
     if (range_.replicas.size() < wanted_.all()) return add();
@@ -36,6 +37,12 @@ class Repair {
   const NodeState& node_of(const Replica& replica) const { return model_.nodes()[replica.node]; }
   bool is_silent(const Replica& replica) const { return node_of(replica).standing.is_silent; }
   bool is_voter(const Replica& replica) const { return replica.member.role == Role::kVoter; }
+
+  bool is_essential() const {
+    return range_.replicas.size() < wanted_.all() ||
+           std::any_of(range_.replicas.begin(), range_.replicas.end(),
+                       [&](const Replica& replica) { return node_of(replica).facts.leaving; });
+  }
 
   uint32_t voters() const {
     return static_cast<uint32_t>(std::count_if(range_.replicas.begin(), range_.replicas.end(),
@@ -87,7 +94,7 @@ class Repair {
 
   Step add() const {
     const Role role = voters() < wanted_.voters ? Role::kVoter : Role::kLearner;
-    const auto choice = Vacancy(model_, range_, role).best(round_);
+    const auto choice = Vacancy(model_, range_, role).best_in_need(round_);
     if (!choice) return {{}, Obstacle::kNoNode};
     if (choice->waits || !may_copy()) return {{}, Obstacle::kNodesReceive};
     Action add = action(ActionKind::kAddReplica, Reason::kMissingReplica);
@@ -107,7 +114,8 @@ class Repair {
     Vacancy::Choice best;
     for (const Replica& replica : range_.replicas) {
       if (node_of(replica).standing.presence != presence) continue;
-      const auto choice = Vacancy(model_, range_, replica.member.role, &replica).best(round_);
+      Vacancy vacancy(model_, range_, replica.member.role, &replica);
+      const auto choice = can_wait ? vacancy.best(round_) : vacancy.best_in_need(round_);
       if (!choice || choice->fit >= fit_) continue;
       if (from != nullptr && std::tie(best.fit, best.waits, best.score) <=
                                  std::tie(choice->fit, choice->waits, choice->score)) {
@@ -173,6 +181,8 @@ std::string_view obstacle_text(Obstacle obstacle) {
       return "a change of its replicas or its leader is under way";
     case Obstacle::kNotAsked:
       return "explicit groups are left to their users";
+    case Obstacle::kOff:
+      return "placement is off";
     case Obstacle::kNoMajority:
       return "most of its voters are silent";
     case Obstacle::kNoNode:

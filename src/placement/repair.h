@@ -13,6 +13,7 @@ enum class Obstacle : uint8_t {
   kNone,
   kUnderWay,      ///< An operation is already in progress.
   kNotAsked,      ///< An explicit group: left to its users.
+  kOff,           ///< See Options::essentials_only.
   kNoMajority,    ///< Too many of its voters do not respond.
   kNoNode,        ///< No other node would be better.
   kNodesReceive,  ///< The better nodes must first receive other replicas.

@@ -2,12 +2,14 @@
 
 namespace multiraft::placement {
 
+constexpr uint64_t kSecondMs = 1'000;
 constexpr uint64_t kMinuteMs = 60'000;
 
 bool Round::may_receive(NodeIndex index) const {
   const NodeState& node = model_.nodes()[index];
   const bool is_new_minute = now_ms() - node.history.minute_began_ms >= kMinuteMs;
   return node.incoming < options_.incoming_per_node &&
+         node.history.received_by_ms < now_ms() + kSecondMs &&
          (is_new_minute || node.history.arrivals < options_.incoming_per_minute);
 }
 
@@ -25,6 +27,11 @@ void Round::begin(Action action) {
       history.arrivals = 0;
     }
     ++history.arrivals;
+    if (options_.incoming_bytes_per_s != 0) {
+      const uint64_t bytes = model_.ranges()[model_.find_range(action.range)].size_bytes;
+      history.received_by_ms = std::max(history.received_by_ms, now_ms()) +
+                               bytes * kSecondMs / options_.incoming_bytes_per_s;
+    }
   }
   if (action.kind == ActionKind::kTransferLeader) {
     // While transferring leaderships helps, its replicas can stay.

@@ -9,6 +9,9 @@
 namespace multiraft::placement {
 namespace {
 
+/// All labels of a node together are not longer.
+constexpr size_t kLabelBytesMax = 256;
+
 Status invalid(const Rule& rule, const std::string& what) {
   return {StatusCode::kInvalidArgument, "rule \"" + rule.id + "\": " + what};
 }
@@ -28,6 +31,9 @@ Status validate_constraints(const Rule& rule, const std::vector<Constraint>& con
     return invalid(rule, name + " has more than " + std::to_string(Rule::kConstraintsMax));
   }
   for (const Constraint& constraint : constraints) {
+    if (constraint.label.size() + constraint.value.size() > kLabelBytesMax) {
+      return invalid(rule, name + " has a label that is too long");
+    }
     // A rule that was decoded from bytes may contain text that parse() would not accept.
     const Result<Constraint> again = Constraint::parse(constraint.to_string());
     if (!again || *again != constraint) {
@@ -102,6 +108,7 @@ Status validate(const Rule& rule) {
   }
   for (auto level = rule.spread.begin(); level != rule.spread.end(); ++level) {
     if (level->empty()) return invalid(rule, "spread has an empty label");
+    if (level->size() > kLabelBytesMax) return invalid(rule, "spread has a label that is too long");
     if (std::find(rule.spread.begin(), level, *level) != level) {
       return invalid(rule, "spread has \"" + *level + "\" twice");
     }

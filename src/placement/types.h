@@ -116,6 +116,8 @@ struct Action {
 
 struct Options {
   bool paused = false;  ///< Plans nothing.
+  /// Only adds missing replicas and empties nodes that leave the cluster.
+  bool essentials_only = false;
   /// Plans even if more than a third of the nodes are silent.
   bool force = false;
   /// Also replace replicas of explicit groups on dead nodes, and balance their leaders. Otherwise
@@ -127,10 +129,12 @@ struct Options {
   /// A new replica stays at least this long, unless its rule or its node requires a move.
   uint64_t move_pause_ms = 3'600'000;
   uint64_t leader_pause_ms = 300'000;  ///< Between two transfers of the leadership of a range.
+  uint64_t split_pause_ms = 10'000;    ///< After a split, until the load of its parts is believed.
   uint64_t stuck_after_ms = 600'000;   ///< If a new replica takes longer, it is dropped.
   uint32_t incoming_per_node = 2;      ///< Replicas that a node receives at a time.
   uint32_t outgoing_per_node = 4;      ///< Replicas that a leader's node sends at a time.
   uint32_t incoming_per_minute = 60;   ///< Replicas that a node receives per minute.
+  uint64_t incoming_bytes_per_s = 0;   ///< Data that a node receives, on average. 0: no limit.
   uint32_t moves_max = 256;            ///< Moves in progress in the cluster.
   uint32_t leader_transfers_max = 8;   ///< Transfers in progress in the cluster.
   uint64_t split_ops_per_s = 10'000;   ///< Load at which a range is split. 0: never.

@@ -71,10 +71,14 @@ bool Vacancy::shares_isolated_place(const Site& site) const {
 
 std::optional<Fit> Vacancy::fit_with(NodeIndex index) {
   const NodeState& node = model_.nodes()[index];
-  if (!node.facts.id || node.standing.replicas != Refusal::kNone) return {};
+  const bool is_forgiven = forgives_ && node.standing.replicas == Refusal::kReturned &&
+                           !node.facts.draining && !node.facts.disk_low;
+  if (!node.facts.id || (node.standing.replicas != Refusal::kNone && !is_forgiven)) return {};
   const Site& site = node.sites[range_.rule];
   if (!site.admitted || range_.replica_on(node.facts.id) != nullptr) return {};
-  if (range_.avoided == node.facts.id && model_.now_ms() < range_.avoided_until_ms) return {};
+  const bool is_avoided =
+      range_.avoided == node.facts.id && model_.now_ms() < range_.avoided_until_ms;
+  if (is_avoided && !forgives_) return {};
   if (shares_isolated_place(site) || !node.has_room(model_.weight(range_))) return {};
   seats_.back().site = &site;
   return fit(wanted_, seats_);
@@ -91,6 +95,12 @@ std::optional<Vacancy::Choice> Vacancy::best(const Round& round) {
     if (!best || rank(choice) < rank(*best)) best = choice;
   }
   return best;
+}
+
+std::optional<Vacancy::Choice> Vacancy::best_in_need(const Round& round) {
+  if (std::optional<Choice> choice = best(round)) return choice;
+  forgives_ = true;
+  return best(round);
 }
 
 }  // namespace multiraft::placement

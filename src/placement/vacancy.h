@@ -35,6 +35,9 @@ class Vacancy {
   };
   /// The node with the best fit; among equal ones, one that can take it now, then the emptiest.
   std::optional<Choice> best(const Round& round);
+  /// The same, but if there is no such node, also considers those that have failed recently: a
+  /// replica there is better than none.
+  std::optional<Choice> best_in_need(const Round& round);
 
  private:
   bool shares_isolated_place(const Site& site) const;
@@ -43,6 +46,7 @@ class Vacancy {
   const RangeState& range_;
   Headcount wanted_;
   std::vector<Seat> seats_;  ///< The last one is the free place.
+  bool forgives_ = false;    ///< Recent failures do not exclude a node.
 };
 
 }  // namespace multiraft::placement
