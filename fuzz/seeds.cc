@@ -442,11 +442,20 @@ void meta_seeds() {
                                              cluster::IdentityProbe{},
                                              cluster::MembersQuery{},
                                              cluster::RegistryQuery{},
+                                             cluster::LoadQuery{GroupId(5), {"problem"}},
+                                             cluster::BorderOrder{GroupId(5), "m"},
                                              cluster::ReplicasQuery{GroupId(5)}};
   for (const cluster::AdminRequest& question : questions) {
     put(kCorpus, "admin_" + std::to_string(question.index()), 2, cluster::encode(question).view());
   }
   put(kCorpus, "verdict", 3, cluster::encode(cluster::MembershipStatus::kRemoved).view());
+  cluster::NodeLoad load;
+  load.labels = "zone=a";
+  load.ranges.resize(1);
+  put(kCorpus, "node_load", 9, cluster::encode(load).view());
+  cluster::PlacementStatus placement;
+  placement.nodes.resize(1);
+  put(kCorpus, "placement", 10, cluster::encode(placement).view());
   put(kCorpus, "uuid", 4, cluster::encode(StateDirId{1, 2}).view());
   put(kCorpus, "leader_known", 5, cluster::encode_leader_known(true).view());
   registry::RegistryOutcome outcome;

@@ -38,7 +38,7 @@ void outcome(fuzz::Input& input) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   fuzz::Input input(fuzz::view_of(data, size));
-  const uint8_t kind = input.u8() % 9;
+  const uint8_t kind = input.u8() % 11;
   if (kind == 6) {
     outcome(input);
     return 0;
@@ -51,6 +51,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (kind == 4) expect_same(cluster::decode_uuid(bytes), bytes);
   if (kind == 7) expect_same(cluster::decode_registry_position(bytes), bytes);
   if (kind == 8) expect_same(cluster::decode_range_stats(bytes), bytes);
+  if (kind == 9) expect_same(cluster::decode_node_load(bytes), bytes);
+  if (kind == 10) expect_same(cluster::decode_placement_status(bytes), bytes);
   if (kind == 5) {
     auto known = cluster::decode_leader_known(bytes);
     if (known) MR_ASSERT(cluster::encode_leader_known(*known).view() == bytes);

@@ -2,14 +2,17 @@ mr_module(cluster
   PUBLIC admin_operations.h change_requests.h controller.h group_recovery.h node_context.h
          node_files.h range_stats.h rebuild_plan.h recovery_plan.h replica_reports.h
          range_stats_query.h
+         placement_board.h placement_commands.h placement_messages.h placement_options.h
   SOURCES admin_operations.cc change_requests.cc cluster_agent.cc controller.cc deletion_reporter.cc
           group_recovery.cc rebuild_plan.cc recovery_plan.cc replica_reports.cc
           join.cc leader_hints.cc leadership_drain.cc membership_reconciler.cc messages.cc
           node_context.cc node_files.cc node_search.cc plan.cc quorum_check.cc range_divider.cc
-          range_keeper.cc range_plan.cc registration.cc registry_restore.cc registry_voters.cc
+          range_keeper.cc registration.cc registry_restore.cc registry_voters.cc
           range_stats_query.cc removal_watcher.cc
           replica_reconciler.cc request_server.cc roll_call.cc rollback_guard.cc
-  DEPS mr_host mr_registry mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
+          load_reporter.cc node_survey.cc placement_agent.cc placement_commands.cc
+          placement_messages.cc placer.cc
+  DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 
 # A cluster whose Raft is pretended.
@@ -18,11 +21,11 @@ mr_testing(mr_cluster_testing
   DEPS mr_cluster mr_kv mr_env_sim)
 
 mr_test(cluster_plan_test
-  SOURCES plan_test.cc range_plan_test.cc rebuild_plan_test.cc recovery_plan_test.cc registry_voters_test.cc
+  SOURCES plan_test.cc rebuild_plan_test.cc recovery_plan_test.cc registry_voters_test.cc
   DEPS mr_cluster mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(cluster_test
   SOURCES change_requests_test.cc churn_test.cc controller_test.cc force_registry_test.cc
           group_zero_test.cc leader_hints_test.cc messages_test.cc range_divider_test.cc range_keeper_test.cc
-          registry_restore_test.cc rollback_guard_test.cc trust_test.cc
+          placement_test.cc registry_restore_test.cc rollback_guard_test.cc trust_test.cc
   DEPS mr_cluster_testing)

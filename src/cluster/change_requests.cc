@@ -69,6 +69,8 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
                 judge_removal(request, *removal);
               });
     return;
+  } else if (auto* move = std::get_if<registry::PlaceReplicas>(&request->command)) {
+    move->now_ms = now_ms;
   } else if (auto* deletion = std::get_if<registry::DeleteGroup>(&request->command)) {
     deletion->now_ms = now_ms;
   } else if (auto* drain = std::get_if<registry::DrainNode>(&request->command)) {

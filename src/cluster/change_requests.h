@@ -47,8 +47,8 @@ class ChangeRequests {
   ChangeRequests(NodeContext& context, AdminOperations& leaders)
       : context_(context), leaders_(leaders) {}
 
-  /// Starts CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode or CancelOperation.
-  /// Times and successors are filled in here.
+  /// Starts CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation or a
+  /// command of placement. Times and successors are filled in here.
   void begin(registry::RegistryCommand command, const ChangeOptions& options,
              env::Executor& reply_on, Done done);
   /// Waits for the end of an operation that was started earlier. kNotFound: unknown number.

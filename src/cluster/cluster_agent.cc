@@ -14,13 +14,11 @@ constexpr uint32_t kFounderSerial = 1;
 
 }  // namespace
 
-Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& env,
-                                       state_dir::NodeIdentity& identity,
-                                       const registry::RegistryEngine& registry,
-                                       std::atomic<uint32_t>& serial_floor,
-                                       const RangeStatsTable& range_stats,
-                                       const ControllerOptions& options,
-                                       ControllerListener& listener)
+Controller::ClusterAgent::ClusterAgent(
+    host::NodeHost& host, env::Environment& env, state_dir::NodeIdentity& identity,
+    const registry::RegistryEngine& registry, std::atomic<uint32_t>& serial_floor,
+    const RangeStatsTable& range_stats, PlacementBoard& placement_board,
+    const ControllerOptions& options, ControllerListener& listener)
     : options_(options),
       listener_(listener),
       found_{host.recovered(), identity.state_dir(),
@@ -40,6 +38,7 @@ Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& e
       keeper_(context_, options.registry_voter_patience_ns),
       ranges_(context_, options.has_keyspace),
       divider_(context_),
+      placement_(context_, options.placement, range_stats, placement_board, divider_),
       deletions_(context_, files_, replicas_),
       drain_(context_),
       operations_(context_, options.operation_timeout_ns),
@@ -56,7 +55,7 @@ Controller::ClusterAgent::ClusterAgent(host::NodeHost& host, env::Environment& e
           },
           [this] { follow_new_registry(); }),
       notices_(context_),
-      requests_(context_, addresses_, search_, leader_hints_, departure_, range_stats,
+      requests_(context_, addresses_, search_, leader_hints_, departure_, range_stats, placement_,
                 options.raft_address),
       rollback_guard_(context_, addresses_, files_.facts().boot_count,
                       [this](const Status& why) { listener_.on_state_rollback(why); }) {
@@ -161,6 +160,7 @@ void Controller::ClusterAgent::follow_new_registry() {
     const ReplicaId former = std::exchange(context_.registry_replica, ReplicaId{});
     context_.registry_state = {};
     keeper_.on_registry_leadership(false);
+    placement_.on_registry();
     context_.host.destroy_replica(registry::kRegistryGroup, former, context_.executor,
                                   context_.guard_posted([this](const Status& status) {
                                     if (status) return join();
@@ -192,6 +192,7 @@ void Controller::ClusterAgent::resync() {
           } else if (status.raft.soft_state.role == raft::Role::kLeader) {
             keeper_.enqueue(status.group);
             ranges_.on_leading(status.group);
+            placement_.on_leading(status.group);
             if (is_range_group(status.group)) divider_.on_leading(status.group);
           }
         }
@@ -316,7 +317,8 @@ void Controller::ClusterAgent::registry_changed() {
     if (group == registry::kRegistryGroup || replicas_.hosted(group)) keeper_.enqueue(group);
   });
   replicas_.advance();
-  ranges_.on_registry(*before, *after);
+  ranges_.on_registry();
+  placement_.on_registry();
   divider_.on_registry(*before, *after);
   deletions_.look();
   drain_.on_registry(*after);
@@ -413,6 +415,7 @@ void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& 
     progress_.registry_state_known = true;
     context_.registry_state = state;
     keeper_.on_registry_leadership(state.role == raft::Role::kLeader);
+    placement_.on_registry();
     if (!restore_) {
       registration_.bootstrap();
     } else if (context_.leads_registry()) {
@@ -424,6 +427,7 @@ void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& 
   if (state.role == raft::Role::kLeader) {
     keeper_.enqueue(group);
     ranges_.on_leading(group);
+    placement_.on_leading(group);
     if (is_range_group(group)) divider_.on_leading(group);
   }
   if (state.leader != raft::kNoReplica) operations_.on_leader(group);

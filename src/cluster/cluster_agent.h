@@ -20,6 +20,7 @@
 #include "cluster/node_context.h"
 #include "cluster/node_files.h"
 #include "cluster/node_search.h"
+#include "cluster/placement_agent.h"
 #include "cluster/range_divider.h"
 #include "cluster/range_keeper.h"
 #include "cluster/registration.h"
@@ -35,8 +36,8 @@ class Controller::ClusterAgent {
  public:
   ClusterAgent(host::NodeHost& host, env::Environment& env, state_dir::NodeIdentity& identity,
                const registry::RegistryEngine& registry, std::atomic<uint32_t>& serial_floor,
-               const RangeStatsTable& range_stats, const ControllerOptions& options,
-               ControllerListener& listener);
+               const RangeStatsTable& range_stats, PlacementBoard& placement_board,
+               const ControllerOptions& options, ControllerListener& listener);
 
   /// Compares the identity that the last process saved with the contents of the logs.
   Status check_start() const;
@@ -57,6 +58,7 @@ class Controller::ClusterAgent {
   LeaderHints& leader_hints() { return leader_hints_; }
   RequestServer& requests() { return requests_; }
   RangeDivider& divider() { return divider_; }
+  PlacementAgent& placement() { return placement_; }
 
   void leadership(GroupId group, const raft::SoftState& state);
   void conf_state(GroupId group, const raft::ConfState& state);
@@ -101,6 +103,7 @@ class Controller::ClusterAgent {
   MembershipReconciler keeper_;
   RangeKeeper ranges_;
   RangeDivider divider_;
+  PlacementAgent placement_;
   DeletionReporter deletions_;
   LeadershipDrain drain_;
   AdminOperations operations_;

@@ -22,7 +22,7 @@ Controller::~Controller() { MR_ASSERT_MSG(!live_.load(), "destroyed before it wa
 Status Controller::attach(host::NodeHost& host) {
   MR_ASSERT(!work_);
   work_ = std::make_unique<ClusterAgent>(host, env_, identity_, registry_, serial_floor_,
-                                         range_stats_, options_, listener_);
+                                         range_stats_, placement_board_, options_, listener_);
   if (Status status = work_->check_start(); !status) {
     work_->context().stop();
     work_->close_files();
@@ -176,6 +176,23 @@ void Controller::split_range(GroupId range, std::string key, env::Executor& repl
                               [&reply_on, done = std::move(done)](Status status) mutable {
                                 NodeContext::reply(reply_on, std::move(done), std::move(status));
                               });
+      }));
+}
+
+void Controller::explain_placement(GroupId range, env::Executor& reply_on,
+                                   Callback<void(Result<PlacementStatus>)> done) {
+  auto reply = [&reply_on, done = std::move(done)](Result<PlacementStatus> status) mutable {
+    reply_on.post([done = std::move(done), status = std::move(status)]() mutable {
+      done(std::move(status));
+    });
+  };
+  ClusterAgent* work = live_.load(std::memory_order_acquire);
+  if (!work) {
+    return reply(Status(StatusCode::kUnavailable, "this node is starting or shutting down"));
+  }
+  work->context().executor.post(
+      work->context().guard([work, range, reply = std::move(reply)]() mutable {
+        work->placement().explain(range, std::move(reply));
       }));
 }
 

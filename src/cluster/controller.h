@@ -15,6 +15,8 @@
 #include "base/mutex.h"
 #include "cluster/change_requests.h"
 #include "cluster/group_recovery.h"
+#include "cluster/placement_board.h"
+#include "cluster/placement_options.h"
 #include "cluster/range_stats.h"
 #include "host/node_host.h"
 #include "registry/machine.h"
@@ -40,6 +42,7 @@ struct ControllerOptions {
   /// Whether the cluster has the sharded keyspace beside its groups. Only if all state machines are
   /// those of src/kv; the same on all nodes.
   bool has_keyspace = true;
+  PlacementOptions placement;
   VersionRange versions = kSupportedVersions;
   int64_t heartbeat_ns = 100 * env::kMillisecond;
   int64_t election_ns = 1'000 * env::kMillisecond;
@@ -141,6 +144,11 @@ class Controller final : public host::HostListener {
   uint64_t range_splits() const;
   /// Measurements of the ranges that this node leads. The program has to provide them.
   RangeStatsTable& range_stats() { return range_stats_; }
+  /// Asks the leader of group 0 what placement does and why, also with `range` unless that is 0.
+  /// kUnavailable: there is no such leader, or no sharded keyspace.
+  void explain_placement(GroupId range, env::Executor& reply_on,
+                         Callback<void(Result<PlacementStatus>)> done);
+  PlacementStats placement_stats() const { return placement_board_.read(); }
   /// True if the replica was destroyed on this node, or was on an earlier disk of it. Any thread,
   /// also before attach().
   bool was_destroyed(ReplicaId replica) const { return replica.serial() <= serial_floor_.load(); }
@@ -176,6 +184,7 @@ class Controller final : public host::HostListener {
   ControllerListener& listener_;
   std::atomic<uint32_t> serial_floor_;  ///< See SavedIdentity::serial_floor.
   RangeStatsTable range_stats_;
+  PlacementBoard placement_board_;
   std::unique_ptr<ClusterAgent> work_;
   /// For callbacks on other threads: null before attach() and after stop().
   std::atomic<ClusterAgent*> live_{nullptr};

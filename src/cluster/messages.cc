@@ -74,6 +74,19 @@ struct AdminFields {
   void operator()(RegistryQuery&) {}
   void operator()(ReplicasQuery& m) { io(m.from); }
   void operator()(RangeStatsQuery& m) { io(m.range); }
+  void operator()(LoadQuery& m) {
+    io(m.from);
+    io(m.problems);
+  }
+  void operator()(TransferOrder& m) {
+    io(m.range);
+    io(m.to);
+  }
+  void operator()(BorderOrder& m) {
+    io(m.range);
+    io(m.key);
+  }
+  void operator()(PlacementQuery& m) { io(m.range); }
 };
 
 template <size_t I = 0>

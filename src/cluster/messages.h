@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/placement_messages.h"
 #include "cluster/range_stats.h"
 #include "cluster/replica_reports.h"
 #include "multiraft/bytes.h"
@@ -107,7 +108,8 @@ struct RangeStatsQuery {
 };
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
-                 LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery>;
+                 LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
+                 TransferOrder, BorderOrder, PlacementQuery>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

@@ -31,6 +31,10 @@ std::vector<AdminRequest> admin_requests() {
           MembersQuery{},
           LeaderHint{GroupId(6)},
           RegistryQuery{},
+          LoadQuery{GroupId(5), {"problem"}},
+          TransferOrder{GroupId(5), NodeId(2)},
+          BorderOrder{GroupId(5), "m"},
+          PlacementQuery{GroupId(5)},
           ReplicasQuery{GroupId(5)}};
 }
 
@@ -202,6 +206,40 @@ TEST(Messages, AdminBytes_AreTheDocumentedOnes) {
   EXPECT_EQ(hex(encode(MembershipStatus::kRemoved)), "02");
   EXPECT_EQ(hex(encode_leader_known(true)), "01");
   EXPECT_EQ(hex(encode(StateDirId{1, 2})), "01000000000000000200000000000000");
+}
+
+TEST(Messages, NodeLoad_HasTheDocumentedBytes) {
+  NodeLoad load{{1, 2}, "a=b", 3, 4, 5, 6, true, false, true, {}, GroupId(12)};
+  load.ranges = {{GroupId(7), true, 8, 9, 10, {NodeId(11)}}};
+  EXPECT_EQ(hex(encode(load)),
+            "01"
+            "01000000000000000200000000000000"
+            "03000000613d62"
+            "0300000000000000040000000000000005000000000000000600000000000000"
+            "010001"
+            "01000000070000000000000001"
+            "080000000000000009000000000000000a00000000000000"
+            "010000000b00000000000000"
+            "0c00000000000000");
+  EXPECT_EQ(hex(encode(*decode_node_load(encode(load)))), hex(encode(load)));
+  expect_exact(encode(load), decode_node_load);
+  load.labels = "no value";
+  EXPECT_FALSE(decode_node_load(encode(load)));
+}
+
+TEST(Messages, PlacementStatus_HasTheDocumentedBytes) {
+  PlacementStatus status{true, false, {"w", 2, 0.5, 3, 4, 5, {"u"}}, {}, "r", {"f"}, {}, 6};
+  EXPECT_EQ(hex(encode(status)),
+            "0101000100000077"
+            "0000000000000040000000000000e03f"
+            "0300000000000000040000000000000005000000"
+            "010000000100000075"
+            "00000000"
+            "010000007201000000010000006600000000"
+            "0600000000000000");
+  status.nodes.resize(100);
+  EXPECT_EQ(hex(encode(*decode_placement_status(encode(status)))), hex(encode(status)));
+  expect_exact(encode(status), decode_placement_status);
 }
 
 }  // namespace

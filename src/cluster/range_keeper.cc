@@ -1,13 +1,11 @@
 #include "cluster/range_keeper.h"
 
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/range_groups.h"
-#include "cluster/range_plan.h"
 #include "kv/command.h"
 
 namespace multiraft::cluster {
@@ -15,6 +13,7 @@ namespace {
 
 /// The first version of the cluster with ranges.
 constexpr uint32_t kRangesVersion = 2;
+constexpr size_t kFoundersMax = 3;
 
 /// Every node has a replica of group 0, so its leader regularly hears from all live nodes.
 std::vector<NodeId> live_nodes(const raft::RaftStatus& registry) {
@@ -33,32 +32,6 @@ RangeKeeper::RangeKeeper(NodeContext& context, bool has_keyspace)
       has_keyspace_(has_keyspace),
       backoff_(context.timing.heartbeat_ns / 2, 10 * context.timing.election_ns) {}
 
-void RangeKeeper::on_registry(const registry::RegistryView& before,
-                              const registry::RegistryView& after) {
-  const auto judge = [&](const registry::GroupRecord& group) {
-    if (lacks_replicas(after, group)) {
-      lacking_.insert(group.id);
-    } else {
-      lacking_.erase(group.id);
-    }
-  };
-  if (&before.nodes() != &after.nodes()) {
-    after.for_each_group([&](const registry::GroupRecord& group) {
-      if (group.range) judge(group);
-    });
-  } else {
-    registry::RegistryView::for_each_change(before, after, [&](GroupId id) {
-      const registry::GroupRecord* group = after.group(id);
-      if (!group) {
-        lacking_.erase(id);
-      } else if (group->range) {
-        judge(*group);
-      }
-    });
-  }
-  look();
-}
-
 void RangeKeeper::on_leading(GroupId group) {
   if (group == registry::kRegistryGroup) return look();
   if (is_range_group(group)) claim(group);
@@ -68,46 +41,26 @@ void RangeKeeper::look() {
   if (!has_keyspace_ || !context_.leads_registry()) return;
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   if (view->cluster_version() < kRangesVersion) return;
-  if (view->ranges().size() > 0 && lacking_.empty()) return;
-  if (busy_) {
-    again_ = true;
-    return;
-  }
-  busy_ = true;
+  if (view->ranges().size() > 0 || std::exchange(busy_, true)) return;
   context_.host.status(registry::kRegistryGroup, context_.executor,
                        context_.guard_posted([this](const Result<host::ReplicaStatus>& status) {
-                         step(status ? live_nodes(status->raft) : std::vector<NodeId>());
+                         create(status ? live_nodes(status->raft) : std::vector<NodeId>());
                        }));
 }
 
-void RangeKeeper::step(const std::vector<NodeId>& live) {
+void RangeKeeper::create(const std::vector<NodeId>& live) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
-  std::optional<registry::RegistryCommand> command;
-  if (view->ranges().size() == 0) {
-    command = plan_first_range(*view, live);
-  } else {
-    for (auto range = lacking_.begin(); range != lacking_.end() && !command; ++range) {
-      if (const registry::GroupRecord* record = view->group(*range)) {
-        command = plan_replicas(*view, *record, live);
-      }
-    }
+  registry::EnableRanges command;
+  for (const NodeId id : live) {
+    const registry::NodeRecord* node = view->node(id);
+    const bool stays = node && node->state == registry::NodeState::kMember;
+    if (stays && command.nodes.size() < kFoundersMax) command.nodes.push_back(id);
   }
-  if (command) return propose(*command);
-  // A node that could take a replica is silent, or new replicas are not ready yet.
-  look_again();
-}
-
-void RangeKeeper::propose(const registry::RegistryCommand& command) {
-  context_.propose(command, [this](const Result<registry::RegistryOutcome>& outcome) {
-    if (!outcome || outcome->code != registry::RegistryCode::kOk) return look_again();
-    backoff_.reset();
-    busy_ = again_ = false;
-    look();
-  });
+  if (command.nodes.empty()) return look_again();
+  context_.propose(command, [this](const Result<registry::RegistryOutcome>&) { look_again(); });
 }
 
 void RangeKeeper::look_again() {
-  if (std::exchange(again_, false)) backoff_.reset();
   context_.after(backoff_.next_ns(context_.random), [this] {
     busy_ = false;
     look();

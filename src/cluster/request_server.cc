@@ -82,6 +82,12 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     members.nodes = addresses_.all();
     members.nodes.push_back({context_.self, raft_address_, context_.uuid});
     respond(StatusCode::kOk, encode(members));
+  } else {
+    placement_.serve(request,
+                     [respond = std::move(respond)](const Result<SharedBytes>& result) mutable {
+                       if (result) return respond(StatusCode::kOk, *result);
+                       respond(result.status().code(), text_bytes(result.status().message()));
+                     });
   }
 }
 

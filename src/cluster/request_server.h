@@ -7,6 +7,7 @@
 #include "cluster/leader_hints.h"
 #include "cluster/node_context.h"
 #include "cluster/node_search.h"
+#include "cluster/placement_agent.h"
 #include "cluster/removal_watcher.h"
 #include "cluster/replica_reconciler.h"
 
@@ -20,13 +21,15 @@ class RequestServer {
   /// `raft_address` is that of this node.
   RequestServer(NodeContext& context, const AddressPublisher& addresses, const NodeSearch& search,
                 LeaderHints& leader_hints, RemovalWatcher& removal,
-                const RangeStatsTable& range_stats, std::string raft_address)
+                const RangeStatsTable& range_stats, PlacementAgent& placement,
+                std::string raft_address)
       : context_(context),
         addresses_(addresses),
         search_(search),
         leader_hints_(leader_hints),
         removal_(removal),
         range_stats_(range_stats),
+        placement_(placement),
         raft_address_(std::move(raft_address)),
         join_server_(context) {}
 
@@ -42,6 +45,7 @@ class RequestServer {
   LeaderHints& leader_hints_;
   RemovalWatcher& removal_;
   const RangeStatsTable& range_stats_;
+  PlacementAgent& placement_;
   const std::string raft_address_;
   JoinServer join_server_;
 };

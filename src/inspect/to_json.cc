@@ -63,7 +63,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCom
         "RestoreRegistry", "CreateGroups",      "DeleteGroup",     "ReplicasDestroyed",
         "ChangeMembers",   "RemoveNode",        "DrainNode",       "NodeDrained",
         "CancelOperation", "EnableRanges",      "ReserveSplit",    "SplitDone",
-        "DropReservation", "RecoverGroups",     "LearnGroups"};
+        "DropReservation", "RecoverGroups",     "LearnGroups",     "PutRule",
+        "DeleteRule",      "PausePlacement",    "PlaceReplicas"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

@@ -14,7 +14,8 @@ namespace {
 
 /// Used while some nodes of the cluster may not know a newer one.
 constexpr uint32_t kOldestVersion = 3;
-/// From cluster version 2 on: adds ranges, draining nodes, operations, rests of deleted groups.
+/// From cluster version 2 on: adds ranges, draining nodes, operations, rests of deleted groups,
+/// placement.
 constexpr uint32_t kSnapshotVersion = 4;
 
 uint32_t version_to_write(const RegistryView& view) {
@@ -203,6 +204,22 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   while (operations_written_ < operations.size() && piece.size() < bytes_target) {
     fields(io, *operations[operations_written_++]);
   }
+  if (operations_written_ < operations.size() || std::exchange(placement_written_, true)) return;
+  io(view_->placement_paused());
+  io(view_->rules());
+}
+
+bool RegistryReader::read_placement(ByteReader& in, RegistryView& view) {
+  FieldDecoder io{in};
+  std::vector<placement::Rule> rules;
+  io(view.placement_paused_);
+  io(rules);
+  if (in.failed() || rules.size() > placement::RuleSet::kRulesMax) return false;
+  for (size_t i = 0; i < rules.size(); ++i) {
+    if (!placement::validate(rules[i]) || (i > 0 && rules[i].id <= rules[i - 1].id)) return false;
+  }
+  view.set_rules(rules);
+  return true;
 }
 
 bool RegistryReader::read_operations(ByteReader& in, RegistryView& view) {
@@ -277,6 +294,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
     view.put_group(std::move(group));
   }
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
+  if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view)) return corrupt("another version than its cluster has");
   if (!ranges_fit(view)) return corrupt("ranges that overlap");

@@ -28,6 +28,7 @@ class RegistryWriter {
   size_t operations_written_ = 0;
   bool header_written_ = false;
   bool remaining_written_ = false;
+  bool placement_written_ = false;
 };
 
 /// Decodes the output of a RegistryWriter. Checks everything that later code relies on, because the
@@ -39,6 +40,7 @@ class RegistryReader {
 
  private:
   static bool read_operations(ByteReader& in, RegistryView& view);
+  static bool read_placement(ByteReader& in, RegistryView& view);
 };
 
 /// Equal states have equal hashes.

@@ -38,7 +38,11 @@ std::vector<RegistryCommand> one_of_each() {
           SplitDone{GroupId(9), GroupId(10), "m", 4},
           DropReservation{GroupId(9), Term(4)},
           RecoverGroups{{{GroupId(5), ReplicaId::make(NodeId(2), 7)}}},
-          LearnGroups{{{GroupId(5), {ReplicaId::make(NodeId(2), 7)}, {}, 3, "a", "b"}}}};
+          LearnGroups{{{GroupId(5), {ReplicaId::make(NodeId(2), 7)}, {}, 3, "a", "b"}}},
+          PutRule{placement::default_rule()},
+          DeleteRule{"r"},
+          PausePlacement{true},
+          PlaceReplicas{GroupId(5), {{NodeId(1)}}, {{NodeId(2)}}, 9}};
 }
 
 std::string encoded_state() {
@@ -198,6 +202,27 @@ TEST(RegistryCommandCodec, BytesOfOperations_AreTheDocumentedOnes) {
             "0900000002000000");
 }
 
+TEST(RegistryCommandCodec, BytesOfPlacement_AreTheDocumentedOnes) {
+  const placement::Rule rule{"r", 2, "a", "b", 3, 1, {{"c", "d", true}}, {"z"}, "z", {}, "/", 4};
+  EXPECT_EQ(hex(encode_command(PutRule{rule})),
+            "011c"
+            "010000007202000000"
+            "01000000610100000062"
+            "0300000001000000"
+            "010000000100000063010000006401"
+            "01000000010000007a010000007a"
+            "00000000"
+            "010000002f04000000");
+  EXPECT_EQ(hex(encode_command(DeleteRule{"r"})), "011d0100000072");
+  EXPECT_EQ(hex(encode_command(PausePlacement{true})), "011e01");
+  EXPECT_EQ(hex(encode_command(PlaceReplicas{GroupId(5), {{NodeId(1)}}, {{NodeId(2)}}, 9})),
+            "011f"
+            "0500000000000000"
+            "01000000010000000000000002"
+            "01000000020000000000000002"
+            "0900000000000000");
+}
+
 TEST(RegistryOutcomeCodec, Bytes_AreTheDocumentedOnes) {
   RegistryOutcome outcome;
   outcome.replica = ReplicaId::make(NodeId(2), 9);
@@ -348,6 +373,8 @@ std::string encoded_with_operations() {
   apply(ChangeMembers{GroupId(401), false, true, {{NodeId(2), Place::kLearner}}, 6});
   apply(ChangeMembers{GroupId(1), false, true, {{NodeId(2), Place::kNone}}, 6});
   apply(DrainNode{NodeId(2), true, 7});
+  apply(PutRule{placement::default_rule()});
+  apply(PausePlacement{true});
   RegistryWriter writer(apply.registry.share());
   std::string all;
   for (std::string piece;;) {
@@ -364,6 +391,8 @@ TEST(RegistrySnapshot, Operations_ComeBackEqual) {
   EXPECT_EQ(view->operations().running(), 4u);
   EXPECT_EQ(view->remaining_count(GroupId(400)), 2u);
   EXPECT_TRUE(view->node(NodeId(2))->draining);
+  EXPECT_TRUE(view->placement_paused());
+  EXPECT_EQ(view->rules(), std::vector{placement::default_rule()});
   RegistryWriter writer(std::make_shared<const RegistryView>(std::move(*view)));
   std::string again;
   std::string rest;
@@ -384,7 +413,7 @@ TEST(RegistrySnapshot, BytesOfOperations_AreTheDocumentedOnes) {
   std::string bytes;
   writer.next(1000, bytes);
   EXPECT_EQ(hex(bytes.substr(0, 4)), "04000000");
-  EXPECT_EQ(hex(bytes.substr(bytes.size() - 74)),
+  EXPECT_EQ(hex(bytes.substr(bytes.size() - 79)),
             // The rest of group 1.
             "01000000"
             "0100000000000000"
@@ -398,7 +427,9 @@ TEST(RegistrySnapshot, BytesOfOperations_AreTheDocumentedOnes) {
             "0500000000000000"
             "0100000001000000"
             "00000000"
-            "00000000");
+            "00000000"
+            // Placement: not paused, no rules.
+            "0000000000");
 }
 
 TEST(RegistrySnapshot, RestoredState_ComesBackEqual) {

@@ -123,11 +123,20 @@ struct CommandFields {
   }
   void operator()(RecoverGroups& c) { io(c.survivors); }
   void operator()(LearnGroups& c) { io(c.groups); }
+  void operator()(PutRule& c) { fields(io, c.rule); }
+  void operator()(DeleteRule& c) { io(c.id); }
+  void operator()(PausePlacement& c) { io(c.paused); }
+  void operator()(PlaceReplicas& c) {
+    io(c.group);
+    io(c.expected);
+    io(c.changes);
+    io(c.now_ms);
+  }
 };
 
 /// For each command, by its number minus 1.
 constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNeeded = {
-    1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2};
+    1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2};
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>

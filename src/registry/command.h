@@ -11,6 +11,7 @@
 #include "multiraft/state_machine.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
+#include "placement/rule.h"
 #include "registry/operation.h"
 #include "registry/types.h"
 
@@ -177,8 +178,9 @@ struct ChangeMembers {
   friend bool operator==(const ChangeMembers&, const ChangeMembers&) = default;
 };
 
-/// Makes the node leave all of its groups, and then the cluster. In each group one of `successors`
-/// without a replica there takes its place, if possible. Starts an operation.
+/// Makes the node leave all of its groups, and then the cluster. In each explicit group one of
+/// `successors` without a replica there takes its place, if possible. Its replicas of ranges stay
+/// until placement has moved them. Starts an operation.
 struct RemoveNode {
   NodeId node;
   std::vector<NodeId> successors;  ///< Nodes that are alive, in any order.
@@ -282,13 +284,44 @@ struct LearnGroups {
   friend bool operator==(const LearnGroups&, const LearnGroups&) = default;
 };
 
+/// Adds a placement rule, or replaces the one with the same id.
+struct PutRule {
+  placement::Rule rule;
+  friend bool operator==(const PutRule&, const PutRule&) = default;
+};
+
+struct DeleteRule {
+  std::string id;
+  friend bool operator==(const DeleteRule&, const DeleteRule&) = default;
+};
+
+/// Stops or resumes placement. Operations that have begun continue.
+struct PausePlacement {
+  bool paused = true;
+  friend bool operator==(const PausePlacement&, const PausePlacement&) = default;
+};
+
+/// Like ChangeMembers, for a range, but only if it still has the members that the decision was
+/// based on; otherwise kStaleDecision. So two planners never each remove "the one replica too
+/// many".
+struct PlaceReplicas {
+  GroupId group;
+  std::vector<MemberPlace> expected;  ///< From places_of().
+  std::vector<MemberPlace> changes;
+  uint64_t now_ms = 0;
+  friend bool operator==(const PlaceReplicas&, const PlaceReplicas&) = default;
+};
+/// The members that are not leaving, sorted by node.
+std::vector<MemberPlace> places_of(const GroupRecord& group);
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using RegistryCommand =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
                  SetRole, UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed,
                  RaiseClusterVersion, RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed,
                  ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
-                 ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups>;
+                 ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
+                 DeleteRule, PausePlacement, PlaceReplicas>;
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {

@@ -119,7 +119,8 @@ class OperationTable {
   /// The running operation of this kind about the node, or about the group; null if none.
   const OperationRecord* of_node(OperationKind kind, NodeId node) const;
   const OperationRecord* of_group(OperationKind kind, GroupId group) const;
-  /// True if several new voters join the group in one change: none votes before all are ready.
+  /// True if the voters must not change before all new ones are ready: several join the group in
+  /// one change, or a replica of a range moves.
   bool brings_voters_together(GroupId group) const;
 
   /// Adds an operation, which must have the highest id, or replaces the record of an existing one.

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/range_groups.h"
 #include "registry/operation.h"
 
 namespace multiraft::registry {
@@ -70,10 +71,13 @@ bool OperationTable::brings_voters_together(GroupId group) const {
   if (running_ == 0) return false;
   return find_running(*records_, [&](const OperationRecord& record) {
            if (record.kind != OperationKind::kChangeMembers || record.group != group) return false;
-           return std::count_if(
-                      record.left.begin(), record.left.end(), [](const OperationTarget& target) {
-                        return target.wanted == Place::kVoter && target.before != Place::kVoter;
-                      }) > 1;
+           size_t coming = 0;
+           size_t going = 0;
+           for (const OperationTarget& target : record.left) {
+             if (target.wanted == Place::kVoter && target.before != Place::kVoter) ++coming;
+             if (target.wanted == Place::kNone) ++going;
+           }
+           return coming > 1 || (is_range_group(group) && coming > 0 && going > 0);
          }) != nullptr;
 }
 

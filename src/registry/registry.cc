@@ -40,6 +40,19 @@ std::string fault_of(const Registration& command) {
 /// remains: only the group itself can confirm that it is gone.
 constexpr size_t kReplicasOfANodeMax = 4;
 
+/// The group that the command names, if it is about a single one.
+std::optional<GroupId> group_of(const RegistryCommand& command) {
+  return std::visit(
+      [](const auto& c) -> std::optional<GroupId> {
+        if constexpr (requires { c.group; }) {
+          return c.group;
+        } else {
+          return std::nullopt;
+        }
+      },
+      command);
+}
+
 }  // namespace
 
 ReplicaId restored_replica(const RegistryView& state, NodeId survivor) {
@@ -55,9 +68,15 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
                     ", but the cluster is at " + std::to_string(view_->cluster_version()));
   }
   index_ = index;
+  const auto nodes_before = view_->nodes_;
   RegistryOutcome outcome = std::visit([&](const auto& c) { return run(c); }, command);
-  if (outcome.changed) follow_operations(command);
-  if (outcome.changed) edit().version_ = LogIndex(view_->version_base_ + index.value);
+  if (!outcome.changed) return outcome;
+  // A change of the nodes may concern every range.
+  const std::optional<GroupId> changed =
+      view_->nodes_ == nodes_before ? group_of(command) : std::nullopt;
+  shrink_ranges(changed);
+  follow_operations(changed);
+  edit().version_ = LogIndex(view_->version_base_ + index.value);
   return outcome;
 }
 
@@ -292,7 +311,6 @@ RegistryOutcome Registry::run(const MarkNodeLeaving& c) {
     find_member(group, member->replica)->leaving = true;
     edit().put_group(std::move(group));
   }
-  leave_ranges(c.node);
   finish_departure(c.node);
   return done();
 }
@@ -307,7 +325,7 @@ void Registry::finish_departure(NodeId id) {
     leaving.state = NodeState::kLeaving;
     edit().put_node(std::move(leaving));
   }
-  if (view_->range_count_of(id) > 0) return leave_ranges(id);
+  if (view_->range_count_of(id) > 0) return;  // Placement moves them.
   GroupRecord registry = *view_->group(kRegistryGroup);
   if (!has_replica_on(registry, id)) {
     edit().erase_node(id);

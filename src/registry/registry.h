@@ -61,15 +61,24 @@ class Registry {
   RegistryOutcome run(const ReserveSplit& command);
   RegistryOutcome run(const SplitDone& command);
   RegistryOutcome run(const DropReservation& command);
+  // -- registry_placement.cc
+  RegistryOutcome run(const PutRule& command);
+  RegistryOutcome run(const DeleteRule& command);
+  RegistryOutcome run(const PausePlacement& command);
+  RegistryOutcome run(const PlaceReplicas& command);
+  /// After each command: removes replicas of ranges from leaving nodes if the cluster has become
+  /// too small to move them. `changed`: the only group to look at; nullopt: all.
+  void shrink_ranges(std::optional<GroupId> changed);
   // registry_recovery.cc
   RegistryOutcome run(const RecoverGroups& command);
   RegistryOutcome run(const LearnGroups& command);
   void recover(GroupId group, ReplicaId survivor);
   void become_cluster(const RestoreRegistry& command);
-  void leave_ranges(NodeId node);
   void replace_lost_members(GroupRecord& range);
 
   NewGroupOutcome create(const NewGroup& group);
+  /// `hands_over`: new voters may take over from all present ones.
+  RegistryOutcome change_members(const ChangeMembers& command, bool hands_over);
   /// Checks whether the nodes can get these places; the error says why not.
   RegistryOutcome judge_places(const GroupRecord& group, const std::vector<MemberPlace>& places,
                                bool whole) const;
@@ -82,7 +91,7 @@ class Registry {
   OperationId begin(OperationRecord operation);
   void end(OperationRecord operation, OperationState state, std::string detail);
   /// After each command: ends the operations that have reached their goal.
-  void follow_operations(const RegistryCommand& command);
+  void follow_operations(std::optional<GroupId> changed);
   /// `changed`: the only group besides group 0 that the command may have changed; nullopt: any.
   void follow(const OperationRecord& operation, std::optional<GroupId> changed);
 

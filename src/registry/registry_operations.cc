@@ -152,7 +152,9 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
   return serials_left(newcomers) ? nothing_to_do() : serials_used_up();
 }
 
-RegistryOutcome Registry::run(const ChangeMembers& c) {
+RegistryOutcome Registry::run(const ChangeMembers& c) { return change_members(c, c.whole); }
+
+RegistryOutcome Registry::change_members(const ChangeMembers& c, bool hands_over) {
   if (c.group == kRegistryGroup) {
     return conflict("the cluster chooses the members of group 0 by itself");
   }
@@ -172,7 +174,7 @@ RegistryOutcome Registry::run(const ChangeMembers& c) {
   if (std::adjacent_find(places.begin(), places.end(), same_node) != places.end()) {
     return invalid("a node is named twice");
   }
-  if (RegistryOutcome wrong = judge_places(*found, places, c.whole);
+  if (RegistryOutcome wrong = judge_places(*found, places, hands_over);
       wrong.code != RegistryCode::kOk) {
     return wrong;
   }
@@ -186,7 +188,8 @@ RegistryOutcome Registry::run(const ChangeMembers& c) {
       return in_progress(*other);
     }
     if (!other && progress_of(*found, target) == Progress::kReached) continue;
-    is_new |= !other || (same && same != other);
+    // The removal of a node waits for its ranges without changing them.
+    is_new |= !other || (same && same != other) || target.before != target.wanted;
     same = other;
     operation.left.push_back(target);
   }
@@ -234,12 +237,17 @@ RegistryOutcome Registry::run(const RemoveNode& c) {
   if (view_->nodes().size() == 1) return conflict("it is the last node of the cluster");
   OperationRecord operation;
   Successors successors(*view_, c);
+  const bool has_other_nodes =
+      std::any_of(view_->nodes().begin(), view_->nodes().end(), [&](const NodeRecord& other) {
+        return other.id != c.node && other.state == NodeState::kMember;
+      });
   const std::vector<GroupId> groups = view_->groups_of(c.node);
   for (const GroupId id : groups) {
     const GroupRecord& group = *view_->group(id);
     const Place place = place_of(group, c.node);
     operation.left.push_back({id, c.node, Place::kNone, place});
-    if (place == Place::kNone) continue;  // Being removed.
+    if (place == Place::kNone) continue;           // Being removed.
+    if (group.range && has_other_nodes) continue;  // Placement finds the successor.
     const NodeId successor = successors.take(group);
     if (successor) {
       operation.left.push_back({id, successor, place, Place::kNone});
@@ -255,6 +263,7 @@ RegistryOutcome Registry::run(const RemoveNode& c) {
   leaving.state = NodeState::kLeaving;
   edit().put_node(std::move(leaving));
   for (const OperationTarget& target : operation.left) {
+    if (view_->group(target.group)->range) continue;
     give_place(target.group, target.node, target.wanted, false);
   }
   operation.left.push_back({kRegistryGroup, c.node, Place::kNone, Place::kNone});
@@ -342,10 +351,16 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
   for (const OperationTarget& target : operation.left) {
     const GroupRecord* group = view_->group(target.group);
     if (target.group == kRegistryGroup || !group) continue;
-    // A node may have left the cluster meanwhile.
-    if (target.before != Place::kNone && (!view_->node(target.node) || is_leaving(target.node))) {
+    // Moves of ranges are operations of their own, and continue.
+    if (operation.kind == OperationKind::kRemoveNode && group->range &&
+        view_->operations().of_group(OperationKind::kChangeMembers, target.group)) {
       continue;
     }
+    // A node may have left the cluster meanwhile. One that is leaving keeps a range until another
+    // move succeeds.
+    const bool keeps_range = group->range && member_to_call_back(*group, target.node);
+    const bool is_gone = !view_->node(target.node) || (is_leaving(target.node) && !keeps_range);
+    if (target.before != Place::kNone && is_gone) continue;
     MR_COVERAGE("registry: a cancelled operation gives a place back");
     give_place(target.group, target.node, target.before, true);
   }
@@ -372,20 +387,11 @@ void Registry::end(OperationRecord operation, OperationState state, std::string 
   edit().operations_.put(std::move(operation));
 }
 
-void Registry::follow_operations(const RegistryCommand& command) {
+void Registry::follow_operations(std::optional<GroupId> changed) {
   if (view_->operations().running() == 0) return;
-  const auto group = std::visit(
-      [](const auto& c) -> std::optional<GroupId> {
-        if constexpr (requires { c.group; }) {
-          return c.group;
-        } else {
-          return std::nullopt;
-        }
-      },
-      command);
   const OperationTable operations = view_->operations();  // Keeps the records alive.
   for (const auto& operation : operations.all()) {
-    if (operation->is_running()) follow(*operation, group);
+    if (operation->is_running()) follow(*operation, changed);
   }
 }
 
@@ -422,6 +428,10 @@ void Registry::follow(const OperationRecord& operation, std::optional<GroupId> c
     }
     const Progress progress = group ? progress_of(*group, *first) : Progress::kReached;
     if (progress == Progress::kImpossible) {
+      // The replica waits until placement moves it.
+      if (operation.kind == OperationKind::kRemoveNode && group->range && is_leaving(first->node)) {
+        continue;
+      }
       return end(operation, OperationState::kFailed,
                  "a later change gave " + node_text(first->node) + " another place in " +
                      group_text(first->group));

@@ -147,15 +147,4 @@ void Registry::replace_lost_members(GroupRecord& range) {
   }
 }
 
-/// If the node has the last voter of a range, that stays until there is another one.
-void Registry::leave_ranges(NodeId node) {
-  for (GroupId id : view_->groups_of(node)) {
-    GroupRecord group = *view_->group(id);
-    const MemberRecord* member = group.member_on(node);
-    if (!group.range || !member || voters_without(group, member->replica) == 0) continue;
-    find_member(group, member->replica)->leaving = true;
-    edit().put_group(std::move(group));
-  }
-}
-
 }  // namespace multiraft::registry

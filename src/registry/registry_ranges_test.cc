@@ -151,9 +151,9 @@ TEST(Registry_Ranges, Snapshot_HasTheDocumentedBytes) {
   Applied apply = cluster_of(1);
   apply(enable({1}));
   const std::string bytes = snapshot_of(apply);
-  // Version 1 with a single range for all keys, followed by two empty lists.
+  // Version 1 with a single range for all keys, then two empty lists, no pause and no rules.
   const std::string range = std::string("\1\1", 2) + std::string(7 + 4 + 4 + 8 + 8, '\0');
-  EXPECT_EQ(bytes.substr(bytes.size() - range.size() - 8), range + std::string(8, '\0'));
+  EXPECT_EQ(bytes.substr(bytes.size() - range.size() - 13), range + std::string(13, '\0'));
 }
 
 TEST(Registry_Ranges, Snapshot_IsReadByOldProgramsWhileTheClusterHasThem) {

@@ -53,6 +53,7 @@ RegistryView::RegistryView()
     : nodes_(std::make_shared<const std::vector<NodeRecord>>()),
       counts_(std::make_shared<const CountsByNode>()) {
   buckets_.fill(std::make_shared<const Bucket>());
+  set_rules({});
 }
 
 const NodeRecord* RegistryView::node(NodeId id) const {
@@ -212,6 +213,10 @@ void RegistryView::erase_group(GroupId id) {
   std::erase_if(rest, [&](const auto& each) { return each->id == id; });
   bucket = std::make_shared<const Bucket>(std::move(rest));
   --group_count_;
+}
+
+void RegistryView::set_rules(const std::vector<placement::Rule>& rules) {
+  rules_ = std::make_shared<const Rules>(Rules{rules, placement::RuleSet(rules)});
 }
 
 }  // namespace multiraft::registry

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "multiraft/types.h"
+#include "placement/rule.h"
 #include "registry/operation.h"
 #include "registry/range_map.h"
 #include "registry/types.h"
@@ -57,6 +58,12 @@ class RegistryView {
   /// Groups and ranges in which the node has a replica, sorted by id. Checks all groups.
   std::vector<GroupId> groups_of(NodeId node) const;
 
+  /// The placement rules that operators have set, sorted by id.
+  const std::vector<placement::Rule>& rules() const { return rules_->given; }
+  /// The same with the default rule, for finding the rule of some keys.
+  const placement::RuleSet& rule_set() const { return rules_->set; }
+  bool placement_paused() const { return placement_paused_; }
+
   const OperationTable& operations() const { return operations_; }
   /// Replicas of deleted groups whose nodes have not confirmed their removal yet, by group.
   const std::vector<RemainingReplica>& remaining() const { return *remaining_; }
@@ -91,6 +98,7 @@ class RegistryView {
   void erase_node(NodeId id);
   void put_group(GroupRecord group);
   void erase_group(GroupId id);
+  void set_rules(const std::vector<placement::Rule>& rules);
   void count_groups(const GroupRecord* before, const GroupRecord* after);
   void index_range(const GroupRecord* before, const GroupRecord& after);
   /// `leave_out` returns true for a RemainingReplica that should be left out.
@@ -125,6 +133,12 @@ class RegistryView {
   using CountsByNode = std::vector<std::pair<NodeId, Counts>>;  ///< Sorted by node; without zeros.
   std::shared_ptr<const CountsByNode> counts_;
   RangeMap ranges_;
+  struct Rules {
+    std::vector<placement::Rule> given;
+    placement::RuleSet set;
+  };
+  std::shared_ptr<const Rules> rules_;
+  bool placement_paused_ = false;
 
   OperationTable operations_;
   std::shared_ptr<const std::vector<RemainingReplica>> remaining_ =

@@ -278,6 +278,26 @@ void add_gossip(const nodes::gossip::AgentStats& g, Families& f) {
           number(g.leader_hints));
 }
 
+/// The gauges are 0 except on the leader of group 0.
+void add_placement(const cluster::PlacementStats& stats, Families& f) {
+  const placement::Summary& summary = stats.summary;
+  f.gauge("multiraft_placement_moves", "Replicas that are on their way", summary.moves);
+  f.gauge("multiraft_placement_unmet_ranges", "Ranges that do not meet their rule",
+          number(summary.unmet_ranges));
+  f.gauge("multiraft_placement_imbalance", "Fraction by which the fullest node exceeds the mean",
+          summary.imbalance);
+  f.gauge("multiraft_placement_leader_imbalance",
+          "Fraction by which the load of the busiest node exceeds the mean",
+          summary.leader_imbalance);
+  std::vector<Families::Labelled> actions;
+  for (const auto& [reason, count] : stats.actions) {
+    actions.emplace_back(placement::reason_name(reason), number(count));
+  }
+  f.counters("multiraft_placement_actions_total",
+             "Changes of replicas, leaders and borders that this node has started", "reason",
+             actions);
+}
+
 void add_process(const MetricsInput& input, Families& f) {
   const env::ProcessUsage usage = env::process_usage();
   f.gauge("multiraft_node_id", "The id of this node", number(input.node.value));
@@ -322,6 +342,7 @@ void add_process(const MetricsInput& input, Families& f) {
 
 std::string render_metrics(const MetricsInput& input) {
   Families families;
+  add_placement(input.placement, families);
   add_process(input, families);
   add_groups(input.host, families);
   add_disk(input.host, families);

@@ -12,6 +12,7 @@
 #include <set>
 
 #include "base/limits.h"
+#include "placement/labels.h"
 
 ABSL_FLAG(std::string, state_dir, "",
           "directory for this node's state; created if it does not exist");
@@ -86,6 +87,11 @@ ABSL_FLAG(uint32_t, range_max_mb, 128,
           "MiB of keys and values above which a range is split automatically; 0: never");
 ABSL_FLAG(uint32_t, split_ops, 10000,
           "reads and writes per second at which a range is split automatically; 0: never");
+ABSL_FLAG(std::string, placement, "on", "balance ranges and replace dead nodes: on or off");
+ABSL_FLAG(uint32_t, dead_after_s, 300,
+          "seconds of silence after which a node's replicas of ranges are replaced");
+ABSL_FLAG(uint32_t, move_mb_per_s, 64,
+          "MiB per second that placement moves to one node, on average; 0: no limit");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
 ABSL_FLAG(bool, check_config, false, "check flags and configuration, then exit");
 ABSL_FLAG(bool, version, false, "print the version and exit");
@@ -132,6 +138,9 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "log_segment_mb",
                                    "range_max_mb",
                                    "split_ops",
+                                   "placement",
+                                   "dead_after_s",
+                                   "move_mb_per_s",
                                    "gossip",
                                    "gossip_keys",
                                    "suspect_s",
@@ -315,26 +324,26 @@ Status read_known_nodes(ServerOptions& o) {
   return Status::ok();
 }
 
+Status read_placement(ServerOptions& o) {
+  const std::string placement = absl::GetFlag(FLAGS_placement);
+  MR_RETURN_IF_ERROR(one_of("placement", placement, {"on", "off", "true", "false"}));
+  o.placement = placement == "on" || placement == "true";
+  o.dead_after_ns = absl::GetFlag(FLAGS_dead_after_s) * env::kSecond;
+  o.move_bytes_per_s = absl::GetFlag(FLAGS_move_mb_per_s) * limits::kMiB;
+  return o.dead_after_ns > 0 ? Status::ok() : usage("-dead_after_s must be at least 1");
+}
+
 /// Names and values may have letters, digits and . _ - /, as in "zone=a,rack=7".
 Status check_labels(const std::string& labels) {
   constexpr size_t kLabelsBytesMax = 256;
-  std::set<std::string> names;
-  for (size_t begin = 0; begin < labels.size();) {
-    const size_t comma = std::min(labels.find(',', begin), labels.size());
-    const std::string label = labels.substr(begin, comma - begin);
-    const size_t equals = label.find('=');
-    const bool plain = std::all_of(label.begin(), label.end(), [](char c) {
+  const auto parsed = placement::Labels::parse(labels);
+  if (!parsed) return usage("-labels: " + parsed.status().message());
+  for (const auto& [name, value] : parsed->all()) {
+    const bool plain = std::ranges::all_of(name + value, [](char c) {
       return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-             std::string_view("=._-/").find(c) != std::string_view::npos;
+             std::string_view("._-/").find(c) != std::string_view::npos;
     });
-    if (!plain || equals == 0 || equals == std::string::npos ||
-        label.find('=', equals + 1) != std::string::npos) {
-      return usage("-labels: \"" + label + "\" is not NAME=VALUE");
-    }
-    if (!names.insert(label.substr(0, equals)).second) {
-      return usage("-labels names " + label.substr(0, equals) + " twice");
-    }
-    begin = comma + 1;
+    if (!plain) return usage("-labels: \"" + name + "=" + value + "\" is not NAME=VALUE");
   }
   if (labels.size() > kLabelsBytesMax || labels.ends_with(',')) {
     return usage("-labels must be NAME=VALUE,... with at most " + std::to_string(kLabelsBytesMax) +
@@ -428,6 +437,7 @@ Status check(ServerOptions& o) {
   o.cache_bytes = cache_mb * limits::kMiB;
   o.range_bytes_max = absl::GetFlag(FLAGS_range_max_mb) * limits::kMiB;
   o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
+  MR_RETURN_IF_ERROR(read_placement(o));
   const uint32_t keep_mb = absl::GetFlag(FLAGS_log_keep_mb);
   if (keep_mb > 1024 * 1024) return usage("-log_keep_mb must be from 0 to 1048576");
   o.log_keep_bytes = keep_mb * limits::kMiB;

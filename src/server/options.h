@@ -50,6 +50,9 @@ struct ServerOptions {
   uint64_t cache_bytes = 0;      ///< Size of the engine's block cache. 0: depends on the memory.
   uint64_t range_bytes_max = 0;  ///< 0: ranges are not split by size.
   uint64_t split_ops_per_s = 0;  ///< 0: ranges are not split by load.
+  bool placement = true;
+  int64_t dead_after_ns = 0;
+  uint64_t move_bytes_per_s = 0;  ///< 0: no limit.
   uint64_t log_keep_entries = 0;
   uint64_t log_keep_bytes = 0;     ///< 0: depends on the size of the disk.
   uint64_t log_segment_bytes = 0;  ///< 0: depends on the size of the disk.

@@ -9,15 +9,18 @@
 
 namespace multiraft::server {
 
-void RangeUpkeep::start(service::NodeServiceContext& context, upkeep::SplitLimits limits,
-                        upkeep::EntityLookup entity_of) {
+void RangeUpkeep::start(service::NodeServiceContext& context, upkeep::SplitLimits limits) {
   context_ = &context;
   context.on_range_read = std::bind_front(&upkeep::RangeMeter::count_read, &meter_);
   context.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &meter_);
   upkeep::RangeSizerOptions options;
   options.node = context.node;
   options.limits = limits;
-  options.entity_of = std::move(entity_of);
+  options.entity_of = [this](std::string_view key) {
+    const auto view = context_->controller->view();
+    const placement::Rule& rule = view->rule_set().governing(key, std::string(key) + '\0');
+    return upkeep::EntityRule{rule.delimiter, rule.depth};
+  };
   options.ranges = [this] { return local_ranges(); };
   options.split = std::bind_front(&RangeUpkeep::split, this);
   options.ask_if_full = [this](GroupId range, NodeId leader, Callback<void(bool)> done) {

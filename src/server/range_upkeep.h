@@ -20,8 +20,7 @@ class RangeUpkeep {
   /// For the engine. Passes all changes on to the watch feed.
   kv::ChangeFeed& feed() { return feed_; }
   /// Uses the node, host, controller and clock of `context`, and sets its functions about ranges.
-  void start(service::NodeServiceContext& context, upkeep::SplitLimits limits,
-             upkeep::EntityLookup entity_of = nullptr);
+  void start(service::NodeServiceContext& context, upkeep::SplitLimits limits);
   /// Before the host stops.
   void stop() { sizer_.reset(); }
   /// Any thread, after start().

@@ -244,6 +244,12 @@ Status ServerImpl::start_node() {
   options.id = options_.id;
   options.state_dir = options_.state_dir;
   options.cluster = controller_options(options_);
+  options.cluster.placement.describe = [this](cluster::NodeLoad& load) {
+    load.labels = options_.labels;
+    load.disk_total_bytes = disk_total_bytes_;
+    load.store_bytes = kv_->stats().disk_bytes;
+    load.stopping = context_.draining;
+  };
   options.host = host_options(options_, disk_budget_, *kv_);
   options.host.workers = worker_count();
   // This node opens as many connections to others.
@@ -311,6 +317,7 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.gossip = node_.gossip().stats();
   input.ranges = node_.controller().view()->ranges().size();
   input.range_splits = node_.controller().range_splits();
+  input.placement = node_.controller().placement_stats();
   input.led_ranges = range_upkeep_.metrics();
   return render_metrics(input);
 }

@@ -97,6 +97,10 @@ Status FakeCluster::start(uint64_t id, std::optional<StartOptions> given) {
   options.force_new_registry = std::exchange(node.forces_registry, false);
   options.initial_group = GroupId(start.group);
   options.has_keyspace = start.has_keyspace;
+  options.placement.describe = [id](NodeLoad& load) {
+    load.labels = "name=" + std::to_string(id);
+    load.disk_total_bytes = load.disk_free_bytes = uint64_t{1} << 40;
+  };
   options.registry_voter_patience_ns = kVoterPatienceNs;
   options.versions = node.versions;
   node.listener = std::make_unique<Reports>(node);

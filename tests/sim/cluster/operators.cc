@@ -11,6 +11,14 @@ constexpr GroupId kFirst{1};
 /// A limit, because more groups would only cost time.
 constexpr uint64_t kGroupsMadeLaterMax = 8;
 
+/// True if the range has three replicas, or one on each node of a smaller cluster.
+bool is_placed(const registry::RegistryView& view, const registry::GroupRecord& range) {
+  for (const registry::NodeRecord& node : view.nodes()) {
+    if (node.state == registry::NodeState::kLeaving && range.member_on(node.id)) return false;
+  }
+  return range.members.size() == std::min<size_t>(3, view.nodes().size());
+}
+
 }  // namespace
 
 Operators::Operators(Machines& machines, const Settings& settings)
@@ -233,8 +241,12 @@ bool Operators::settled(std::string& missing) {
   }
   bool all = true;
   const auto registry = view();
-  registry->for_each_group(
-      [&](const registry::GroupRecord& group) { all = all && settled(group, missing); });
+  registry->for_each_group([&](const registry::GroupRecord& group) {
+    all = all && settled(group, missing);
+    if (!all || !group.range || is_placed(*registry, group)) return;
+    missing += " is not placed as its rule demands";
+    all = false;
+  });
   return all && !has_leftovers(*registry, missing);
 }
 

@@ -1,5 +1,6 @@
 #include "sim_node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -79,6 +80,13 @@ cluster::ControllerOptions SimNode::controller_options() const {
   options.replaces_lost_disk = !settings_.join.empty();
   options.heartbeat_ns = settings_.heartbeat_ns;
   options.election_ns = settings_.election_ns;
+  // Short and small, so that ordinary crashes cause repairs, and a few ranges are balanced.
+  options.placement.dead_after_ns = 5 * settings_.election_ns;
+  options.placement.range_bytes_max = 1;
+  options.placement.describe = [](cluster::NodeLoad& load) {
+    load.disk_total_bytes = uint64_t{1} << 40;
+    load.disk_free_bytes = std::min(load.disk_free_bytes, load.disk_total_bytes);
+  };
   options.operation_timeout_ns = settings_.operation_timeout_ns;
   options.registry_voter_patience_ns = settings_.registry_voter_patience_ns;
   return options;

@@ -1,0 +1,57 @@
+#pragma once
+// Runs the planner of src/placement at the leader of group 0, and carries out its actions.
+//
+//   registry ----.                 .--> commands of the registry, which the ranges' leaders follow
+//                 >-- Planner ----<
+//   NodeSurvey --'                 '--> orders to the ranges' leaders: transfer, split
+//
+// A round takes one election timeout. Nothing here has to survive: the next leader finds the
+// operations in the registry and asks the nodes again.
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cluster/node_survey.h"
+#include "cluster/placement_board.h"
+#include "cluster/placement_options.h"
+#include "placement/planner.h"
+
+namespace multiraft::cluster {
+
+/// On the controller's executor. Exists while this node leads group 0.
+class Placer {
+ public:
+  Placer(NodeContext& context, const PlacementOptions& options, PlacementBoard& board,
+         AskNode ask_node);
+
+  /// Call this when NodeContext::followed has changed.
+  void on_registry();
+  /// `range` is the one to explain; 0: none.
+  PlacementStatus status(GroupId range) const;
+
+ private:
+  void start_round();
+  void plan_soon();
+  void plan();
+  bool awaits_labels() const;
+  void put_loads(NodeId leader, const std::vector<LedRange>& ranges);
+  void start(const placement::Action& action);
+  void order(NodeId leader, const AdminRequest& request, const placement::Action& action);
+  void started(placement::Action action, const Status& result);
+  std::vector<std::string> problems() const;
+
+  NodeContext& context_;
+  const PlacementOptions& options_;
+  PlacementBoard& board_;
+  const AskNode ask_node_;
+  placement::Planner planner_;
+  NodeSurvey survey_;
+  std::shared_ptr<const registry::RegistryView> view_;  ///< What the planner was told.
+  std::map<GroupId, placement::Load> loads_;            ///< The last report of each range.
+  bool plans_soon_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace multiraft::cluster

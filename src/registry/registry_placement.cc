@@ -1,0 +1,103 @@
+// Commands for placement: its rules, its switch, and its changes of replicas.
+
+#include <algorithm>
+#include <utility>
+
+#include "registry/registry.h"
+#include "registry/rules.h"
+
+namespace multiraft::registry {
+namespace {
+
+auto position(std::vector<placement::Rule>& rules, const std::string& id) {
+  return std::partition_point(rules.begin(), rules.end(),
+                              [&](const placement::Rule& rule) { return rule.id < id; });
+}
+
+RegistryOutcome no_cluster() {
+  return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+}
+
+/// True if every node that stays has a replica of the range, and one of these votes already.
+bool is_on_all_staying_nodes(const RegistryView& view, const GroupRecord& range) {
+  bool votes = false;
+  for (const NodeRecord& node : view.nodes()) {
+    if (node.state == NodeState::kLeaving) continue;
+    const MemberRecord* member = range.member_on(node.id);
+    if (!member) return false;
+    votes |= member->voter && member->confirmed;
+  }
+  return votes;
+}
+
+}  // namespace
+
+std::vector<MemberPlace> places_of(const GroupRecord& group) {
+  std::vector<MemberPlace> places;
+  for (const MemberRecord& member : group.members) {
+    if (member.leaving) continue;
+    places.push_back({member.replica.node(), member.voter ? Place::kVoter : Place::kLearner});
+  }
+  return places;
+}
+
+RegistryOutcome Registry::run(const PutRule& c) {
+  if (view_->empty()) return no_cluster();
+  if (const Status status = placement::validate(c.rule); !status) return invalid(status.message());
+  std::vector<placement::Rule> rules = view_->rules();
+  const auto at = position(rules, c.rule.id);
+  if (at != rules.end() && at->id == c.rule.id) {
+    if (*at == c.rule) return nothing_to_do();
+    *at = c.rule;
+  } else if (rules.size() < placement::RuleSet::kRulesMax) {
+    rules.insert(at, c.rule);
+  } else {
+    return exhausted("the cluster has " + std::to_string(rules.size()) + " rules, its limit");
+  }
+  edit().set_rules(rules);
+  return done();
+}
+
+RegistryOutcome Registry::run(const DeleteRule& c) {
+  std::vector<placement::Rule> rules = view_->rules();
+  const auto at = position(rules, c.id);
+  if (at == rules.end() || at->id != c.id) {
+    return c.id == placement::kDefaultRule ? nothing_to_do()
+                                           : not_found("there is no rule with this id");
+  }
+  rules.erase(at);
+  edit().set_rules(rules);
+  return done();
+}
+
+RegistryOutcome Registry::run(const PausePlacement& c) {
+  if (view_->empty()) return no_cluster();
+  if (view_->placement_paused() == c.paused) return nothing_to_do();
+  edit().placement_paused_ = c.paused;
+  return done();
+}
+
+RegistryOutcome Registry::run(const PlaceReplicas& c) {
+  const GroupRecord* range = view_->group(c.group);
+  if (!range || !range->range || range->is_reserved()) {
+    return not_found("there is no range " + to_string(c.group));
+  }
+  if (range->takeover || places_of(*range) != c.expected) {
+    return refuse(RegistryCode::kStaleDecision, "the members of the range have changed meanwhile");
+  }
+  return change_members({c.group, false, true, c.changes, c.now_ms}, true);
+}
+
+void Registry::shrink_ranges(std::optional<GroupId> changed) {
+  const auto nodes = view_->nodes_;  // Keeps the records alive.
+  for (const NodeRecord& node : *nodes) {
+    if (node.state != NodeState::kLeaving || view_->range_count_of(node.id) == 0) continue;
+    for (const GroupId id : changed ? std::vector{*changed} : view_->groups_of(node.id)) {
+      const GroupRecord* group = view_->group(id);
+      if (!group || !group->range || group->is_reserved()) continue;
+      if (is_on_all_staying_nodes(*view_, *group)) give_place(id, node.id, Place::kNone, false);
+    }
+  }
+}
+
+}  // namespace multiraft::registry

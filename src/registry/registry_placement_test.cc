@@ -1,0 +1,88 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/range_groups.h"
+#include "registry/testing/commands.h"
+
+namespace multiraft::registry {
+namespace {
+
+using namespace testing;
+using ::testing::ElementsAre;
+
+constexpr uint64_t kRange = kFirstRangeGroup.value;
+
+/// Four nodes, and a range on the first three.
+class RegistryPlacement : public ::testing::Test {
+ protected:
+  RegistryPlacement() {
+    apply_(bootstrap());
+    for (uint64_t node = 2; node <= 4; ++node) apply_(join(node));
+    apply_.settle_all();
+    apply_(EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
+  }
+  PlaceReplicas place(std::vector<MemberPlace> changes) {
+    return {kFirstRangeGroup, places_of(apply_.group(kRange)), std::move(changes)};
+  }
+  OperationId move_from_3_to_4() {
+    return apply_(place({{NodeId(3), Place::kNone}, {NodeId(4), Place::kVoter}})).operation;
+  }
+  OperationId remove_node(uint64_t id) {
+    return apply_(RemoveNode{NodeId(id), {NodeId(4)}}).operation;
+  }
+  OperationState state_of(OperationId id) { return apply_.view().operations().find(id)->state; }
+
+  Applied apply_;
+};
+
+TEST_F(RegistryPlacement, Rules_AreCheckedAndLimited) {
+  placement::Rule rule;
+  EXPECT_EQ(apply_(PutRule{rule}).code, RegistryCode::kInvalid);
+  for (size_t i = 0; i < placement::RuleSet::kRulesMax; ++i) {
+    rule.id = std::to_string(i);
+    ASSERT_TRUE(apply_(PutRule{rule}).changed);
+  }
+  rule.voters = 5;
+  EXPECT_TRUE(apply_(PutRule{rule}).changed);
+  rule.id = "more";
+  EXPECT_EQ(apply_(PutRule{rule}).code, RegistryCode::kExhausted);
+  EXPECT_EQ(apply_(DeleteRule{"more"}).code, RegistryCode::kNotFound);
+  EXPECT_TRUE(apply_(DeleteRule{"7"}).changed);
+  EXPECT_TRUE(apply_(PutRule{rule}).changed);
+}
+
+TEST_F(RegistryPlacement, TwoDecisionsOnTheSameState_SecondIsStale) {
+  const PlaceReplicas late = place({{NodeId(2), Place::kNone}});
+  EXPECT_TRUE(apply_(place({{NodeId(3), Place::kNone}})).changed);
+  EXPECT_EQ(apply_(late).code, RegistryCode::kStaleDecision);
+}
+
+TEST_F(RegistryPlacement, RemovedNode_KeepsItsRangeUntilAMoveSucceeds) {
+  const OperationId removal = remove_node(3);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));
+  apply_(CancelOperation{move_from_3_to_4()});
+  apply_.confirm_all();
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));
+  EXPECT_EQ(state_of(removal), OperationState::kRunning);
+  move_from_3_to_4();
+  apply_.settle_all();
+  apply_.confirm_all();
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 4));
+  EXPECT_EQ(state_of(removal), OperationState::kDone);
+}
+
+TEST_F(RegistryPlacement, LastSpareNodeIsRemovedToo_RangeShrinks) {
+  remove_node(3);
+  remove_node(4);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2));
+}
+
+TEST_F(RegistryPlacement, CancelledRemoval_LeavesMovesAlone) {
+  const OperationId removal = remove_node(3);
+  const OperationId move = move_from_3_to_4();
+  apply_(CancelOperation{removal});
+  EXPECT_EQ(state_of(move), OperationState::kRunning);
+}
+
+}  // namespace
+}  // namespace multiraft::registry
