@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "api/json_body.h"
+#include "api/placement_json.h"
 #include "api/transaction_body.h"
 #include "base/assert.h"
 #include "base/limits.h"
@@ -52,6 +53,15 @@ void check_transaction(std::string_view text) {
   MR_ASSERT(view.transaction == body.transaction);
 }
 
+/// An accepted rule can be read again as it is shown.
+void check_rule(std::string_view text) {
+  placement::Rule rule;
+  if (!api::parse_rule_body("r", text, rule).empty()) return;
+  placement::Rule again;
+  MR_ASSERT(api::parse_rule_body("r", api::rule_text(rule), again).empty());
+  MR_ASSERT(again == rule);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -65,6 +75,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (wrong_group.empty()) MR_ASSERT(group.group && !group.nodes.empty());
 
   check_transaction(text);
+  check_rule(text);
 
   const Decoded whole = decode(text, size);
   MR_ASSERT(decode(text, 1) == whole);

@@ -1,13 +1,13 @@
 mr_module(api
   PUBLIC change_body.h json_body.h node_answers.h operations.h problem.h query.h routes.h text.h
-         transaction_body.h
+         placement_json.h transaction_body.h
   SOURCES change_body.cc json_body.cc json_document.cc node_answers.cc operations.cc problem.cc
-          query.cc routes.cc text.cc transaction_body.cc
+          placement_json.cc query.cc routes.cc text.cc transaction_body.cc
   DEPS mr_service mr_http mr_kv mr_base
   PRIVATE_DEPS Boost::headers Boost::json)
 
 mr_test(api_test
   SOURCES change_body_test.cc document_test.cc json_body_test.cc query_test.cc routes_test.cc text_test.cc
-          transaction_body_test.cc
+          placement_json_test.cc transaction_body_test.cc
   DEPS mr_api Boost::json
   DEFINES MULTIRAFT_API_DOCUMENT="${CMAKE_SOURCE_DIR}/docs/api.md")

@@ -149,6 +149,7 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
       problem = make(404, "no_such_member",
                      error.reason == "no_such_node"        ? "There is no such node"
                      : error.reason == "no_such_operation" ? "There is no such operation"
+                     : error.reason == "no_such_rule"      ? "There is no such rule"
                                                            : "There is no such member",
                      error.detail);
       break;

@@ -88,9 +88,11 @@ Route keyspace_route(std::string_view path) {
     route.resource = area.more ? Resource::kKeyspaceKey : Resource::kKeyspaceKeys;
     route.name = area.rest;
   } else if (area.first == "ranges") {
-    if (!take_group(area.rest, route))
+    const Segment range = take_segment(area.rest);
+    if (range.more && range.rest != "move") return none("there is no such path below a range");
+    if (!take_group(range.first, route))
       return none("a range is named by its number; GET /v1/ranges lists the ranges");
-    route.resource = Resource::kRange;
+    route.resource = range.more ? Resource::kRangeMove : Resource::kRange;
   }
   return route;
 }
@@ -107,6 +109,9 @@ Route cluster_route(std::string_view path) {
     route.resource = Resource::kV1Drain;
   } else if (area.first == "operations" && area.more && !item.more) {
     route.resource = Resource::kV1Operation;
+  } else if (area.first == "placement" && item.first == "rules") {
+    route.resource = item.more ? Resource::kRule : Resource::kRules;
+    route.name = item.rest;
   } else {
     return none("there is no such path below /v1");
   }
@@ -121,6 +126,7 @@ Route v1_route(std::string_view path) {
   if (path == "groups") return named(Resource::kV1Groups);
   if (path == "nodes") return named(Resource::kV1Nodes);
   if (path == "cluster") return named(Resource::kV1Cluster);
+  if (path == "placement") return named(Resource::kPlacement);
   if (path == "health") return named(Resource::kV1Health);
   if (path == "events") return named(Resource::kV1Events);
   if (path == "unsafe/recover") return named(Resource::kV1Recover);
@@ -287,6 +293,10 @@ RouteClass class_of(Resource resource) {
     case Resource::kMember:
     case Resource::kNewGroup:
     case Resource::kRangeSplit:
+    case Resource::kRangeMove:
+    case Resource::kPlacement:
+    case Resource::kRules:
+    case Resource::kRule:
     case Resource::kV1Members:
     case Resource::kV1Member:
     case Resource::kV1Leader:

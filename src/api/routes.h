@@ -43,6 +43,10 @@ enum class Resource : uint8_t {
   kRanges,               ///< /v1/ranges
   kRange,                ///< /v1/ranges/{id}
   kRangeLookup,          ///< /v1/ranges/lookup
+  kRangeMove,            ///< /v1/ranges/{id}/move
+  kPlacement,            ///< /v1/placement
+  kRules,                ///< /v1/placement/rules
+  kRule,                 ///< /v1/placement/rules/{id}
   kV1Nodes,              ///< /v1/nodes
   kV1Cluster,            ///< /v1/cluster
   kV1Node,               ///< /v1/nodes/{id}

@@ -5,6 +5,7 @@ mr_module(rest
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
           failure_log.cc merged_watch.cc remote_stream.cc watch_position.cc watch_stream.cc
+          placement_handlers.cc
   DEPS mr_service mr_http mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
 

@@ -43,6 +43,18 @@ class AdminHandler {
   /// DELETE cancels the operation.
   void operation(http::ExchangePtr exchange, const api::Route& route, const api::Query& query);
 
+  // -- Placement (placement_handlers.cc).
+  /// PUT pauses or resumes it.
+  void placement_status(http::ExchangePtr exchange, const api::Query& query, std::string_view body);
+  void list_rules(http::ExchangePtr exchange);
+  /// GET, PUT or DELETE.
+  void rule(http::ExchangePtr exchange, const api::Route& route, const api::Query& query,
+            std::string_view body);
+  void move_replica(http::ExchangePtr exchange, const api::Route& route, const api::Query& query,
+                    std::string_view body);
+  /// Answers with `object`, the JSON of a range, and adds what placement says about the range.
+  void explain_range(http::ExchangePtr exchange, GroupId range, std::string object);
+
  private:
   static std::string take_options(const api::Query& query, service::ChangeOptions& options);
   /// Answers that the request is wrong.
@@ -56,6 +68,7 @@ class AdminHandler {
   void change_place(http::ExchangePtr exchange, const api::Query& query, GroupId group,
                     service::MemberPlace member);
   void answer_members(http::ExchangePtr exchange, GroupId group);
+  void show_rule(http::ExchangePtr exchange, std::string id);
   void show_operation(http::ExchangePtr exchange, service::OperationId id, int64_t wait_ns);
   void fail(http::Exchange& exchange, const service::Error& error) const;
 

@@ -228,11 +228,11 @@ void RestHandler::show_range(http::ExchangePtr exchange, const api::Route& route
       fail(*exchange, reply.error(), reply.position.leader);
       return exchange->finish();
     }
-    auto show = [range, group = reply.value(),
-                 exchange = std::move(exchange)](const Result<service::RangeStats>& stats) {
+    auto show = [this, range, group = reply.value(),
+                 exchange = std::move(exchange)](const Result<service::RangeStats>& stats) mutable {
       if (exchange->is_abandoned()) return;
-      fill_text(*exchange, kJsonType, range_text(*range, group, stats ? &*stats : nullptr) + "\n");
-      exchange->finish();
+      admin_.explain_range(std::move(exchange), range->id,
+                           range_text(*range, group, stats ? &*stats : nullptr));
     };
     if (!reply.value().leader) return show(Status(StatusCode::kNotFound, "no leader"));
     service_.range_stats(range->id, reply.value().leader, std::move(show));

@@ -208,6 +208,14 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const api::Route& route,
       return show_range(std::move(exchange), route);
     case api::Resource::kRangeLookup:
       return look_up_ranges(std::move(exchange), body);
+    case api::Resource::kRangeMove:
+      return admin_.move_replica(std::move(exchange), route, query_, body);
+    case api::Resource::kPlacement:
+      return admin_.placement_status(std::move(exchange), query_, body);
+    case api::Resource::kRules:
+      return admin_.list_rules(std::move(exchange));
+    case api::Resource::kRule:
+      return admin_.rule(std::move(exchange), route, query_, body);
     case api::Resource::kMembers:
       return service_.group_info(
           route.group, answer<&RestHandler::on_members, service::GroupInfo>(std::move(exchange)));

@@ -11,6 +11,7 @@
 
 #include "cluster/change_requests.h"
 #include "cluster/group_recovery.h"
+#include "cluster/placement_commands.h"
 #include "env/event_history.h"
 #include "registry/command.h"
 #include "service/event_watch.h"
@@ -21,13 +22,16 @@
 namespace multiraft::service {
 
 using cluster::ChangeOptions;
+using cluster::MoveReplica;
 using cluster::NewGroupResult;
+using cluster::PlacementStatus;
 using cluster::RecoveryPlan;
 using cluster::RecoveryRequest;
 using registry::CancelOperation;
 using registry::ChangeMembers;
 using registry::CreateGroups;
 using registry::DeleteGroup;
+using registry::DeleteRule;
 using registry::DrainNode;
 using registry::MemberPlace;
 using registry::NewGroup;
@@ -35,13 +39,15 @@ using registry::OperationId;
 using registry::OperationKind;
 using registry::OperationRecord;
 using registry::OperationState;
+using registry::PausePlacement;
 using registry::Place;
+using registry::PutRule;
 using registry::RegistryCode;
 using registry::RemoveNode;
 using registry::status_of;
 
-using Change =
-    std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation>;
+using Change = std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode,
+                            CancelOperation, PutRule, DeleteRule, PausePlacement, MoveReplica>;
 
 struct ChangeAnswer {
   OperationId operation;  ///< 0: there was nothing to do.
@@ -93,6 +99,11 @@ class Administration {
   /// Returns the operation when it ends, or its current state after `wait_ns`.
   virtual void operation(OperationId id, int64_t wait_ns,
                          Callback<void(Reply<OperationPage>)> done) = 0;
+
+  /// What placement does and why, also with `range` unless that is 0.
+  virtual void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) = 0;
+  /// All placement rules in order of precedence; as up to date as list_operations().
+  virtual void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) = 0;
 
   virtual void health(Callback<void(const Health&)> done) = 0;
   /// Events of this node with ids above `after`.

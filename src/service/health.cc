@@ -34,8 +34,14 @@ class Names {
 struct Members {
   size_t voters = 0;
   size_t live_voters = 0;
-  bool lacks_one = false;
+  size_t lacking = 0;
+  size_t moving = 0;
 };
+
+bool is_on_present_disk(const registry::RegistryView& view, const registry::MemberRecord& member) {
+  const registry::NodeRecord* node = view.node(member.replica.node());
+  return node && member.confirmed && member.replica.serial() > node->serial_floor;
+}
 
 }  // namespace
 
@@ -69,7 +75,10 @@ Health assess_health(const HealthFacts& facts) {
     Members members;
     for (const registry::MemberRecord& member : group.members) {
       const bool lives = !gone.contains(member.replica.node().value);
-      if (!member.leaving) members.lacks_one |= !lives || !member.confirmed;
+      if (!member.leaving && !(lives && member.confirmed)) ++members.lacking;
+      // A replica that moves does its work until its successor is ready.
+      if (group.range && member.leaving && lives && is_on_present_disk(facts.view, member))
+        ++members.moving;
       // One that is to leave is counted by the group until its removal has been committed.
       if (!member.voter || !member.confirmed) continue;
       ++members.voters;
@@ -79,7 +88,7 @@ Health assess_health(const HealthFacts& facts) {
       without_quorum.add(group.id);
     } else if (!facts.has_leader(group.id)) {
       without_leader.add(group.id);
-    } else if (members.lacks_one) {
+    } else if (members.lacking > members.moving) {
       under_replicated.add(group.id);
     }
   });
@@ -112,6 +121,9 @@ Health assess_health(const HealthFacts& facts) {
   if (under_replicated.count() > 0) {
     reason("groups that lack a member: " + under_replicated.text() +
            ". GET /v1/operations shows the repairs in progress");
+  }
+  for (const std::string& problem : facts.placement_problems) {
+    reason(problem + ". See multiraftctl placement status");
   }
   if (low.count() > 0) {
     reason("nearly full disks, on the nodes " + low.text() + ". Free disk space: see \"A full " +

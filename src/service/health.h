@@ -34,7 +34,8 @@ struct HealthFacts {
   bool registry_has_leader = true;
   /// True if the group has a known leader. Only called for groups with a live majority.
   std::function<bool(GroupId)> has_leader;
-  std::string disk_is_low;  ///< Why this node refuses writes, or empty.
+  std::string disk_is_low;                           ///< Why this node refuses writes, or empty.
+  std::vector<std::string> placement_problems = {};  ///< Such as rules that cannot be met.
 };
 
 Health assess_health(const HealthFacts& facts);

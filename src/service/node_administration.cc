@@ -37,6 +37,7 @@ bool has_replica_on(const registry::RegistryView& view, GroupId id, NodeId node)
 
 std::string_view not_found_reason(const Change& change) {
   if (std::holds_alternative<CancelOperation>(change)) return "no_such_operation";
+  if (std::holds_alternative<DeleteRule>(change)) return "no_such_rule";
   const bool of_node =
       std::holds_alternative<RemoveNode>(change) || std::holds_alternative<DrainNode>(change);
   return of_node ? "no_such_node" : "";
@@ -50,7 +51,7 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
   error.reason = result.reason;
   error.operation = result.operation.value;
   if (error.code != StatusCode::kNotFound) return error;
-  error.reason = not_found;
+  if (error.reason.empty()) error.reason = not_found;
   if (group && !context_.controller->view()->group(group)) error.code = StatusCode::kNoSuchGroup;
   return error;
 }
@@ -59,22 +60,52 @@ void NodeAdministration::change(Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   const GroupId group = group_of(change);
   const std::string_view not_found = not_found_reason(change);
-  context_.controller->change(
-      std::visit([](auto& c) { return registry::RegistryCommand(std::move(c)); }, change), options,
-      executor_,
-      [this, group, not_found, done = std::move(done)](cluster::ChangeResult result) mutable {
-        if (!result.status) {
-          return done(failure<ChangeAnswer>(to_error(result, group, not_found)));
-        }
-        done({ChangeAnswer{result.operation, result.state == OperationState::kRunning,
-                           std::move(result.groups)},
-              {}});
-      });
+  Started answer = [this, group, not_found,
+                    done = std::move(done)](cluster::ChangeResult result) mutable {
+    if (!result.status) {
+      return done(failure<ChangeAnswer>(to_error(result, group, not_found)));
+    }
+    done({ChangeAnswer{result.operation, result.state == OperationState::kRunning,
+                       std::move(result.groups)},
+          {}});
+  };
+  std::visit([&](auto& c) { start(std::move(c), options, std::move(answer)); }, change);
+}
+
+void NodeAdministration::start(registry::RegistryCommand command, const ChangeOptions& options,
+                               Started done) {
+  context_.controller->change(std::move(command), options, executor_, std::move(done));
+}
+
+void NodeAdministration::start(MoveReplica move, const ChangeOptions& options, Started done) {
+  auto check = [this, move, options,
+                done = std::move(done)](const Result<PlacementStatus>& status) mutable {
+    if (!status) {
+      cluster::ChangeResult result;
+      result.status = status.status();
+      return done(std::move(result));
+    }
+    auto checked = cluster::check_move(*context_.controller->view(), *status, move, options.force);
+    if (auto* refusal = std::get_if<cluster::ChangeResult>(&checked)) return done(*refusal);
+    start(std::get<registry::PlaceReplicas>(checked), options, std::move(done));
+  };
+  refresh_registry([this, check = std::move(check)]() mutable {
+    context_.controller->explain_placement({}, executor_, std::move(check));
+  });
+}
+
+void NodeAdministration::refresh_registry(Task task) {
+  // What this node knows is better than no answer.
+  if (context_.registry_silence_ns() > 0) return task();
+  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+                      [this, task = std::move(task)](const host::ReadPermit&) mutable {
+                        on(executor_, std::move(task));
+                      });
 }
 
 void NodeAdministration::list_operations(OperationId from, size_t limit,
                                          Callback<void(Reply<OperationPage>)> done) {
-  auto answer = [this, from, limit, done = std::move(done)]() mutable {
+  refresh_registry([this, from, limit, done = std::move(done)]() mutable {
     OperationPage page;
     for (const auto& operation : context_.controller->view()->operations().all()) {
       if (operation->id < from) continue;
@@ -83,13 +114,7 @@ void NodeAdministration::list_operations(OperationId from, size_t limit,
       page.operations.push_back(operation);
     }
     done({std::move(page), {}});
-  };
-  // What this node knows is better than no answer.
-  if (context_.registry_silence_ns() > 0) return answer();
-  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
-                      [this, answer = std::move(answer)](const host::ReadPermit&) mutable {
-                        on(executor_, std::move(answer));
-                      });
+  });
 }
 
 void NodeAdministration::operation(OperationId id, int64_t wait_ns,
@@ -108,6 +133,21 @@ void NodeAdministration::operation(OperationId id, int64_t wait_ns,
 }
 
 // -- Reports.
+
+void NodeAdministration::explain_placement(GroupId range,
+                                           Callback<void(Reply<PlacementStatus>)> done) {
+  context_.controller->explain_placement(
+      range, executor_, [done = std::move(done)](Result<PlacementStatus> status) mutable {
+        if (!status) return done(failure<PlacementStatus>(service::to_error(status.status())));
+        done({std::move(*status), {}});
+      });
+}
+
+void NodeAdministration::list_rules(Callback<void(const std::vector<placement::Rule>&)> done) {
+  refresh_registry([this, done = std::move(done)]() mutable {
+    done(context_.controller->view()->rule_set().all());
+  });
+}
 
 void NodeAdministration::health(Callback<void(const Health&)> done) {
   // There may be very many groups, so this runs on the pool and not on a worker.
@@ -132,8 +172,12 @@ void NodeAdministration::health(Callback<void(const Health&)> done) {
           return known && live.contains(known->hint.leader.value);
         };
         const host::DiskGuard& disk = context_.host->disk();
-        const HealthFacts facts{*view, nodes, context_.registry_silence_ns() == 0, has_leader,
-                                disk.low() ? disk.no_space_status().message() : std::string()};
+        const HealthFacts facts{*view,
+                                nodes,
+                                context_.registry_silence_ns() == 0,
+                                has_leader,
+                                disk.low() ? disk.no_space_status().message() : std::string(),
+                                context_.controller->placement_stats().problems};
         executor_.post(
             [done = std::move(done), health = assess_health(facts)]() mutable { done(health); });
       });

@@ -20,6 +20,8 @@ class NodeAdministration final : public Administration {
                        Callback<void(Reply<OperationPage>)> done) override;
   void operation(OperationId id, int64_t wait_ns,
                  Callback<void(Reply<OperationPage>)> done) override;
+  void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
+  void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override;
   void health(Callback<void(const Health&)> done) override;
   std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const override;
   std::unique_ptr<EventWatch> watch_events(uint64_t after, Task wake) override;
@@ -30,6 +32,12 @@ class NodeAdministration final : public Administration {
   void rebuild_registry(bool dry_run, Callback<void(Reply<RebuildAnswer>)> done) override;
 
  private:
+  using Started = Callback<void(cluster::ChangeResult)>;
+
+  void start(registry::RegistryCommand command, const ChangeOptions& options, Started done);
+  void start(MoveReplica move, const ChangeOptions& options, Started done);
+  /// Runs the task once this node's registry is up to date, or cannot be brought up to date.
+  void refresh_registry(Task task);
   Error to_error(const cluster::ChangeResult& result, GroupId group,
                  std::string_view not_found) const;
 

@@ -37,6 +37,12 @@ std::string text_of(const service::DrainNode& c) {
 std::string text_of(const service::CancelOperation& c) {
   return "cancel " + to_string(c.operation);
 }
+std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }
+std::string text_of(const service::DeleteRule& c) { return "delete rule " + c.id; }
+std::string text_of(const service::PausePlacement& c) { return c.paused ? "pause" : "resume"; }
+std::string text_of(const service::MoveReplica& c) {
+  return "move " + to_string(c.group) + " " + to_string(c.from) + ">" + to_string(c.to);
+}
 
 }  // namespace
 

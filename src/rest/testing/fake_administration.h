@@ -21,6 +21,13 @@ class FakeAdministration final : public service::Administration {
                        Callback<void(service::Reply<service::OperationPage>)> done) override;
   void operation(service::OperationId id, int64_t wait_ns,
                  Callback<void(service::Reply<service::OperationPage>)> done) override;
+  void explain_placement(GroupId,
+                         Callback<void(service::Reply<service::PlacementStatus>)> done) override {
+    done({service::PlacementStatus(), {}});
+  }
+  void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override {
+    done(placement::RuleSet().all());
+  }
   void health(Callback<void(const service::Health&)> done) override;
   std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const override;
   std::unique_ptr<service::EventWatch> watch_events(uint64_t after, Task wake) override;

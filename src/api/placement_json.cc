@@ -1,0 +1,215 @@
+#include "api/placement_json.h"
+
+#include <boost/json/serialize.hpp>
+#include <boost/json/value.hpp>
+#include <utility>
+#include <vector>
+
+#include "api/json_document.h"
+#include "api/text.h"
+
+namespace multiraft::api {
+namespace {
+
+namespace json = boost::json;
+using placement::Constraint;
+
+// The next functions return what is wrong, as the end of a sentence that begins with the field.
+
+constexpr const char* kUnknownField = "is not a known field";
+
+std::string take(const json::value& value, uint32_t& number) {
+  if (!value.is_int64() || value.get_int64() < 0 || value.get_int64() > UINT32_MAX) {
+    return "must be a number from 0 to " + std::to_string(UINT32_MAX);
+  }
+  number = static_cast<uint32_t>(value.get_int64());
+  return {};
+}
+
+std::string take(const json::value& value, NodeId& node) {
+  uint32_t number = 0;
+  if (!take(value, number).empty() || number == 0) return "must be the number of a node";
+  node = NodeId(number);
+  return {};
+}
+
+std::string take(const json::value& value, std::string& text) {
+  if (!value.is_string()) return "must be a string";
+  text.assign(value.get_string().data(), value.get_string().size());
+  return {};
+}
+
+std::string take(const json::value& value, Constraint& constraint) {
+  std::string text;
+  if (std::string wrong = take(value, text); !wrong.empty()) return wrong;
+  Result<Constraint> parsed = Constraint::parse(text);
+  if (!parsed) return "must be LABEL=VALUE or LABEL!=VALUE";
+  constraint = std::move(*parsed);
+  return {};
+}
+
+template <class T>
+std::string take(const json::value& value, std::vector<T>& list) {
+  if (!value.is_array()) return "must be a list";
+  list.clear();
+  for (const json::value& element : value.get_array()) {
+    const std::string wrong = take(element, list.emplace_back());
+    if (!wrong.empty()) return "is a list whose elements " + wrong;
+  }
+  return {};
+}
+
+std::string take_bytes(std::string_view name, const json::value& value, std::string& bytes) {
+  if (!bytes.empty()) return "is given both as text and as base64";
+  if (std::string wrong = take(value, bytes); !wrong.empty()) return wrong;
+  if (!name.ends_with("_base64")) return {};
+  std::optional<std::string> decoded = decode_base64(bytes);
+  if (!decoded) return "is not valid base64";
+  bytes = std::move(*decoded);
+  return {};
+}
+
+std::string take_field(std::string_view name, const json::value& value, placement::Rule& rule) {
+  if (name == "id") return take(value, rule.id);
+  if (name == "priority") return take(value, rule.priority);
+  if (name == "start" || name == "start_base64") return take_bytes(name, value, rule.start);
+  if (name == "end" || name == "end_base64") return take_bytes(name, value, rule.end);
+  if (name == "voters") return take(value, rule.voters);
+  if (name == "learners") return take(value, rule.learners);
+  if (name == "constraints") return take(value, rule.constraints);
+  if (name == "spread") return take(value, rule.spread);
+  if (name == "isolation") return take(value, rule.isolation);
+  if (name == "leaders") return take(value, rule.leaders);
+  if (name == "delimiter") return take(value, rule.delimiter);
+  if (name == "depth") return take(value, rule.depth);
+  return kUnknownField;
+}
+
+std::string take_field(std::string_view name, const json::value& value,
+                       service::MoveReplica& move) {
+  if (name == "from") return take(value, move.from);
+  if (name == "to") return take(value, move.to);
+  return kUnknownField;
+}
+
+std::string take_field(std::string_view name, const json::value& value,
+                       std::optional<bool>& paused) {
+  if (name != "paused") return kUnknownField;
+  if (!value.is_bool()) return "must be true or false";
+  paused = value.get_bool();
+  return {};
+}
+
+template <class T>
+std::string parse_object(std::string_view text, T& out) {
+  json::value document;
+  if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
+  if (!document.is_object()) return "the body is not a JSON object";
+  for (const auto& field : document.get_object()) {
+    const std::string_view name(field.key().data(), field.key().size());
+    const std::string wrong = take_field(name, field.value(), out);
+    if (!wrong.empty()) return quoted_name(name) + " " + wrong;
+  }
+  return {};
+}
+
+json::array to_array(const std::vector<std::string>& texts) {
+  json::array list;
+  for (const std::string& text : texts) list.emplace_back(text);
+  return list;
+}
+
+json::array to_array(const std::vector<Constraint>& constraints) {
+  json::array list;
+  for (const Constraint& constraint : constraints) list.emplace_back(constraint.to_string());
+  return list;
+}
+
+void put_key(json::object& out, const std::string& name, const std::string& key) {
+  if (key.empty()) return;
+  if (is_utf8(key)) {
+    out[name] = key;
+    return;
+  }
+  std::string encoded;
+  append_base64(encoded, key);
+  out[name + "_base64"] = encoded;
+}
+
+}  // namespace
+
+std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule) {
+  rule = placement::default_rule();
+  rule.id = id;
+  if (std::string wrong = parse_object(text, rule); !wrong.empty()) return wrong;
+  if (rule.id != id) return "\"id\" differs from the id in the path";
+  const Status valid = placement::validate(rule);
+  return valid ? std::string() : valid.message();
+}
+
+std::string parse_pause_body(std::string_view text, bool& paused) {
+  std::optional<bool> given;
+  if (std::string wrong = parse_object(text, given); !wrong.empty()) return wrong;
+  if (!given) return "the field \"paused\" is missing";
+  paused = *given;
+  return {};
+}
+
+std::string parse_move_body(std::string_view text, service::MoveReplica& move) {
+  if (std::string wrong = parse_object(text, move); !wrong.empty()) return wrong;
+  if (!move.from || !move.to) return "a move needs the nodes \"from\" and \"to\"";
+  return move.from == move.to ? "\"from\" and \"to\" are the same node" : "";
+}
+
+std::string rule_text(const placement::Rule& rule) {
+  json::object out{{"id", rule.id}, {"priority", rule.priority}};
+  put_key(out, "start", rule.start);
+  put_key(out, "end", rule.end);
+  out["voters"] = rule.voters;
+  out["learners"] = rule.learners;
+  out["constraints"] = to_array(rule.constraints);
+  out["spread"] = to_array(rule.spread);
+  out["isolation"] = rule.isolation;
+  out["leaders"] = to_array(rule.leaders);
+  if (rule.depth > 0) {
+    out["delimiter"] = rule.delimiter;
+    out["depth"] = rule.depth;
+  }
+  return json::serialize(out);
+}
+
+std::string placement_text(const service::PlacementStatus& status) {
+  json::array nodes;
+  for (const auto& placed : status.nodes) {
+    const placement::NodeReport& node = placed.report;
+    nodes.push_back(json::object{{"id", node.id.value},
+                                 {"labels", placed.labels},
+                                 {"score", node.score},
+                                 {"replicas", node.replicas},
+                                 {"leaders", node.leaders},
+                                 {"data_bytes", node.data_bytes},
+                                 {"free_bytes", node.free_bytes},
+                                 {"load", node.load},
+                                 {"incoming", node.incoming},
+                                 {"outgoing", node.outgoing},
+                                 {"reasons", to_array(node.reasons)}});
+  }
+  const placement::Summary& summary = status.summary;
+  return json::serialize(json::object{{"enabled", status.enabled},
+                                      {"paused", status.paused},
+                                      {"waiting", summary.waiting},
+                                      {"moves", summary.moves},
+                                      {"imbalance", summary.imbalance},
+                                      {"leader_imbalance", summary.leader_imbalance},
+                                      {"unmet_ranges", summary.unmet_ranges},
+                                      {"unmet_rules", to_array(summary.unmet)},
+                                      {"nodes", std::move(nodes)}});
+}
+
+std::string range_placement_text(const service::PlacementStatus& status) {
+  return json::serialize(json::object{{"rule", status.rule},
+                                      {"faults", to_array(status.faults)},
+                                      {"reasons", to_array(status.reasons)}});
+}
+
+}  // namespace multiraft::api

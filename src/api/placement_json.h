@@ -1,0 +1,25 @@
+#pragma once
+// The JSON of placement (docs/api.md). Parsers return what is wrong, or an empty string.
+
+#include <string>
+#include <string_view>
+
+#include "service/administration.h"
+
+namespace multiraft::api {
+
+/// `id` is from the path; the body may repeat it. Fields that are left out have the values of the
+/// built-in default rule.
+std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule);
+/// {"paused":true}
+std::string parse_pause_body(std::string_view text, bool& paused);
+/// {"from":1,"to":4}
+std::string parse_move_body(std::string_view text, service::MoveReplica& move);
+
+/// In the form that parse_rule_body() reads.
+std::string rule_text(const placement::Rule& rule);
+std::string placement_text(const service::PlacementStatus& status);
+/// {"rule":"default","faults":[],"reasons":[]} about the range of the status.
+std::string range_placement_text(const service::PlacementStatus& status);
+
+}  // namespace multiraft::api

@@ -1,0 +1,33 @@
+#include "api/placement_json.h"
+
+#include <gtest/gtest.h>
+
+namespace multiraft::api {
+namespace {
+
+TEST(PlacementJson, Rule_ComesBackEqual) {
+  const placement::Rule rule{
+      "r", 2, "a", "\xff", 5, 1, {{"disk", "hdd", true}}, {"zone"}, "zone", {{"zone", "a"}},
+      "/", 2};
+  placement::Rule parsed;
+  EXPECT_EQ(parse_rule_body("r", rule_text(rule), parsed), "");
+  EXPECT_EQ(parsed, rule);
+}
+
+TEST(PlacementJson, WrongBodies_AreRefused) {
+  for (const char* body :
+       {"", "[]", R"({"voters":0})", R"({"voters":-1})", R"({"voter":3})", R"({"id":"other"})",
+        R"({"constraints":["ssd"]})", R"({"spread":"zone"})", R"({"start":"b","end":"a"})",
+        R"({"start":"a","start_base64":"YQ"})", R"({"end_base64":"?"})", R"({"paused":1})",
+        R"({"from":1})", R"({"from":1,"to":1})"}) {
+    placement::Rule rule;
+    service::MoveReplica move;
+    bool paused = false;
+    EXPECT_NE(parse_rule_body("r", body, rule), "") << body;
+    EXPECT_NE(parse_move_body(body, move), "") << body;
+    EXPECT_NE(parse_pause_body(body, paused), "") << body;
+  }
+}
+
+}  // namespace
+}  // namespace multiraft::api

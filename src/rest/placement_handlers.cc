@@ -1,0 +1,113 @@
+// The part of AdminHandler about placement: its status, its rules, and moves by request.
+
+#include <utility>
+
+#include "api/placement_json.h"
+#include "rest/admin_handler.h"
+#include "rest/request_state.h"
+
+namespace multiraft::rest {
+namespace {
+
+void answer_json(http::Exchange& exchange, const std::string& text) {
+  fill_text(exchange, kJsonType, text + "\n");
+  exchange.finish();
+}
+
+}  // namespace
+
+void AdminHandler::placement_status(http::ExchangePtr exchange, const api::Query& query,
+                                    std::string_view body) {
+  if (exchange->method == http::Method::kPut) {
+    service::PausePlacement pause;
+    if (std::string wrong = api::parse_pause_body(body, pause.paused); !wrong.empty()) {
+      return refuse(*exchange, std::move(wrong));
+    }
+    return change(std::move(exchange), query, pause,
+                  [pause](http::ExchangePtr changed, const service::ChangeAnswer&) {
+                    answer_json(*changed,
+                                pause.paused ? "{\"paused\":true}" : "{\"paused\":false}");
+                  });
+  }
+  admin_.explain_placement({}, [this, exchange = std::move(exchange)](
+                                   const service::Reply<service::PlacementStatus>& reply) {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) return fail(*exchange, reply.error());
+    answer_json(*exchange, api::placement_text(reply.value()));
+  });
+}
+
+void AdminHandler::list_rules(http::ExchangePtr exchange) {
+  admin_.list_rules([exchange = std::move(exchange)](const std::vector<placement::Rule>& rules) {
+    if (exchange->is_abandoned()) return;
+    std::string list;
+    for (const placement::Rule& each : rules) {
+      if (!list.empty()) list += ',';
+      list += api::rule_text(each);
+    }
+    answer_json(*exchange, "{\"rules\":[" + list + "]}");
+  });
+}
+
+void AdminHandler::show_rule(http::ExchangePtr exchange, std::string id) {
+  admin_.list_rules([this, id = std::move(id),
+                     exchange = std::move(exchange)](const std::vector<placement::Rule>& rules) {
+    if (exchange->is_abandoned()) return;
+    for (const placement::Rule& each : rules) {
+      if (each.id == id) return answer_json(*exchange, api::rule_text(each));
+    }
+    fail(*exchange, {StatusCode::kNotFound, "there is no rule with this id", {}, "no_such_rule"});
+  });
+}
+
+void AdminHandler::rule(http::ExchangePtr exchange, const api::Route& route,
+                        const api::Query& query, std::string_view body) {
+  const std::string id(route.name);
+  if (exchange->method == http::Method::kDelete) {
+    return change(std::move(exchange), query, service::DeleteRule{id},
+                  [](http::ExchangePtr deleted, const service::ChangeAnswer&) {
+                    deleted->response.status = 204;
+                    deleted->finish();
+                  });
+  }
+  if (exchange->method != http::Method::kPut) return show_rule(std::move(exchange), id);
+  service::PutRule put;
+  if (std::string wrong = api::parse_rule_body(id, body, put.rule); !wrong.empty()) {
+    return refuse(*exchange, std::move(wrong));
+  }
+  change(
+      std::move(exchange), query, put,
+      [text = api::rule_text(put.rule)](http::ExchangePtr changed, const service::ChangeAnswer&) {
+        answer_json(*changed, text);
+      });
+}
+
+void AdminHandler::move_replica(http::ExchangePtr exchange, const api::Route& route,
+                                const api::Query& query, std::string_view body) {
+  service::MoveReplica move{route.group, {}, {}};
+  if (std::string wrong = api::parse_move_body(body, move); !wrong.empty()) {
+    return refuse(*exchange, std::move(wrong));
+  }
+  change(std::move(exchange), query, move,
+         [this, range = route.group](http::ExchangePtr moved, const service::ChangeAnswer&) {
+           answer_members(std::move(moved), range);
+         });
+}
+
+void AdminHandler::explain_range(http::ExchangePtr exchange, GroupId range, std::string object) {
+  admin_.explain_placement(
+      range, [exchange = std::move(exchange), text = std::move(object)](
+                 const service::Reply<service::PlacementStatus>& reply) mutable {
+        if (exchange->is_abandoned()) return;
+        // The range can be shown even if group 0 has no leader.
+        if (!reply.is_ok() || reply.value().rule.empty()) return answer_json(*exchange, text);
+        text.back() = ',';
+        if (const uint64_t id = reply.value().operation) {
+          text += "\"operation\":\"" + std::to_string(id) + "\",";
+        }
+        answer_json(*exchange,
+                    text + "\"placement\":" + api::range_placement_text(reply.value()) + "}");
+      });
+}
+
+}  // namespace multiraft::rest
