@@ -36,6 +36,12 @@ bool contains(const std::vector<NodeId>& nodes, NodeId node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
 }
 
+json::array to_array(const std::vector<placement::Constraint>& constraints) {
+  json::array list;
+  for (const placement::Constraint& each : constraints) list.emplace_back(each.to_string());
+  return list;
+}
+
 }  // namespace
 
 // -- Where groups go.
@@ -79,12 +85,14 @@ Status Restorer::run() {
   }
   kv::Revision highest;
   std::vector<std::string> borders;
+  std::vector<placement::Rule> rules;
   StateReader registry_reader;
   for (const ArchiveFile& file : archive_.files) {
     highest = std::max(highest, file.revision);
     if (file.name != kRegistryFile) continue;
     MR_RETURN_IF_ERROR(read_file(fs_, directory_, file, registry_reader));
     MR_RETURN_IF_ERROR(create_groups(registry_reader.registry()));
+    rules = registry_reader.registry().rules();
     registry_reader.registry().ranges().for_each([&](const registry::RangeEntry& range) {
       if (!range.start.empty()) borders.push_back(range.start);
     });
@@ -98,7 +106,7 @@ Status Restorer::run() {
     if (file.name != kRegistryFile) MR_RETURN_IF_ERROR(load(file));
   }
   progress_("");
-  return Status::ok();
+  return set_rules(rules);
 }
 
 Status Restorer::create_groups(const registry::RegistryView& former) {
@@ -156,9 +164,28 @@ Status Restorer::divide_ranges(const std::vector<std::string>& borders) {
   return Status::ok();
 }
 
-Status Restorer::call(std::string target, std::string body) {
+/// After the keys, so that ranges do not move while they are loaded.
+Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
+  for (const placement::Rule& rule : rules) {
+    const json::object body{{"priority", rule.priority},
+                            {"start_base64", to_base64(rule.start)},
+                            {"end_base64", to_base64(rule.end)},
+                            {"voters", rule.voters},
+                            {"learners", rule.learners},
+                            {"constraints", to_array(rule.constraints)},
+                            {"spread", json::array(rule.spread.begin(), rule.spread.end())},
+                            {"isolation", rule.isolation},
+                            {"leaders", to_array(rule.leaders)},
+                            {"delimiter", rule.delimiter},
+                            {"depth", rule.depth}};
+    MR_RETURN_IF_ERROR(call("/v1/placement/rules/" + rule.id, json::serialize(body), "PUT"));
+  }
+  return Status::ok();
+}
+
+Status Restorer::call(std::string target, std::string body, std::string method) {
   client::Request request;
-  request.method = "POST";
+  request.method = std::move(method);
   request.target = std::move(target);
   request.body = std::move(body);
   request.content_type = "application/json";

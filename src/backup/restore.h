@@ -53,12 +53,13 @@ class Restorer {
  private:
   Status create_groups(const registry::RegistryView& former);
   Status divide_ranges(const std::vector<std::string>& borders);
+  Status set_rules(const std::vector<placement::Rule>& rules);
   Status check_empty(const std::string& keyspace) const;
   Status load(const ArchiveFile& file);
   /// Sends the rows that have gathered.
   Status send(GroupId group);
   Status post(GroupId group, const std::string& command, bool& moved);
-  Status call(std::string target, std::string body);
+  Status call(std::string target, std::string body, std::string method = "POST");
 
   client::Client& client_;
   env::FileSystem& fs_;

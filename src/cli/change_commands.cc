@@ -239,6 +239,15 @@ Exit run_operation_list(Session& session, const Arguments&) {
   return answer.exit;
 }
 
+Exit run_range_move(Session& session, const Arguments& arguments) {
+  const auto from = parse_number(arguments.text("FROM"));
+  const auto to = parse_number(arguments.text("TO"));
+  if (!from || !to) return session.refuse_usage("FROM and TO are numbers of nodes");
+  return change(session, arguments, "POST",
+                "/v1/ranges/" + client::percent_encode(arguments.text("RANGE")) + "/move",
+                json::object{{"from", *from}, {"to", *to}});
+}
+
 std::string operation_target(const Arguments& arguments) {
   return "/v1/operations/" + client::percent_encode(arguments.text("ID"));
 }
@@ -321,6 +330,13 @@ std::vector<Command> change_commands() {
        {kOperation},
        {},
        run_operation_cancel},
+      {"range move",
+       "Moves a replica of a range to another node.",
+       {{"RANGE", "the number of the range"},
+        {"FROM", "the node that has the replica"},
+        {"TO", "the node that gets it"}},
+       {kNoWait, {"force", "", "proceed even if the rule of the range forbids it"}},
+       run_range_move},
   };
 }
 

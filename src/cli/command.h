@@ -71,6 +71,7 @@ std::vector<Command> key_commands();
 std::vector<Command> cluster_commands();
 std::vector<Command> group_commands();
 std::vector<Command> range_commands();
+std::vector<Command> placement_commands();
 std::vector<Command> backup_commands();
 std::vector<Command> unsafe_commands();
 std::vector<Command> change_commands();

@@ -105,7 +105,11 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
                      {"reads/s", "reads_per_s"},
                      {"bytes/s", "bytes_per_s"},
                      {"full", "full"},
-                     {"not split", "not_split"}},
+                     {"not split", "not_split"},
+                     {"rule", "placement.rule"},
+                     {"faults", "placement.faults"},
+                     {"not moved", "placement.reasons"},
+                     {"operation", "operation"}},
                     range);
   if (is_table) {
     session.write("\n");

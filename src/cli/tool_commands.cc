@@ -137,9 +137,9 @@ std::vector<Command> tool_commands() {
 const std::vector<Command>& commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> list;
-    for (auto part :
-         {key_commands(), cluster_commands(), group_commands(), change_commands(), range_commands(),
-          watch_commands(), backup_commands(), unsafe_commands(), tool_commands()}) {
+    for (auto part : {key_commands(), cluster_commands(), group_commands(), change_commands(),
+                      range_commands(), placement_commands(), watch_commands(), backup_commands(),
+                      unsafe_commands(), tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;

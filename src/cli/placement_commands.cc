@@ -1,0 +1,149 @@
+// The commands placement and rule.
+
+#include <absl/strings/escaping.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
+#include <string>
+#include <utility>
+
+#include "cli/session.h"
+
+namespace multiraft::cli {
+namespace {
+
+namespace json = boost::json;
+
+Exit put(Session& session, std::string target, const json::object& body) {
+  client::Request request;
+  request.method = "PUT";
+  request.target = std::move(target);
+  request.content_type = "application/json";
+  request.body = json::serialize(body);
+  return session.call(std::move(request)).exit;
+}
+
+Exit run_status(Session& session, const Arguments&) {
+  const Answer answer = session.get("/v1/placement");
+  if (!answer) return answer.exit;
+  const json::value status = answer.json();
+  session.show_card({{"enabled", "enabled"},
+                     {"paused", "paused"},
+                     {"waiting", "waiting"},
+                     {"moves", "moves"},
+                     {"imbalance", "imbalance"},
+                     {"unmet ranges", "unmet_ranges"},
+                     {"unmet rules", "unmet_rules"}},
+                    status);
+  if (session.options().format != Format::kTable) return Exit::kOk;
+  session.write("\n");
+  session.show_rows({{"NODE", "id"},
+                     {"LABELS", "labels"},
+                     {"REPLICAS", "replicas"},
+                     {"LEADERS", "leaders"},
+                     {"DATA", "data_bytes"},
+                     {"FREE", "free_bytes"},
+                     {"LOAD", "load"},
+                     {"IN", "incoming"},
+                     {"OUT", "outgoing"},
+                     {"REASONS", "reasons"}},
+                    status, "nodes");
+  return Exit::kOk;
+}
+
+Exit run_pause(Session& session, const Arguments&) {
+  return put(session, "/v1/placement", json::object{{"paused", true}});
+}
+Exit run_resume(Session& session, const Arguments&) {
+  return put(session, "/v1/placement", json::object{{"paused", false}});
+}
+
+Exit run_rule_list(Session& session, const Arguments&) {
+  const Answer answer = session.get("/v1/placement/rules");
+  if (!answer) return answer.exit;
+  session.show_rows({{"RULE", "id"},
+                     {"PRIORITY", "priority"},
+                     {"START", "start"},
+                     {"END", "end"},
+                     {"VOTERS", "voters"},
+                     {"LEARNERS", "learners"},
+                     {"CONSTRAINTS", "constraints"},
+                     {"SPREAD", "spread"},
+                     {"ISOLATION", "isolation"},
+                     {"LEADERS", "leaders"}},
+                    answer.json(), "rules");
+  return Exit::kOk;
+}
+
+std::string rule_target(const Arguments& arguments) {
+  return "/v1/placement/rules/" + client::percent_encode(arguments.text("ID"));
+}
+
+json::array split_at_commas(const std::string& text) {
+  json::array list;
+  for (size_t begin = 0; begin < text.size();) {
+    const size_t comma = std::min(text.find(',', begin), text.size());
+    list.emplace_back(text.substr(begin, comma - begin));
+    begin = comma + 1;
+  }
+  return list;
+}
+
+Exit run_rule_set(Session& session, const Arguments& arguments) {
+  json::object rule;
+  for (const std::string name : {"priority", "voters", "learners", "depth"}) {
+    if (!arguments.has(name)) continue;
+    const auto number = parse_number(arguments.text(name));
+    if (!number) return session.refuse_usage("--" + name + " must be a number");
+    rule[name] = *number;
+  }
+  for (const std::string name : {"start", "end"}) {
+    if (arguments.has(name)) rule[name + "_base64"] = absl::Base64Escape(arguments.text(name));
+  }
+  for (const std::string name : {"constraints", "spread", "leaders"}) {
+    if (arguments.has(name)) rule[name] = split_at_commas(arguments.text(name));
+  }
+  for (const std::string name : {"isolation", "delimiter"}) {
+    if (arguments.has(name)) rule[name] = arguments.text(name);
+  }
+  return put(session, rule_target(arguments), rule);
+}
+
+Exit run_rule_remove(Session& session, const Arguments& arguments) {
+  client::Request request;
+  request.method = "DELETE";
+  request.target = rule_target(arguments);
+  return session.call(std::move(request)).exit;
+}
+
+}  // namespace
+
+std::vector<Command> placement_commands() {
+  const ArgumentSpec id = {"ID", "the name of the rule"};
+  return {
+      {"placement status", "Shows how ranges are distributed, and why.", {}, {}, run_status},
+      {"placement pause", "Stops all automatic moves, including repairs.", {}, {}, run_pause},
+      {"placement resume", "Ends the pause.", {}, {}, run_resume},
+      {"rule list", "Lists the placement rules in order of precedence.", {}, {}, run_rule_list},
+      {"rule set",
+       "Adds a placement rule, or replaces it completely.",
+       {id},
+       {{"start", "KEY", "the first key of the rule"},
+        {"end", "KEY", "the first key after it"},
+        {"priority", "N", "where rules overlap, the highest applies"},
+        {"voters", "N", "replicas that vote; 3 by default"},
+        {"learners", "N", "replicas that do not vote"},
+        {"constraints", "LIST", "labels that nodes must have, such as disk=ssd"},
+        {"spread", "LIST", "labels that keep replicas apart; zone,rack,host by default"},
+        {"isolation", "LABEL", "two replicas never have the same value of this label"},
+        {"leaders", "LIST", "labels of the nodes that should lead"},
+        {"delimiter", "TEXT", "separates the parts of keys"},
+        {"depth", "N", "keys that share this many parts stay in one range"}},
+       run_rule_set},
+      {"rule remove", "Removes a placement rule.", {id}, {}, run_rule_remove},
+  };
+}
+
+}  // namespace multiraft::cli
