@@ -210,7 +210,7 @@ class Cluster:
         return node
 
     def start(self, count=3):
-        """`count` nodes at once, all in group 1."""
+        """`count` nodes at once, all in group 1. The first range has all its replicas."""
         first = self.add(1)
         for node_id in range(2, count + 1):
             self.add(node_id, join=first)
@@ -218,11 +218,24 @@ class Cluster:
             node.start()
         self.wait_ready()
         self.wait_voters(1, range(1, count + 1))
+        self.wait_placed(min(count, 3))
         return self
 
     def wait_ready(self):
         for node in self:
             node.wait_ready()
+
+    def wait_placed(self, replicas):
+        """Until placement has made that many replicas of ranges, and none is on its way."""
+
+        def placed():
+            answer = self[1].request("GET", "/v1/placement")
+            if answer.status != 200:
+                return False
+            nodes = answer.json()["nodes"]
+            return sum(node["replicas"] - node["incoming"] for node in nodes) >= replicas
+
+        eventually(placed, f"{replicas} replicas of ranges")
 
     def wait_voters(self, group, ids):
         """Until every node of `ids` says that exactly these are voters and who leads."""

@@ -98,6 +98,8 @@ def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
     eventually(lambda: nodes[0].request("PUT", "/v1/kv/a", b"").status == 204, "the keyspace")
     split = {"keys": ["account-4", "still-100"]}
     assert nodes[0].request("POST", "/v1/ranges/split", split, timeout=30).status == 200
+    ctl(nodes[0], "rule", "set", "r", "--start", "still-100", "--constraints", "disk!=tape")
+    rules = nodes[0].request("GET", "/v1/placement/rules").json()
     still = {keyspace: fill(nodes[1], keyspace) for keyspace in ("/v1/groups/1", "/v1")}
     etag = nodes[1].request("PUT", "/v1/groups/7/kv/k?ttl=3000", b"v").headers["ETag"]
     with Bank(nodes, "/v1/groups/1"):
@@ -119,6 +121,7 @@ def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
     first = restored[1]
     ctl(first, "backup", "restore", tmp_path / "b", status=2)  # Nobody has agreed.
     ctl(first, "backup", "restore", tmp_path / "b", "--yes")
+    assert first.request("GET", "/v1/placement/rules").json() == rules
     assert balance(restored[2], "/v1/groups/1") == TOTAL
     for keyspace, expected in still.items():
         assert items(first, keyspace, "still-") == expected, "with the same ETags"

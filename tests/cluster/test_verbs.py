@@ -114,8 +114,12 @@ def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send
     load.check(cluster[2], tmp_path)
     nodes = cluster[5].request("GET", "/v1/nodes").json()["nodes"]
     assert [node["id"] for node in nodes] == [1, 2, 4, 5]
-    listed = cluster[1].request("GET", "/v1/operations").json()["operations"]
-    assert not [operation for operation in listed if operation["state"] == "running"], listed
+
+    def all_ended():
+        listed = cluster[1].request("GET", "/v1/operations").json()["operations"]
+        return all(operation["state"] != "running" for operation in listed)
+
+    eventually(all_ended, "all operations have ended")
     assert json.loads(cluster[1].request("GET", "/v1/ranges").body)["ranges"]
 
 

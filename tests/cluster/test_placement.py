@@ -1,0 +1,143 @@
+"""Placement: replicas follow the nodes that join, leave and die, and the rules of operators."""
+
+import json
+import os
+import shutil
+import subprocess
+
+from harness import BIN, eventually
+from load import Load
+
+FAST = ["-election_ms=500", "-workers=1"]
+# Longer than the probation of a node that a busy machine has made seem silent.
+DEADLINE_S = 180
+
+
+def send(node, method, path, body=None, status=200):
+    """Repeats a request during elections."""
+    answer = eventually(
+        lambda: (a := node.request(method, path, body, timeout=70)).status < 500 and a, path
+    )
+    assert answer.status == status, answer
+    return answer.json() if answer.body else None
+
+
+def ctl(node, *arguments):
+    command = [BIN / "multiraftctl", "--endpoints", node.url, "--timeout", "60", *arguments]
+    done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def wait_layout(node, condition, what):
+    """Until condition({first key of a range: its nodes}) holds, and all members vote."""
+
+    def reached():
+        ranges = send(node, "GET", "/v1/ranges")["ranges"]
+        if any(m["type"] != "voter" for r in ranges for m in r["members"]):
+            return False
+        return condition({r["start"]: {m["id"] for m in r["members"]} for r in ranges})
+
+    eventually(reached, what, DEADLINE_S)
+
+
+def all_on(*nodes):
+    return lambda layout: all(found == set(nodes) for found in layout.values())
+
+
+def test_NodesJoinLeaveAndDie_UnderLoad_ReplicasFollow(new_cluster):
+    cluster = new_cluster(flags=[*FAST, "-range_max_mb=1", "-dead_after_s=5"]).start(3)
+    one = cluster[1]
+    borders = [f"k{number:02}" for number in range(20)]
+    send(one, "POST", "/v1/ranges/split", {"keys": [*borders, "own-2", "shared-2"]})
+    values = {key: os.urandom(700_000) for key in borders}
+    for key, value in values.items():
+        send(one, "PUT", f"/v1/kv/{key}", value, 204)
+
+    with Load([one, cluster[2]], clients=2, group=None) as load:
+        load.wait_progress()
+        cluster.add(4, join=one).start().wait_ready()
+
+        def has_its_share():
+            # 10 MiB would be even; differences of four full ranges are tolerated.
+            nodes = send(one, "GET", "/v1/placement")["nodes"]
+            return any(node["id"] == 4 and node["data_bytes"] > 6 << 20 for node in nodes)
+
+        # On a disk that is mostly full only free space counts, and these nodes all have the same.
+        disk = shutil.disk_usage(cluster.folder)
+        if disk.free > disk.total // 4:
+            eventually(has_its_share, "node 4 gets its share", DEADLINE_S)
+        load.wait_progress()
+
+        ctl(one, "node", "remove", "3", "--yes", "--no-wait")
+        assert cluster[3].wait_exit(DEADLINE_S) == 0
+        wait_layout(one, all_on(1, 2, 4), "node 4 has replaced node 3")
+        load.wait_progress()
+
+        cluster.add(5, join=one).start().wait_ready()
+        cluster[4].kill()
+        wait_layout(one, all_on(1, 2, 5), "node 5 has replaced node 4")
+        load.wait_progress()
+
+    ctl(one, "placement", "pause")
+    load.check(cluster[5], cluster.folder)
+    for key, value in values.items():
+        assert cluster[5].request("GET", f"/v1/kv/{key}").body == value
+    logs = "".join(node.log_path.read_text() for node in cluster)
+    assert ": leaving_node" in logs
+
+
+def test_Rules_AreFollowedExplainedAndKept(new_cluster):
+    cluster = new_cluster(flags=FAST)
+    one = cluster.add(1, flags=["-labels=zone=a"])
+    for number, labels in [(2, "zone=a,disk=ssd"), (3, "zone=b"), (4, "zone=c")]:
+        cluster.add(number, join=one, flags=[f"-labels={labels}"])
+    for node in cluster:
+        node.start()
+    cluster.wait_ready()
+    send(one, "PUT", "/v1/kv/x", b"v", 204)
+    ctl(one, "rule", "set", "fast", "--start", "m", "--voters", "1", "--constraints", "disk=ssd")
+    wait_layout(
+        one,
+        lambda layout: layout.get("m") == {2} and layout[""] in ({1, 3, 4}, {2, 3, 4}),
+        "one range is in all zones, the other one on the fast disk",
+    )
+    assert cluster[4].request("GET", "/v1/kv/x").body == b"v"
+
+    lower, upper = (f"/v1/ranges/{r['id']}" for r in send(one, "GET", "/v1/ranges")["ranges"])
+    for path, rule in [(lower, "default"), (upper, "fast")]:
+        eventually(
+            lambda path=path, rule=rule: "operation" not in (shown := send(one, "GET", path))
+            and shown.get("placement", {}).get("rule") == rule,
+            "the range is explained",
+        )
+    for body, status, code in [
+        ({"from": 2, "to": 3}, 409, "rule_unsatisfiable"),
+        ({"from": 2, "to": 9}, 404, "no_such_node"),
+        ({"from": 1, "to": 3}, 404, "no_such_member"),
+    ]:
+        assert send(one, "POST", f"{upper}/move", body, status)["code"] == code
+    ctl(one, "placement", "pause")
+    ctl(one, "range", "move", upper.rpartition("/")[2], "2", "3", "--force")
+    wait_layout(one, lambda layout: layout["m"] == {3}, "the replica has moved")
+
+    send(one, "PUT", "/v1/placement/rules/odd", {"voters": 0}, 400)
+    send(one, "PUT", "/v1/placement/rules/odd", {"start": "z", "constraints": ["disk=tape"]})
+    cluster.kill_all()
+    for node in cluster:
+        node.start()
+    cluster.wait_ready()
+    eventually(
+        lambda: "disk=tape" in str(send(cluster[3], "GET", "/v1/health")["reasons"]),
+        "the rule that cannot be met is reported",
+    )
+    assert json.loads(ctl(one, "placement", "status", "-o", "json"))["paused"]
+    ctl(one, "rule", "remove", "odd")
+    assert send(one, "GET", "/v1/placement/rules/odd", status=404)["code"] == "no_such_rule"
+    assert [row.split()[0] for row in ctl(one, "rule", "list").splitlines()[1:]] == [
+        "fast",
+        "default",
+    ]
+    ctl(one, "placement", "resume")
+    wait_layout(one, lambda layout: layout["m"] == {2}, "the replica is back")
+    assert cluster[4].request("GET", "/v1/kv/x").body == b"v"
