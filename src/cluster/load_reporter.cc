@@ -35,7 +35,10 @@ uint64_t p99_us_between(const LatencyBuckets& before, const LatencyBuckets& afte
 }  // namespace
 
 bool keeps_up(const host::ReplicaStatus& leader, const raft::MemberProgress& member) {
-  return member.recent_active && member.state == raft::ProgressState::kReplicate &&
+  // Each check of the quorum clears `recent_active` until the next answer, which is a heartbeat
+  // away in an idle group.
+  return (member.recent_active || member.match_index == leader.last_index) &&
+         member.state == raft::ProgressState::kReplicate &&
          member.match_index + kCaughtUpEntries >= leader.last_index;
 }
 

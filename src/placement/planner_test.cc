@@ -124,6 +124,39 @@ TEST(Repair, Learner_IsPromotedWhereAVoterIsMissing) {
   EXPECT_THAT(briefly(cluster.plan()), ElementsAre("change_role 0>3 role"));
 }
 
+TEST(Repair, NoNodeForAnotherReplica_LearnerIsStillPromoted) {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
+  cluster.add_range(0, {1, 2, 3});
+  cluster.change_range(range_id(0),
+                       [](Range& range, Load&) { range.members[2].role = Role::kLearner; });
+  Rule rule = default_rule();
+  rule.learners = 1;
+  cluster.planner().set_rules({rule});
+  EXPECT_THAT(briefly(cluster.plan()), ElementsAre("change_role 0>3 role"));
+}
+
+TEST(Repair, TooFewZones_LeavingNodeIsStillReplacedInItsZone) {
+  SmallCluster cluster;
+  cluster.add_node(1, "zone=a");
+  cluster.add_node(2, "zone=b");
+  cluster.add_node(3, "zone=b");
+  cluster.add_range(0, {1, 2});
+  Rule rule = default_rule();
+  rule.isolation = "zone";
+  cluster.planner().set_rules({rule});
+  cluster.change_node(2, [](Node& node) { node.leaving = true; });
+  EXPECT_THAT(briefly(cluster.plan()), ElementsAre("move_replica 2>3 leaving_node"));
+}
+
+TEST(Repair, LargeDiskWithLittleFreeSpace_TakesAMissingReplica) {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
+  cluster.add_range(0, {1, 2});
+  cluster.add_range(1, {3, 1, 2}, 94'000);
+  EXPECT_THAT(briefly(cluster.plan()), Contains("add_replica 0>3 missing_replica"));
+}
+
 TEST(Repair, LeavingNode_IsEmptied) {
   SmallCluster cluster = four_nodes();
   cluster.change_node(1, [](Node& node) { node.leaving = true; });

@@ -24,7 +24,10 @@ class Repair {
     if (round_.options().essentials_only && !is_essential()) return {{}, Obstacle::kOff};
     if (!has_majority(model_, range_)) return {{}, Obstacle::kNoMajority};
     if (range_.replicas.size() > wanted_.all()) return remove();
-    if (range_.replicas.size() < wanted_.all()) return add();
+    if (range_.replicas.size() < wanted_.all()) {
+      const Step step = add();
+      return step.obstacle == Obstacle::kNoNode ? make_do() : step;
+    }
     if (fit_.missing > 0) return replace(Presence::kDead);
     if (fit_.departing > 0) return replace(Presence::kDeparting);
     // The remaining checks are about rules, which explicit groups do not have.
@@ -101,6 +104,16 @@ class Repair {
     add.to = model_.nodes()[choice->node].facts.id;
     add.role = role;
     return {add};
+  }
+
+  /// No node can take an additional replica. That must not hold up the other repairs.
+  Step make_do() const {
+    if (fit_.departing > 0) {
+      const Step step = replace(Presence::kDeparting);
+      if (step.obstacle != Obstacle::kNoNode) return step;
+    }
+    if (voters() < wanted_.voters && voters() < range_.replicas.size()) return change_role();
+    return {{}, Obstacle::kNoNode};
   }
 
   /// Moves one of the replicas on nodes in this state: the one whose move helps most.

@@ -8,6 +8,9 @@
 namespace multiraft::placement {
 namespace {
 
+/// Well above the free space at which a node refuses writes.
+constexpr uint64_t kLastReserveBytes = uint64_t{2} << 30;
+
 Seat seat_of(const Model& model, const RangeState& range, const Replica& replica) {
   const NodeState& node = model.nodes()[replica.node];
   return {&node.sites[range.rule], replica.member.role, node.standing.presence};
@@ -71,15 +74,22 @@ bool Vacancy::shares_isolated_place(const Site& site) const {
 
 std::optional<Fit> Vacancy::fit_with(NodeIndex index) {
   const NodeState& node = model_.nodes()[index];
-  const bool is_forgiven = forgives_ && node.standing.replicas == Refusal::kReturned &&
-                           !node.facts.draining && !node.facts.disk_low;
+  // A missing replica is worse than a disk that is fuller than planned: the reserve of a large disk
+  // is larger than hundreds of ranges.
+  const bool uses_reserve =
+      forgives_ && seats_.size() > range_.replicas.size() &&
+      node.facts.disk_free_bytes > kLastReserveBytes + node.incoming_bytes + model_.weight(range_);
+  const bool is_forgiven = forgives_ && !node.facts.draining && !node.facts.disk_low &&
+                           (node.standing.replicas == Refusal::kReturned ||
+                            node.standing.replicas == Refusal::kDiskFull);
   if (!node.facts.id || (node.standing.replicas != Refusal::kNone && !is_forgiven)) return {};
   const Site& site = node.sites[range_.rule];
   if (!site.admitted || range_.replica_on(node.facts.id) != nullptr) return {};
   const bool is_avoided =
       range_.avoided == node.facts.id && model_.now_ms() < range_.avoided_until_ms;
   if (is_avoided && !forgives_) return {};
-  if (shares_isolated_place(site) || !node.has_room(model_.weight(range_))) return {};
+  if (shares_isolated_place(site) || !(uses_reserve || node.has_room(model_.weight(range_))))
+    return {};
   seats_.back().site = &site;
   return fit(wanted_, seats_);
 }

@@ -78,6 +78,22 @@ class Successors {
   std::map<NodeId, size_t> loads_;
 };
 
+/// True if undoing the operation would take the last voter from this group: a newcomer whose
+/// predecessor is gone already.
+bool undoing_leaves_no_voter(const OperationRecord& operation, const GroupRecord& group) {
+  bool takes_a_voter = false;
+  for (const MemberRecord& member : group.members) {
+    const OperationTarget key{group.id, member.replica.node(), Place::kNone, Place::kNone};
+    const auto [target, end] =
+        std::equal_range(operation.left.begin(), operation.left.end(), key, by_place);
+    const bool votes = member.voter && !member.leaving;
+    const bool is_undone = target != end && target->before != target->wanted;
+    if (is_undone ? target->before == Place::kVoter : votes) return false;
+    takes_a_voter |= votes;
+  }
+  return takes_a_voter;
+}
+
 }  // namespace
 
 // -- Members.
@@ -337,6 +353,13 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
   }
   if (operation.kind == OperationKind::kDrainNode) return run(DrainNode{operation.node, false, 0});
   if (!serials_left(operation.left.size())) return serials_used_up();
+  for (const OperationTarget& target : operation.left) {
+    const GroupRecord* group = view_->group(target.group);
+    if (group && undoing_leaves_no_voter(operation, *group)) {
+      return conflict("it is too late to cancel: the former voters have left " +
+                      group_text(group->id));
+    }
+  }
   if (operation.kind == OperationKind::kRemoveNode) {
     // Where it is gone already, somebody who was to take its place is still awaited.
     if (const NodeRecord* node = view_->node(operation.node)) {
@@ -351,6 +374,8 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
   for (const OperationTarget& target : operation.left) {
     const GroupRecord* group = view_->group(target.group);
     if (target.group == kRegistryGroup || !group) continue;
+    // It only waited for a change that another operation began, and perhaps has undone.
+    if (target.before == target.wanted) continue;
     // Moves of ranges are operations of their own, and continue.
     if (operation.kind == OperationKind::kRemoveNode && group->range &&
         view_->operations().of_group(OperationKind::kChangeMembers, target.group)) {

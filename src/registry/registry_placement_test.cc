@@ -84,5 +84,23 @@ TEST_F(RegistryPlacement, CancelledRemoval_LeavesMovesAlone) {
   EXPECT_EQ(state_of(move), OperationState::kRunning);
 }
 
+TEST_F(RegistryPlacement, MoveAndLaterRemovalAreBothCancelled_TheNodeKeepsItsReplica) {
+  const OperationId move = move_from_3_to_4();
+  const OperationId removal = remove_node(3);
+  apply_(CancelOperation{move});
+  apply_(CancelOperation{removal});
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));
+}
+
+TEST_F(RegistryPlacement, OnlyVoterHasMoved_CancelIsRefused) {
+  apply_(place({{NodeId(1), Place::kNone}, {NodeId(2), Place::kNone}}));
+  apply_.confirm_all();
+  const OperationId move = move_from_3_to_4();
+  apply_.confirm_all();
+  ASSERT_EQ(state_of(move), OperationState::kRunning);
+  EXPECT_EQ(apply_(CancelOperation{move}).code, RegistryCode::kConflict);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(4));
+}
+
 }  // namespace
 }  // namespace multiraft::registry

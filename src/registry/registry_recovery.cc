@@ -52,12 +52,14 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
   if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
   auto next = std::make_shared<RegistryView>(*view_);
   std::vector<GroupRecord> records;
+  std::vector<GroupId> new_ranges;  // Reserved until now: nobody has looked after their members.
   for (const KnownGroup& known : c.groups) {
     if (known.group == kRegistryGroup || known.voters.empty()) return invalid("no such group");
     if (is_range_group(known.group) != (known.version > 0)) return invalid("ranges have borders");
     const GroupRecord* found = view_->group(known.group);
     GroupRecord record = found && !found->is_reserved() ? *found : GroupRecord();
     record.id = known.group;
+    if (found && found->is_reserved()) new_ranges.push_back(known.group);
     if (record.members.empty()) {
       for (const auto* replicas : {&known.voters, &known.learners}) {
         for (const ReplicaId replica : *replicas) {
@@ -95,6 +97,11 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
   }
   view_ = std::move(next);
   shared_ = false;
+  for (const GroupId id : new_ranges) {
+    GroupRecord range = *view_->group(id);
+    replace_lost_members(range);
+    edit().put_group(std::move(range));
+  }
   return c.groups.empty() ? nothing_to_do() : done();
 }
 

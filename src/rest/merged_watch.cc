@@ -14,6 +14,7 @@ namespace {
 
 /// The position grows with the number of parts, and has to fit into a header field.
 constexpr size_t kPartsMax = 128;
+constexpr size_t kBorderBytesMax = 8 * 1024;
 /// The pauses double, and add up to five seconds.
 constexpr int kAttemptsMax = 10;
 constexpr int64_t kPauseNs = 5 * env::kMillisecond;
@@ -38,7 +39,8 @@ class MergedWatch : public std::enable_shared_from_this<MergedWatch> {
     std::unique_ptr<http::BodyStream> source = nullptr;
     ConfirmedEvents events = {};
     bool was_open = false;
-    int attempts = 0;  ///< Since its last confirmation.
+    int attempts = 0;         ///< Since its last confirmation.
+    int without_history = 0;  ///< How many of those attempts were answered with 410.
   };
 
   template <class F>
@@ -52,6 +54,7 @@ class MergedWatch : public std::enable_shared_from_this<MergedWatch> {
   void open(Part& part);
   void open_later(Part& part, int64_t pause_ns);
   void open_there(Part& part, const service::Error& error);
+  void ask_other_members(Part& part, GroupId range);
   void opened(Part& part);
   void retry(Part& part);
   void fail(const api::Problem& problem);
@@ -107,25 +110,44 @@ void MergedWatch::open(Part& part) {
     parts_.push_back({range->end, std::exchange(part.end, range->end), part.position});
     open_later(parts_.back(), 0);
   }
-  if (parts_.size() > kPartsMax) {
+  size_t border_bytes = 0;
+  for (const Part& each : parts_) border_bytes += each.start.size();
+  if (parts_.size() > kPartsMax || border_bytes > kBorderBytesMax) {
     return fail(api::cross_range("a watch may cover " + std::to_string(kPartsMax) +
-                                 " ranges: divide the keys with \"start\" and \"end\""));
+                                 " ranges, whose borders have at most 8 KiB together: divide the "
+                                 "keys with \"start\" and \"end\""));
   }
   service::WatchRequest request;
   request.key = part.start;
   request.end = part.end;
   request.from = part.position;
   request.confirm = true;
-  context_.service.watch(range->id, std::move(request), guard([this] { wake(); }),
-                         guard([this, &part](service::Reply<service::WatchAnswer> reply) {
-                           if (is_over()) return fail(unreachable());
-                           if (!reply.is_ok()) return open_there(part, reply.error());
-                           auto& watch = std::get<service::WatchAnswer>(reply.result).watch;
-                           if (!watch) return fail(api::history_compacted());
-                           part.source = std::make_unique<WatchStream>(
-                               std::move(watch), exchange_.budget(), last_event_);
-                           opened(part);
-                         }));
+  context_.service.watch(
+      range->id, std::move(request), guard([this] { wake(); }),
+      guard([this, &part, id = range->id](service::Reply<service::WatchAnswer> reply) {
+        if (is_over()) return fail(unreachable());
+        if (!reply.is_ok()) return open_there(part, reply.error());
+        auto& watch = std::get<service::WatchAnswer>(reply.result).watch;
+        if (!watch) return ask_other_members(part, id);
+        part.source =
+            std::make_unique<WatchStream>(std::move(watch), exchange_.budget(), last_event_);
+        opened(part);
+      }));
+}
+
+/// A replica that has just moved to this node has no history yet, but the other members have.
+void MergedWatch::ask_other_members(Part& part, GroupId range) {
+  context_.service.group_info(
+      range, guard([this, &part](const service::Reply<service::GroupInfo>& reply) {
+        if (is_over()) return fail(unreachable());
+        if (!reply.is_ok()) return retry(part);
+        service::Error elsewhere{StatusCode::kWrongNode, "", {}};
+        for (const service::MemberInfo& member : reply.value().members) {
+          if (member.id != context_.service.node())
+            elsewhere.members.push_back({member.id, member.api_address});
+        }
+        elsewhere.members.empty() ? fail(api::history_compacted()) : open_there(part, elsewhere);
+      }));
 }
 
 void MergedWatch::open_there(Part& part, const service::Error& error) {
@@ -144,7 +166,7 @@ void MergedWatch::open_there(Part& part, const service::Error& error) {
     // Later, because an answer to the client may destroy the stream that is calling.
     if (status == 200) return context_.forwarder.after(0, guard([this, &part] { opened(part); }));
     // Another member may have a longer history.
-    if (status == 410 && part.attempts + 1 >= members) return fail(api::history_compacted());
+    if (status == 410 && ++part.without_history >= members) return fail(api::history_compacted());
     retry(part);
   });
   part.source = context_.forwarder.open_stream(std::move(options));
@@ -166,7 +188,10 @@ void MergedWatch::retry(Part& part) {
   part.events = {};
   // Without a position the part would start again later than the client was promised.
   if (part.attempts >= kAttemptsMax || (part.was_open && !part.position)) {
-    return context_.forwarder.after(0, guard([this] { fail(unreachable()); }));
+    return context_.forwarder.after(
+        0, guard([this, &part] {
+          fail(part.without_history > 0 ? api::history_compacted() : unreachable());
+        }));
   }
   open_later(part, kPauseNs << part.attempts++);
 }
@@ -188,7 +213,7 @@ bool MergedWatch::read(Part& part, size_t bytes_max, std::string& text) {
   for (http::BodyPiece& piece : pieces) {
     if (const std::optional<kv::Revision> through = part.events.feed(std::move(piece), text)) {
       part.position = through;
-      part.attempts = 0;
+      part.attempts = part.without_history = 0;
     }
   }
   if (state != State::kOpen) retry(part);

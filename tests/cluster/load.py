@@ -15,6 +15,11 @@ from harness import BIN, PROGRESS_DEADLINE_S, eventually
 NOT_APPLIED = {307, 400, 404, 405, 409, 412, 413, 421, 429, 503, 507}
 
 
+def served(answer):
+    """None if the node cannot serve a read yet: there is an election, or it is still joining."""
+    return None if answer.status in (307, 503) else answer
+
+
 class History:
     """Operations of all clients, as JSON lines for linearizability_check."""
 
@@ -185,7 +190,8 @@ class Load:
         self.raise_errors()
         for client in self.clients:
             for key, value in client.kept.items():
-                answer = node.request("GET", self.target("get", key, None)[0])
+                path = self.target("get", key, None)[0]
+                answer = eventually(lambda p=path: served(node.request("GET", p)), f"read {key}")
                 found = answer.text().removesuffix("\n")
                 assert answer.status == 200 and found == value, (key, answer)
         self.history.check(folder / "history.jsonl")

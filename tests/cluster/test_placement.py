@@ -22,6 +22,10 @@ def send(node, method, path, body=None, status=200):
     return answer.json() if answer.body else None
 
 
+def read(node, path):
+    return eventually(lambda: (a := node.request("GET", path)).status < 500 and a, path).body
+
+
 def ctl(node, *arguments):
     command = [BIN / "multiraftctl", "--endpoints", node.url, "--timeout", "60", *arguments]
     done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
@@ -82,7 +86,7 @@ def test_NodesJoinLeaveAndDie_UnderLoad_ReplicasFollow(new_cluster):
     ctl(one, "placement", "pause")
     load.check(cluster[5], cluster.folder)
     for key, value in values.items():
-        assert cluster[5].request("GET", f"/v1/kv/{key}").body == value
+        assert read(cluster[5], f"/v1/kv/{key}") == value
     logs = "".join(node.log_path.read_text() for node in cluster)
     assert ": leaving_node" in logs
 
@@ -102,7 +106,7 @@ def test_Rules_AreFollowedExplainedAndKept(new_cluster):
         lambda layout: layout.get("m") == {2} and layout[""] in ({1, 3, 4}, {2, 3, 4}),
         "one range is in all zones, the other one on the fast disk",
     )
-    assert cluster[4].request("GET", "/v1/kv/x").body == b"v"
+    assert read(cluster[4], "/v1/kv/x") == b"v"
 
     lower, upper = (f"/v1/ranges/{r['id']}" for r in send(one, "GET", "/v1/ranges")["ranges"])
     for path, rule in [(lower, "default"), (upper, "fast")]:
@@ -140,4 +144,4 @@ def test_Rules_AreFollowedExplainedAndKept(new_cluster):
     ]
     ctl(one, "placement", "resume")
     wait_layout(one, lambda layout: layout["m"] == {2}, "the replica is back")
-    assert cluster[4].request("GET", "/v1/kv/x").body == b"v"
+    assert read(cluster[4], "/v1/kv/x") == b"v"
