@@ -84,8 +84,9 @@ Fit fit(Headcount wanted, std::span<const Seat> seats) {
   const uint32_t present = voters + learners;
   if (present < wanted.all()) fit.missing = wanted.all() - present;
   if (all > wanted.all()) fit.wrong_roles = all - wanted.all();
+  // While a voter is missing no learner is wanted: it could vote instead.
   fit.wrong_roles += exchangeable(voters, wanted.voters, learners, wanted.learners) +
-                     exchangeable(learners, wanted.learners, voters, wanted.voters);
+                     exchangeable(learners, 0, voters, wanted.voters);
   return fit;
 }
 
