@@ -231,7 +231,7 @@ class Cluster:
         def placed():
             answer = self[1].request("GET", "/v1/placement")
             if answer.status != 200:
-                return False
+                return answer.status == 404  # Benchmarks compare with builds that have no ranges.
             nodes = answer.json()["nodes"]
             return sum(node["replicas"] - node["incoming"] for node in nodes) >= replicas
 
