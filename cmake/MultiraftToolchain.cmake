@@ -25,7 +25,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(mr_flags INTERFACE -Wno-restrict -Wno-maybe-uninitialized)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  target_compile_options(mr_flags INTERFACE -Wthread-safety "SHELL:-Xclang -fno-pch-timestamp")
+  # -Wconversion is to mean what it means to g++, or code that passes there would fail here.
+  target_compile_options(mr_flags INTERFACE -Wthread-safety -Wno-sign-conversion
+                                            "SHELL:-Xclang -fno-pch-timestamp")
 endif()
 
 if(MULTIRAFT_ASAN)

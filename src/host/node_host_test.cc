@@ -58,8 +58,8 @@ TEST_P(NodeHostTest, RangeThatDivides_GoesOnAsTwo_AlsoAfterARestart) {
   for (int i = 0; i < 50; ++i) ASSERT_TRUE(put(0, key(i), "old", kParent).status.is_ok());
   // Some children live on the parent's worker and some on others.
   for (uint64_t n = 1; n <= 4; ++n) {
-    kv::SplitRange split{
-        n, "k" + std::to_string(60 - 10 * n), {GroupId(kParent.value + n), {}, {}}};
+    const std::string border = "k" + std::to_string(60 - 10 * n);
+    kv::SplitRange split{n, border, {GroupId(kParent.value + n), {}, {}}};
     for (size_t i = 0; i < 3; ++i) {
       split.child.voters.push_back(ReplicaId::make(NodeId(i + 1), static_cast<uint32_t>(1 + n)));
     }

@@ -353,9 +353,10 @@ class World {
     RC_ASSERT(due.is_ok());
     for (const auto& [key, row] : models_[step.group].state.rows()) {
       RC_ASSERT(row.expires_at == 0 || row.expires_at > now_ms_ ||
-                std::any_of(due->begin(), due->end(), [&](const ExpiredKey& expired) {
-                  return expired.key == key && expired.at.value == row.expires_at;
-                }));
+                std::any_of(due->begin(), due->end(),
+                            [&key = key, &row = row](const ExpiredKey& expired) {
+                              return expired.key == key && expired.at.value == row.expires_at;
+                            }));
     }
     const std::string other = key_of(step);
     std::vector<ExpiringKey> keys{{WallTime(now_ms_ + 1'000), other}};

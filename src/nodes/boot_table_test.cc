@@ -116,7 +116,7 @@ TEST_F(BootTableTest, Hearsay_InAClusterOfThree_CountsFromTheOnlyOneWhoCouldTell
 }
 
 TEST_F(BootTableTest, Hearsay_InALargerCluster_CountsAsFarAsTwoAgree) {
-  for (const uint64_t node : {3, 4, 5}) table.learn({NodeId(node), {node, node}, 1, 1, {}});
+  for (const uint64_t node : {3U, 4U, 5U}) table.learn({NodeId(node), {node, node}, 1, 1, {}});
   // A single node may be mistaken, however often it repeats its report.
   EXPECT_FALSE(table.learn_from(NodeId(3), {kNode, kState, 9, 90, {99, 99}}));
   EXPECT_FALSE(table.learn_from(NodeId(3), {kNode, kState, 9, 90, {99, 99}}));
@@ -132,7 +132,7 @@ TEST_F(BootTableTest, Hearsay_InALargerCluster_CountsAsFarAsTwoAgree) {
 
 // Otherwise a node could get its own report back and count it as a second witness.
 TEST_F(BootTableTest, Hearsay_ThatNobodyConfirmed_IsNotPassedOn) {
-  for (const uint64_t node : {3, 4}) table.learn({NodeId(node), {node, node}, 1, 1, {}});
+  for (const uint64_t node : {3U, 4U}) table.learn({NodeId(node), {node, node}, 1, 1, {}});
   EXPECT_FALSE(table.learn_from(NodeId(3), {NodeId(5), {5, 5}, 9, 90, {99}}));
   uint64_t position = 0;
   for (const wire::BootRecord& boot : table.changes({}, position)) EXPECT_NE(boot.node, NodeId(5));

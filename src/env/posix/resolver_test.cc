@@ -111,8 +111,8 @@ TEST_F(ResolverTest, OneNameThatIsNotAnswered_DoesNotHoldUpOthers_NorTheEnd) {
   auto second = find("n2");
   server_->wait_asked(2);
   resolver_.reset();
-  EXPECT_THROW(first.get(), std::future_error);
-  EXPECT_THROW(second.get(), std::future_error);
+  EXPECT_THROW((void)first.get(), std::future_error);
+  EXPECT_THROW((void)second.get(), std::future_error);
   server_->answer("10.0.0.1");
   server_->answer("10.0.0.1");
 }
