@@ -245,7 +245,8 @@ TEST(Command, ClaimAndSplit_Encoded_GoldenBytes) {
                   "\0\0\0\0\0\0\0\x40\x02\0\x01\0\x01\0"  // Child, members, bytes of the key.
                   "\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0m"));
   CommandView view;
-  ASSERT_EQ(decode_command(encode_split(split), view), ResultCode::kApplied);
+  const SharedBytes encoded = encode_split(split);
+  ASSERT_EQ(decode_command(encoded, view), ResultCode::kApplied);
   EXPECT_EQ(view.split, split);
   for (const SharedBytes& command : {encode_claim("", ""), encode_split(split)}) {
     EXPECT_EQ(version_needed(command.view()), 2u);
@@ -261,7 +262,8 @@ TEST(Command, Load_Encoded_GoldenBytes) {
                                             "\x01\0\x01\0\x09\0\0\0"          // Rows, sizes.
                                             "k\x06\0\0\0\0\0\0\0v"));
   CommandView view;
-  ASSERT_EQ(decode_command(encode_load(load), view), ResultCode::kApplied);
+  const SharedBytes encoded = encode_load(load);
+  ASSERT_EQ(decode_command(encoded, view), ResultCode::kApplied);
   EXPECT_EQ(view.load, load);
   EXPECT_EQ(version_needed(encode_load(load).view()), 2u);
   EXPECT_TRUE(grows(encode_load(load).view()));

@@ -294,7 +294,8 @@ RC_GTEST_PROP(Registry_Division, Index_NeverHasGapsOrOverlaps_AndBecomesRight, (
     for (const MemberRecord& m : record->members) command.voters.push_back(m.replica);
     RC_ASSERT(apply(command).code == RegistryCode::kOk);
     const GroupId offspring = apply.view().group(id)->range->offspring;
-    const std::string key = record->range->start + static_cast<char>(random.between('a', 'z'));
+    const std::string key =
+        apply.view().group(id)->range->start + static_cast<char>(random.between('a', 'z'));
     const bool inside = range->second.end.empty() || key < range->second.end;
     if (inside && random.chance(0.7)) {
       truth[offspring] = {range->second.end, range->second.version + 1, {}, 1};

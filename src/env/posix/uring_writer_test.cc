@@ -60,8 +60,8 @@ class UringWriterTest : public testing::Test {
   /// Submits on the owner's thread and waits for the result.
   Status write(std::vector<DirectWriter::Write> writes) {
     std::promise<Status> outcome;
+    bool within = true;
     owner_->post([&] {
-      bool within = true;
       writer_->submit(writes, [&](Status status) {
         EXPECT_FALSE(within) << "called from within submit()";
         EXPECT_TRUE(owner_->in_executor());

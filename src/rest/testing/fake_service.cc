@@ -402,7 +402,8 @@ void FakeService::answer(GroupId group, std::string call, Callback<void(service:
                    if (std::optional<service::Error> error = cluster_.error_for(group)) {
                      reply.result = std::move(*error);
                    } else {
-                     reply.result = produce(cluster_);
+                     // In a direct call clang 14 looks for the mutex in the wrong argument.
+                     reply.result = std::invoke(produce, cluster_);
                    }
                    reply.position = {Term(3), LogIndex(cluster_.index_), NodeId(7)};
                  }
