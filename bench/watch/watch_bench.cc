@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
-#include <deque>
 #include <future>
 #include <memory>
 #include <string>
@@ -23,7 +22,7 @@ namespace {
 constexpr int64_t kConnectTimeoutNs = 30 * env::kSecond;
 constexpr std::string_view kEvent = "\nevent: put\n";
 
-/// Counts the events of some watchers, on one thread.
+/// Counts the events of all watchers, on one thread.
 class Watchers {
  public:
   Watchers(env::Environment& env, uint16_t port) : env_(env), port_(port) {}
@@ -40,7 +39,7 @@ class Watchers {
     executor_->run_and_wait([this] { clients_.clear(); });
     executor_->stop();
   }
-  void wait_for_changes(size_t count) { wait_for(events_, count * clients_.size()); }
+  void wait_for_events(size_t count) { wait_for(events_, count); }
 
  private:
   struct Client {
@@ -159,22 +158,18 @@ int main(int argc, char** argv) {
   env::raise_open_files_limit();
   const auto env = env::make_posix_environment();
   Writer writer(*env, port);
-  // Receiving an event costs nearly as much as sending it, so the clients get as many threads as
-  // the node. A single one would still be reading long after the node has sent everything.
-  const size_t threads = env::processor_count();
-  std::deque<Watchers> clients;
-  for (size_t i = 0; i < threads; ++i)
-    clients.emplace_back(*env, port).start((watchers + i) / threads);
+  Watchers clients(*env, port);
+  clients.start(watchers);
   std::vector<double> milliseconds;
   for (size_t i = 1; i <= changes; ++i) {
     const env::MonotonicTime began = env->clock().now();
     writer.put();
-    for (Watchers& some : clients) some.wait_for_changes(i);
+    clients.wait_for_events(i * watchers);
     milliseconds.push_back(static_cast<double>(env->clock().now() - began) / 1e6);
   }
   std::sort(milliseconds.begin(), milliseconds.end());
   std::printf("watchers %zu\nchange_to_all_p50_ms %.1f\nchange_to_all_max_ms %.1f\n", watchers,
               milliseconds[milliseconds.size() / 2], milliseconds.back());
-  for (Watchers& some : clients) some.stop();
+  clients.stop();
   return 0;
 }

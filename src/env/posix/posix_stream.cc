@@ -163,12 +163,7 @@ class StreamState final : public ExecutorResident,
       message.msg_iov = unsent_.data() + first_unsent_;
       message.msg_iovlen = std::min(unsent_.size() - first_unsent_, kPartsPerCall);
       // Get EPIPE instead of SIGPIPE.
-      constexpr int kFlags = MSG_NOSIGNAL | MSG_DONTWAIT;
-      // Most writes have one part, for which the kernel need not copy a list.
-      const iovec& first = unsent_[first_unsent_];
-      const ssize_t n = message.msg_iovlen == 1
-                            ? ::send(socket_.fd(), first.iov_base, first.iov_len, kFlags)
-                            : ::sendmsg(socket_.fd(), &message, kFlags);
+      const ssize_t n = ::sendmsg(socket_.fd(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
       if (n < 0) {
         if (errno == EINTR) continue;
         return errno == EWOULDBLOCK ? EAGAIN : errno;
