@@ -103,6 +103,8 @@ class Planner {
       next.insert(next.end(), may_stay.begin(), may_stay.end());
       may_stay.clear();
     }
+    // A dead voter that was to be demoted cannot fill a place of a live one.
+    std::erase_if(may_stay, [&](ReplicaId id) { return !live(id); });
     may_stay.insert(may_stay.end(), leavers.begin(), leavers.end());
     const size_t needed = voters_needed();
     for (ReplicaId id : may_stay) {

@@ -405,6 +405,13 @@ bool reached(const World& w) {
   return w.conf.voters == voters && w.conf.learners == learners;
 }
 
+TEST(Plan, DeadAndLiveVotersToDemote_TheDeadOneIsNotKeptInstead) {
+  Prng random(1122601683);
+  World w = random_world(random);
+  int steps = 0;
+  while (take_step(w)) ASSERT_LT(++steps, 100);
+}
+
 RC_GTEST_PROP(Plan, AnyWorld_StepsAreSafeAndEnd, (uint64_t seed)) {
   Prng random(seed);
   World w = random_world(random);
