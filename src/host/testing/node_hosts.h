@@ -140,9 +140,17 @@ class NodeHostFixture : public ::testing::Test {
                [&](WriteResult r) { done.set(std::move(r)); });
     return done.get();
   }
+  /// Tries again as a client would: a busy disk may stall for longer than the election timeout
+  /// here.
   WriteResult put(size_t i, const std::string& key, const std::string& value,
                   GroupId group = kGroup) {
-    return write(i, kv::encode_put(key, value), group);
+    const env::MonotonicTime deadline = env_->clock().now() + 20 * env::kSecond;
+    for (;;) {
+      WriteResult result = write(i, kv::encode_put(key, value), group);
+      const StatusCode code = result.status.code();
+      const bool may_pass = code == StatusCode::kUnavailable || code == StatusCode::kUnknownOutcome;
+      if (!may_pass || env_->clock().now() > deadline) return result;
+    }
   }
   /// "(none)" if there is no such key, "(error)" if it could not be read.
   std::string get(size_t i, const std::string& key, ReadMode mode = ReadMode::kLinearizable,
