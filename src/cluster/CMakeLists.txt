@@ -4,7 +4,7 @@ mr_module(cluster
          range_stats_query.h
          placement_board.h placement_commands.h placement_messages.h placement_options.h
   SOURCES admin_operations.cc change_requests.cc cluster_agent.cc controller.cc deletion_reporter.cc
-          group_recovery.cc rebuild_plan.cc recovery_plan.cc replica_reports.cc
+          former_leader.cc group_recovery.cc rebuild_plan.cc recovery_plan.cc replica_reports.cc
           join.cc leader_hints.cc leadership_drain.cc membership_reconciler.cc messages.cc
           node_context.cc node_files.cc node_search.cc plan.cc quorum_check.cc range_divider.cc
           range_keeper.cc registration.cc registry_restore.cc registry_voters.cc
@@ -25,7 +25,7 @@ mr_test(cluster_plan_test
   DEPS mr_cluster mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(cluster_test
-  SOURCES change_requests_test.cc churn_test.cc controller_test.cc force_registry_test.cc
+  SOURCES change_requests_test.cc churn_test.cc controller_test.cc force_registry_test.cc former_leader_test.cc
           group_zero_test.cc leader_hints_test.cc messages_test.cc range_divider_test.cc range_keeper_test.cc
           placement_test.cc registry_restore_test.cc rollback_guard_test.cc trust_test.cc
   DEPS mr_cluster_testing)

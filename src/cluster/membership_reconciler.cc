@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "cluster/former_leader.h"
 #include "cluster/roll_call.h"
 
 namespace multiraft::cluster {
@@ -12,8 +13,9 @@ namespace {
 /// Groups processed at the same time. A node that leads thousands changes a few at a time.
 constexpr size_t kParallelMax = 32;
 
-bool leads(const host::ReplicaStatus& status) {
-  return status.raft.soft_state.role == raft::Role::kLeader;
+bool leads(const registry::RegistryView& view, const host::ReplicaStatus& status) {
+  return status.raft.soft_state.role == raft::Role::kLeader &&
+         !leads_former_group(view, status.group, status.raft.id, status.raft.conf_state);
 }
 
 /// The next step for this registry record and this status of the replica.
@@ -137,7 +139,7 @@ void MembershipReconciler::first_look(GroupId group, const Result<host::ReplicaS
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::GroupRecord* record = view->group(group);
   // enqueue() is called again when the node becomes leader or the record changes.
-  if (!status || !leads(*status) || !record) return finish(group, Next::kDone);
+  if (!status || !leads(*view, *status) || !record) return finish(group, Next::kDone);
   const bool choose = group == registry::kRegistryGroup &&
                       registry_voters_.choose(*record, status->raft, {}).has_value();
   if (!choose) {
@@ -170,7 +172,7 @@ void MembershipReconciler::second_look(GroupId group, Term term, Answered answer
                                 const Result<host::ReplicaStatus>& status) {
         const std::shared_ptr<const registry::RegistryView> view = context_.view();
         const registry::GroupRecord* record = view->group(group);
-        if (!status || !leads(*status) || !record) return finish(group, Next::kDone);
+        if (!status || !leads(*view, *status) || !record) return finish(group, Next::kDone);
         if (status->raft.hard_state.term != term) {
           MR_COVERAGE("meta: leadership changed while the registry was read");
           return finish(group, Next::kRetry);

@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "cluster/former_leader.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 
@@ -50,9 +51,10 @@ bool is_index_wrong(const registry::RegistryView& view, GroupId range,
 }
 
 /// True while the range is being recovered, and afterwards for its former members.
-bool is_superseded(const registry::RegistryView& view, GroupId range, ReplicaId leader) {
+bool is_superseded(const registry::RegistryView& view, GroupId range, ReplicaId leader,
+                   const raft::ConfState& members) {
   const registry::GroupRecord* record = view.group(range);
-  return record && (record->takeover || view.is_removed(range, leader));
+  return record && (record->takeover || leads_former_group(view, range, leader, members));
 }
 
 }  // namespace
@@ -202,7 +204,7 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   const registry::GroupRecord* record = view->group(range);
   // It has not claimed its keys yet.
   if (facts.descriptor.version == 0) return look_again(range, context_.timing.heartbeat_ns);
-  if (is_superseded(*view, range, facts.leader)) {
+  if (is_superseded(*view, range, facts.leader, facts.members)) {
     return look_again(range, context_.timing.heartbeat_ns);
   }
   if (is_index_wrong(*view, range, facts.descriptor)) return correct(range, facts);
@@ -234,7 +236,8 @@ void RangeDivider::correct(GroupId range, const Facts& facts) {
   context_.read_barrier([this, range, facts](const Status& fresh) {
     const std::shared_ptr<const registry::RegistryView> view = context_.view();
     const kv::RangeDescriptor& truth = facts.descriptor;
-    if (!fresh || is_joint(facts.members) || is_superseded(*view, range, facts.leader) ||
+    if (!fresh || is_joint(facts.members) ||
+        is_superseded(*view, range, facts.leader, facts.members) ||
         !is_index_wrong(*view, range, truth)) {
       return look_again(range, context_.timing.heartbeat_ns);
     }
