@@ -45,6 +45,7 @@ void batch(std::string_view payload) {
     if (item == Item::kMessage) encoder.add(reader.message());
     if (item == Item::kRequest) encoder.add(reader.request());
     if (item == Item::kResponse) encoder.add(reader.response());
+    if (item == Item::kPulse) encoder.add(reader.pulse());
     if (item == Item::kDurable) encoder.add(reader.durable());
   }
   std::string frame;

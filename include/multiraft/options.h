@@ -65,6 +65,9 @@ struct Options {
   /// next one. Danger: such reads can be stale if the clocks of two machines run at rates that
   /// differ by more than a tenth.
   bool leases = false;
+  /// Idle groups exchange no heartbeats and cost no CPU time; the next request wakes them without a
+  /// delay. False: no group with a replica on this node hibernates.
+  bool hibernate = true;
 
   // -- Resources.
 

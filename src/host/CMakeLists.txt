@@ -7,10 +7,11 @@ mr_module(host
           node_host.cc outgoing_snapshots.cc propose_codec.cc read_queue.cc replica.cc
           replica_apply.cc replica_retire.cc replica_snapshot.cc replica_split.cc replica_stop.cc replica_table.cc replica_writes.cc
           request_table.cc schedule.cc snapshot_file.cc snapshot_install.cc snapshot_store.cc
-          state_remover.cc stats.cc worker.cc worker_births.cc worker_count.cc worker_messages.cc worker_replicas.cc
+          state_remover.cc stats.cc worker.cc worker_births.cc worker_count.cc worker_elections.cc
+          worker_messages.cc worker_replicas.cc
           worker_requests.cc worker_snapshots.cc worker_takeovers.cc write_queue.cc
   DEPS mr_raft mr_log mr_transport mr_env mr_base
-  PRIVATE_DEPS mr_wire)
+  PRIVATE_DEPS mr_wire mr_nodes)
 
 mr_testing(mr_host_testing
   SOURCES testing/one_group.cc testing/sim_hosts.cc
@@ -33,5 +34,5 @@ mr_test(host_test
 
 # Whole hosts on simulated machines, whose processes end and start again.
 mr_test(host_restart_test
-  SOURCES failover_test.cc restart_test.cc split_test.cc
+  SOURCES failover_test.cc hibernation_test.cc restart_test.cc split_test.cc
   DEPS mr_host_testing)

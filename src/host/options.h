@@ -35,6 +35,7 @@ struct HostOptions {
   /// the leader a lease, so that reads with ReadMode::kLease need no round of messages. The price:
   /// no new leader before the promises expire, even if the old one is known to have ended.
   bool leases = false;
+  bool hibernate = true;  ///< Idle groups exchange no heartbeats (raft::Config::liveness).
   log::WriterKind log_writer = log::WriterKind::kAuto;
   uint64_t log_segment_bytes = limits::kLogSegmentBytes;
   uint32_t log_segments_kept = 3;

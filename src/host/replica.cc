@@ -115,6 +115,10 @@ void Replica::tick() {
   if (core_->has_ready() || writes_.waiting() || reads_.gathering()) services_.activate(*this);
 }
 
+bool Replica::needs_ticks() const {
+  return core_->needs_ticks() || scheduling.active || !idle() || busy() || !reads_.empty();
+}
+
 void Replica::stood_still() {
   if (lease_) lease_->drop();
   contact_.stood_still(services_.now() + services_.options().heartbeat_ns);
@@ -208,19 +212,32 @@ void Replica::member_down(NodeId node) {
   }
 }
 
-std::optional<size_t> Replica::leader_down(NodeId node) {
+void Replica::leader_down(NodeId node) {
   const ReplicaId leader = core_->leader();
-  if (leader == raft::kNoReplica || leader == replica() || leader.node() != node) {
-    return std::nullopt;
-  }
+  if (leader == raft::kNoReplica || leader == replica() || leader.node() != node) return;
   // The leader's process has ended, or at least its connection: do not wait for the election
   // timeout. A false alarm is harmless: with pre-vote, members that still hear the leader refuse.
   MR_COVERAGE("leader's node went down");
   core_->forget_leader();
   services_.activate(*this);
+}
+
+bool Replica::leader_silent() {
+  services_.activate(*this);
+  return core_->give_up_silent_leader();
+}
+
+bool Replica::relies_on(NodeId node) const {
+  if (core_->role() != raft::Role::kLeader) return core_->leader().node() == node;
+  const raft::ConfState& conf = core_->conf_state();
+  const auto is_there = [node](ReplicaId member) { return member.node() == node; };
+  return std::ranges::any_of(conf.voters, is_there) || std::ranges::any_of(conf.learners, is_there);
+}
+
+std::optional<size_t> Replica::rank_as_heir(NodeId gone) const {
   const std::vector<ReplicaId>& voters = core_->conf_state().voters;
   if (!contains(voters, replica())) return std::nullopt;
-  return succession_rank(id(), voters, replica(), node);
+  return succession_rank(id(), voters, replica(), gone);
 }
 
 void Replica::campaign_later(int64_t delay_ns) {

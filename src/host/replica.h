@@ -76,9 +76,17 @@ class Replica {
   void member_down(NodeId node);
   /// Entries that the core asked for, and that had to be read from the disk, are now in memory.
   void retry_reads();
-  /// The process of a node ended. If it led this group, returns the rank of this replica among
-  /// those that may take over; nullopt if it may not, or if the leader is on another node.
-  std::optional<size_t> leader_down(NodeId node);
+  /// The process of a node ended. Forgets the leader if it was there.
+  void leader_down(NodeId node);
+  /// The leader's node sends no pulses any more. True if the replica has given that leader up.
+  bool leader_silent();
+  /// The rank of this replica among those that may succeed a leader on node `gone`, if it may.
+  std::optional<size_t> rank_as_heir(NodeId gone) const;
+  /// True if its leader is on that node, or if it leads a member there.
+  bool relies_on(NodeId node) const;
+  void wake() { core_->wake(); }
+  /// False while it hibernates with nothing left to do: until it is activated again.
+  bool needs_ticks() const;
   /// Starts an election unless there is a leader or an election is under way. True if it did.
   bool campaign();
   /// True if clients are waiting for it.
@@ -143,6 +151,7 @@ class Replica {
 
   /// Its place in the lists of its worker and its lane, which maintain these fields.
   struct Scheduling {
+    bool ticking = true;            ///< Is in a slice of ReplicaTable.
     bool active = false;            ///< To be visited in the next turn.
     bool waiting_to_apply = false;  ///< Has entries to apply.
     bool applying = false;          ///< Has effects that the engine has not committed.

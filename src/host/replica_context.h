@@ -46,6 +46,8 @@ class ReplicaContext {
   /// See Clock::now_since_boot().
   virtual env::MonotonicTime now_since_boot() const { return now(); }
   virtual uint64_t random_u64() = 0;
+  /// Null: no replica hibernates.
+  virtual const raft::NodeLiveness* liveness() const { return nullptr; }
 
   /// Decides who may create replicas on this node.
   virtual Nursery& nursery() = 0;

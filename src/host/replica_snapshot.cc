@@ -79,6 +79,8 @@ Status Replica::recover() {
         std::make_unique<ReplicaLease>(services_, raft::lease_ns(promise_ms * env::kMillisecond));
     config.lease = lease_.get();
   }
+  // The leader of group 0 learns from its heartbeats which nodes take part in the cluster.
+  if (options.hibernate && id() != GroupId{}) config.liveness = services_.liveness();
   config.applied = applied;
   config.message_bytes_max = limits::kMessageBytesMax;
   config.committed_bytes_per_ready_max = limits::kCommittedBytesPerReadyMax;

@@ -22,12 +22,27 @@ std::vector<Replica*>& ReplicaTable::slice_of(GroupId group) {
   return tick_slices_[succession_score(group, NodeId()) % kTickSlices];
 }
 
+void ReplicaTable::tick_next_slice() {
+  std::vector<Replica*>& slice = tick_slices_[next_slice_];
+  next_slice_ = (next_slice_ + 1) % kTickSlices;
+  // By index: the tick of one replica may bring others back into this slice.
+  for (size_t i = 0, end = slice.size(); i < end; ++i) slice[i]->tick();
+  for (Replica* replica : slice) replica->scheduling.ticking = replica->needs_ticks();
+  std::erase_if(slice, [](const Replica* replica) { return !replica->scheduling.ticking; });
+}
+
+size_t ReplicaTable::ticking() const {
+  size_t count = 0;
+  for (const std::vector<Replica*>& slice : tick_slices_) count += slice.size();
+  return count;
+}
+
 void ReplicaTable::add(std::unique_ptr<Replica> replica) {
   const GroupId group = replica->id();
   const auto after = [](GroupId wanted, const Replica* r) { return wanted < r->id(); };
-  for (std::vector<Replica*>* list : {&in_order_, &slice_of(group)}) {
-    list->insert(std::upper_bound(list->begin(), list->end(), group, after), replica.get());
-  }
+  in_order_.insert(std::upper_bound(in_order_.begin(), in_order_.end(), group, after),
+                   replica.get());
+  slice_of(group).push_back(replica.get());
   if (replica->unfilled()) unfilled_.insert(group);
   const bool added = replicas_.emplace(group.value, std::move(replica)).second;
   MR_ASSERT_MSG(added, "two replicas of one group");
@@ -75,6 +90,7 @@ std::vector<Replica*> ReplicaTable::led_by(NodeId node) const {
 
 void ReplicaTable::count(NodeId self, HostStats& stats) {
   stats.groups = size();
+  stats.groups_hibernating = size() - ticking();
   uint64_t with_leader = 0;
   for (const auto& [node, groups] : led_by_) {
     with_leader += groups.size();

@@ -29,10 +29,15 @@ class ReplicaTable {
   Replica* find(GroupId group, ReplicaId replica) const;
   /// Sorted by group number, so that a simulation visits replicas in the same order every time.
   const std::vector<Replica*>& in_order() const { return in_order_; }
-  /// The groups that tick next. Returns one slice after the other.
-  const std::vector<Replica*>& next_tick_slice() {
-    return tick_slices_[std::exchange(next_slice_, (next_slice_ + 1) % kTickSlices)];
+  /// Ticks one slice after the other. A replica that needs no ticks leaves its slice.
+  void tick_next_slice();
+  /// Puts the replica back into its slice, if it has left it.
+  void resume_ticks(Replica& replica) {
+    if (!std::exchange(replica.scheduling.ticking, true))
+      slice_of(replica.id()).push_back(&replica);
   }
+  /// The number of replicas in all slices; the others hibernate.
+  size_t ticking() const;
   /// True if all slices have ticked equally often, so that a new interval begins.
   bool interval_begins() const { return next_slice_ == 0; }
 

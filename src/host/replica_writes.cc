@@ -49,6 +49,7 @@ void Replica::write_again(PendingWrite write) {
   // Not activated: the next tick or leader change tries again. Otherwise two nodes that each
   // believe the other leads would send a write back and forth at full speed.
   writes_.add(std::move(write));
+  if (!scheduling.ticking) services_.activate(*this);
 }
 
 bool Replica::refuse_if_stopped(PendingWrite& write) {
@@ -102,6 +103,7 @@ void Replica::propose_gathered() {
   const ReplicaId leader = core_->leader();
   if (leader == raft::kNoReplica) return;
   if (core_->role() != raft::Role::kLeader) {
+    core_->wake();  // If the leader's replica is gone from a live node, only a timeout shows it.
     std::vector<PendingWrite> writes = writes_.take_waiting();
     for (PendingWrite& write : writes) {
       if (write.forwarded) {

@@ -14,6 +14,7 @@
 #include "host/options.h"
 #include "host/snapshot_store.h"
 #include "host/state_remover.h"
+#include "nodes/liveness/pulse_board.h"
 #include "transport/transport.h"
 
 namespace multiraft::host {
@@ -30,6 +31,7 @@ class SharedParts {
   const HostOptions& options() const { return options_; }
   env::Environment& env() { return env_; }
   HostListener& listener() { return listener_; }
+  nodes::PulseBoard& pulses() { return pulses_; }
 
   virtual uint32_t worker_of(GroupId group) const = 0;
   virtual Worker& worker(uint32_t index) = 0;
@@ -45,11 +47,15 @@ class SharedParts {
 
  protected:
   SharedParts(HostOptions options, env::Environment& env, HostListener& listener)
-      : options_(std::move(options)), env_(env), listener_(listener) {}
+      : options_(std::move(options)),
+        env_(env),
+        listener_(listener),
+        pulses_(options_.workers, options_.identity.incarnation) {}
 
   HostOptions options_;
   env::Environment& env_;
   HostListener& listener_;
+  nodes::PulseBoard pulses_;
 };
 
 }  // namespace multiraft::host

@@ -9,6 +9,7 @@ void HostStats::add(const HostStats& other) {
   groups_led += other.groups_led;
   groups_without_leader += other.groups_without_leader;
   groups_unfilled += other.groups_unfilled;
+  groups_hibernating += other.groups_hibernating;
   turns += other.turns;
   groups_visited += other.groups_visited;
   entries_applied += other.entries_applied;

@@ -1,7 +1,6 @@
 #include "host/worker.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "base/limits.h"
@@ -27,6 +26,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
       disk_(node.options().identity.node, log_directory(node.options(), index),
             node.options().election_ns, node.listener()),
       log_trimmer_(node.options()),
+      liveness_(static_cast<uint32_t>(node.options().election_ns / node.options().heartbeat_ns)),
       former_states_(node.remover(), node.options(), node.env(), executor, node.listener(),
                      [this](const Status& status) { fatal(status); }),
       campaigns_(3 * node.options().heartbeat_ns),
@@ -207,6 +207,11 @@ void Worker::tick() {
   note_pause(schedule_.tick_time());
   if (replicas_.interval_begins()) {
     disk_.watch(*log_, now());
+    exchange_pulses();
+    if (disk_.stalled() || lanes_.stalled_since() || disk_low()) {
+      // It is at their ticks that replicas hand over leadership and free disk space.
+      for (Replica* replica : replicas_.in_order()) replicas_.resume_ticks(*replica);
+    }
     log_trimmer_.tick(replicas_, *log_, now());
     requests_.expire(now(),
                      [this](NodeId node, uint64_t id) { return transport_->take_back(node, id); });
@@ -220,10 +225,8 @@ void Worker::tick() {
   // A few groups tick all at once: waking up more often would cost more than spreading them saves.
   constexpr size_t kSlices = ReplicaTable::kTickSlices;
   const size_t slices =
-      replicas_.interval_begins() && replicas_.size() < kGroupsToSpread ? kSlices : 1;
-  for (size_t i = 0; i < slices; ++i) {
-    for (Replica* replica : replicas_.next_tick_slice()) replica->tick();
-  }
+      replicas_.interval_begins() && replicas_.ticking() < kGroupsToSpread ? kSlices : 1;
+  for (size_t i = 0; i < slices; ++i) replicas_.tick_next_slice();
   if (!campaigns_.empty()) start_campaigns();
   schedule_.turn_soon();
   schedule_.tick_after(heartbeat_ns / static_cast<int64_t>(kSlices) * static_cast<int64_t>(slices));
@@ -255,58 +258,6 @@ void Worker::run_blocking(Replica& replica, Task work, Callback<void(Replica&)> 
           done(*waiting);
         });
       });
-}
-
-// -- Elections.
-
-void Worker::leadership_changed(Replica& replica, ReplicaId leader_before) {
-  replicas_.leader_changed(replica, leader_before);
-  if (replica.known_leader() != raft::kNoReplica ||
-      replica.core().role() == raft::Role::kFollower) {
-    campaigns_.ended(replica.id());
-    start_campaigns();
-  }
-}
-
-void Worker::campaign(Replica& replica) {
-  campaigns_.add({replica.id(), replica.replica()}, replica.busy());
-  start_campaigns();
-}
-
-void Worker::start_campaigns() {
-  while (auto next = campaigns_.next(now())) {
-    Replica* const replica = find(next->group, next->replica);
-    if (!replica || !replica->campaign()) campaigns_.ended(next->group);
-  }
-}
-
-void Worker::leaders_down(NodeId node) {
-  // In each group one member campaigns at once. The next ones follow only if that had no result in
-  // the time that this number of elections may take.
-  std::map<size_t, std::vector<CampaignQueue::Entry>> heirs;
-  const std::vector<Replica*> orphans = replicas_.led_by(node);
-  for (Replica* replica : orphans) {
-    if (auto rank = replica->leader_down(node)) {
-      heirs[*rank].push_back({replica->id(), replica->replica()});
-    }
-  }
-  const int64_t step_ns =
-      3 * options().heartbeat_ns + static_cast<int64_t>(orphans.size()) * env::kMillisecond / 4;
-  for (auto& [rank, entries] : heirs) {
-    // The other members must notice the failure, too, before they vote.
-    const int64_t delay_ns = options().heartbeat_ns / 10 + static_cast<int64_t>(rank) * step_ns;
-    executor_.run_at(now() + delay_ns,
-                     [this, watch = lifetime_.watch(), entries = std::move(entries)] {
-                       if (watch.ended() || closed_) return;
-                       for (const CampaignQueue::Entry& entry : entries) {
-                         Replica* const replica = find(entry.group, entry.replica);
-                         if (replica && replica->core().leader() == raft::kNoReplica) {
-                           campaigns_.add(entry, replica->busy());
-                         }
-                       }
-                       start_campaigns();
-                     });
-  }
 }
 
 }  // namespace multiraft::host

@@ -35,6 +35,7 @@
 #include "host/shared_parts.h"
 #include "host/snapshot_store.h"
 #include "log/log.h"
+#include "nodes/liveness/pulse_watch.h"
 #include "transport/transport.h"
 
 namespace multiraft::host {
@@ -141,7 +142,11 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   Replica* find(GroupId group, ReplicaId replica) override {
     return replicas_.find(group, replica);
   }
-  void activate(Replica& replica) override { schedule_.activate(replica); }
+  void activate(Replica& replica) override {
+    replicas_.resume_ticks(replica);
+    schedule_.activate(replica);
+  }
+  const raft::NodeLiveness* liveness() const override { return &liveness_; }
   void send(GroupId group, raft::Message message) override;
   void forward(GroupId group, NodeId leader, PendingWrite write) override;
   void run_later(GroupId group, ReplicaId replica, int64_t delay_ns,
@@ -158,7 +163,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void install_received(Replica& replica, std::unique_ptr<SnapshotWriter> writer,
                         Callback<void(Replica&, const Status&)> done) override;
   void restart_from_disk(Replica& replica) override;
-  void note_stopped(const Replica& replica) override { replicas_.note_stopped(replica.id()); }
+  void note_stopped(const Replica& replica) override;
   void warn(const std::string& text) override { listener().log(raft::LogLevel::kWarn, text); }
   bool takes_line(raft::LogLevel level) override { return core_log_.takes_line(level, now()); }
   void log_line(raft::LogLevel level, const std::string& line) override {
@@ -178,6 +183,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void on_message(NodeId from, wire::GroupMessage message) override;
   void on_request(const transport::Process& from, wire::Request request) override;
   void on_response(NodeId from, wire::Response response) override;
+  void on_pulse(NodeId from, const wire::Pulse& pulse) override;
   void on_batch_end(NodeId from) override;
   void on_disconnected(NodeId node, bool ever_connected) override;
   uint64_t durable_sequence() override { return log_ ? log_->durable_sequence() : 0; }
@@ -235,7 +241,11 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   // Elections.
   void start_campaigns();
+  void exchange_pulses();
+  void wake_groups_with(NodeId node);
   void leaders_down(NodeId node);
+  void leaders_silent(NodeId node);
+  void call_heirs(const std::vector<Replica*>& orphans, NodeId gone, int64_t delay_ns);
 
   // Creating and destroying replicas.
   EngineLane& lane_of(GroupId group) { return lanes_.of(options().engine(group)); }
@@ -277,6 +287,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   LogDisk disk_;
   LogTrimmer log_trimmer_;
   transport::WorkerTransport* transport_ = nullptr;  ///< Null before start().
+  nodes::PulseWatch liveness_;                       ///< Must outlive the replicas.
   ReplicaTable replicas_;
   FormerStates former_states_;
   CampaignQueue campaigns_;

@@ -47,6 +47,7 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   host.election_ns = options.election_ms * env::kMillisecond;
   host.request_timeout_ns = options.request_timeout_ms * env::kMillisecond;
   host.leases = options.leases;
+  host.hibernate = options.hibernate;
   host.log_segment_bytes = options.log_segment_bytes;
   host.compaction.tail_entries = options.log_keep_entries;
   host.snapshot_bytes_per_second = options.snapshot_bytes_per_second;

@@ -118,6 +118,7 @@ Status Core::check(const Message& message) const {
     case MessageType::kHeartbeat:
     case MessageType::kTimeoutNow:
     case MessageType::kReadIndex:
+    case MessageType::kWake:
       break;
     default:
       return invalid("raft: cannot step raft local message");
@@ -135,8 +136,9 @@ Status Core::check(const Message& message) const {
                           message.commit.value, message.reject_hint.value}) {
     if (number > kPositionMax) return invalid("index or term out of range");
   }
-  const bool termless =
-      message.type == MessageType::kProp || message.type == MessageType::kReadIndex;
+  const bool termless = message.type == MessageType::kProp ||
+                        message.type == MessageType::kReadIndex ||
+                        message.type == MessageType::kWake;
   const bool may_be_zero = message.type == MessageType::kPreVoteResp && message.reject;
   if (termless != (message.term == Term()) && !may_be_zero) return invalid("a term is missing");
   if (message.type == MessageType::kApp) return check_append(message);

@@ -66,7 +66,10 @@ Status Core::step(Message message) {
 }
 
 Status Core::step_checked(Message message) {
+  if (config_.liveness != nullptr) wake_for(message);
   switch (message.type) {
+    case MessageType::kWake:
+      return Status::ok();
     case MessageType::kStorageApplyResp:
       handle_storage_apply_resp(message);
       return Status::ok();
@@ -252,6 +255,7 @@ void Core::reset_timers() {
 }
 
 void Core::become_follower(Term term, ReplicaId leader) {
+  wake();
   fail_reads();
   enter_term(term);
   reset_timers();
@@ -310,6 +314,7 @@ void Core::become_leader() {
 void Core::tick() {
   ++ticks_;
   log_.retry_reads();
+  if (hibernates_) return;
   if (leader_role()) {
     tick_leader();
   } else {
@@ -321,12 +326,14 @@ void Core::tick() {
 
 void Core::tick_election() {
   ++election_elapsed_;
+  call_for_leader();
   if (election_elapsed_ < randomized_election_timeout_ || !promotable()) return;
   election_elapsed_ = 0;
   campaign();
 }
 
 void Core::tick_leader() {
+  if (try_to_hibernate(*leading())) return;
   ++heartbeat_elapsed_;
   ++election_elapsed_;
   if (election_elapsed_ >= config_.election_ticks) {
@@ -358,7 +365,8 @@ void Core::send(Message message) {
       break;  // Term of the campaign or of this replica: set by the sender.
     case MessageType::kProp:
     case MessageType::kReadIndex:
-      break;  // Sent for a client: no term.
+    case MessageType::kWake:
+      break;  // These concern whoever leads: no term.
     default:
       message.term = term_;
   }

@@ -7,6 +7,7 @@
 //   follower.cc     the follower's side: appends, heartbeats, snapshots
 //   membership.cc   configuration changes (chapter 4)
 //   read_index.cc   linearizable reads (6.4)
+//   hibernation.cc  idle groups without heartbeats
 //   ready.cc        what leaves the core
 
 #include <cstdint>
@@ -47,7 +48,12 @@ class Core {
   void transfer_leadership(ReplicaId to);
   void forget_leader();
   void step_down();
-  void set_electable(bool electable) { electable_ = electable; }
+  bool give_up_silent_leader();
+  void wake();
+  void set_electable(bool electable) {
+    electable_ = electable;
+    if (!electable) wake();
+  }
   void hold_applying(bool hold) { log_.hold_applying(hold); }
   void retry_reads();
   void announce_commit();
@@ -68,6 +74,8 @@ class Core {
   const LogView& log() const { return log_; }
   const ConfState& conf() const { return conf_; }
   const Config& config() const { return config_; }
+  bool hibernates() const { return hibernates_; }
+  bool needs_ticks() const;
   bool committed_in_term() const;
   bool lease_possible() const;
   bool pending_conf_change() const;
@@ -191,6 +199,17 @@ class Core {
   void fail_reads();
   void expire_reads();
 
+  // -- hibernation.cc
+  bool node_is_live(ReplicaId member) const;
+  bool is_absent(const Progress& member) const;
+  bool is_idle(const LeaderRole& leader) const;
+  bool agrees_to_hibernate(const LeaderRole& leader, const Progress& member) const;
+  /// Called at each tick. True if the leader hibernates now.
+  bool try_to_hibernate(LeaderRole& leader);
+  bool may_hibernate_with(const Message& heartbeat) const;
+  void call_for_leader();
+  void wake_for(const Message& message);
+
   // -- ready.cc
   std::optional<StorageAppend> take_append();
   std::optional<StorageApply> take_apply();
@@ -212,7 +231,8 @@ class Core {
   /// Until this tick the replica neither votes nor campaigns (Config::promise_ms). Independent of
   /// role and term: a promise holds whatever the replica learns meanwhile.
   uint64_t promised_until_tick_ = 0;
-  bool electable_ = true;  ///< See Raft::set_electable().
+  bool electable_ = true;    ///< See Raft::set_electable().
+  bool hibernates_ = false;  ///< Only a leader, or a follower that has one.
   Prng random_;
 
   std::vector<Message> messages_;

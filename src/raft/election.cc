@@ -53,6 +53,7 @@ bool Core::has_unapplied_conf_change() const {
 /// Begins an election (thesis 3.4): a replica that hears no leader for its election timeout asks
 /// for votes, and leads once it has a majority of them.
 void Core::start_campaign(Campaign kind) {
+  wake();
   if (leader_role()) {
     log_debug(id(), " leads already and does not campaign");
     return;
@@ -246,6 +247,7 @@ void Core::check_quorum_active(LeaderRole& leader) {
 }
 
 void Core::forget_leader() {
+  wake();
   if (config_.promise_ms > 0) {
     log_error(id(), " does not forget its leader: leases rest on it");
     return;
@@ -279,6 +281,7 @@ void Core::transfer_leadership(ReplicaId to) {
   if (leader->transfer_target == to) return;
   if (leader->transfer_target) abort_transfer(*leader);
   if (to == id()) return;
+  wake();
   log_info(id(), " hands over to ", to, " at term ", term_);
   leader->transfer_target = to;
   election_elapsed_ = 0;  // The target has one election timeout from now.

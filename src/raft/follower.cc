@@ -75,6 +75,8 @@ Status Core::handle_heartbeat(const Message& message) {
   answer.type = MessageType::kHeartbeatResp;
   answer.to = message.from;
   answer.read_id = message.read_id;
+  hibernates_ = may_hibernate_with(message);
+  answer.hibernate = hibernates_;
   if (config_.promise_ms > 0) {
     promised_until_tick_ = ticks_ + config_.election_ticks;
     answer.promise_ms = config_.promise_ms;

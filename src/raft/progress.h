@@ -63,6 +63,8 @@ class Progress {
   uint64_t acked_round = 0;
   /// The newest round answered with a promise at least as long as this leader's own.
   uint64_t promised_round = 0;
+  /// The round in whose answer the member said that it hibernates; 0 if it is awake.
+  uint64_t hibernation_round = 0;
   Inflights inflights;
 
  private:

@@ -98,6 +98,8 @@ uint64_t Raft::heartbeat_round() const {
 }
 void Raft::transfer_leadership(ReplicaId to) { core_->transfer_leadership(to); }
 void Raft::forget_leader() { core_->forget_leader(); }
+bool Raft::give_up_silent_leader() { return core_->give_up_silent_leader(); }
+void Raft::wake() { core_->wake(); }
 void Raft::step_down() { core_->step_down(); }
 void Raft::set_electable(bool electable) { core_->set_electable(electable); }
 void Raft::hold_applying(bool hold) { core_->hold_applying(hold); }
@@ -117,6 +119,8 @@ Term Raft::term() const { return core_->term(); }
 LogIndex Raft::commit_index() const { return core_->log().committed(); }
 LogIndex Raft::applied_index() const { return core_->log().applied(); }
 LogIndex Raft::last_index() const { return core_->log().last_index(); }
+bool Raft::hibernates() const { return core_->hibernates(); }
+bool Raft::needs_ticks() const { return core_->needs_ticks(); }
 bool Raft::commit_is_news() const { return core_->commit_is_news(); }
 bool Raft::committed_in_term() const { return core_->committed_in_term(); }
 bool Raft::lease_possible() const { return core_->lease_possible(); }

@@ -119,6 +119,12 @@ struct Config {
   /// Must outlive the core. Null: no leases; every read is confirmed by a round of heartbeats.
   LeaseJudge* lease = nullptr;
 
+  // -- Hibernation: an idle group sends no heartbeats and needs no ticks.
+
+  /// Must outlive the core. Null: the replica never hibernates, and so neither does its leader. The
+  /// caller must call wake() when the node of a member falls silent, returns or restarts.
+  const NodeLiveness* liveness = nullptr;
+
   // -- Limits. Those in bytes are unlimited by default: set them if memory matters.
 
   /// Payload bytes in one append message; one entry always fits. Large messages carry more per
@@ -293,6 +299,12 @@ class Raft {
   void transfer_leadership(ReplicaId to);
   /// At a follower: treats the leader as gone, so that votes may be granted at once.
   void forget_leader();
+  /// At a follower whose leader's node has fallen silent: forgets the leader and restarts the
+  /// election timeout, so that the caller can choose who campaigns. False, without that effect, if
+  /// the leader itself was heard within an election timeout.
+  bool give_up_silent_leader();
+  /// Ends hibernation and any attempt at it. Messages, proposals and reads do so by themselves.
+  void wake();
   /// At a leader or candidate: becomes a follower without a leader, in the same term. For a replica
   /// that cannot lead because its disk hangs. Others may still commit what it proposed.
   void step_down();
@@ -322,6 +334,9 @@ class Raft {
   ReplicaId leader() const;
   Term term() const;
   LogIndex commit_index() const;
+  bool hibernates() const;
+  /// False: tick() may be left out until something else is called.
+  bool needs_ticks() const;
   /// At the leader: true if a member has entries that it does not know to be committed and can
   /// receive a message now.
   bool commit_is_news() const;

@@ -21,6 +21,7 @@
 namespace multiraft::raft {
 
 void Core::read_index(ReadId read, ReadMode mode) {
+  wake();
   if (LeaderRole* leader = leading()) {
     leader_read(*leader, id(), read, mode);
     return;

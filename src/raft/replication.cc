@@ -77,6 +77,7 @@ Result<ProposalPosition> Core::append_own(LeaderRole& leader, std::vector<Entry>
     return Status(StatusCode::kOverloaded, "raft proposal dropped: too much is uncommitted");
   }
   leader.uncommitted_bytes += bytes;
+  wake();
 
   LogIndex index = log_.last_index();
   const ProposalPosition first{index + 1, term_};
@@ -211,6 +212,7 @@ void Core::broadcast_heartbeats(LeaderRole& leader) {
     // Tells a member that lags how far behind it is.
     message.reject_hint = log_.committed();
     message.read_id = ReadId(leader.reads.last_round);
+    message.hibernate = leader.hibernation_round != 0;
     send(std::move(message));
     member.sent_commit(commit);
   }
@@ -307,6 +309,7 @@ void Core::handle_heartbeat_response(const Message& message) {
     send_append(*member, true);
   }
   const uint64_t round = message.read_id.value;
+  member->hibernation_round = message.hibernate ? round : 0;
   if (round > member->acked_round && round <= leader->reads.last_round) {
     member->acked_round = round;
     // Settings may differ between members, for example while leases are being enabled.
@@ -338,7 +341,8 @@ bool Core::maybe_commit(LeaderRole& leader) {
 
 void Core::report_unreachable(ReplicaId id_of_member) {
   LeaderRole* leader = leading();
-  if (leader == nullptr) return;
+  // A group that hibernates has nothing in flight (trap 47).
+  if (leader == nullptr || hibernates_) return;
   Progress* member = find_progress(leader->progress, id_of_member);
   // Appends in flight were probably lost: find out what the member has.
   if (member != nullptr && member->state() == ProgressState::kReplicate) member->become_probe();

@@ -30,6 +30,8 @@ std::string_view message_type_name(MessageType type) {
       return "MsgHeartbeat";
     case MessageType::kHeartbeatResp:
       return "MsgHeartbeatResp";
+    case MessageType::kWake:
+      return "MsgWake";
     case MessageType::kTimeoutNow:
       return "MsgTimeoutNow";
     case MessageType::kReadIndex:

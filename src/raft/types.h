@@ -96,6 +96,7 @@ enum class MessageType : uint8_t {
   kTimeoutNow = 26,     ///< The leader hands over: campaign now (thesis 3.10).
   kReadIndex = 27,      ///< A follower asks for the index that a read needs (thesis 6.4).
   kReadIndexResp = 28,  ///< `reject`: the read failed; ask again with a new id.
+  kWake = 29,           ///< A follower misses heartbeats: a leader that hibernates wakes.
 };
 
 /// "MsgApp" and so on, as in the literature and in scenario files.
@@ -130,6 +131,8 @@ struct Message {
   /// The leader ordered this campaign, so members vote although they still hear that leader.
   bool leadership_transfer = false;
   bool lease = false;  ///< ReadMode::kLease is sufficient.
+  /// On a heartbeat: the leader offers to hibernate. On its answer: the member does.
+  bool hibernate = false;
   /// How long the member promises to stay with this leader, in ms: Config::promise_ms.
   uint32_t promise_ms = 0;
   ReplicaId from;
@@ -146,6 +149,14 @@ struct Message {
 
 enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
 std::string_view role_name(Role role);  ///< "StateFollower" and so on.
+
+/// What the host knows from heartbeats between nodes. Groups that hibernate rely on it.
+class NodeLiveness {
+ public:
+  virtual ~NodeLiveness() = default;
+  /// Ticks since the node was last heard; an election timeout or more if it never was.
+  virtual uint32_t silent_ticks(NodeId node) const = 0;
+};
 
 /// Size of an entry in bytes as limits count it: payload plus fixed fields.
 inline size_t entry_bytes(const Entry& e) { return e.data.size() + 24; }

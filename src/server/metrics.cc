@@ -85,6 +85,8 @@ void add_groups(const host::HostStats& h, Families& f) {
   f.gauge("multiraft_groups_unfilled",
           "Replicas on this node that are waiting for their first snapshot",
           number(h.groups_unfilled));
+  f.gauge("multiraft_groups_hibernating", "Replicas of idle groups, which exchange no heartbeats.",
+          number(h.groups_hibernating));
   f.gauge("multiraft_groups_without_leader", "Replicas on this node that know no leader",
           number(h.groups_without_leader));
   f.counter("multiraft_turns_total", "Turns (rounds of the event loop) of all workers",

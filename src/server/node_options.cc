@@ -84,6 +84,7 @@ host::HostOptions host_options(const ServerOptions& flags, const DiskBudget& dis
   options.heartbeat_ns = flags.heartbeat_ns;
   options.election_ns = flags.election_ns;
   options.leases = flags.leases;
+  options.hibernate = flags.hibernate;
   options.snapshot_bytes_per_second = flags.snapshot_bytes_per_second;
   options.log_writer = writer_kind(flags.log_writer);
   options.engine = [&engine](GroupId) -> StateMachineEngine& { return engine; };

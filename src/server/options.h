@@ -45,6 +45,7 @@ struct ServerOptions {
   int64_t heartbeat_ns = 0;
   int64_t election_ns = 0;
   bool leases = false;
+  bool hibernate = true;
   bool lease_reads = false;  ///< Reads use the lease unless they ask for something else.
   uint64_t snapshot_bytes_per_second = 0;  ///< 0: no limit.
   uint64_t cache_bytes = 0;      ///< Size of the engine's block cache. 0: depends on the memory.

@@ -86,6 +86,7 @@ class Receiver {
   virtual void on_message(NodeId from, wire::GroupMessage message) = 0;
   virtual void on_request(const Process& from, wire::Request request) = 0;
   virtual void on_response(NodeId from, wire::Response response) = 0;
+  virtual void on_pulse(NodeId /*from*/, const wire::Pulse& /*pulse*/) {}
   virtual void on_batch_end(NodeId from) = 0;
   /// The connection to a node broke or could not be made. Messages may be lost, and requests
   /// without a response have an unknown outcome. Called for each failed attempt.
@@ -112,6 +113,8 @@ class WorkerTransport {
   /// process ignores the answer. A request that came by call() is recognized by its id, because its
   /// sender may have no address; its answer is sent at once.
   virtual bool send(const Process& to, wire::Response response) = 0;
+  /// Queues a pulse for every known node, ahead of bulk data.
+  virtual void send_to_all(const wire::Pulse& pulse) = 0;
   /// Ends the turn: sends one batch to each node for which something is queued. If a write to a
   /// node is under way, its next batch waits and collects more.
   virtual void flush() = 0;

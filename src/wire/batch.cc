@@ -33,6 +33,8 @@ size_t record_bytes(const Response& response) {
   return sizeof(ResponseRecord) + response.payload.size();
 }
 
+size_t record_bytes(const Pulse&) { return sizeof(PulseRecord); }
+
 BatchEncoder::BatchEncoder()
     : buffer_(new char[kBufferBytesInitial]), capacity_(kBufferBytesInitial) {}
 
@@ -67,7 +69,7 @@ void BatchEncoder::add(const GroupMessage& message) {
   record.type = static_cast<uint8_t>(m.type);
   record.flags = static_cast<uint8_t>((m.reject ? kReject : 0) |
                                       (m.leadership_transfer ? kLeadershipTransfer : 0) |
-                                      (m.lease ? kLease : 0));
+                                      (m.lease ? kLease : 0) | (m.hibernate ? kHibernate : 0));
   record.zero = 0;
   record.entries_or_promise_ms = m.type == raft::MessageType::kHeartbeatResp
                                      ? m.promise_ms
@@ -119,6 +121,12 @@ void BatchEncoder::add(const Response& response) {
   record.asker = response.asker;
   std::memcpy(grow(sizeof record), &record, sizeof record);
   add_payload(response.payload);
+  ++records_;
+}
+
+void BatchEncoder::add(const Pulse& pulse) {
+  const PulseRecord record{kPulseRecord, pulse.epoch};
+  std::memcpy(grow(sizeof record), &record, sizeof record);
   ++records_;
 }
 

@@ -20,6 +20,7 @@ namespace multiraft::wire {
 size_t record_bytes(const GroupMessage& message);
 size_t record_bytes(const Request& request);
 size_t record_bytes(const Response& response);
+size_t record_bytes(const Pulse& pulse);
 
 /// Collects records and turns them into a frame. Payloads of kSpliceBytesMin bytes or more are not
 /// copied: they are kept alive and sent from where they are.
@@ -44,6 +45,7 @@ class BatchEncoder {
   void add(const GroupMessage& message);
   void add(const Request& request);
   void add(const Response& response);
+  void add(const Pulse& pulse);
   /// Adds the last record, at most once. There is always space for it.
   void add(const Durable& durable);
 
@@ -75,7 +77,7 @@ class BatchEncoder {
 /// is at least half of that (SharedBytes::trimmed()).
 class BatchReader {
  public:
-  enum class Item : uint8_t { kMessage, kRequest, kResponse, kDurable, kEnd, kMalformed };
+  enum class Item : uint8_t { kMessage, kRequest, kResponse, kPulse, kDurable, kEnd, kMalformed };
 
   explicit BatchReader(SharedBytes payload) : payload_(std::move(payload)) {}
 
@@ -85,6 +87,7 @@ class BatchReader {
   GroupMessage& message() { return message_; }
   Request& request() { return request_; }
   Response& response() { return response_; }
+  const Pulse& pulse() const { return pulse_; }
   const Durable& durable() const { return durable_; }
   /// After kMalformed: what is wrong, and where.
   const Status& status() const { return status_; }
@@ -93,6 +96,7 @@ class BatchReader {
   Item read_message();
   Item read_request();
   Item read_response();
+  Item read_pulse();
   Item read_durable();
   bool read_entries(uint32_t count);
   /// The next `size` bytes of the batch, which must exist.
@@ -106,6 +110,7 @@ class BatchReader {
   GroupMessage message_;
   Request request_;
   Response response_;
+  Pulse pulse_;
   Durable durable_;
   Status status_;
 };

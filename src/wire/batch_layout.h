@@ -17,12 +17,14 @@ inline constexpr uint8_t kMessageRecord = 1;
 inline constexpr uint8_t kRequestRecord = 2;
 inline constexpr uint8_t kResponseRecord = 3;
 inline constexpr uint8_t kDurableRecord = 4;
+inline constexpr uint8_t kPulseRecord = 5;
 
 // Flags of a message.
 inline constexpr uint8_t kReject = 1;
 inline constexpr uint8_t kLeadershipTransfer = 2;
 inline constexpr uint8_t kLease = 4;
-inline constexpr uint8_t kFlagsMax = kReject | kLeadershipTransfer | kLease;
+inline constexpr uint8_t kHibernate = 8;
+inline constexpr uint8_t kFlagsMax = kReject | kLeadershipTransfer | kLease | kHibernate;
 
 struct MessageRecord {
   uint8_t record;
@@ -73,6 +75,10 @@ struct DurableRecord {
 };
 static_assert(sizeof(DurableRecord) == 16 &&
               std::has_unique_object_representations_v<DurableRecord>);
+struct PulseRecord {
+  uint64_t record;  ///< The kind, and seven bytes that are 0.
+  uint64_t epoch;
+};
 static_assert(sizeof(MessageRecord) == 80 && sizeof(EntryHead) == 24 &&
               sizeof(RequestRecord) == 32 && sizeof(ResponseRecord) == 24);
 static_assert(std::has_unique_object_representations_v<MessageRecord> &&
@@ -97,6 +103,7 @@ inline bool travels(uint8_t type) {
     case raft::MessageType::kTimeoutNow:
     case raft::MessageType::kReadIndex:
     case raft::MessageType::kReadIndexResp:
+    case raft::MessageType::kWake:
       return true;
     case raft::MessageType::kStorageAppendResp:
     case raft::MessageType::kStorageApplyResp:
@@ -107,7 +114,7 @@ inline bool travels(uint8_t type) {
   return false;
 }
 static_assert(static_cast<uint8_t>(raft::MessageType::kApp) == 17 &&
-              static_cast<uint8_t>(raft::MessageType::kReadIndexResp) == 28);
+              static_cast<uint8_t>(raft::MessageType::kWake) == 29);
 
 inline bool may_have_entries(raft::MessageType type) { return type == raft::MessageType::kApp; }
 

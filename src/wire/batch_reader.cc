@@ -50,6 +50,8 @@ BatchReader::Item BatchReader::next() {
       return read_request();
     case kResponseRecord:
       return read_response();
+    case kPulseRecord:
+      return read_pulse();
     case kDurableRecord:
       return read_durable();
     default:
@@ -72,6 +74,7 @@ BatchReader::Item BatchReader::read_message() {
   m.reject = (record.flags & kReject) != 0;
   m.leadership_transfer = (record.flags & kLeadershipTransfer) != 0;
   m.lease = (record.flags & kLease) != 0;
+  m.hibernate = (record.flags & kHibernate) != 0;
   m.from = ReplicaId(record.from);
   m.to = ReplicaId(record.to);
   m.term = Term(record.term);
@@ -150,6 +153,16 @@ BatchReader::Item BatchReader::read_response() {
   response_.code = static_cast<StatusCode>(record.code);
   response_.payload = take(record.size);
   return Item::kResponse;
+}
+
+BatchReader::Item BatchReader::read_pulse() {
+  PulseRecord record;
+  if (remaining() < sizeof record) return malformed("a cut-off pulse");
+  std::memcpy(&record, here(), sizeof record);
+  if (record.record != kPulseRecord) return malformed("a reserved byte that is not 0");
+  position_ += sizeof record;
+  pulse_.epoch = record.epoch;
+  return Item::kPulse;
 }
 
 BatchReader::Item BatchReader::read_durable() {

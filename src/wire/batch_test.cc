@@ -67,6 +67,8 @@ Status decode_all(const SharedBytes& payload, std::vector<Record>& records) {
       case BatchReader::Item::kResponse:
         records.emplace_back(std::move(reader.response()));
         break;
+      case BatchReader::Item::kPulse:
+        break;
       case BatchReader::Item::kDurable:
         EXPECT_NE(reader.durable().sequence, 0u);
         break;
@@ -430,6 +432,20 @@ TEST(BatchDeathTest, LocalMessage_Encoded_IsAProgrammersError) {
   local.message.type = raft::MessageType::kStorageAppendResp;
   BatchEncoder encoder;
   EXPECT_DEATH(encoder.add(local), "does not travel in batches");
+}
+
+TEST(Pulse, Encoded_HasTheDocumentedBytes_AndDamageIsRefused) {
+  BatchEncoder encoder;
+  encoder.add(Pulse{0x0201});
+  std::string payload = joined(encoder.finish()).substr(kFrameHeaderBytes);
+  EXPECT_EQ(payload, std::string("\5\0\0\0\0\0\0\0\1\2\0\0\0\0\0\0", 16));
+  BatchReader reader(SharedBytes::copy_of(payload));
+  ASSERT_EQ(reader.next(), BatchReader::Item::kPulse);
+  EXPECT_EQ(reader.pulse().epoch, 0x0201u);
+  std::vector<Record> records;
+  EXPECT_FALSE(decode_all(SharedBytes::copy_of(payload.substr(0, 15)), records).is_ok());
+  payload[7] = 1;
+  EXPECT_FALSE(decode_all(SharedBytes::copy_of(payload), records).is_ok());
 }
 
 }  // namespace

@@ -50,6 +50,11 @@ struct Durable {
   uint64_t sequence = 0;  ///< Not 0.
 };
 
+/// The heartbeat of a whole node: all its workers run, and their logs complete writes.
+struct Pulse {
+  uint64_t epoch = 0;  ///< Changes when groups that hibernate must wake, as after a restart.
+};
+
 /// The first frame of a snapshot stream.
 struct SnapshotHeader {
   GroupId group;

@@ -98,6 +98,9 @@ bool InboundConnection::on_batch(SharedBytes payload) {
         }
         receiver_.on_response(from_, std::move(records.response()));
         break;
+      case wire::BatchReader::Item::kPulse:
+        receiver_.on_pulse(from_, records.pulse());
+        break;
       case wire::BatchReader::Item::kDurable:
         if (sender_boots_) sender_boots_->told(from_worker_, records.durable().sequence);
         continue;

@@ -27,6 +27,7 @@ inline bool is_urgent(const wire::GroupMessage& message) {
       return true;
   }
 }
+inline bool is_urgent(const wire::Pulse&) { return true; }
 inline bool is_urgent(const wire::Request& request) {
   return request.kind != wire::RequestKind::kPropose;
 }

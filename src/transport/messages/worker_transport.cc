@@ -57,6 +57,15 @@ bool WorkerTransportImpl::send(const Process& to, wire::Response response) {
   return queue(to.node, response);
 }
 
+void WorkerTransportImpl::send_to_all(const wire::Pulse& pulse) {
+  if (context_->silent()) return;
+  std::vector<NodeId> nodes;
+  nodes.reserve(outbound_.size());
+  for (const auto& [node, peer] : outbound_) nodes.emplace_back(node);
+  std::sort(nodes.begin(), nodes.end());  // So that a simulation is repeatable.
+  for (const NodeId node : nodes) (void)queue(node, pulse);
+}
+
 void WorkerTransportImpl::flush() {
   for (const auto& peer : to_flush_) peer->flush();
   to_flush_.clear();

@@ -1,0 +1,43 @@
+#include "nodes/liveness/pulse_board.h"
+
+namespace multiraft::nodes {
+namespace {
+
+/// Workers do not tick at the same moment, so a healthy one may miss an interval.
+constexpr uint64_t kMissedMax = 2;
+
+}  // namespace
+
+void PulseBoard::worker_is_well(uint32_t worker) {
+  const std::lock_guard lock(mutex_);
+  missed_[worker] = 0;
+}
+
+std::optional<wire::Pulse> PulseBoard::next_pulse() {
+  const std::lock_guard lock(mutex_);
+  bool all_well = true;
+  for (uint64_t& missed : missed_) {
+    if (++missed > kMissedMax) all_well = false;
+  }
+  if (!all_well) return std::nullopt;
+  return wire::Pulse{epoch_};
+}
+
+void PulseBoard::begin_new_epoch() {
+  const std::lock_guard lock(mutex_);
+  ++epoch_;
+}
+
+void PulseBoard::received(NodeId from, const wire::Pulse& pulse) {
+  const std::lock_guard lock(mutex_);
+  HeardPulses& heard = heard_[from];
+  heard.epoch = pulse.epoch;
+  ++heard.count;
+}
+
+std::map<NodeId, HeardPulses> PulseBoard::heard() const {
+  const std::lock_guard lock(mutex_);
+  return heard_;
+}
+
+}  // namespace multiraft::nodes

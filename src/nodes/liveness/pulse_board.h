@@ -1,0 +1,48 @@
+#pragma once
+// Heartbeats between nodes, called pulses to tell them from those of Raft groups. Groups that
+// hibernate rely on them (docs/adr/0033-hibernation.md).
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "multiraft/types.h"
+#include "wire/messages.h"
+
+namespace multiraft::nodes {
+
+/// What has arrived from one node.
+struct HeardPulses {
+  uint64_t epoch = 0;  ///< Of the last pulse.
+  uint64_t count = 0;
+};
+
+/// Where the workers of a node meet: one of them sends and receives the pulses for all. Any thread.
+class PulseBoard {
+ public:
+  /// `epoch` must differ from those of earlier processes of this node.
+  PulseBoard(uint32_t workers, uint64_t epoch) : missed_(workers), epoch_(epoch) {}
+
+  // -- This node.
+  /// Each worker calls this once per heartbeat interval while its log completes writes.
+  void worker_is_well(uint32_t worker);
+  /// Call this once per interval. There is no pulse while a worker hangs or its disk does: its
+  /// groups must get other leaders (trap 37).
+  std::optional<wire::Pulse> next_pulse();
+  /// Makes the other nodes wake all groups that they share with this one.
+  void begin_new_epoch();
+
+  // -- Other nodes.
+  void received(NodeId from, const wire::Pulse& pulse);
+  std::map<NodeId, HeardPulses> heard() const;
+
+ private:
+  mutable std::mutex mutex_;
+  std::vector<uint64_t> missed_;  ///< For each worker, intervals since it was well.
+  uint64_t epoch_;
+  std::map<NodeId, HeardPulses> heard_;
+};
+
+}  // namespace multiraft::nodes
