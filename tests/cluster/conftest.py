@@ -5,7 +5,8 @@ import pytest
 # Their assertions are shown in full, like those of the tests themselves. Before the first import.
 pytest.register_assert_rewrite("harness", "load")
 
-from harness import BIN, Cluster  # noqa: E402
+import scratch  # noqa: E402
+from harness import BIN, STEADY, Cluster  # noqa: E402
 
 
 def pytest_configure(config):
@@ -18,32 +19,50 @@ def pytest_runtest_makereport(item, call):
     outcome = yield
     if outcome.get_result().failed:
         item.multiraft_failed = True
+        item.getparent(pytest.Module).multiraft_failed = True
+
+
+def has_failed(request):
+    """The fixture's test, or any test of the fixture's file."""
+    return getattr(request.node, "multiraft_failed", False)
+
+
+@pytest.fixture
+def tmp_path(request):
+    """Replaces the fixture of pytest, whose directories are on a disk and outlive the run."""
+    folder = scratch.create()
+    yield folder
+    scratch.remove(folder, has_failed(request))
+
+
+def cluster_factory(request):
+    clusters = []
+
+    def make(**options):
+        clusters.append(Cluster(light=not request.node.get_closest_marker("real_disk"), **options))
+        return clusters[-1]
+
+    yield make
+    for cluster in clusters:
+        cluster.close(has_failed(request))
 
 
 @pytest.fixture
 def new_cluster(request):
     """Makes clusters of the test's own: new_cluster(flags=..., host=...)."""
-    clusters = []
-
-    def make(**options):
-        clusters.append(Cluster(**options))
-        return clusters[-1]
-
-    yield make
-    for cluster in clusters:
-        cluster.close(failed=getattr(request.node, "multiraft_failed", False))
+    yield from cluster_factory(request)
 
 
-@pytest.fixture(scope="session")
-def shared_cluster(request):
+@pytest.fixture(scope="module")
+def new_shared_cluster(request):
+    """Like new_cluster, for clusters that end with the last test of the file."""
+    yield from cluster_factory(request)
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(new_shared_cluster):
     """Three nodes for tests that leave them as they found them, but for keys."""
-    failed_before = request.session.testsfailed
-    cluster = Cluster()
-    try:
-        cluster.start(3)
-        yield cluster
-    finally:
-        cluster.close(failed=request.session.testsfailed > failed_before)
+    return new_shared_cluster(flags=STEADY).start(3)
 
 
 @pytest.fixture

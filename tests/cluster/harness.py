@@ -7,14 +7,13 @@ free, and every wait is for a condition with a deadline that fails the test loud
 import os
 import pathlib
 import random
-import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 import time
 
 import http_client
+import scratch
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("MULTIRAFT_BIN_DIR", ROOT / "build/release/bin"))
@@ -23,6 +22,9 @@ BIN = pathlib.Path(os.environ.get("MULTIRAFT_BIN_DIR", ROOT / "build/release/bin
 READY_DEADLINE_S = 30
 STOP_DEADLINE_S = 10  # This one is a promise of the command line interface.
 PROGRESS_DEADLINE_S = 30
+
+# For clusters in which no node fails: a busy machine does not make their leaders change.
+STEADY = ("-election_ms=4000",)
 
 
 def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
@@ -37,21 +39,53 @@ def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
         time.sleep(0.02)
 
 
+def reserve(kind, numbers):
+    """Reserves one of `numbers` among all test processes on the machine: (number, reservation).
+
+    The reservation is a socket with an abstract name. It lasts until it is closed or the process
+    ends, and leaves no file behind.
+    """
+    reservation = socket.socket(socket.AF_UNIX)
+    for number in random.SystemRandom().sample(numbers, len(numbers)):
+        try:
+            reservation.bind(f"\0multiraft-test-{kind}-{number}")
+            return number, reservation
+        except OSError:
+            continue
+    raise AssertionError(f"every {kind} is reserved")
+
+
+def is_free(port):
+    """For TCP and for UDP: gossip uses the number of the Raft port."""
+    for protocol in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+        with socket.socket(socket.AF_INET, protocol) as probe:
+            try:
+                probe.bind(("0.0.0.0", port))
+            except OSError:
+                return False
+    return True
+
+
 class Ports:
-    """Free ports below the range that the kernel gives to outgoing connections."""
+    """Free ports below the range that the kernel gives to outgoing connections.
+
+    They come from reserved blocks, because the port of a node that is down looks free to others.
+    """
+
+    BLOCKS = range(12000, 32000, 100)
 
     def __init__(self):
-        self.next = 12000 + random.SystemRandom().randrange(0, 15000)
+        self.reservations = []
+        self.unused = iter(())
 
     def take(self):
         while True:
-            self.next += 1
-            with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
-                try:
-                    probe.bind(("0.0.0.0", self.next))
-                    return self.next
-                except OSError:
-                    continue
+            for port in self.unused:
+                if is_free(port):
+                    return port
+            first, reservation = reserve("port block", self.BLOCKS)
+            self.reservations.append(reservation)
+            self.unused = iter(range(first, first + self.BLOCKS.step))
 
 
 PORTS = Ports()
@@ -60,7 +94,7 @@ PORTS = Ports()
 class Node:
     """One server process and what outlives it: ports, state directory, log."""
 
-    def __init__(self, folder, node_id, flags=(), host="", network=None):
+    def __init__(self, folder, node_id, flags=(), host="", network=None, light=False):
         self.id = node_id
         self.namespace = network.namespace(node_id) if network else None
         if network:
@@ -72,6 +106,7 @@ class Node:
         self.state_dir = folder / str(node_id)
         self.log_path = folder / f"{node_id}.log"
         self.flags = list(flags)
+        self.light = light  # See Cluster.
         self.join = None
         self.process = None
 
@@ -101,7 +136,13 @@ class Node:
 
     def start(self, extra=()):
         assert self.process is None or self.process.poll() is not None
-        self.process = launch(self.command() + list(extra), self.log_path)
+        if self.light and not self.state_dir.exists():
+            # The server keeps a reserve file that it finds, and otherwise writes 256 MiB of zeros.
+            # Small disks are mounted at the state directory, so they get a real one.
+            self.state_dir.mkdir(parents=True)
+            (self.state_dir / "reserve").touch()
+        env = {"MULTIRAFT_LOG_SEGMENT_MB": "13"} if self.light else None  # A flag overrides it.
+        self.process = launch(self.command() + list(extra), self.log_path, env)
         return self
 
     def is_alive(self):
@@ -187,10 +228,15 @@ def launch(command, log_path, env=None):
 
 
 class Cluster:
-    """A folder of nodes. close() ends them; the folder goes unless something failed."""
+    """A folder of nodes. close() ends them and removes it.
 
-    def __init__(self, flags=(), host="", network=None):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="multiraft-test-"))
+    `light` nodes are cheap to start: their state is in memory if possible, with the smallest log
+    segments and an empty reserve file. Other nodes run on a disk as they would for a user.
+    """
+
+    def __init__(self, flags=(), host="", network=None, light=False):
+        self.folder = scratch.create(on_disk=not light)
+        self.light = light
         self.flags = list(flags)
         self.host = host
         self.network = network  # networks.Network: each node in a namespace of its own.
@@ -204,7 +250,8 @@ class Cluster:
 
     def add(self, node_id, join=None, flags=()):
         """A node that is not started yet. `join` is a node, or None for the first one."""
-        node = Node(self.folder, node_id, self.flags + list(flags), self.host, self.network)
+        flags = self.flags + list(flags)
+        node = Node(self.folder, node_id, flags, self.host, self.network, self.light)
         node.join = join.raft_address if join else None
         self.nodes[node_id] = node
         return node
@@ -284,15 +331,10 @@ class Cluster:
                 node.signal(signal.SIGCONT)  # A stopped process would not even take SIGKILL's wait.
                 node.process.kill()
                 node.process.wait()
-        if not failed:
-            shutil.rmtree(self.folder, ignore_errors=True)
-            return
-        # Logs are worth keeping, gigabytes of state are not.
-        for node in self:
-            shutil.rmtree(node.state_dir, ignore_errors=True)
-        print(f"logs are kept in {self.folder}")
-        for node in self:
-            print(node.tail())
+        if failed:
+            for node in self:
+                print(node.tail())
+        scratch.remove(self.folder, failed)
 
 
 def run_to_exit(flags, env=None, deadline_s=PROGRESS_DEADLINE_S):

@@ -6,10 +6,10 @@ silently, as on a broken path. It needs nothing but iproute2 and root.
 """
 
 import os
-import random
 import subprocess
 
 import pytest
+from harness import reserve
 
 NOBODY = "02:00:00:00:ff:ff"
 
@@ -23,13 +23,15 @@ class Network:
 
     def __init__(self, size):
         self.size = size
-        self.name = f"mr{os.getpid() % 100000}"
-        self.subnet = f"10.{random.SystemRandom().randrange(64, 128)}.{os.getpid() % 250}"
+        number, self.reservation = reserve("network", range(64 * 256))
+        self.name = f"mrt{number}"
+        self.subnet = f"10.{64 + number // 256}.{number % 256}"
         self.cuts = set()
 
     def __enter__(self):
         if os.geteuid() != 0:
             pytest.skip("network namespaces need root")
+        self.remove()  # What a killed run may have left.
         try:
             ip("link", "add", self.name, "type", "bridge")
         except (OSError, subprocess.CalledProcessError) as error:
@@ -49,6 +51,10 @@ class Network:
         return self
 
     def __exit__(self, *_):
+        self.remove()
+        self.reservation.close()
+
+    def remove(self):
         for number in range(1, self.size + 1):
             # The end of a namespace takes its links with it, but later: their names are still taken
             # when the next test wants them.

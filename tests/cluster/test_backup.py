@@ -6,7 +6,7 @@ import subprocess
 import threading
 
 import pytest
-from harness import BIN, Cluster, eventually
+from harness import BIN, eventually
 
 FLAGS = ("-log_segment_mb=13",)
 ACCOUNTS = [f"account-{n}" for n in range(8)]
@@ -139,17 +139,14 @@ def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
 
 
 @pytest.fixture(scope="module")
-def backup(tmp_path_factory):
-    """A backup of one node, which is gone, and its folder."""
-    folder = tmp_path_factory.mktemp("backup")
-    cluster = Cluster(flags=FLAGS)
-    try:
-        node = cluster.add(1).start().wait_ready()
-        fill(node, "/v1/groups/1")
-        ctl(node, "backup", "save", folder / "whole")
-        yield folder / "whole"
-    finally:
-        cluster.close()
+def backup(new_shared_cluster):
+    """The folder with a backup of one node, which is gone."""
+    cluster = new_shared_cluster(flags=FLAGS)
+    node = cluster.add(1).start().wait_ready()
+    fill(node, "/v1/groups/1")
+    ctl(node, "backup", "save", cluster.folder / "whole")
+    node.kill()
+    return cluster.folder / "whole"
 
 
 class Nobody:

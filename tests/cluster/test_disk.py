@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 
-from harness import Cluster, eventually, run_to_exit
+from harness import eventually, run_to_exit
 
 DISK_MIB = 48
 

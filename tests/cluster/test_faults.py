@@ -31,6 +31,7 @@ def test_LeaderKilledAgainAndAgain_UnderLoad_LosesNothing(new_cluster):
     load.check(cluster[1], cluster.folder)
 
 
+@pytest.mark.real_disk
 def test_AllNodesKilledAtOnce_UnderLoad_LosesNothing(new_cluster):
     cluster = new_cluster().start(3)
     with Load(cluster) as load:

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from harness import PORTS, Cluster, eventually
+from harness import PORTS, eventually
 from networks import Network
 
 NODES = range(1, 6)
@@ -31,20 +31,11 @@ def net():
 
 
 @pytest.fixture(scope="module")
-def five(net, request):
+def five(net, new_shared_cluster):
     """Nodes 1 to 5; groups: 1 on all of them."""
-    failed_before = request.session.testsfailed
-    cluster = Cluster(network=net)
-    try:
-        for node_id in NODES:
-            cluster.add(node_id, join=cluster[1] if node_id > 1 else None)
-        for node in cluster:
-            node.start()
-        cluster.wait_ready()
-        wait_states(cluster, {node_id: "live" for node_id in NODES})
-        yield cluster
-    finally:
-        cluster.close(failed=request.session.testsfailed > failed_before)
+    cluster = new_shared_cluster(network=net).start(len(NODES))
+    wait_states(cluster, {node_id: "live" for node_id in NODES})
+    return cluster
 
 
 def took(what, since, bound_s):
@@ -86,6 +77,7 @@ def knows(node, group):
     return answer.status in (200, 307) or answer.json()["code"] == "no_such_key"
 
 
+@pytest.mark.serial
 def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
     create(five, 20, [1, 2, 3])
     since = time.monotonic()
@@ -114,6 +106,7 @@ def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
     wait_states(five, {leader: "live"})
 
 
+@pytest.mark.serial
 def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five):
     since = time.monotonic()
     five[4].kill()
@@ -134,6 +127,7 @@ def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five):
     took("live again for all", since, HEALED_S)
 
 
+@pytest.mark.serial
 def test_StoppedNode_IsDead_UntilItGoesOn(five):
     since = time.monotonic()
     five[3].signal(signal.SIGSTOP)
@@ -149,6 +143,7 @@ def test_StoppedNode_IsDead_UntilItGoesOn(five):
     took("live again for all", since, HEALED_S)
 
 
+@pytest.mark.serial
 def test_Partition_BothSidesAnswer_AndAgreeOnceItIsOver(five, net):
     create(five, 21, [1, 2])
     eventually(lambda: five[5].get(21, "key").status == 307, "node 5 knows group 21")
@@ -172,6 +167,7 @@ def test_Partition_BothSidesAnswer_AndAgreeOnceItIsOver(five, net):
     took("views agree after the partition", since, HEALED_S)
 
 
+@pytest.mark.serial
 def test_NodeCutOffFromTheRegistry_HearsOfNewGroupsByGossip(five, net):
     """Node 5 reaches node 4 alone, which passes on what happens among the others."""
     net.part((1, 2, 3), (5,))
@@ -186,6 +182,7 @@ def test_NodeCutOffFromTheRegistry_HearsOfNewGroupsByGossip(five, net):
     wait_states(five, {i: "live" for i in NODES})
 
 
+@pytest.mark.serial
 def test_NodeThatReachesNobody_AnswersWhatItKnows_AndHowOldThatIs(five, net):
     net.isolate(5)
     try:

@@ -2,6 +2,7 @@
 
 import shutil
 
+import pytest
 from harness import PORTS, Node, eventually
 from raft_wire import CALL, MESSAGES, PROPOSE, RaftConnection, removed_notice, request
 
@@ -56,6 +57,7 @@ def test_AllNodes_MoveAtOnce_FindEachOtherByJoin(new_cluster):
     serves(cluster)
 
 
+@pytest.mark.serial
 def test_FirstNode_WithAnEmptyDisk_DoesNotMakeAnotherCluster(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
     assert cluster[1].put(1, "key", "value").status == 204

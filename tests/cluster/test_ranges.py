@@ -6,7 +6,7 @@ import os
 
 import http_client
 import pytest
-from harness import Cluster, eventually
+from harness import STEADY, eventually
 from load import Load
 
 FIRST_RANGE = 2**62
@@ -39,16 +39,11 @@ def put(node, key, value, headers=None):
 
 
 @pytest.fixture(scope="module")
-def five(request):
+def five(new_shared_cluster):
     """Nodes 1 to 5, of which three have the range."""
-    failed_before = request.session.testsfailed
-    cluster = Cluster()
-    try:
-        cluster.start(5)
-        wait_range(cluster)
-        yield cluster
-    finally:
-        cluster.close(failed=request.session.testsfailed > failed_before)
+    cluster = new_shared_cluster(flags=STEADY).start(5)
+    wait_range(cluster)
+    return cluster
 
 
 def test_NewCluster_ServesKeysAtOnce(new_cluster):

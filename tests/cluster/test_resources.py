@@ -6,6 +6,7 @@ import resource
 import socket
 import subprocess
 
+import pytest
 from harness import BIN, PORTS, eventually
 
 LIMIT = 256
@@ -106,6 +107,7 @@ def test_PipelinesOfLargeReads_LeaveTheNodeResponsive_WithinItsMemory(tmp_path):
         end(process)
 
 
+@pytest.mark.serial
 def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     cluster = new_cluster(flags=["-workers", "1"])
     cluster.start(2)

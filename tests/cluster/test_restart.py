@@ -1,9 +1,11 @@
 """Starting in any order, and everything being there again after kill -9."""
 
 import http_client
+import pytest
 from harness import PORTS, eventually
 
 
+@pytest.mark.real_disk
 def test_Cluster_AllNodesKilledAtOnce_HasEverythingAgain(new_cluster):
     cluster = new_cluster().start(3)
     values = {f"key-{i}": f"value-{i}" for i in range(60)}

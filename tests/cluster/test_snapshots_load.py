@@ -103,6 +103,7 @@ def expect_same_content(nodes, values):
 
 
 @pytest.mark.parametrize("engine", ["rocksdb", "memory"])
+@pytest.mark.serial
 def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
     new_cluster, engine, tmp_path
 ):

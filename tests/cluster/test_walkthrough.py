@@ -2,6 +2,7 @@
 
 import signal
 
+import pytest
 from harness import curl, eventually
 
 OK = (0, 200)
@@ -22,6 +23,7 @@ def voters(url, group):
     return body
 
 
+@pytest.mark.real_disk
 def test_Walkthrough_FromOneNodeToTwoGroups_WorksAsWritten(new_cluster):
     cluster = new_cluster()
 
