@@ -178,6 +178,13 @@ class Node:
         self.signal(signal.SIGTERM)
         return self.wait_exit(STOP_DEADLINE_S)
 
+    def wait_logged(self, text):
+        """Lines reach the log some time after the answers that they belong to."""
+        eventually(
+            lambda: text in self.log_path.read_text(errors="replace"),
+            f"node {self.id} logs {text!r}",
+        )
+
     def tail(self, lines=25):
         try:
             text = self.log_path.read_text(errors="replace").splitlines()
@@ -200,6 +207,29 @@ class Node:
 
     def delete(self, group, key):
         return self.request("DELETE", f"/{group}/{http_client.quote(key)}")
+
+    def ask(self, method, path, body=None, headers=None, timeout=40, again=(503, 504)):
+        """The first definite answer: repeats the request while an election is in its way.
+
+        After a 504 it may have been applied. Pass again=(503,) if applying it twice matters.
+        """
+        end = time.monotonic() + PROGRESS_DEADLINE_S
+        while True:
+            answer = self.request(method, path, body, headers, timeout)
+            if answer.status not in again:
+                return answer
+            assert time.monotonic() < end, f"node {self.id}, {method} {path}: still {answer}"
+            print(f"node {self.id}, {method} {path} is repeated after {answer.body[:300]!r}")
+            time.sleep(0.1)
+
+    def write(self, group, key, value):
+        """A put that has to be acknowledged, though not at the first attempt."""
+        answer = self.ask("PUT", f"/{group}", {"Key": key, "Value": value})
+        assert answer.status == 204, answer
+
+    def read(self, group, key):
+        """The first definite answer to a get. A stale or missing value gets no second chance."""
+        return self.ask("GET", f"/{group}/{http_client.quote(key)}")
 
     def members(self, group):
         answer = self.request("GET", f"/{group}/mgmt/nodes")
@@ -257,7 +287,7 @@ class Cluster:
         return node
 
     def start(self, count=3):
-        """`count` nodes at once, all in group 1. The first range has all its replicas."""
+        """`count` nodes at once, all in group 1. Group 0 and the first range are complete."""
         first = self.add(1)
         for node_id in range(2, count + 1):
             self.add(node_id, join=first)
@@ -266,7 +296,18 @@ class Cluster:
         self.wait_ready()
         self.wait_voters(1, range(1, count + 1))
         self.wait_placed(min(count, 3))
+        if count >= 3:
+            self.wait_registry(5 if count >= 5 else 3)
         return self
+
+    def wait_registry(self, voters):
+        """Until group 0 has that many voters. Before that, one failure can stop it."""
+
+        def grown():
+            members = self[1].request("GET", "/v1/groups/0").json().get("members", [])
+            return sum(member["type"] == "voter" for member in members) >= voters
+
+        eventually(grown, f"group 0 has {voters} voters")
 
     def wait_ready(self):
         for node in self:

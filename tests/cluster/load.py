@@ -1,5 +1,6 @@
 """Clients that read and write while things go wrong, and the history of what they saw."""
 
+import contextlib
 import http.client
 import json
 import random
@@ -188,10 +189,15 @@ class Load:
         """Every acknowledged write is there, and the history is linearizable."""
         assert self.stopping.is_set()
         self.raise_errors()
-        for client in self.clients:
-            for key, value in client.kept.items():
-                path = self.target("get", key, None)[0]
-                answer = eventually(lambda p=path: served(node.request("GET", p)), f"read {key}")
-                found = answer.text().removesuffix("\n")
-                assert answer.status == 200 and found == value, (key, answer)
+        connection = http.client.HTTPConnection(node.address, node.api_port, timeout=40)
+
+        def read(key):
+            return served(http_client.exchange(connection, "GET", self.target("get", key, None)[0]))
+
+        with contextlib.closing(connection):
+            for client in self.clients:
+                for key, value in client.kept.items():
+                    answer = eventually(lambda k=key: read(k), f"read {key}")
+                    found = answer.text().removesuffix("\n")
+                    assert answer.status == 200 and found == value, (key, answer)
         self.history.check(folder / "history.jsonl")

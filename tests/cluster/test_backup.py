@@ -6,9 +6,8 @@ import subprocess
 import threading
 
 import pytest
-from harness import BIN, eventually
+from harness import BIN, STEADY, eventually
 
-FLAGS = ("-log_segment_mb=13",)
 ACCOUNTS = [f"account-{n}" for n in range(8)]
 TOTAL = 100 * len(ACCOUNTS)
 
@@ -92,7 +91,7 @@ def fill(node, keyspace):
 
 
 def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
-    source = new_cluster(flags=FLAGS).start(3)
+    source = new_cluster(flags=STEADY).start(3)
     nodes = list(source)
     assert nodes[0].request("PUT", "/mgmt/groups", {"GroupID": 7, "IDs": [2, 3]}).status == 200
     eventually(lambda: nodes[0].request("PUT", "/v1/kv/a", b"").status == 204, "the keyspace")
@@ -117,7 +116,7 @@ def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
         node.kill()
 
     # Another cluster, of two nodes: each group has as many replicas as there are nodes.
-    restored = new_cluster(flags=FLAGS).start(2)
+    restored = new_cluster(flags=STEADY).start(2)
     first = restored[1]
     ctl(first, "backup", "restore", tmp_path / "b", status=2)  # Nobody has agreed.
     ctl(first, "backup", "restore", tmp_path / "b", "--yes")
@@ -141,7 +140,7 @@ def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
 @pytest.fixture(scope="module")
 def backup(new_shared_cluster):
     """The folder with a backup of one node, which is gone."""
-    cluster = new_shared_cluster(flags=FLAGS)
+    cluster = new_shared_cluster()
     node = cluster.add(1).start().wait_ready()
     fill(node, "/v1/groups/1")
     ctl(node, "backup", "save", cluster.folder / "whole")
@@ -177,7 +176,7 @@ def test_DamagedBackup_IsNamedByFileAndOffset(backup, tmp_path, damage):
 
 
 def test_NewClusterFromABackup_IsReadyOnceAllIsThere(new_cluster, backup):
-    cluster = new_cluster(flags=FLAGS)
+    cluster = new_cluster()
     node = cluster.add(5).start([f"-restore={backup}"]).wait_ready()
     assert len(items(node, "/v1/groups/1", "still-")) == 150
     node.stop()
@@ -190,7 +189,7 @@ def test_NewClusterFromABackup_IsReadyOnceAllIsThere(new_cluster, backup):
 
 
 def test_NodeKilledWhileItRestores_GoesOnAtItsNextStart(new_cluster, backup):
-    cluster = new_cluster(flags=FLAGS)
+    cluster = new_cluster()
     node = cluster.add(1).start([f"-restore={backup}"])
     eventually(lambda: "restores a backup" in node.log_path.read_text(), "it begins")
     node.kill()

@@ -5,25 +5,25 @@ import subprocess
 import threading
 
 import pytest
-from harness import BIN, eventually
+from harness import BIN, STEADY, eventually
 from load import Load
 
 FAST = ["-election_ms", "500"]
 
 
 def change(node, method, path, body=None, status=200, timeout=70):
-    answer = node.request(method, path, body, timeout=timeout)
+    answer = node.ask(method, path, body, timeout=timeout, again=(503,))
     assert answer.status == status, answer
     return answer
 
 
 def voters(node, group):
-    members = node.request("GET", f"/v1/groups/{group}/members").json()["members"]
+    members = node.ask("GET", f"/v1/groups/{group}/members").json()["members"]
     return [m["id"] for m in members if m["type"] == "voter"]
 
 
 def operation(node, number, wait="0s"):
-    return node.request("GET", f"/v1/operations/{number}?wait={wait}", timeout=70).json()
+    return node.ask("GET", f"/v1/operations/{number}?wait={wait}", timeout=70).json()
 
 
 def start_spread(cluster, count, groups):
@@ -37,12 +37,12 @@ def start_spread(cluster, count, groups):
 
 
 def test_Groups_MadeDeletedAndMadeAgain_StartEmpty(new_cluster):
-    cluster = new_cluster(flags=FAST).start(3)
+    cluster = new_cluster(flags=STEADY).start(3)
     answer = change(cluster[1], "POST", "/v1/groups", {"id": 7, "members": [1, 2, 3]}, 201)
     assert answer.headers["Location"] == "/v1/groups/7"
     change(cluster[2], "POST", "/v1/groups", {"id": 7, "members": [3, 2, 1]}, 200)
     change(cluster[2], "POST", "/v1/groups", {"id": 7, "members": [1]}, 409)
-    assert cluster[1].put(7, "old", "value").status == 204
+    cluster[1].write(7, "old", "value")
     before = cluster[1].request("GET", "/v1/groups/7").json()
 
     change(cluster[3], "DELETE", "/v1/groups/7", status=204)
@@ -51,8 +51,8 @@ def test_Groups_MadeDeletedAndMadeAgain_StartEmpty(new_cluster):
     assert cluster[1].request("DELETE", "/v1/groups/7").status == 404
 
     change(cluster[2], "POST", "/v1/groups", {"id": 7, "members": [2, 3]}, 201)
-    assert cluster[2].get(7, "old").json()["code"] == "no_such_key"
-    assert cluster[2].put(7, "new", "value").status == 204
+    assert cluster[2].read(7, "old").json()["code"] == "no_such_key"
+    cluster[2].write(7, "new", "value")
     after = cluster[2].request("GET", "/v1/groups/7").json()
     assert int(after["last_index"]) <= int(before["last_index"])
     assert {m["replica"] for m in after["members"]}.isdisjoint(
@@ -63,7 +63,7 @@ def test_Groups_MadeDeletedAndMadeAgain_StartEmpty(new_cluster):
 def test_DeletedGroup_OfADeadNode_IsClearedWhenItReturns(new_cluster):
     cluster = new_cluster(flags=FAST).start(3)
     change(cluster[1], "POST", "/v1/groups", {"id": 7, "members": [1, 2, 3]}, 201)
-    assert cluster[1].put(7, "old", "value").status == 204
+    cluster[1].write(7, "old", "value")
     cluster[3].kill()
     change(cluster[1], "DELETE", "/v1/groups/7", status=204)
     taken = change(cluster[1], "POST", "/v1/groups", {"id": 7, "members": [1, 2]}, 409).json()
@@ -74,7 +74,7 @@ def test_DeletedGroup_OfADeadNode_IsClearedWhenItReturns(new_cluster):
         == 201,
         "node 3 has cleared its disk",
     )
-    assert cluster[3].get(7, "old").status == 404
+    assert cluster[3].read(7, "old").status == 404
 
 
 def test_MembersOfAGroupUnderLoad_MoveToOtherNodes_WhileAnOldOneDies(new_cluster, tmp_path):
@@ -85,7 +85,7 @@ def test_MembersOfAGroupUnderLoad_MoveToOtherNodes_WhileAnOldOneDies(new_cluster
         number = answer.json()["operation"]
         cluster[1].kill()  # It votes until the new set takes over.
         assert operation(cluster[5], number, "60s")["state"] == "done"
-        assert voters(cluster[4], 7) == [3, 4, 5]
+        cluster.wait_voters(7, [3, 4, 5])
         load.wait_progress()
     load.check(cluster[5], tmp_path)
 
@@ -242,7 +242,7 @@ def test_Lists_ArePagedAndFiltered(cluster):
 
 
 def test_CommandLine_ChangesMembersAndNodes(new_cluster):
-    cluster = start_spread(new_cluster(flags=FAST), 4, [7])
+    cluster = start_spread(new_cluster(flags=STEADY), 4, [7])
 
     def ctl(*arguments, status=0):
         command = [BIN / "multiraftctl", "--endpoints", cluster[1].url, "-g", "7", *arguments]

@@ -192,7 +192,8 @@ def test_ClusterAndNodes_AreShown(ctl):
     ctl("node", "show", "99", status=NOT_FOUND)
 
 
-def test_NodeList_IsShownAgain_WhenANodeFallsSilent(cluster, tmp_path):
+def test_NodeList_IsShownAgain_WhenANodeFallsSilent(new_cluster, tmp_path):
+    cluster = new_cluster().start(3)
     silent = cluster.followers()[0]
     watching = next(node for node in cluster if node is not silent)
     with open(tmp_path / "out", "wb") as out:

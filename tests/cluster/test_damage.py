@@ -44,7 +44,7 @@ def fill(cluster, megabytes, prefix="key"):
     values = {}
     for i in range(megabytes * 4):
         key, value = f"{prefix}-{i}", f"{prefix}-{i}-" + "x" * (256 * 1024)
-        assert cluster[i % 3 + 1].put(1, key, value).status == 204
+        cluster[i % 3 + 1].write(1, key, value)
         values[key] = value
     return values
 
@@ -52,7 +52,7 @@ def fill(cluster, megabytes, prefix="key"):
 def check_all(cluster, values):
     for node in cluster:
         for key, value in values.items():
-            assert node.get(1, key).text() == value + "\n", f"{key} at node {node.id}"
+            assert node.read(1, key).text() == value + "\n", f"{key} at node {node.id}"
 
 
 @pytest.mark.parametrize("cuts", [(1, 511, 4096), (17, 512, 4095), (2, 1000, 2048)])
@@ -63,7 +63,7 @@ def test_NewestSegment_CutAtItsEnd_NodeRejoinsAndLosesNothing(new_cluster, cuts)
     for round_number, cut in enumerate(cuts):
         for i in range(30):
             key = f"key-{round_number}-{i}"
-            assert cluster[i % 3 + 1].put(1, key, f"value-{cut}").status == 204
+            cluster[i % 3 + 1].write(1, key, f"value-{cut}")
             values[key] = f"value-{cut}"
         victim.kill()
         # The newest file, which may be one that is only prepared, and the newest with data.
@@ -72,8 +72,8 @@ def test_NewestSegment_CutAtItsEnd_NodeRejoinsAndLosesNothing(new_cluster, cuts)
         for path in {str(newest), with_data}:
             with open(path, "r+b") as file:
                 file.seek(0, 2)
-                file.truncate(file.tell() - cut)
-        assert cluster[1].put(1, f"while-{round_number}", "down").status == 204
+                file.truncate(max(0, file.tell() - cut))
+        cluster[1].write(1, f"while-{round_number}", "down")
         values[f"while-{round_number}"] = "down"
         victim.start().wait_ready()
         check_all(cluster, values)
@@ -87,7 +87,7 @@ def test_LastWrite_CutOff_NodeRejoinsAndLosesNothing(new_cluster, cut):
     cluster = new_cluster(flags=FLAGS).start(3)
     values = {f"key-{i}": f"value-{i}" for i in range(30)}
     for key, value in values.items():
-        assert cluster[2].put(1, key, value).status == 204
+        cluster[2].write(1, key, value)
     victim = cluster[3]
     victim.kill()
     last = written_segments(victim)[-1]
@@ -99,10 +99,7 @@ def test_LastWrite_CutOff_NodeRejoinsAndLosesNothing(new_cluster, cut):
         file.seek(offset + 4096 - cut)
         file.write(b"\0" * cut)
     victim.start()
-    ended_or_ready = eventually(
-        lambda: not victim.is_alive() or victim.is_ready(), "starts, or refuses to"
-    )
-    assert ended_or_ready
+    eventually(lambda: has_ended_or_is_ready(victim), "starts, or refuses to")
     if not victim.is_alive():
         # An idle log had noted on disk already that this write was durable.
         assert victim.wait_exit() == 3 and "multiraft-log repair" in victim.tail()
@@ -110,12 +107,19 @@ def test_LastWrite_CutOff_NodeRejoinsAndLosesNothing(new_cluster, cut):
     elif cut == 3996:  # The header is there, the rest of the write is not.
         assert "removed an incomplete write" in victim.tail(200) and ".seg" in victim.tail(200)
     values["after"] = "the cut"
-    assert cluster[1].put(1, "after", "the cut").status == 204
+    cluster[1].write(1, "after", "the cut")
     eventually(lambda: all_have(cluster, values), "every node has every key")
     cluster.wait_voters(1, [1, 2, 3])
     if "older state directory" in victim.log_path.read_text():
         eventually(lambda: "replicas given up" in victim.log_path.read_text(), "it starts again")
         eventually(lambda: all_have(cluster, values), "the new replica has every key")
+
+
+def has_ended_or_is_ready(node):
+    try:
+        return node.request("GET", "/readyz").status == 200
+    except OSError:
+        return not node.is_alive()
 
 
 def all_have(cluster, values):
@@ -160,7 +164,7 @@ def test_OldSegment_WithAFlippedBit_IsRefusedAndHealsBothWays(new_cluster):
         assert old["file"] in said and "offset 4096" in said and "group" in said
         assert "multiraft-log repair" in said and "-join" in said
         assert open(old["file"], "rb").read() == before, "nothing was written over it"
-        assert cluster[1].put(1, f"without-{heal}", "a node").status == 204
+        cluster[1].write(1, f"without-{heal}", "a node")
         values[f"without-{heal}"] = "a node"
 
         if heal == "repair":

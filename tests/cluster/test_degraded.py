@@ -9,22 +9,12 @@ from test_lost_majority import FLAGS, ctl, has_registry_leader, reachable
 from test_lost_registry import voters_of
 
 
-def ask(node, method, path, body=None):
-    """Repeats the request while an election gets in its way."""
-
-    def settled():
-        answer = node.request(method, path, body, timeout=40)
-        return answer.status not in (503, 504) and answer
-
-    return eventually(settled, f"an answer to {method} {path}")
-
-
 def start(new_cluster, groups):
     """Three nodes that all vote in the registry, and `groups`: their members by id."""
     cluster = new_cluster(flags=["-log_segment_mb=13", "-suspect_s=1", "-gone_s=2"]).start(3)
     eventually(lambda: len(voters_of(cluster[1])) == 3, "group 0 has three voters")
     wanted = [{"id": group, "members": members} for group, members in groups.items()]
-    made = ask(cluster[1], "POST", "/v1/groups", wanted).json()
+    made = cluster[1].ask("POST", "/v1/groups", wanted).json()
     assert {group["status"] for group in made} <= {200, 201}, made
     return cluster
 
@@ -40,10 +30,10 @@ def recovery_says(node, lost, status, code):
 
 def test_NewGroup_WithoutWaiting_Is202WithItsPlace(new_cluster):
     node = new_cluster().add(1).start().wait_ready()
-    made = ask(node, "POST", "/v1/groups?wait=0s", {"id": 7, "members": [1]})
+    made = node.ask("POST", "/v1/groups?wait=0s", {"id": 7, "members": [1]})
     assert (made.status, made.headers["Location"]) == (202, "/v1/groups/7")
     eventually(lambda: node.request("GET", "/v1/groups/7").json().get("leader"), "a leader")
-    assert ask(node, "POST", "/v1/groups/7/leader", {}).status == 409  # No other voter.
+    assert node.ask("POST", "/v1/groups/7/leader", {}).status == 409  # No other voter.
 
 
 def test_Transfer_ChoosesAVoter_OrIsRefused(cluster):
@@ -63,10 +53,10 @@ def test_DeadNode_ShowsInListsAndHealth_AndChangesAreForcedAndCancelled(new_clus
     one = cluster[1]
 
     def groups(state):
-        return {g["id"] for g in ask(one, "GET", f"/v1/groups?state={state}").json()["groups"]}
+        return {g["id"] for g in one.ask("GET", f"/v1/groups?state={state}").json()["groups"]}
 
     def state_of(node):
-        return ask(one, "GET", f"/v1/nodes/{node}").json()["state"]
+        return one.ask("GET", f"/v1/nodes/{node}").json()["state"]
 
     out = tmp_path / "health"
     with open(out, "wb") as file:
@@ -91,9 +81,9 @@ def test_DeadNode_ShowsInListsAndHealth_AndChangesAreForcedAndCancelled(new_clus
     assert json.loads(ctl(one, "operation", "show", number, "-o", "json"))["state"] == "cancelled"
 
     # The removal cannot end, because group 7 has no majority.
-    assert ask(one, "DELETE", "/v1/nodes/3?force=true&wait=0s").status == 202
+    assert one.ask("DELETE", "/v1/nodes/3?force=true&wait=0s").status == 202
     eventually(lambda: state_of(3) == "leaving", "node 3 is leaving")
-    assert ask(one, "POST", "/v1/nodes/2/drain?wait=0s").status in (200, 202)
+    assert one.ask("POST", "/v1/nodes/2/drain?wait=0s").status in (200, 202)
     eventually(lambda: state_of(2) == "draining", "node 2 is draining")
 
 
@@ -103,7 +93,7 @@ def test_Recovery_ThatIsNotCalledFor_IsRefused(new_cluster):
     eventually(lambda: len(voters_of(one)) == 5, "group 0 has five voters")
     recovery_says(one, [5], 409, "node_is_live")
     members = [1, 5, {"id": 4, "type": "learner"}]
-    assert ask(one, "POST", "/v1/groups", {"id": 7, "members": members}).status in (200, 201)
+    assert one.ask("POST", "/v1/groups", {"id": 7, "members": members}).status in (200, 201)
     cluster[4].kill()
     recovery_says(one, [4], 409, "quorum_holds")
     cluster[5].kill()
@@ -135,8 +125,8 @@ def test_RegistryThatMissedAGroup_IsRebuiltFromItsReplicas(new_cluster):
     cluster = start(new_cluster, {6: [1]})
     one, two = cluster[1], cluster[2]
     one.stop()
-    assert ask(two, "POST", "/v1/groups", {"id": 7, "members": [2]}).status in (200, 201)
-    assert ask(two, "PUT", "/v1/groups/7/kv/k", b"v").status == 204
+    assert two.ask("POST", "/v1/groups", {"id": 7, "members": [2]}).status in (200, 201)
+    assert two.ask("PUT", "/v1/groups/7/kv/k", b"v").status == 204
     cluster.kill_all()
     one.start(["-force_new_registry"])
     eventually(lambda: reachable(one) and has_registry_leader(one), "a new registry")
@@ -144,11 +134,11 @@ def test_RegistryThatMissedAGroup_IsRebuiltFromItsReplicas(new_cluster):
     eventually(lambda: reachable(two) and has_registry_leader(two), "node 2 follows it")
 
     def missing():
-        plan = ask(one, "POST", "/v1/unsafe/rebuild-registry", {"dry_run": True}).json()
+        plan = one.ask("POST", "/v1/unsafe/rebuild-registry", {"dry_run": True}).json()
         return [group["id"] for group in plan["groups"]]
 
     def registered():
-        return [group["id"] for group in ask(one, "GET", "/v1/groups").json()["groups"]]
+        return [group["id"] for group in one.ask("GET", "/v1/groups").json()["groups"]]
 
     def rebuilt():
         ctl(one, "--timeout", "60", "unsafe", "rebuild-registry", "--yes")
@@ -158,5 +148,5 @@ def test_RegistryThatMissedAGroup_IsRebuiltFromItsReplicas(new_cluster):
     assert 7 not in registered()
     eventually(rebuilt, "group 7 is registered")
     assert "7" not in missing()
-    assert ask(one, "POST", "/v1/groups/7/members", {"id": 1}).status == 200
+    assert one.ask("POST", "/v1/groups/7/members", {"id": 1}).status == 200
     eventually(lambda: one.get(7, "k").body == b"v\n", "its new member has the data")

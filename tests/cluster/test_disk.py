@@ -58,7 +58,7 @@ def check_full_and_healing(cluster, full):
     """Fills through `full`, deletes through it, and again: nothing acknowledged is lost."""
     kept_small = {f"small-{i}": f"value-{i}" for i in range(20)}
     for key, value in kept_small.items():
-        assert full.put(1, key, value).status == 204
+        full.write(1, key, value)
     for round_number in range(2):
         keys, refusal = fill(full, f"big-{round_number}")
         # The second time the upkeep may still be giving back what the first one took.

@@ -82,7 +82,7 @@ def test_CountersByCompareAndSet_LoseNothing(new_cluster):
     cluster = new_cluster().start(3)
     counters = [f"{KEYS}/counter-{i}" for i in range(2)]
     for counter in counters:
-        assert cluster[1].request("PUT", counter, b"0").status == 204
+        assert cluster[1].ask("PUT", counter, b"0").status == 204
 
     def increment(client):
         counter = client.random.choice(counters)
@@ -94,7 +94,7 @@ def test_CountersByCompareAndSet_LoseNothing(new_cluster):
         return answer.status == 204
 
     increments = run_with_kills(cluster, increment)
-    total = sum(int(cluster[2].request("GET", counter).body) for counter in counters)
+    total = sum(int(cluster[2].ask("GET", counter).body) for counter in counters)
     assert total == increments
 
 
@@ -104,7 +104,7 @@ def test_Bank_KeepsItsTotal(new_cluster, engine):
     accounts = [f"account-{i}" for i in range(5)]
     total = 100 * len(accounts)
     opening = [{"put": {"key": account, "value": "100"}} for account in accounts]
-    assert cluster[1].request("POST", TXN, {"then": opening}).status == 200
+    assert cluster[1].ask("POST", TXN, {"then": opening}).status == 200
     everything = {"then": [{"get": {"key": account}} for account in accounts]}
 
     def transfer(client):
@@ -136,5 +136,5 @@ def test_Bank_KeepsItsTotal(new_cluster, engine):
 
     assert run_with_kills(cluster, transfer) > 0
     for node in cluster:
-        results = node.request("POST", TXN, everything).json()["results"]
+        results = node.ask("POST", TXN, everything).json()["results"]
         assert sum(int(result["get"]["value"]) for result in results) == total

@@ -73,7 +73,7 @@ def test_NodesRestartedInTurn_UnderLoad_LosesNothing(new_cluster, flags):
 def test_SecondGroup_LeaderOfTheFirstKilled_GoesOn(new_cluster):
     cluster = new_cluster().start(3)
     request = {"GroupID": 2, "IDs": [1, 2, 3]}
-    assert cluster[1].request("PUT", "/mgmt/groups", request).status == 200
+    assert cluster[1].ask("PUT", "/mgmt/groups", request).status == 200
     with Load(cluster, clients=3, group=2) as load:
         load.wait_progress()
         cluster.leader(1).kill()

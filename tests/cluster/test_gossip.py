@@ -4,10 +4,10 @@ they send clients. How long it took is printed (pytest -s), and must keep what i
 import secrets
 import signal
 import socket
-import time
 
 import pytest
 
+from clock import RunningClock
 from harness import PORTS, eventually
 from networks import Network
 
@@ -38,10 +38,10 @@ def five(net, new_shared_cluster):
     return cluster
 
 
-def took(what, since, bound_s):
-    seconds = time.monotonic() - since
-    print(f"\n{what}: {seconds:.2f} s", end="")
-    assert seconds <= bound_s, what
+@pytest.fixture
+def clock():
+    with RunningClock() as running:
+        yield running
 
 
 def states(node):
@@ -67,7 +67,7 @@ def target_of(answer):
 
 
 def create(cluster, group, ids, through=1):
-    answer = cluster[through].request("PUT", "/mgmt/groups", {"GroupID": group, "IDs": ids})
+    answer = cluster[through].ask("PUT", "/mgmt/groups", {"GroupID": group, "IDs": ids})
     assert answer.status == 200, answer
 
 
@@ -78,12 +78,12 @@ def knows(node, group):
 
 
 @pytest.mark.serial
-def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
+def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five, clock):
     create(five, 20, [1, 2, 3])
-    since = time.monotonic()
+    since = clock.now()
     for node in five:
         eventually(lambda n=node: knows(n, 20), f"node {node.id} knows group 20")
-    took("group known everywhere", since, NEWS_S)
+    clock.expect_within("group known everywhere", since, NEWS_S)
     leader = eventually(lambda: five[1].leader_of(20), "group 20 has a leader")
     members = [five[i] for i in (1, 2, 3) if i != leader]
     five[leader].signal(signal.SIGSTOP)
@@ -91,7 +91,7 @@ def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
         successor = eventually(
             lambda: next((n.id for n in members if n.leader_of(20) == n.id), None), "the next leader"
         )
-        since = time.monotonic()
+        since = clock.now()
         for node_id in (4, 5):
 
             def is_sent_there(node=five[node_id]):
@@ -99,7 +99,7 @@ def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
                 return answer.status == 307 and target_of(answer) == successor
 
             eventually(is_sent_there, f"node {node_id} sends writes to the next leader", 60)
-        took("next leader known", since, NEWS_S)
+        clock.expect_within("next leader known", since, NEWS_S)
         assert five[4].put(20, "key", "value").headers["Multiraft-Leader"] == str(successor)
     finally:
         five[leader].signal(signal.SIGCONT)
@@ -107,13 +107,13 @@ def test_AnyNode_KnowsANewGroup_AndItsNextLeader(five):
 
 
 @pytest.mark.serial
-def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five):
-    since = time.monotonic()
+def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five, clock):
+    since = clock.now()
     five[4].kill()
     eventually(lambda: states(five[1])[4] == "suspect", "node 1 misses node 4", 60)
-    took("suspected", since, SUSPECTED_S)
+    clock.expect_within("suspected", since, SUSPECTED_S)
     wait_states(five, {4: "dead"})
-    took("dead for all", since, DEAD_S)
+    clock.expect_within("dead for all", since, DEAD_S)
     node = next(n for n in five[1].request("GET", "/v1/nodes").json()["nodes"] if n["id"] == 4)
     assert node["last_heard_ms"] > 0
     assert node["api_address"] == f"{five[4].address}:{five[4].api_port}"
@@ -122,39 +122,39 @@ def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five):
     eventually(lambda: metric(five[1], dead) == 1, "the metric counts the dead node")
     eventually(lambda: "node 4 is dead" in five[1].request("GET", "/v1/events").text(), "its event")
     five[4].start().wait_ready()
-    since = time.monotonic()
+    since = clock.now()
     wait_states(five, {i: "live" for i in NODES})
-    took("live again for all", since, HEALED_S)
+    clock.expect_within("live again for all", since, HEALED_S)
 
 
 @pytest.mark.serial
-def test_StoppedNode_IsDead_UntilItGoesOn(five):
-    since = time.monotonic()
+def test_StoppedNode_IsDead_UntilItGoesOn(five, clock):
+    since = clock.now()
     five[3].signal(signal.SIGSTOP)
     try:
         eventually(lambda: states(five[1])[3] == "suspect", "node 1 misses node 3", 60)
-        took("frozen node suspected", since, SUSPECTED_S)
+        clock.expect_within("frozen node suspected", since, SUSPECTED_S)
         wait_states(five, {3: "dead"}, seen_by=(1, 2, 4, 5))
-        took("frozen node dead for all", since, DEAD_S)
+        clock.expect_within("frozen node dead for all", since, DEAD_S)
     finally:
         five[3].signal(signal.SIGCONT)
-    since = time.monotonic()
+    since = clock.now()
     wait_states(five, {i: "live" for i in NODES})
-    took("live again for all", since, HEALED_S)
+    clock.expect_within("live again for all", since, HEALED_S)
 
 
 @pytest.mark.serial
-def test_Partition_BothSidesAnswer_AndAgreeOnceItIsOver(five, net):
+def test_Partition_BothSidesAnswer_AndAgreeOnceItIsOver(five, net, clock):
     create(five, 21, [1, 2])
     eventually(lambda: five[5].get(21, "key").status == 307, "node 5 knows group 21")
-    since = time.monotonic()
+    since = clock.now()
     net.split((1, 2, 3))
     try:
         eventually(lambda: states(five[1])[5] == "suspect", "node 1 misses node 5", 60)
         wait_states(five, {4: "dead", 5: "dead"}, seen_by=(1, 2, 3))
         # Cut off from the registry, whose majority is on the other side.
         wait_states(five, {1: "dead", 2: "dead", 3: "dead", 4: "live", 5: "live"}, seen_by=(4, 5))
-        took("both sides hold each other for dead", since, DEAD_S)
+        clock.expect_within("both sides hold each other for dead", since, DEAD_S)
         group = five[5].request("GET", "/v1/groups/21")
         assert group.status == 200, group
         assert [m["id"] for m in group.json()["members"]] == [1, 2]
@@ -162,20 +162,20 @@ def test_Partition_BothSidesAnswer_AndAgreeOnceItIsOver(five, net):
         assert "as of" in five[5].get(21, "key").json()["detail"]
     finally:
         net.heal()
-    since = time.monotonic()
+    since = clock.now()
     wait_states(five, {i: "live" for i in NODES})
-    took("views agree after the partition", since, HEALED_S)
+    clock.expect_within("views agree after the partition", since, HEALED_S)
 
 
 @pytest.mark.serial
-def test_NodeCutOffFromTheRegistry_HearsOfNewGroupsByGossip(five, net):
+def test_NodeCutOffFromTheRegistry_HearsOfNewGroupsByGossip(five, net, clock):
     """Node 5 reaches node 4 alone, which passes on what happens among the others."""
     net.part((1, 2, 3), (5,))
     try:
         create(five, 22, [3, 4])
-        since = time.monotonic()
+        since = clock.now()
         eventually(lambda: five[5].get(22, "key").status == 307, "node 5 has heard of group 22", 60)
-        took("group known without the registry", since, NEWS_S)
+        clock.expect_within("group known without the registry", since, NEWS_S)
         assert target_of(five[5].get(22, "key")) in (3, 4)
     finally:
         net.heal()
@@ -183,14 +183,14 @@ def test_NodeCutOffFromTheRegistry_HearsOfNewGroupsByGossip(five, net):
 
 
 @pytest.mark.serial
-def test_NodeThatReachesNobody_AnswersWhatItKnows_AndHowOldThatIs(five, net):
+def test_NodeThatReachesNobody_AnswersWhatItKnows_AndHowOldThatIs(five, net, clock):
     net.isolate(5)
     try:
         create(five, 24, [1, 2])
         for bound_s in (PATIENCE_S + 0.5, 0.5):
-            since = time.monotonic()
+            since = clock.now()
             answer = five[5].get(24, "key")
-            took("answer about a group that it cannot know", since, bound_s)
+            clock.expect_within("answer about a group that it cannot know", since, bound_s)
             assert answer.status == 503, answer
             assert "registry" in answer.json()["detail"]
             eventually(lambda: "as of" in five[5].get(24, "key").json()["detail"], "its age")

@@ -20,7 +20,7 @@ def has_registry_leader(node):
 
 
 def value(node, path):
-    answer = node.request("GET", path, timeout=8)
+    answer = node.ask("GET", path)
     assert answer.status == 200, answer
     return answer.body
 
@@ -82,9 +82,9 @@ def test_MajorityOfAGroupIsLost_TheRegistryWorks_LostNodesAreReplaced(new_cluste
     one = cluster[1]
     group_zero = lambda: one.request("GET", "/v1/groups/0").json()["members"]  # noqa: E731
     eventually(lambda: sum(m["type"] == "voter" for m in group_zero()) == 5, "five voters")
-    made = one.request("PUT", "/mgmt/groups", {"GroupID": 7, "IDs": [1, 4, 5]}, timeout=30)
+    made = one.ask("PUT", "/mgmt/groups", {"GroupID": 7, "IDs": [1, 4, 5]})
     assert made.status == 200, made
-    assert one.put(7, "k", "v").status == 204
+    one.write(7, "k", "v")
     eventually(lambda: one.get(7, "k").text() == "v\n", "node 1 has it")
     for node in (cluster[4], cluster[5]):
         node.kill()
@@ -103,20 +103,20 @@ def test_MajorityOfAGroupIsLost_TheRegistryWorks_LostNodesAreReplaced(new_cluste
 def test_NewClusterFromOneStateDirectory_DoesNotMixWithTheFormerOne(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
     one = cluster[1]
-    assert one.put(1, "k", "v").status == 204
+    one.write(1, "k", "v")
     eventually(lambda: one.get(1, "k").text() == "v\n", "node 1 has it")
     former = one.request("GET", "/v1/cluster").json()["id"]
     one.kill()
     one.start(["-force_new_cluster"]).wait_ready()
     assert one.request("GET", "/v1/cluster").json()["id"] != former
     eventually(lambda: [m["id"] for m in one.members(1)] == [1], "the group is node 1's alone")
-    assert one.put(1, "k", "new").status == 204
+    one.write(1, "k", "new")
     # The others still run, and take it for one of them.
-    assert cluster[2].put(1, "k", "former").status == 204
+    cluster[2].write(1, "k", "former")
     one.stop()
     one.start().wait_ready()
-    assert one.get(1, "k").text() == "new\n"
-    assert cluster[3].get(1, "k").text() == "former\n"
+    assert one.read(1, "k").text() == "new\n"
+    assert cluster[3].read(1, "k").text() == "former\n"
     # One of them joins with an empty disk, and only so.
     cluster[3].kill()
     cluster[3].join = one.raft_address
@@ -130,7 +130,7 @@ def test_NewClusterFromOneStateDirectory_DoesNotMixWithTheFormerOne(new_cluster)
 
 def test_RestoredCopyOfAllDirectories_OnOtherAddresses_FindsItselfByJoin(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
-    assert cluster[1].put(1, "k", "v").status == 204
+    cluster[1].write(1, "k", "v")
     for node in cluster:
         node.stop()
     for node in cluster:
@@ -143,5 +143,5 @@ def test_RestoredCopyOfAllDirectories_OnOtherAddresses_FindsItselfByJoin(new_clu
         node.start()
     cluster.wait_ready()
     for node in cluster:
-        assert node.get(1, "k").text() == "v\n"
+        assert node.read(1, "k").text() == "v\n"
         eventually(lambda node=node: node.put(1, f"by-{node.id}", "v").status == 204, "it writes")

@@ -9,7 +9,7 @@ FORCE = ["-force_new_registry"]
 
 
 def create_group(node, group, members):
-    return node.request("PUT", "/mgmt/groups", {"GroupID": group, "IDs": members}, timeout=30)
+    return node.ask("PUT", "/mgmt/groups", {"GroupID": group, "IDs": members})
 
 
 def registry(node):
@@ -33,8 +33,8 @@ class Roles:
         self.survivors = [n for n in self.cluster if n not in self.lost]
         self.members = sorted(n.id for n in [self.lost[1], *self.survivors])
         assert create_group(first, 2, self.members).status == 200
-        assert self.survivors[0].put(2, "key", "value").status == 204
-        assert self.survivors[0].put(1, "key", "in group 1").status == 204
+        self.survivors[0].write(2, "key", "value")
+        self.survivors[0].write(1, "key", "in group 1")
         assert create_group(first, 3, self.members).status == 200
 
     def lose_registry(self):
@@ -106,7 +106,7 @@ def test_MajorityOfGroup0IsLost_ASurvivorMakesItAgain_TheOthersFollow(new_cluste
         )
     answer = create_group(roles.lost[0], 6, [1, 2, 3])
     assert answer.status == 200, answer
-    assert roles.cluster[1].put(6, "key", "v").status == 204
+    roles.cluster[1].write(6, "key", "v")
     # It restarts as any cluster does.
     for node in roles.cluster:
         node.stop()
@@ -135,7 +135,7 @@ def test_LostNodes_AreReplacedInTheNewRegistry(new_cluster):
 
 def test_MajorityIsThere_TheFlagIsRefused_AndNothingChanges(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
-    assert cluster[1].put(1, "key", "value").status == 204
+    cluster[1].write(1, "key", "value")
     cluster[3].stop()
     cluster[3].start(FORCE)
     assert cluster[3].wait_exit() == 3

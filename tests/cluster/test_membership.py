@@ -4,7 +4,7 @@ from harness import curl, eventually
 
 
 def make_group(node, group, ids):
-    return node.request("PUT", "/mgmt/groups", {"GroupID": group, "IDs": ids})
+    return node.ask("PUT", "/mgmt/groups", {"GroupID": group, "IDs": ids})
 
 
 def test_Group_MadeOnListedNodes_ServesAndIsIdempotent(cluster):
@@ -89,27 +89,27 @@ def test_Member_LastVoter_IsNotRemoved(new_cluster):
 def test_Member_RemovedWhileItLeads_LeavesAndTheGroupGoesOn(new_cluster):
     cluster = new_cluster().start(3)
     leader = cluster.leader()
-    assert cluster[1].put(1, "before", "v").status == 204
+    cluster[1].write(1, "before", "v")
     other = cluster.followers()[0]
     assert other.request("DELETE", f"/1/mgmt/nodes/{leader.id}", timeout=30).status == 200
     assert leader.wait_exit() == 0
     rest = [node for node in cluster if node is not leader]
     eventually(lambda: rest[0].put(1, "after", "v").status == 204, "writes after the removal")
     for node in rest:
-        assert node.get(1, "before").text() == "v\n"
-        assert node.get(1, "after").text() == "v\n"
+        assert node.read(1, "before").text() == "v\n"
+        assert node.read(1, "after").text() == "v\n"
         assert leader.id not in [m["id"] for m in node.members(1)]
 
 
 def test_Member_RemovedFromOneOfTwoGroups_KeepsTheOther(new_cluster):
     cluster = new_cluster().start(3)
     assert make_group(cluster[1], 2, [1, 2, 3]).status == 200
-    assert cluster[1].put(1, "k", "one").status == 204
-    assert cluster[1].put(2, "k", "two").status == 204
+    cluster[1].write(1, "k", "one")
+    cluster[1].write(2, "k", "two")
     assert cluster[2].request("DELETE", "/1/mgmt/nodes/3").status == 200
     three = cluster[3]
     eventually(lambda: three.get(1, "k").status == 307, "node 3 is out of group 1")
-    assert three.get(2, "k").text() == "two\n"
+    assert three.read(2, "k").text() == "two\n"
     assert three.is_alive()
     assert cluster[1].request("DELETE", "/2/mgmt/nodes/3").status == 200
     assert three.wait_exit() == 0
@@ -118,25 +118,25 @@ def test_Member_RemovedFromOneOfTwoGroups_KeepsTheOther(new_cluster):
 def test_Member_RemovedAndBackEmpty_IsANewMember(new_cluster):
     # Under its old identity it would vote with promises that it has forgotten (trap 27).
     cluster = new_cluster().start(3)
-    assert cluster[1].put(1, "k", "v").status == 204
+    cluster[1].write(1, "k", "v")
     assert cluster[1].request("DELETE", "/1/mgmt/nodes/3").status == 200
     assert cluster[3].wait_exit() == 0
     again = cluster.add(3, join=cluster[2])
     again.state_dir = cluster.folder / "3-again"
     again.start().wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
-    assert again.get(1, "k").text() == "v\n"
+    assert again.read(1, "k").text() == "v\n"
 
 
 def test_Group_GrownFromOneToFive_ShrunkToOne_KeepsItsData(new_cluster):
     cluster = new_cluster()
     one = cluster.add(1).start().wait_ready()
-    assert one.put(1, "k", "v").status == 204
+    one.write(1, "k", "v")
     for node_id in range(2, 6):
         cluster.add(node_id, join=one).start()
     cluster.wait_ready()
     cluster.wait_voters(1, [1, 2, 3, 4, 5])
-    assert cluster[5].get(1, "k").text() == "v\n"
+    assert cluster[5].read(1, "k").text() == "v\n"
     for node_id in range(1, 5):
         path = f"/1/mgmt/nodes/{node_id}"
         answer = eventually(
@@ -145,5 +145,5 @@ def test_Group_GrownFromOneToFive_ShrunkToOne_KeepsItsData(new_cluster):
         )
         assert answer.status == 200, answer
         assert cluster[node_id].wait_exit() == 0
-    assert cluster[5].get(1, "k").text() == "v\n"
-    assert cluster[5].put(1, "k", "w").status == 204
+    assert cluster[5].read(1, "k").text() == "v\n"
+    cluster[5].write(1, "k", "w")

@@ -19,12 +19,12 @@ def serves(cluster):
         node.wait_ready()
     for node in cluster:
         eventually(lambda: node.put(1, f"from-{node.id}", "v").status == 204, f"{node.id} writes")
-        assert node.get(1, "key").text() == "value\n"
+        assert node.read(1, "key").text() == "value\n"
 
 
 def test_TwoOfThreeNodes_MoveAtOnce_AreFoundAgain(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
-    assert cluster[1].put(1, "key", "value").status == 204
+    cluster[1].write(1, "key", "value")
     for node in (cluster[2], cluster[3]):
         node.stop()
     for node in (cluster[2], cluster[3]):
@@ -45,7 +45,7 @@ def test_TwoOfThreeNodes_MoveAtOnce_AreFoundAgain(new_cluster):
 
 def test_AllNodes_MoveAtOnce_FindEachOtherByJoin(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
-    assert cluster[1].put(1, "key", "value").status == 204
+    cluster[1].write(1, "key", "value")
     for node in cluster:
         node.stop()
     for node in cluster:
@@ -60,14 +60,14 @@ def test_AllNodes_MoveAtOnce_FindEachOtherByJoin(new_cluster):
 @pytest.mark.serial
 def test_FirstNode_WithAnEmptyDisk_DoesNotMakeAnotherCluster(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
-    assert cluster[1].put(1, "key", "value").status == 204
+    cluster[1].write(1, "key", "value")
     cluster[1].kill()
     shutil.rmtree(cluster[1].state_dir)
     eventually(lambda: cluster[2].put(1, "other", "value").status == 204, "another leader")
     cluster[1].start()
     assert cluster[1].wait_exit() == 3
     said = cluster[1].log_path.read_text()
-    assert said.count("ready") == 1, "it was never ready with an empty state"
+    assert said.count(" ready node=") == 1, "it was never ready with an empty state"
     assert "-replace_lost_disk" in said
     # As it says.
     cluster[1].join = cluster[2].raft_address
@@ -77,26 +77,27 @@ def test_FirstNode_WithAnEmptyDisk_DoesNotMakeAnotherCluster(new_cluster):
 
 def test_MistypedId_DoesNotTakeOverANodeThatIsAway(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
-    assert cluster[1].put(1, "key", "value").status == 204
+    cluster[1].write(1, "key", "value")
     cluster[3].stop()
-    stranger = Node(cluster.folder / "stranger", 3, FLAGS)
+    stranger = Node(cluster.folder / "stranger", 3, FLAGS, light=True)
     stranger.join = cluster[1].raft_address
     stranger.start()
     assert stranger.wait_exit() == 4
     assert "-replace_lost_disk" in stranger.tail()
     cluster[3].start().wait_ready()
-    assert cluster[3].get(1, "key").text() == "value\n"
+    assert cluster[3].read(1, "key").text() == "value\n"
 
 
 def test_NodeWhoseIdWasTakenOver_SaysSo_AndKeepsItsState(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
     cluster[3].stop()
-    heir = Node(cluster.folder / "heir", 3, FLAGS)
+    heir = Node(cluster.folder / "heir", 3, FLAGS, light=True)
     heir.join = cluster[1].raft_address
     heir.start(["-replace_lost_disk"])
     try:
         heir.wait_ready()
-        assert "replaces the node that was registered" in "".join(n.log_path.read_text() for n in cluster)
+        line = "replaces the node that was registered"
+        eventually(lambda: any(line in n.log_path.read_text() for n in cluster), line)
         cluster[3].start()
         assert cluster[3].wait_exit() == 3
         assert "taken over" in cluster[3].tail()
@@ -139,5 +140,5 @@ def test_Strangers_LearnNothing_AndChangeNothing(new_cluster):
         assert connection.greet(CALL, secret, 78)["code"] == 0
         mark_node_leaving = b"\x01\x09" + (3).to_bytes(8, "little")
         assert connection.ask(request(PROPOSE, 0, mark_node_leaving)) != 0
-    assert cluster[3].put(1, "key", "value").status == 204
+    cluster[3].write(1, "key", "value")
     assert cluster[3].is_alive()

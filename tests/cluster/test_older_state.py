@@ -1,7 +1,9 @@
 """An older copy of a state directory under a known node id: refused, given up, and filled again."""
 
 import json
+import os
 import shutil
+import signal
 import subprocess
 
 import pytest
@@ -12,18 +14,22 @@ FLAGS = ("-log_segment_mb=13", "-workers=2", "-election_ms=500", "-heartbeat_ms=
 
 
 def boot_count_of(node):
-    done = subprocess.run(
-        [str(BIN / "multiraft-log"), "inspect", "-live", f"-state_dir={node.state_dir}", "-o=json"],
-        capture_output=True,
-        text=True,
-        check=False,
+    command = [BIN / "multiraft-log", "inspect", "-live", f"-state_dir={node.state_dir}", "-o=json"]
+    report = eventually(
+        lambda: subprocess.run(command, capture_output=True, check=False).stdout,
+        "a look at the state directory between two changes",
     )
-    return json.loads(done.stdout)["node"]["boot_count"]
+    return json.loads(report)["node"]["boot_count"]
 
 
 def copy_of(node):
+    """A running node is paused meanwhile: a copy of changing files is damaged, not just older."""
     aside = node.state_dir.with_name(f"{node.id}-copy")
+    if node.is_alive():
+        node.signal(signal.SIGSTOP)
+        os.waitpid(node.process.pid, os.WUNTRACED)
     shutil.copytree(node.state_dir, aside)
+    node.signal(signal.SIGCONT)
     return aside
 
 
@@ -67,7 +73,7 @@ def check_healed(cluster, node, values, marker):
     node.wait_ready()
     for other in cluster:
         for key, value in values.items():
-            assert other.get(1, key).text() == value + "\n", f"{key} at node {other.id}"
+            assert other.read(1, key).text() == value + "\n", f"{key} at node {other.id}"
     # It counts: the group goes on without another member.
     cluster[1].kill()
     write(cluster, [2, 3], "quorum", values, count=3)

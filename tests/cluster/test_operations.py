@@ -7,9 +7,9 @@ from harness import PORTS, Node, curl, eventually
 
 def groups_on_all(cluster, count):
     for group in range(1, count + 1):
-        answer = cluster[1].request("PUT", "/mgmt/groups", {"GroupID": group, "IDs": [1, 2, 3]})
+        answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": group, "IDs": [1, 2, 3]})
         assert answer.status == 200, answer
-        assert cluster[1].put(group, "k", f"of {group}").status == 204
+        cluster[1].write(group, "k", f"of {group}")
 
 
 def lose_disk(node):
@@ -36,7 +36,7 @@ def test_LostDisk_EmptyDirectoryUnderTheSameId_RestoresEveryMembership(new_clust
             lambda group=group: cluster[1].put(group, "later", "v").status == 204,
             f"group {group} goes on with nodes 1 and 3",
         )
-        assert cluster[3].get(group, "k").text() == f"of {group}\n"
+        assert cluster[3].read(group, "k").text() == f"of {group}\n"
 
 
 def test_NodeRemovedFromItsLastGroup_MayBeSwitchedOffAtOnce(new_cluster):
@@ -48,7 +48,7 @@ def test_NodeRemovedFromItsLastGroup_MayBeSwitchedOffAtOnce(new_cluster):
     assert cluster[1].request("DELETE", "/1/mgmt/nodes/3", timeout=30).status == 200
     assert 3 not in [member for member, _ in registry_members(cluster[1])]
     cluster[3].kill()
-    answer = cluster[1].request("PUT", "/mgmt/groups", {"GroupID": 2, "IDs": [1, 2]}, timeout=30)
+    answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 2, "IDs": [1, 2]})
     assert answer.status == 200, answer
 
 
@@ -60,7 +60,7 @@ def test_NodeThatWillNotComeBack_IsRemovedWhileItIsDead(new_cluster):
         answer = cluster[1].request("DELETE", f"/{group}/mgmt/nodes/3", timeout=30)
         assert answer.status == 200, answer
     assert [n["id"] for n in cluster[1].request("GET", "/v1/nodes").json()["nodes"]] == [1, 2]
-    answer = cluster[1].request("PUT", "/mgmt/groups", {"GroupID": 3, "IDs": [1, 2]}, timeout=30)
+    answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 3, "IDs": [1, 2]})
     assert answer.status == 200, answer
 
 
@@ -75,7 +75,7 @@ def test_NodeMoves_RegistersItsNewAddressesByItself(new_cluster):
         in [n["raft_address"] for n in cluster[1].request("GET", "/v1/nodes").json()["nodes"]],
         "the new address is registered",
     )
-    assert node.put(1, "moved", "v").status == 204
+    node.write(1, "moved", "v")
 
 
 def add_member(cluster, group, node_id):
@@ -129,7 +129,7 @@ def test_Backup_OfAllDirectories_PutBackTogether_IsTheClusterOfThen(new_cluster,
     for node in cluster:
         node.start()
     cluster.wait_ready()
-    assert cluster[1].put(1, "k", "later").status == 204
+    cluster[1].write(1, "k", "later")
     for node in cluster:
         assert node.stop() == 0
     for node in cluster:
@@ -142,8 +142,8 @@ def test_Backup_OfAllDirectories_PutBackTogether_IsTheClusterOfThen(new_cluster,
         eventually(
             lambda group=group: cluster[2].get(group, "k").status == 200, f"group {group} is read"
         )
-        assert cluster[2].get(group, "k").text() == f"of {group}\n"
-        assert cluster[3].put(group, "k", "new").status == 204
+        assert cluster[2].read(group, "k").text() == f"of {group}\n"
+        cluster[3].write(group, "k", "new")
 
 
 def test_SameJoinListOnAllNodes_IsTaken_AndAnEmptiedDiskMakesNoSecondCluster(new_cluster):
@@ -164,9 +164,9 @@ def test_SameJoinListOnAllNodes_IsTaken_AndAnEmptiedDiskMakesNoSecondCluster(new
 
 def test_GroupMovesAway_FirstAFurtherMember_ThenOneLess(new_cluster):
     cluster = new_cluster().start(4)
-    answer = cluster[1].request("PUT", "/mgmt/groups", {"GroupID": 2, "IDs": [1, 2, 3]})
+    answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 2, "IDs": [1, 2, 3]})
     assert answer.status == 200, answer
-    assert cluster[1].put(2, "k", "v").status == 204
+    cluster[1].write(2, "k", "v")
     assert add_member(cluster, 2, 4).status == 200
     remove_member(cluster, 2, 1)
     cluster.wait_voters(2, [2, 3, 4])
@@ -180,7 +180,7 @@ def test_GroupMovesAway_FirstAFurtherMember_ThenOneLess(new_cluster):
 
 def test_LearnerAddedThroughItsOwnNode_IsAnsweredWithTheMembers(new_cluster):
     cluster = new_cluster().start(2)
-    answer = cluster[1].request("PUT", "/mgmt/groups", {"GroupID": 10, "IDs": [1]})
+    answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 10, "IDs": [1]})
     assert answer.status == 200, answer
     # Its replica may not have got the configuration of the group yet.
     answer = cluster[2].request(
@@ -195,10 +195,10 @@ def test_LearnerAddedThroughItsOwnNode_IsAnsweredWithTheMembers(new_cluster):
 
 def test_IdThatWasTakenOver_TheRightNodeComesBackEmpty(new_cluster):
     cluster = new_cluster().start(3)
-    assert cluster[1].put(1, "k", "v").status == 204
+    cluster[1].write(1, "k", "v")
     right = cluster[3]
     assert right.stop() == 0
-    wrong = Node(right.state_dir.parent / "wrong", 3, right.flags)
+    wrong = Node(right.state_dir.parent / "wrong", 3, right.flags, light=True)
     wrong.state_dir.parent.mkdir()
     wrong.join = right.join
     try:
@@ -210,7 +210,7 @@ def test_IdThatWasTakenOver_TheRightNodeComesBackEmpty(new_cluster):
         shutil.rmtree(right.state_dir)
         right.start().wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
-        assert right.get(1, "k").text() == "v\n"
+        assert right.read(1, "k").text() == "v\n"
     finally:
         wrong.kill()
 
@@ -220,7 +220,7 @@ def test_ReplacedNode_IsNotReadyBeforeItHasMostOfItsGroups_AndSendsReadersElsewh
     groups_on_all(cluster, 12)
     for group in range(1, 13):
         for part in range(4):
-            assert cluster[1].put(group, f"big{part}", "x" * 100_000).status == 204
+            cluster[1].write(group, f"big{part}", "x" * 100_000)
     lose_disk(cluster[3])
     cluster[3].start(["-replace_lost_disk"])
 

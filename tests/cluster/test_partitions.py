@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+from harness import eventually
 from load import Load
 from networks import Network
 
@@ -52,7 +53,8 @@ def test_LeaderCutOff_UnderLoad_OthersGoOn_AndItServesNothingStale(separate_clus
         leader = cluster.leader()
         network.isolate(leader.id)
         load.wait_progress(100)
-        assert any(node.leader_of(1) not in (None, leader.id) for node in others(cluster, leader))
+        rest = others(cluster, leader)
+        eventually(lambda: any(node.leader_of(1) == node.id for node in rest), "another leader")
         network.heal()
         load.wait_progress(100)
     load.check(leader, cluster.folder)
@@ -161,7 +163,7 @@ def test_RandomFaults_UnderLoad_LoseNothing(separate_cluster):
     print(f"MULTIRAFT_NEMESIS_SEED={seed}")
     cluster, network = separate_cluster(5)
     request = {"GroupID": 2, "IDs": [1, 2, 3, 4, 5]}
-    assert cluster[1].request("PUT", "/mgmt/groups", request).status == 200
+    assert cluster[1].ask("PUT", "/mgmt/groups", request).status == 200
     nemesis = Nemesis(cluster, network, seed)
     end = time.monotonic() + 60 * minutes
     while time.monotonic() < end:

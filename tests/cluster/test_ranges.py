@@ -111,7 +111,7 @@ def test_LeaderKilledAgainAndAgain_HistoryThroughAllNodes_IsLinearizable(new_clu
 def test_NodeThatLeaves_IsReplaced(new_cluster):
     cluster = new_cluster().start(4)
     found = wait_range(cluster)
-    put(cluster[1], "k", b"v")
+    assert cluster[1].ask("PUT", "/v1/kv/k", b"v").status == 204
     gone = nodes_of(found)[-1]
     through = next(node for node in cluster if node.id != gone)
     assert through.request("DELETE", f"/1/mgmt/nodes/{gone}", timeout=30).status == 200
@@ -121,7 +121,7 @@ def test_NodeThatLeaves_IsReplaced(new_cluster):
         lambda: nodes_of(ranges_of(through)[0]) == [node.id for node in rest], "a new replica"
     )
     for node in rest:
-        assert node.request("GET", "/v1/kv/k").body == b"v"
+        assert node.ask("GET", "/v1/kv/k").body == b"v"
 
 
 def test_ExplicitGroups_AndRanges_DoNotMix(five):
@@ -145,7 +145,7 @@ def borders_of(node):
 
 
 def split(node, *keys):
-    answer = node.request("POST", "/v1/ranges/split", {"keys": list(keys)}, timeout=30)
+    answer = node.ask("POST", "/v1/ranges/split", {"keys": list(keys)})
     assert answer.status == 200, answer
     assert [range_["start"] for range_ in answer.json()["ranges"]] == sorted(keys)
     assert all(range_["leader"] for range_ in answer.json()["ranges"])
@@ -211,8 +211,8 @@ def test_RangeThatGrows_DividesByItself(new_cluster):
     eventually(lambda: len(borders_of(cluster[1])) >= 4, "some ranges", 60)
     keys, token = [], ""
     while token is not None:
-        page = cluster[2].request("GET", f"/v1/kv?keys_only=true&limit=1000{token}").json()
+        page = cluster[2].ask("GET", f"/v1/kv?keys_only=true&limit=1000{token}").json()
         keys += [item["key"] for item in page["items"]]
         token = page.get("next_page_token") and f"&page_token={page['next_page_token']}"
     assert keys == [f"k{number:04}" for number in range(600)]
-    assert cluster[3].request("GET", "/v1/kv?count_only=true").json() == {"count": 600}
+    assert cluster[3].ask("GET", "/v1/kv?count_only=true").json() == {"count": 600}

@@ -9,8 +9,8 @@ def four_nodes_with_a_group_on_three(new_cluster):
     for node_id in (2, 3, 4):
         cluster.add(node_id, join=first).start().wait_ready()
     body = {"GroupID": 2, "IDs": [1, 2, 3]}
-    assert first.request("PUT", "/mgmt/groups", body, timeout=30).status == 200
-    assert first.put(2, "key", "value").status == 204
+    assert first.ask("PUT", "/mgmt/groups", body).status == 200
+    first.write(2, "key", "value")
     return cluster
 
 
@@ -35,8 +35,10 @@ def test_Redirect_NamesTheLeader_AndAfterItsDeathTheNextOne(new_cluster):
             return None
         return by_port[answer.headers["Location"].split("/")[2].split(":")[1]]
 
-    leading = [m["id"] for m in cluster[4].members(2) if m.get("leader")]
-    assert leading == [cluster.leader(2).id]
+    def leading():
+        return [m["id"] for m in cluster[4].members(2) if m.get("leader")]
+
+    eventually(lambda: leading() == [cluster.leader(2).id], "node 4 lists the leader")
     answer = cluster[4].request("DELETE", "/77/mgmt/nodes/1")
     assert answer.status == 404 and answer.json()["code"] == "no_such_group"
     for _ in range(2):
@@ -69,7 +71,7 @@ def test_ListOfGroups_InPages_HasEachGroupOnce(new_cluster):
     node = cluster.add(1).start().wait_ready()
     for group in range(2, 9):
         body = {"GroupID": group, "IDs": [1]}
-        assert node.request("PUT", "/mgmt/groups", body, timeout=30).status == 200
+        assert node.ask("PUT", "/mgmt/groups", body).status == 200
     seen, target = [], "/v1/groups?limit=3"
     while target:
         page = node.request("GET", target).json()

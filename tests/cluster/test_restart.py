@@ -10,9 +10,9 @@ def test_Cluster_AllNodesKilledAtOnce_HasEverythingAgain(new_cluster):
     cluster = new_cluster().start(3)
     values = {f"key-{i}": f"value-{i}" for i in range(60)}
     for i, (key, value) in enumerate(values.items()):
-        assert cluster[i % 3 + 1].put(1, key, value).status == 204
-    assert cluster[1].delete(1, "key-0").status == 204
-    assert cluster[1].put(1, "key-1", "second").status == 204
+        cluster[i % 3 + 1].write(1, key, value)
+    assert cluster[1].ask("DELETE", "/1/key-0").status == 204
+    cluster[1].write(1, "key-1", "second")
     values.pop("key-0")
     values["key-1"] = "second"
 
@@ -22,9 +22,9 @@ def test_Cluster_AllNodesKilledAtOnce_HasEverythingAgain(new_cluster):
             cluster[node_id].start()
         cluster.wait_ready()
         for node in cluster:
-            assert node.get(1, "key-0").status == 404
+            assert node.read(1, "key-0").status == 404
             for key, value in values.items():
-                assert node.get(1, key).text() == value + "\n"
+                assert node.read(1, key).text() == value + "\n"
 
 
 def test_Cluster_JoinersStartedFirst_FormsOnceTheFirstNodeIsThere(new_cluster):
@@ -39,8 +39,8 @@ def test_Cluster_JoinersStartedFirst_FormsOnceTheFirstNodeIsThere(new_cluster):
     first.start()
     cluster.wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
-    assert joiners[0].put(1, "key", "value").status == 204
-    assert joiners[1].get(1, "key").text() == "value\n"
+    joiners[0].write(1, "key", "value")
+    assert joiners[1].read(1, "key").text() == "value\n"
 
 
 def is_waiting(node):
@@ -65,11 +65,11 @@ def test_Node_JoinsThroughAnyMember_NotOnlyTheFirst(new_cluster):
 def test_Node_RestartedWithState_IgnoresJoin(new_cluster):
     cluster = new_cluster().start(3)
     two = cluster[2]
-    assert two.put(1, "key", "value").status == 204
+    two.write(1, "key", "value")
     two.kill()
     two.join = f":{PORTS.take()}"  # Nobody is there.
     two.start().wait_ready()
-    assert two.get(1, "key").text() == "value\n"
+    assert two.read(1, "key").text() == "value\n"
     assert [m["id"] for m in two.members(1)] == [1, 2, 3]
 
 
@@ -79,15 +79,15 @@ def test_Node_AwayForManyWrites_CatchesUp(new_cluster):
     away.kill()
     big = "x" * 100_000
     for i in range(100):
-        assert cluster[1 + i % 2].put(1, f"key-{i}", f"{i}{big}").status == 204
+        cluster[1 + i % 2].write(1, f"key-{i}", f"{i}{big}")
     away.start().wait_ready()
     for i in range(0, 100, 7):
-        assert away.get(1, f"key-{i}").text() == f"{i}{big}\n"
+        assert away.read(1, f"key-{i}").text() == f"{i}{big}\n"
 
 
 def test_Cluster_OnlyAMinorityRuns_AnswersButDoesNotServe(new_cluster):
     cluster = new_cluster().start(3)
-    assert cluster[1].put(1, "key", "value").status == 204
+    cluster[1].write(1, "key", "value")
     cluster[2].kill()
     cluster[3].kill()
     answer = cluster[1].request("PUT", "/1", {"Key": "key", "Value": "lost?"}, timeout=30)
@@ -98,4 +98,4 @@ def test_Cluster_OnlyAMinorityRuns_AnswersButDoesNotServe(new_cluster):
     cluster[2].start().wait_ready()
     cluster[1].wait_ready()
     eventually(lambda: cluster[1].put(1, "key", "again").status == 204, "a majority writes again")
-    assert cluster[2].get(1, "key").text() == "again\n"
+    assert cluster[2].read(1, "key").text() == "again\n"

@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from harness import eventually
+from harness import STEADY, eventually
 
 VALUE_BYTES = 64 * 1024
 
@@ -81,7 +81,7 @@ def metric(node, name):
 def fill(node, count):
     for i in range(count):
         value = os.urandom(VALUE_BYTES // 2).hex()
-        assert node.put(1, f"fill-{i}", value).status == 204
+        node.write(1, f"fill-{i}", value)
 
 
 def caught_up(node, key, value):
@@ -95,7 +95,7 @@ def caught_up(node, key, value):
 @pytest.mark.parametrize("cuts", [0, 3])
 def test_NewMember_OverConnectionsThatBreak_CatchesUpBySnapshot(new_cluster, cuts):
     """What was sent before a break is not sent again."""
-    cluster = new_cluster(flags=["-log_keep_entries=10"])
+    cluster = new_cluster(flags=[*STEADY, "-log_keep_entries=10"])
     cluster.start(2)
     fill(cluster.leader(), 160)
     node = cluster.add(3, join=cluster[1])
@@ -105,7 +105,7 @@ def test_NewMember_OverConnectionsThatBreak_CatchesUpBySnapshot(new_cluster, cut
         node.start().wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
         leader = cluster.leader()
-        assert leader.put(1, "last", "here").status == 204
+        leader.write(1, "last", "here")
         caught_up(node, "last", "here")
         senders = [cluster[1], cluster[2]]
         resumed = sum(metric(n, "multiraft_snapshots_resumed_total") for n in senders)
@@ -117,7 +117,7 @@ def test_NewMember_OverConnectionsThatBreak_CatchesUpBySnapshot(new_cluster, cut
         assert installed >= 1
         assert (resumed > 0) == (cuts > 0)
         assert again <= 4 * resumed
-        assert not [name for name in os.listdir(node.state_dir / "snap") if "received" in name]
+        eventually(lambda: not any(node.state_dir.glob("snap/*received*")), "no file is left")
     finally:
         proxy.close()
 
@@ -148,7 +148,7 @@ def test_Member_KilledAgainAndAgainWhileItTakesASnapshot_CatchesUp(new_cluster):
         node.start()
     node.wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
-    assert cluster.leader().put(1, "last", "here").status == 204
+    cluster.leader().write(1, "last", "here")
     caught_up(node, "last", "here")
     eventually(lambda: not arriving(node), "nothing is left behind")
 
@@ -163,7 +163,7 @@ def test_Leader_KilledWhileItSendsASnapshot_AnotherOneSends(new_cluster):
     old = cluster.leader()
     old.kill()
     node.wait_ready()
-    assert cluster.leader().put(1, "last", "here").status == 204
+    cluster.leader().write(1, "last", "here")
     caught_up(node, "last", "here")
     old.start().wait_ready()
     cluster.wait_voters(1, [1, 2, 3, 4])

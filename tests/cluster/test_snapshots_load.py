@@ -1,5 +1,6 @@
 """Members that are left behind and caught up by snapshots while the leader is under full load."""
 
+import contextlib
 import os
 import threading
 import time
@@ -98,12 +99,11 @@ def expect_same_content(nodes, values):
     """Each node answers from its own copy, once that holds what was committed before."""
     for node in nodes:
         for key, value in values.items():
-            answer = node.get(1, key)
+            answer = node.read(1, key)
             assert answer.status == 200 and answer.text() == value + "\n", (node.id, key)
 
 
 @pytest.mark.parametrize("engine", ["rocksdb", "memory"])
-@pytest.mark.serial
 def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
     new_cluster, engine, tmp_path
 ):
@@ -167,7 +167,7 @@ def test_StateInMemory_KilledWhileItIsSaved_IsThereAfterwards(new_cluster):
             if killer.killed.is_set():
                 break
             values |= put_large(leader, f"round-{round_number}-{part}", 8)
-        killer.join()
+        assert killer.killed.wait(120), "the state is saved"
         in_the_middle += saving_state(victim)
         victim.start().wait_ready()
     print(f"killed {in_the_middle} of 3 times in the middle of a file")
@@ -175,7 +175,11 @@ def test_StateInMemory_KilledWhileItIsSaved_IsThereAfterwards(new_cluster):
 
 
 def log_bytes_on_disk(node):
-    return sum(f.stat().st_size for f in node.state_dir.glob("log/*/*.seg"))
+    total = 0
+    for file in node.state_dir.glob("log/*/*.seg"):
+        with contextlib.suppress(FileNotFoundError):  # The node has just removed it.
+            total += file.stat().st_size
+    return total
 
 
 def test_Log_OfLargeValues_StaysSmall(new_cluster):

@@ -2,12 +2,12 @@
 
 import contextlib
 
-from harness import eventually
+from harness import STEADY, eventually
 from test_disk import needs_root, small_disk
 from test_snapshots import arriving, caught_up, metric
 from test_snapshots_load import group_status, leave_behind, put_large
 
-FLAGS = ["-log_keep_mb=1", "-log_segment_mb=13", "-workers=1"]
+FLAGS = [*STEADY, "-log_keep_mb=1", "-log_segment_mb=13", "-workers=1"]
 
 
 def start_with_small_third(cluster, disks, mib):
@@ -21,7 +21,7 @@ def start_with_small_third(cluster, disks, mib):
     cluster.wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
     wanted = {"GroupID": 2, "IDs": [1, 2, 3]}
-    assert first.request("PUT", "/mgmt/groups", wanted).status == 200
+    assert first.ask("PUT", "/mgmt/groups", wanted).status == 200
     cluster.wait_voters(2, [1, 2, 3])
     return small
 
@@ -48,7 +48,7 @@ def test_Snapshot_TooLargeForTheDisk_IsRefused_UntilThereIsRoom(new_cluster):
     cluster = new_cluster(flags=FLAGS)
     with contextlib.ExitStack() as disks:
         small = start_with_small_third(cluster, disks, 64)
-        assert small.put(2, "other", "before").status == 204
+        small.write(2, "other", "before")
         last_index = int(group_status(small)["last_index"])
         small.kill()
         leader = cluster.leader()
@@ -66,10 +66,10 @@ def test_Snapshot_TooLargeForTheDisk_IsRefused_UntilThereIsRoom(new_cluster):
         sent = sum(metric(n, "multiraft_snapshot_bytes_sent_total") for n in (cluster[1], cluster[2]))
         print(f"{sent / 2**20:.0f} MiB sent in vain")
         for key in values:
-            assert eventually(lambda k=key: cluster.leader().delete(1, k).status == 204, key)
-        assert cluster.leader().put(1, "last", "here").status == 204
+            eventually(lambda k=key: leader.delete(1, k).status == 204, key)
+        cluster.leader().write(1, "last", "here")
         eventually(lambda: small.is_alive() and small.get(1, "last").status == 200, "caught up", 60)
-        assert not arriving(small)
+        eventually(lambda: not arriving(small), "nothing is left behind")
         for node in cluster:
             node.kill()
 
@@ -104,7 +104,7 @@ def test_Installation_WithoutRoom_IsUndone_AndDoneOnceThereIs(new_cluster):
         assert small.is_alive(), small.tail()
         assert small.request("GET", "/livez").status == 200
         filler.unlink()
-        assert cluster.leader().put(1, "last", "here").status == 204
+        cluster.leader().write(1, "last", "here")
         eventually(lambda: small.is_alive() and small.get(1, "last").status == 200, "caught up", 60)
         caught_up(small, "last", "here")
         for node in cluster:

@@ -97,7 +97,7 @@ def check_stalled(node):
     assert ready.status == 503 and "disk failed: stalled" in ready.text(), ready.text()
     assert node.request("GET", "/livez").status == 200
     assert metric(node, "multiraft_disk_stalled_seconds") > 0
-    assert "does not answer" in node.log_path.read_text()
+    node.wait_logged("does not answer")
 
 
 @needs_root
@@ -121,14 +121,14 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
         answer = old.get(1, "during-0")
         assert answer.status == 503, answer
         assert f"disk of node {old.id} does not answer" in answer.json()["detail"]
-        assert others[0].get(1, "through").text() == "3\n"
+        assert others[0].read(1, "through").text() == "3\n"
 
         disks[old.id].thaw()
         eventually(lambda: old.request("GET", "/readyz").status == 200, "it is ready again")
         for key in ("before", "during-0", "during-1", "through"):
             eventually(lambda k=key: old.get(1, k).status == 200, f"{key} is there")
         assert metric(old, "multiraft_disk_stalls_total") >= 1
-        assert "answers again" in old.log_path.read_text()
+        old.wait_logged("answers again")
         write_until_taken(old, "after", "4")
 
 
@@ -153,4 +153,4 @@ def test_Follower_WithAFrozenDisk_HoldsNobodyUp(new_cluster):
         eventually(lambda: frozen.request("GET", "/readyz").status == 200, "it is ready again")
         eventually(lambda: frozen.get(1, "during-the-stall").text() == "z\n", "it caught up")
         for i in range(50):
-            assert frozen.get(1, f"during-{i}").text() == "y" * 60_000 + "\n"
+            assert frozen.read(1, f"during-{i}").text() == "y" * 60_000 + "\n"

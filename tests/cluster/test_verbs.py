@@ -76,11 +76,6 @@ def by_http(cluster, _, method, path, body):
     return answer.status // 100 == 2, answer
 
 
-def voters(cluster):
-    members = cluster[1].request("GET", MEMBERS).json()["members"]
-    return [member["id"] for member in members if member["type"] == "voter"]
-
-
 def do(cluster, send, steps):
     for step in steps:
         last = []
@@ -106,10 +101,10 @@ def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send
     with Load([cluster[1], cluster[2]], group=GROUP) as load:
         load.wait_progress()
         do(cluster, send, BEFORE_A_NODE_DIES)
-        assert voters(cluster) == [1, 2, 3, 4]
+        cluster.wait_voters(GROUP, [1, 2, 3, 4])
         cluster[3].kill()
         do(cluster, send, AFTER_NODE_3_DIED)
-        assert voters(cluster) == [1, 2, 5]
+        cluster.wait_voters(GROUP, [1, 2, 5])
         load.wait_progress()
     load.check(cluster[2], tmp_path)
     nodes = cluster[5].request("GET", "/v1/nodes").json()["nodes"]

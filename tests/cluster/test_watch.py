@@ -1,6 +1,7 @@
 """Watches on three nodes: every change, once and in order, also across broken connections."""
 
 import threading
+import uuid
 
 import pytest
 from events import Events
@@ -10,13 +11,14 @@ KEYS = "/v1/groups/1/kv"
 
 
 def put(node, key, value):
-    answer = node.request("PUT", f"{KEYS}/{key}", value.encode())
+    """Exactly one change, also if an election makes it necessary to ask again."""
+    answer = node.ask("PUT", f"{KEYS}/{key}", value.encode(), {"Idempotency-Key": uuid.uuid4().hex})
     assert answer.status == 204, answer
     return int(answer.headers["ETag"].strip('"'))
 
 
 def index_of(node):
-    answer = node.request("GET", f"{KEYS}?limit=1")
+    answer = node.ask("GET", f"{KEYS}?limit=1")
     return int(answer.json()["index"])
 
 
