@@ -1,4 +1,4 @@
-"""Directories for the files of tests: in memory where possible, because disks are slow and stall."""
+"""Directories for the files of tests: in memory where possible, because disks stall."""
 
 import os
 import pathlib

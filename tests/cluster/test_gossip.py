@@ -31,11 +31,23 @@ def net():
 
 
 @pytest.fixture(scope="module")
-def five(net, new_shared_cluster):
+def five_nodes(net, new_shared_cluster):
     """Nodes 1 to 5; groups: 1 on all of them."""
     cluster = new_shared_cluster(network=net).start(len(NODES))
     wait_states(cluster, {node_id: "live" for node_id in NODES})
     return cluster
+
+
+@pytest.fixture
+def five(five_nodes):
+    """Once gossip has recovered from the previous test, which /v1/nodes does not wait for."""
+    doubted = [f'multiraft_gossip_members{{state="{state}"}}' for state in ("suspect", "dead")]
+    eventually(
+        lambda: not any(metric(n, name) for n in five_nodes if n.is_alive() for name in doubted),
+        "gossip considers all nodes live",
+        60,
+    )
+    return five_nodes
 
 
 @pytest.fixture
@@ -175,7 +187,8 @@ def test_NodeCutOffFromTheRegistry_HearsOfNewGroupsByGossip(five, net, clock):
         create(five, 22, [3, 4])
         since = clock.now()
         eventually(lambda: five[5].get(22, "key").status == 307, "node 5 has heard of group 22", 60)
-        clock.expect_within("group known without the registry", since, NEWS_S)
+        # The request during which the news arrives still waits for the registry.
+        clock.expect_within("group known without the registry", since, NEWS_S + PATIENCE_S)
         assert target_of(five[5].get(22, "key")) in (3, 4)
     finally:
         net.heal()
