@@ -30,8 +30,8 @@ end
 function done(summary, latency, _)
   local errors = summary.errors
   print(string.format(
-    '{"requests":%d,"seconds":%.3f,"refused":%d,"broken":%d,"p50_us":%d,"p99_us":%d}',
+    '{"requests":%d,"seconds":%.3f,"refused":%d,"broken":%d,"p50_us":%d,"p99_us":%d,"p999_us":%d}',
     summary.requests, summary.duration / 1e6, errors.status,
     errors.connect + errors.read + errors.write + errors.timeout,
-    latency:percentile(50), latency:percentile(99)))
+    latency:percentile(50), latency:percentile(99), latency:percentile(99.9)))
 end

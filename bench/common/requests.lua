@@ -1,7 +1,8 @@
 -- wrk script: writes or reads random keys of one of the two systems under comparison.
 -- Arguments behind `--`: SYSTEM (multiraft|keyspace|etcd|plain) OPERATION (put|get|fill) KEYS
 -- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
--- ports in the environment's PORTS, "9090,9091", in turn.
+-- ports in the environment's PORTS, "9090,9091", in turn. For multiraft a list of groups per thread
+-- may follow, "1,4,5" "2,3"; the default is group 1.
 
 local alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
@@ -24,7 +25,7 @@ local requests = {}
 local in_order = false
 local position = 0
 
-local function request_for(system, operation, key, value)
+local function request_for(system, operation, group, key, value)
   local json = { ["Content-Type"] = "application/json" }
   if system == "etcd" then
     if operation == "get" then
@@ -37,8 +38,8 @@ local function request_for(system, operation, key, value)
     if operation == "get" then return wrk.format("GET", "/v1/kv/" .. key) end
     return wrk.format("PUT", "/v1/kv/" .. key, {}, value)
   end
-  if operation == "get" then return wrk.format("GET", "/1/" .. key) end
-  return wrk.format("PUT", "/1", json, '{"Key":"' .. key .. '","Value":"' .. value .. '"}')
+  if operation == "get" then return wrk.format("GET", "/" .. group .. "/" .. key) end
+  return wrk.format("PUT", "/" .. group, json, '{"Key":"' .. key .. '","Value":"' .. value .. '"}')
 end
 
 local threads = 0
@@ -48,6 +49,7 @@ function setup(thread)
   for port in os.getenv("PORTS"):gmatch("%d+") do ports[#ports + 1] = port end
   thread.addr = wrk.lookup("127.0.0.1", ports[threads % #ports + 1])[1]
   threads = threads + 1
+  thread:set("thread_number", threads)
 end
 
 function init(args)
@@ -57,9 +59,11 @@ function init(args)
     return
   end
   local keys, value = tonumber(args[3]), string.rep("v", tonumber(args[4]))
-  for i = 1, keys do
+  local groups = {}
+  for group in (args[4 + thread_number] or "1"):gmatch("%d+") do groups[#groups + 1] = group end
+  for i = 1, math.max(keys, #groups) do
     local key = string.format("key-%012d", i) -- 16 bytes.
-    requests[i] = request_for(system, operation, key, value)
+    requests[i] = request_for(system, operation, groups[i % #groups + 1], key, value)
   end
   in_order = operation == "fill"
   math.randomseed(os.time() + math.floor(os.clock() * 1e6))

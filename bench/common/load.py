@@ -1,5 +1,6 @@
-"""What the benchmarks over HTTP share: clusters under load, wrk, and the CPU time of servers."""
+"""What the benchmarks share: clusters under load, wrk, and the CPU time of servers."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -8,6 +9,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / "tests/cluster"))
@@ -19,7 +21,8 @@ from harness import PORTS, eventually, launch  # noqa: E402
 KEYS = 1000
 VALUE_BYTES = 128
 NODES = 3
-TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK")
+GROUPS_PER_REQUEST = 1000
+SLOW_REQUEST_S = 120
 
 
 class Multiraft:
@@ -32,6 +35,8 @@ class Multiraft:
         self.bin_dir = pathlib.Path(bin_dir)
         self.wrapper = list(wrapper)
         self.cluster = harness.Cluster(flags=flags)
+        assert self.cluster.folder.parent.samefile(tempfile.gettempdir()), "not on the chosen disk"
+        self.groups = 1
 
     def start(self, nodes=NODES):
         # The harness starts what lies in its BIN; nodes are started one system after the other.
@@ -52,6 +57,43 @@ class Multiraft:
         leader = self.cluster.leader()
         others = [node for node in self.cluster if node is not leader]
         return [node.api_port for node in [leader, *others]]
+
+    def grow(self, count):
+        """Creates those of the groups 1 to `count` that do not exist yet, on all nodes."""
+        members = [node.id for node in self.cluster]
+        while self.groups < count:
+            ids = range(self.groups + 1, min(count, self.groups + GROUPS_PER_REQUEST) + 1)
+            body = [{"id": group, "members": members} for group in ids]
+            answer = self.cluster[1].request("POST", "/v1/groups", body, timeout=SLOW_REQUEST_S)
+            assert answer.status == 200, answer
+            assert all(group["status"] < 300 for group in answer.json()), answer
+            self.groups = ids[-1]
+        self.wait_led()
+
+    def wait_led(self):
+        def knows_all_leaders(node):
+            values = metrics(node)
+            has_all = values["multiraft_groups"] > self.groups
+            return has_all and values["multiraft_groups_without_leader"] == 0
+
+        what = f"{self.groups} groups have leaders"
+        eventually(lambda: all(map(knows_all_leaders, self.cluster)), what, SLOW_REQUEST_S)
+
+    def groups_by_leader(self, count):
+        """The groups 1 to `count` by the node that leads them."""
+
+        def listed():
+            led = {}
+            path = first_page = f"/v1/groups?limit={min(count + 1, GROUPS_PER_REQUEST)}"
+            while sum(map(len, led.values())) < count:
+                page = self.cluster[1].request("GET", path, timeout=SLOW_REQUEST_S).json()
+                for group in page["groups"]:
+                    if 1 <= int(group["id"]) <= count:
+                        led.setdefault(group.get("leader"), []).append(int(group["id"]))
+                path = f"{first_page}&page_token={page.get('next_page_token')}"
+            return all(led) and {self.cluster[leader]: groups for leader, groups in led.items()}
+
+        return eventually(listed, f"{count} groups have leaders", SLOW_REQUEST_S)
 
     def close(self):
         self.cluster.close()
@@ -103,19 +145,37 @@ class Etcd:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
+@contextlib.contextmanager
+def running(*systems):
+    with contextlib.ExitStack() as stack:
+        for system in systems:
+            stack.callback(system.close)
+            system.start()
+        yield
+
+
+def in_turns(systems, rounds):
+    """The order of each round. It alternates, so that no system always follows another one."""
+    return [systems[::-1] if number % 2 else systems for number in range(rounds)]
+
+
+def metrics(node):
+    lines = node.request("GET", "/metrics", timeout=SLOW_REQUEST_S).text().splitlines()
+    pairs = (line.rsplit(" ", 1) for line in lines if not line.startswith("#"))
+    return {name: float(value) for name, value in pairs}
+
+
 def cpu_seconds(pids):
-    """User and kernel time together."""
-    total = 0
-    for pid in pids:
-        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-        total += int(fields[11]) + int(fields[12])
-    return total / TICKS_PER_SECOND
+    """User and kernel time together. The ticks of /proc would be too coarse for idle nodes."""
+    # The number of the clock is what clock_getcpuclockid(3) returns, which Python lacks.
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
 def wrk(ports, seconds, connections, *script_arguments):
     """The connections are shared out among `ports`, a thread of wrk for each."""
     threads = min(len(ports), connections)
-    command = ["wrk", f"-t{threads}", f"-c{connections}", f"-d{seconds}s"]
+    # wrk leaves requests that exceed its timeout out of the latencies.
+    command = ["wrk", f"-t{threads}", f"-c{connections}", f"-d{seconds}s", "--timeout=6s"]
     command += ["-s", str(HERE / "requests.lua"), f"http://127.0.0.1:{ports[0]}", "--"]
     command += map(str, script_arguments)
     environment = {**os.environ, "PORTS": ",".join(map(str, ports))}
@@ -136,15 +196,24 @@ def fill(system, connections=16):
         seconds *= 2
 
 
+def run_load(system, ports, seconds, connections, *script_arguments):
+    """One run: rate, latencies, and the CPU time of all servers per successful request."""
+    before = cpu_seconds(system.pids())
+    result = wrk(ports, seconds, connections, *script_arguments)
+    succeeded = max(1, result["requests"] - result["refused"])
+    return {
+        "rate": succeeded / result["seconds"],
+        **{name: result[name] for name in ("p50_us", "p99_us", "p999_us")},
+        "cpu_us": (cpu_seconds(system.pids()) - before) * 1e6 / succeeded,
+        "failed": result["refused"] + result["broken"],
+    }
+
+
 def measure(system, operation, through, connections, seconds):
-    """One run: rate, latencies, and the CPU time of all servers per request."""
+    """run_load() on one group."""
     leader, *followers = system.ports()
     ports = {"leader": [leader], "follower": followers[:1], "spread": [leader, *followers]}[through]
-    before = cpu_seconds(system.pids())
-    result = wrk(ports, seconds, connections, system.kind, operation, KEYS, VALUE_BYTES)
-    result["cpu_us"] = (cpu_seconds(system.pids()) - before) * 1e6 / max(1, result["requests"])
-    result["rate"] = result["requests"] / result["seconds"]
-    return result
+    return run_load(system, ports, seconds, connections, system.kind, operation, KEYS, VALUE_BYTES)
 
 
 def middle(results, field):
@@ -163,10 +232,10 @@ def require(*tools):
         sys.exit(f"{', '.join(missing)} missing; run scripts/deps build bench")
 
 
-def servers(arguments):
+def servers(arguments, program="multiraft"):
     """NAME=FOLDER of --server, or the release build of this checkout."""
     pairs = [argument.split("=", 1) for argument in arguments] or [["multiraft", harness.BIN]]
     for _, folder in pairs:
-        if not (pathlib.Path(folder) / "multiraft").exists():
-            sys.exit(f"no multiraft in {folder}; build it first")
+        if not (pathlib.Path(folder) / program).exists():
+            sys.exit(f"no {program} in {folder}; build it first")
     return pairs

@@ -1,0 +1,1 @@
+mr_binary(bench_library_node SOURCES library_node.cc DEPS mr_library)
