@@ -83,7 +83,7 @@ ABSL_FLAG(uint64_t, log_keep_entries, 1000,
 ABSL_FLAG(uint32_t, log_keep_mb, 0,
           "limit for these entries in MiB per group; 0: by the size of the disk");
 ABSL_FLAG(uint32_t, log_segment_mb, 0,
-          "size of a log file in MiB, 13 to 1024; 0: by the size of the disk");
+          "size of a log file in MiB, 13 to 1024 (less means 13); 0: by the size of the disk");
 ABSL_FLAG(uint32_t, range_max_mb, 128,
           "MiB of keys and values above which a range is split automatically; 0: never");
 ABSL_FLAG(uint32_t, split_ops, 10000,
@@ -445,9 +445,10 @@ Status check(ServerOptions& o) {
   if (keep_mb > 1024 * 1024) return usage("-log_keep_mb must be from 0 to 1048576");
   o.log_keep_bytes = keep_mb * limits::kMiB;
   const uint32_t segment_mb = absl::GetFlag(FLAGS_log_segment_mb);
-  o.log_segment_bytes = segment_mb * limits::kMiB;
-  if (segment_mb != 0 && (o.log_segment_bytes < limits::kLogSegmentBytesMin || segment_mb > 1024)) {
-    return usage("-log_segment_mb must be 0, or from 13 to 1024");
+  if (segment_mb > 1024) return usage("-log_segment_mb must be from 0 to 1024");
+  // The minimum grows with the largest proposal, which must not stop a node after an upgrade.
+  if (segment_mb != 0) {
+    o.log_segment_bytes = std::max(segment_mb * limits::kMiB, limits::kLogSegmentBytesMin);
   }
   o.log_writer = absl::GetFlag(FLAGS_log_writer);
   return one_of("log_writer", o.log_writer, {"auto", "pwrite", "uring"});

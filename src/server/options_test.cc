@@ -77,7 +77,6 @@ TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
                                           {"-election_ms=100"},
                                           {"-engine=none"},
                                           {"-raft=nonsense"},
-                                          {"-log_segment_mb=8"},
                                           {"-log_segment_mb=1025"},
                                           {"-read=maybe"},
                                           {"-id=-1"},
@@ -96,6 +95,15 @@ TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
     arguments.insert(arguments.begin(), {"-state_dir=/x", "-id=1"});
     EXPECT_NE(refusal(arguments), "") << last;
   }
+}
+
+TEST_F(Options, SegmentSize_BelowTheMinimum_IsRaised) {
+  const auto segment_bytes = [&](const char* flag) {
+    return parse({"-state_dir=/x", "-id=1", flag})->options.log_segment_bytes;
+  };
+  EXPECT_EQ(segment_bytes("-log_segment_mb=9"), 13U << 20);
+  EXPECT_EQ(segment_bytes("-log_segment_mb=14"), 14U << 20);
+  EXPECT_EQ(segment_bytes("-log_segment_mb=0"), 0U);
 }
 
 /// Sets an environment variable for one test.
