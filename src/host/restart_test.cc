@@ -20,6 +20,7 @@ HostOptions with_leases() {
 // trap 15. A leader keeps a forwarded write for the request timeout and answers once it is
 // committed. By then another process may be running under the same node id.
 TEST(Restart, ForwardedWrite_OfTheNextProcess_IsNotAcknowledgedByTheAnswerToAnEarlierOne) {
+  uint64_t seeds_checked = 0;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     SimHosts s(seed);
@@ -45,11 +46,14 @@ TEST(Restart, ForwardedWrite_OfTheNextProcess_IsNotAcknowledgedByTheAnswerToAnEa
     s.start(asker);
     s.start(other);
     EXPECT_EQ(s.get(asker, "second"), "2");
+    ++seeds_checked;
   }
+  EXPECT_GT(seeds_checked, 0U) << "no seed reached the scenario";
 }
 
 // trap 15
 TEST(Restart, Read_OfTheNextProcess_IsNotConfirmedByARoundFromBeforeIt) {
+  uint64_t seeds_checked = 0;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     SimHosts s(seed);
@@ -71,10 +75,11 @@ TEST(Restart, Read_OfTheNextProcess_IsNotConfirmedByARoundFromBeforeIt) {
     const auto read = s.start_read(asker, "x");
     s.until([&] { return read->has_value(); }, env::kSecond);
     s.machine(asker).set_paused("log-0", false);
-    if (read->has_value()) {
-      EXPECT_EQ(**read, "new");
-    }
+    ASSERT_TRUE(s.until([&] { return read->has_value(); }));
+    EXPECT_EQ(**read, "new");
+    ++seeds_checked;
   }
+  EXPECT_GT(seeds_checked, 0U) << "no seed reached the scenario";
 }
 
 TEST(Lease, Leader_ThatStoodStill_DoesNotServeFromALeaseThatRanOutMeanwhile) {
