@@ -57,6 +57,19 @@ TEST(Gossip, FailedExchange_IsFollowedByAnotherSoon) {
   EXPECT_LE(next_exchange(), 2 * options.probe_interval_ns);
 }
 
+TEST(Gossip, SmallCluster_NewsReachTheOnlyNeighbourInOnePeriod) {
+  for (uint64_t seed = 1; seed <= 50; ++seed) {
+    World world({.nodes = 5, .seed = seed});
+    world.run_for(5 * env::kSecond);
+    for (const size_t node : {0U, 1U}) world.set_part(node, 1);
+    world.with(0, [&](Swim& swim) {
+      swim.announce(world.now(), {GroupId(9), 1, Term(5), NodeId(1)});
+    });
+    world.run_for(SwimOptions().gossip_interval_ns + 10 * env::kMillisecond);
+    EXPECT_EQ(world.leaders(1).digest(), world.leaders(0).digest()) << seed;
+  }
+}
+
 TEST(Gossip, Loss_KillsNobody) {
   World world({.nodes = 50, .loss = 0.2});
   size_t deaths = 0;

@@ -81,6 +81,18 @@ void Swim::gossip(env::MonotonicTime now) {
     return recently_alive && member.address.port != 0;
   };
   const size_t packets = std::min(kPacketsPerMemberMax, queue_.bytes() / kMessageBytesMax + 1);
+  if (size() <= 2 * options_.fanout + 1) {
+    // Among few members a random choice misses one too often, and there may be no second path to
+    // it. So all get the same packets, which takes about as many transmissions.
+    const std::vector<const Member*> all = choose(size(), fit);
+    for (size_t i = 0; i < packets && !all.empty() && !queue_.empty(); ++i) {
+      const auto periods = static_cast<uint32_t>((transmits_max() + all.size() - 1) / all.size());
+      std::string message = encode_head(Message());
+      queue_.take(kMessageBytesMax - message.size(), periods, message);
+      for (const Member* member : all) outgoing_.push_back({member->address, message});
+    }
+    return;
+  }
   for (const Member* member : choose(options_.fanout, fit)) {
     for (size_t i = 0; i < packets && !queue_.empty(); ++i) send(member->address, Message());
   }
