@@ -91,7 +91,8 @@ function(mr_test name)
   mr_see_inside(${name})
   target_link_libraries(${name} PRIVATE ${ARG_DEPS} mr_flags mr_test_flags GTest::gtest_main)
   target_precompile_headers(${name} REUSE_FROM mr_test_headers)
-  add_test(NAME ${name} COMMAND ${name})
+  # Brief, so that a failure is not lost among the tests that passed.
+  add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
   set_tests_properties(${name} PROPERTIES TIMEOUT 300)
 endfunction()
 

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <thread>
 
+#include "base/testing/scratch.h"
 #include "multiraft/key_value_store.h"
 #include "multiraft/node_host.h"
 
@@ -87,7 +88,7 @@ class LibraryTest : public ::testing::Test {
     Ears ears;
   };
 
-  LibraryTest() : directory_(::testing::TempDir() + "library_test_XXXXXX") {
+  LibraryTest() : directory_(scratch_directory() / "library_test_XXXXXX") {
     EXPECT_NE(mkdtemp(directory_.data()), nullptr);
   }
   ~LibraryTest() override {

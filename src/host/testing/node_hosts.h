@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/testing/scratch.h"
 #include "env/posix/posix_env.h"
 #include "host/node_host.h"
 #include "host/testing/quiet_listener.h"
@@ -67,7 +68,7 @@ class NodeHostFixture : public ::testing::Test {
   };
 
   NodeHostFixture() {
-    std::string pattern = (std::filesystem::temp_directory_path() / "mr_host_XXXXXX").string();
+    std::string pattern = (scratch_directory() / "mr_host_XXXXXX").string();
     directory_ = mkdtemp(pattern.data());
   }
   ~NodeHostFixture() override {
@@ -92,7 +93,7 @@ class NodeHostFixture : public ::testing::Test {
     options.workers = workers_;
     options.log_segment_bytes = limits::kLogSegmentBytesMin;
     options.heartbeat_ns = 20 * env::kMillisecond;
-    options.election_ns = 200 * env::kMillisecond;
+    options.election_ns = 600 * env::kMillisecond;
     options.compaction.entries = 100;
     options.compaction.tail_entries = 10;
     StateMachineEngine* engine = node.wrapper ? node.wrapper.get() : node.engine.get();
