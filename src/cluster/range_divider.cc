@@ -96,11 +96,24 @@ void RangeDivider::look_at_all() {
                      context_.guard_posted([this](const std::vector<host::ReplicaStatus>& all) {
                        for (const host::ReplicaStatus& each : all) {
                          const bool leads = each.raft.soft_state.role == raft::Role::kLeader;
-                         if (leads && is_range_group(each.group)) {
-                           on_leading(each.group);
-                         }
+                         if (leads && is_range_group(each.group)) glance(each.group);
                        }
                      }));
+}
+
+void RangeDivider::glance(GroupId range) {
+  context_.host.read(range, host::ReadMode::kLocal, [this, range](const host::ReadPermit& permit) {
+    if (!permit.status) return;
+    const auto& state = static_cast<const kv::KvStateMachine&>(*permit.state_machine);
+    context_.executor.post(
+        context_.guard([this, range, version = state.reader()->descriptor().version] {
+          const std::shared_ptr<const registry::RegistryView> view = context_.view();
+          const registry::GroupRecord* record = view->group(range);
+          const bool agrees = record && record->range && record->range->version == version &&
+                              !record->range->offspring;
+          if (!agrees) on_leading(range);
+        }));
+  });
 }
 
 void RangeDivider::work_on(GroupId range) {
@@ -212,12 +225,22 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   if (!record || !record->range || record->is_reserved()) {
     return look_again(range, context_.timing.heartbeat_ns);
   }
+  // On a node that has just returned, the copy of the registry may not show a recovery yet.
+  const auto unless_superseded = [&](Task act) {
+    context_.read_barrier([this, range, facts, act = std::move(act)](const Status& fresh) mutable {
+      if (fresh && !is_superseded(*context_.view(), range, facts.leader, facts.members))
+        return act();
+      look_again(range, context_.timing.heartbeat_ns);
+    });
+  };
   if (facts.descriptor.version > record->range->version) {
     MR_COVERAGE("cluster: a leader reports a split that nobody has reported");
-    return report(range, facts);
+    return unless_superseded([this, range, facts] { report(range, facts); });
   }
   if (!work_.at(range).orders.empty()) return begin(range, facts);
-  if (record->range->offspring) return drop(range, facts.term);
+  if (record->range->offspring) {
+    return unless_superseded([this, range, term = facts.term] { drop(range, term); });
+  }
   next_later(range, 0);
 }
 
@@ -304,7 +327,9 @@ void RangeDivider::propose(GroupId range, const Facts& facts) {
   const registry::GroupRecord* record = view->group(range);
   const bool ours = record && record->range && record->range->offspring_term == facts.term;
   const registry::GroupRecord* reserved = ours ? view->group(record->range->offspring) : nullptr;
-  if (!reserved) return look_again(range, context_.timing.heartbeat_ns);
+  if (!reserved || is_superseded(*view, range, facts.leader, facts.members)) {
+    return look_again(range, context_.timing.heartbeat_ns);
+  }
   const std::string key = work_.at(range).orders.front().key;
   const kv::SplitRange order{facts.descriptor.version, key, offspring_of(*reserved)};
   context_.log(raft::LogLevel::kInfo, "range " + to_string(range) + " is being split: range " +

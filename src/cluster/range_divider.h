@@ -67,6 +67,8 @@ class RangeDivider {
   };
 
   void look_at_all();
+  /// Looks closely only if the registry differs: a local read lets the range go on hibernating.
+  void glance(GroupId range);
   void work_on(GroupId range);
   void next(GroupId range);
   void next_later(GroupId range, int64_t after_ns);

@@ -68,6 +68,9 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
   if (c.voters.empty() || c.voters.size() + c.learners.size() > limits::kGroupMembersMax) {
     return invalid("a range has 1 to " + std::to_string(limits::kGroupMembersMax) + " members");
   }
+  if (std::ranges::all_of(c.voters, [&](ReplicaId id) { return view_->is_removed(c.range, id); })) {
+    return stale("a recovery has replaced these members of the range");
+  }
   if (view_->group_count() >= limits::kGroupsMax) {
     return exhausted("the cluster has " + std::to_string(limits::kGroupsMax) +
                      " groups, its limit");

@@ -23,7 +23,7 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
                     "the replica on " + node_text(survivor.replica.node()) + " is not one of " +
                         group_text(survivor.group) + " any more");
     }
-    replicas += group->members.size() + 1;
+    replicas += group->members.size() + 2;
   }
   if (!serials_left(replicas)) return serials_used_up();
   for (const RemainingReplica& survivor : c.survivors) recover(survivor.group, survivor.replica);
@@ -36,7 +36,10 @@ void Registry::recover(GroupId id, ReplicaId survivor) {
   const GroupRecord former = *view_->group(id);
   GroupRecord group = former;
   group.members.clear();
-  group.founders.clear();
+  // No member may be a founder, because founders begin with an empty state. But gossip tells a
+  // group from its predecessor by the serials of its founders, so it gets one that is never
+  // created.
+  group.founders = {take_serial(survivor.node())};
   const ReplicaId successor = take_serial(survivor.node());
   add_member(group, successor, true);
   for (const MemberRecord& member : former.members) {

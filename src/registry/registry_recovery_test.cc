@@ -54,7 +54,10 @@ TEST_F(RegistryRecoveryTest, Recovered_HasNewReplicas_AndOldOnesStayUntilItLeads
   EXPECT_EQ(apply_.group(2).takeover, (Takeover{survivor, successor}));
   EXPECT_THAT(apply_.voters(2), ElementsAre(1, 2, 3));
   EXPECT_GT(apply_.replica(2, 3), lost);
-  EXPECT_TRUE(apply_.group(2).founders.empty()) << "none of them may begin with nothing";
+  ASSERT_EQ(apply_.group(2).founders.size(), 1u);
+  const ReplicaId founder = apply_.group(2).founders.front();
+  EXPECT_FALSE(apply_.group(2).member(founder)) << "none of them may begin with nothing";
+  EXPECT_GT(founder.serial(), lost.serial()) << "hints about its leaders must replace the old ones";
   EXPECT_FALSE(apply_.view().is_removed(GroupId(2), lost)) << "it may still be needed";
   apply_(MemberConfirmed{GroupId(2), successor, true});
   EXPECT_FALSE(apply_.group(2).takeover);
@@ -94,6 +97,9 @@ TEST_F(RegistryRecoveryTest, RangeThatIsBeingRecovered_TakesNoReportsOfSplits) {
   EXPECT_EQ(apply_(ReserveSplit{range, 1, Term(9), {survivor}, {}}).code,
             RegistryCode::kStaleDecision);
   apply_(MemberConfirmed{range, on_node_1(range), true});
+  EXPECT_EQ(apply_(ReserveSplit{range, 1, Term(9), {survivor}, {}}).code,
+            RegistryCode::kStaleDecision)
+      << "of the former group";
   EXPECT_EQ(apply_(split).code, RegistryCode::kOk);
 }
 
