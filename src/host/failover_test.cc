@@ -21,7 +21,8 @@ struct Leader {
 };
 using Leaders = std::map<uint64_t, Leader>;
 
-void create_groups(SimHosts& s) {
+/// `lag_ns`: how much later each node creates a replica than the one before it.
+void create_groups(SimHosts& s, int64_t lag_ns = 0) {
   const auto replica = [](size_t i) { return ReplicaId::make(NodeId(i + 1), 1); };
   raft::Snapshot founding{LogIndex(1), Term(1), {}};
   for (size_t i = 0; i < SimHosts::kNodes; ++i) founding.conf_state.voters.push_back(replica(i));
@@ -30,6 +31,7 @@ void create_groups(SimHosts& s) {
     for (size_t i = 0; i < SimHosts::kNodes; ++i) {
       s.host(i).create_replica(GroupId(group), replica(i), founding, s.host(i).executor(0),
                                [&](const Status& status) { created += status.is_ok() ? 1 : 0; });
+      if (lag_ns > 0) s.pass(lag_ns);
     }
   }
   EXPECT_TRUE(s.until([&] { return created == kGroups * SimHosts::kNodes; }));
@@ -48,6 +50,15 @@ Leaders leaders(SimHosts& s, std::optional<size_t> dead = std::nullopt) {
     }
   }
   return found;
+}
+
+TEST(Failover, FoundersAreCreatedOneAfterTheOther_TheFirstNodeGetsItsShareOfLeaders) {
+  SimHosts s(1);
+  create_groups(s, 10 * env::kMillisecond);
+  s.pass(3 * SimHosts::kElectionNs);
+  std::array<uint64_t, SimHosts::kNodes> led{};
+  for (const auto& [group, leader] : leaders(s)) ++led[leader.node];
+  for (const uint64_t groups : led) EXPECT_GT(groups, kGroups / 4);
 }
 
 // trap 48

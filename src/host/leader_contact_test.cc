@@ -47,7 +47,9 @@ env::MonotonicTime current_at(testing::SimHosts& hosts, size_t node) {
 
 TEST(LeaderContact, Heartbeats_KeepMembersUpToDate_UntilTheyAreCutOff) {
   using testing::SimHosts;
-  SimHosts hosts(1);
+  HostOptions options;
+  options.hibernate = false;
+  SimHosts hosts(1, options);
   ASSERT_TRUE(hosts.put(0, "k", "v").is_ok());
   hosts.pass(SimHosts::kElectionNs);
   EXPECT_LE(hosts.now() - current_at(hosts, 1), 2 * SimHosts::kHeartbeatNs);

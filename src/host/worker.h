@@ -234,6 +234,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   // Messages.
   void deliver(NodeId from, wire::GroupMessage message);
+  /// Delivers what arrived for the group before its replica existed.
+  void deliver_early(GroupId group);
   void propose_for(const transport::Process& from, wire::Request request);
   void respond(const transport::Process& to, uint64_t request_id, StatusCode code,
                SharedBytes payload);

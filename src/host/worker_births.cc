@@ -107,9 +107,7 @@ void Worker::start_newborn(GroupId group) {
     if (leads) lead_first(group, id);
   });
   schedule_.turn_soon();
-  for (EarlyMessages::Early& early : starting_.messages.take(group, now())) {
-    deliver(early.from, std::move(early.message));
-  }
+  deliver_early(group);
 }
 
 /// The other members cannot answer before they have applied the split.

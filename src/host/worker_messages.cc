@@ -84,6 +84,12 @@ void Worker::deliver(NodeId from, wire::GroupMessage message) {
   to->step(std::move(inner));
 }
 
+void Worker::deliver_early(GroupId group) {
+  for (EarlyMessages::Early& early : starting_.messages.take(group, now())) {
+    deliver(early.from, std::move(early.message));
+  }
+}
+
 void Worker::on_request(const transport::Process& from, wire::Request request) {
   if (!running()) return;
   if (request.kind == wire::RequestKind::kPropose) {

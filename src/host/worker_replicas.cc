@@ -93,6 +93,8 @@ Status Worker::make_replica(GroupId group, ReplicaId id, const raft::Snapshot& l
     const auto spread_ns =
         static_cast<int64_t>(random_.below(static_cast<uint64_t>(2 * heartbeat_ns)));
     replicas_.find(group)->campaign_later(first ? 0 : heartbeat_ns + spread_ns);
+    // The first founder may have asked for votes before this replica existed.
+    deliver_early(group);
   }
   return Status::ok();
 }

@@ -81,6 +81,8 @@ bool Core::try_to_hibernate(LeaderRole& leader) {
   // The check of the quorum may just have cleared these marks, and no answer will set them again.
   for (Progress& member : leader.progress) {
     member.recent_active = agrees_to_hibernate(leader, member);
+    // An absent member must not look like one that keeps up.
+    if (!member.recent_active && member.state() == ProgressState::kReplicate) member.become_probe();
   }
   hibernates_ = true;
   return true;
@@ -113,7 +115,7 @@ bool Core::give_up_silent_leader() {
   wake();
   FollowerRole* follower = following();
   if (follower == nullptr || follower->leader == kNoReplica || promise_runs()) return false;
-  // The last heartbeat of the group may be one tick younger than that of the node.
+  // The last heartbeat of the group may be one tick newer than that of the node.
   if (election_elapsed_ + 1 < config_.election_ticks) return false;
   log_info(id(), " gives up leader ", follower->leader, ": its node is silent");
   become_follower(term_, kNoReplica);

@@ -1,3 +1,5 @@
+// This file is long because it declares every flag, with its help text, and checks it.
+
 #include "server/options.h"
 
 #include <absl/flags/declare.h>

@@ -19,9 +19,10 @@ bool same(const GroupMessage& a, const GroupMessage& b) {
   const bool snapshots = !x.snapshot ? !y.snapshot : y.snapshot && *x.snapshot == *y.snapshot;
   return snapshots && a.group == b.group && x.type == y.type && x.reject == y.reject &&
          x.leadership_transfer == y.leadership_transfer && x.lease == y.lease &&
-         x.promise_ms == y.promise_ms && x.from == y.from && x.to == y.to && x.term == y.term &&
-         x.log_term == y.log_term && x.index == y.index && x.commit == y.commit &&
-         x.reject_hint == y.reject_hint && x.read_id == y.read_id && x.entries == y.entries;
+         x.hibernate == y.hibernate && x.promise_ms == y.promise_ms && x.from == y.from &&
+         x.to == y.to && x.term == y.term && x.log_term == y.log_term && x.index == y.index &&
+         x.commit == y.commit && x.reject_hint == y.reject_hint && x.read_id == y.read_id &&
+         x.entries == y.entries;
 }
 bool same(const Request& a, const Request& b) {
   return a.id == b.id && a.kind == b.kind && a.group == b.group && a.payload == b.payload &&
@@ -105,9 +106,10 @@ GroupMessage any_message() {
   out.group = GroupId(any_u64());
   raft::Message& m = out.message;
   m.type = static_cast<raft::MessageType>(
-      *rc::gen::suchThat(rc::gen::inRange(17, 29), [](int type) { return type != 23; }));
+      *rc::gen::suchThat(rc::gen::inRange(17, 30), [](int type) { return type != 23; }));
   m.reject = *rc::gen::arbitrary<bool>();
   m.leadership_transfer = *rc::gen::arbitrary<bool>();
+  m.hibernate = *rc::gen::arbitrary<bool>();
   m.lease = *rc::gen::arbitrary<bool>();
   if (m.type == raft::MessageType::kHeartbeatResp) m.promise_ms = static_cast<uint32_t>(any_u64());
   m.from = any_replica();
@@ -354,7 +356,7 @@ TEST(Batch, Durable_MisplacedOrImpossible_IsCorruption) {
 }
 
 TEST(Batch, UnknownRecord_Decoded_IsCorruption) {
-  for (const char kind : {'\0', '\5', '\xff'}) {
+  for (const char kind : {'\0', '\6', '\xff'}) {
     EXPECT_EQ(decode_all(payload_with(an_append(), 0, kind)).code(), StatusCode::kCorruption);
   }
 }
@@ -366,13 +368,13 @@ TEST(Batch, MessageType_ThatNoMemberSendsInABatch_IsRefused) {
   for (int type = 0; type < 256; ++type) {
     // 16 is a proposal, which would bypass the checks for client writes. 23 is a snapshot, which
     // uses its own stream.
-    const bool travels = type >= 17 && type <= 28 && type != 23;
+    const bool travels = type >= 17 && type <= 29 && type != 23;
     EXPECT_EQ(decode_all(payload_with(empty, 1, static_cast<char>(type))).is_ok(), travels) << type;
   }
 }
 
 TEST(Batch, Message_UnknownFlags_AreRefused) {
-  EXPECT_FALSE(decode_all(payload_with(an_append(), 2, '\x8')).is_ok());
+  EXPECT_FALSE(decode_all(payload_with(an_append(), 2, '\x10')).is_ok());
   EXPECT_FALSE(decode_all(payload_with(an_append(), 3, '\1')).is_ok());
 }
 
@@ -387,7 +389,7 @@ TEST(Batch, Message_FromOrToNoNode_IsRefused) {
 }
 
 TEST(Batch, Entries_WhereNoneBelong_AreRefused) {
-  for (int type = 16; type <= 28; ++type) {
+  for (int type = 16; type <= 29; ++type) {
     const bool may = type == 17;
     EXPECT_EQ(decode_all(payload_with(an_append(), 1, static_cast<char>(type))).is_ok(), may);
   }

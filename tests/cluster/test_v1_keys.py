@@ -188,6 +188,7 @@ def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(new_cluster):
     index = put(node, "k", "v").headers["ETag"].strip('"')
     read = node.request("GET", f"{path_of('k')}?consistency=local&min_index={index}")
     assert read.body == b"v"
+    eventually(lambda: node.request("GET", path_of("k")).status == 200, "its leader confirms it")
     for other in cluster:
         if other is not node:
             other.kill()
