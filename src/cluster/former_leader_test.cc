@@ -11,9 +11,10 @@ namespace {
 constexpr GroupId kGroup{1};
 
 // The survivor, node 1, is down, so that whatever happens is the work of the former members.
-TEST(FormerLeader, WithAQuorumOfLostMembers_LeavesTheRecoveredGroupAlone) {
+void recover_beside_former_members(int64_t takeover_ns) {
   testing::FakeCluster cluster;
   for (uint64_t id = 1; id <= 3; ++id) {
+    cluster.node(id).versions = {1, 2};
     ASSERT_TRUE(cluster.start(id, testing::StartOptions{id == 1 ? 0u : 1u}));
     ASSERT_TRUE(cluster.run_until([&] { return cluster.voters(1).size() == id; }));
   }
@@ -29,7 +30,7 @@ TEST(FormerLeader, WithAQuorumOfLostMembers_LeavesTheRecoveredGroupAlone) {
   };
   ASSERT_EQ(cluster.propose(2, registry::RecoverGroups{{{kGroup, on_node_1()}}}).code,
             registry::RegistryCode::kOk);
-  cluster.run_for(5 * env::kSecond);
+  cluster.run_for(takeover_ns);
 
   // Without space to note it, nodes 2 and 3 cannot destroy their former replicas yet.
   for (const uint64_t id : {2u, 3u}) cluster.node(id).env->disk().set_space_limit(0);
@@ -39,6 +40,11 @@ TEST(FormerLeader, WithAQuorumOfLostMembers_LeavesTheRecoveredGroupAlone) {
   cluster.run_for(5 * env::kSecond);
   ASSERT_LT(cluster.node(2).log.at(kGroup).replica.serial(), successor.serial());
   EXPECT_EQ(on_node_1(), successor) << "the only copy of the data would be deleted";
+}
+
+TEST(FormerLeader, WithAQuorumOfLostMembers_LeavesTheRecoveredGroupAlone) {
+  recover_beside_former_members(0);
+  recover_beside_former_members(5 * env::kSecond);
 }
 
 }  // namespace

@@ -30,21 +30,15 @@ class Answers {
   void add(Read read) { reads_.push_back(std::move(read)); }
 
   /// Runs the callbacks collected so far; what they add waits for the next call. Must not be called
-  /// from a callback. `state_machine(group, replica)` finds the state that a read may use; it
-  /// returns null if the replica is gone, perhaps because of an earlier callback.
-  template <class Find>
-  void run(Find&& state_machine) {
+  /// from a callback. `update(read)` brings a granted permit up to date just before its use: the
+  /// replica may have applied more, or be gone because of an earlier callback.
+  template <class Update>
+  void run(Update&& update) {
     running_writes_.swap(writes_);
     running_reads_.swap(reads_);
     for (Write& write : running_writes_) write.done(std::move(write.result));
     for (Read& read : running_reads_) {
-      if (read.permit.status) {
-        read.permit.state_machine = state_machine(read.group, read.replica);
-        if (read.permit.state_machine == nullptr) {
-          read.permit.status =
-              Status(StatusCode::kNotFound, "the replica was removed from this node");
-        }
-      }
+      if (read.permit.status) update(read);
       read.done(std::move(read.permit));
     }
     running_writes_.clear();

@@ -228,5 +228,25 @@ TEST(Arrival, ForwardedWriteThatFailsItsChecksum_IsRefusedByTheLeader) {
   EXPECT_EQ(s.get(0, "x"), "old");
 }
 
+TEST(Permit, EntriesAppliedInTheTurnOfTheRead_CountInItsIndex) {
+  SimHosts s(1);
+  ASSERT_TRUE(s.put(0, "k", "old").is_ok());
+  const SimHosts::Write write = s.start_write(0, kv::encode_put("k", "new"));
+  int asked = 0;
+  int answered = 0;
+  // During each pause a read queues up together with whatever arrives for the write.
+  while (!write->has_value()) {
+    s.set_paused(0, true);
+    ++asked;
+    s.host(0).read(SimHosts::kGroup, ReadMode::kLocal, [&](const ReadPermit& permit) {
+      EXPECT_EQ(permit.applied_index, permit.state_machine->applied_index());
+      ++answered;
+    });
+    s.pass(5 * env::kMillisecond);
+    s.set_paused(0, false);
+    ASSERT_TRUE(s.until([&] { return answered == asked; }));
+  }
+}
+
 }  // namespace
 }  // namespace multiraft::host::testing

@@ -193,9 +193,14 @@ void Worker::run_answers_soon() {
 }
 
 void Worker::run_answers() {
-  answers_.run([this](GroupId group, ReplicaId id) -> StateMachine* {
-    Replica* const replica = find(group, id);
-    return replica ? &replica->state_machine() : nullptr;
+  answers_.run([this](Answers::Read& read) {
+    Replica* const replica = find(read.group, read.replica);
+    read.permit.state_machine = replica ? &replica->state_machine() : nullptr;
+    if (!replica) {
+      read.permit.status = Status(StatusCode::kNotFound, "the replica was removed from this node");
+    } else if (!replica->scheduling.applying) {
+      read.permit.applied_index = replica->state_machine().applied_index();
+    }
   });
   // Callbacks may have added answers, for example by a local read.
   if (!answers_.empty()) run_answers_soon();

@@ -526,9 +526,14 @@ TEST(HttpServer_Draining_AnswersAndCloses, AndIsNotReady) {
   auto client = s.connect();
   EXPECT_EQ(client->exchange(get("/readyz")).status, 200);
   s.server().begin_drain();
-  EXPECT_EQ(s.request("GET", "/readyz").status, 503);
+  // Each worker learns of it a moment later.
+  int tries = 1'000;
+  while (s.request("GET", "/readyz").status != 503) ASSERT_GT(--tries, 0);
   EXPECT_EQ(s.request("GET", "/livez").status, 200);
-  const Answer answer = client->exchange(put("k", "v"));
+  Answer answer = client->exchange(put("k", "v"));
+  while (answer.header("connection") != "close" && --tries > 0) {
+    answer = client->exchange(put("k", "v"));
+  }
   EXPECT_EQ(answer.status, 204);
   EXPECT_EQ(answer.header("connection"), "close");
   client->end();
