@@ -53,11 +53,28 @@ void require(bool holds, const char* otherwise) {
 /// A blocking HTTP connection with one request at a time. It stays open until the program ends.
 class Connection {
  public:
+  explicit Connection(uint16_t port) : port_(port) { connect_again(); }
+
+  /// Returns once the node itself has accepted the connection, and not only its kernel. A node that
+  /// is still starting answers probes, but closes their connections.
+  void await_node() {
+    for (const double deadline = now() + kDeadlineSeconds;; usleep(5000)) {
+      static constexpr std::string_view kProbe = "HEAD /livez HTTP/1.1\r\nHost: bench\r\n\r\n";
+      char head[4096] = {};
+      const bool answered = send(fd_, kProbe.data(), kProbe.size(), MSG_NOSIGNAL) > 0 &&
+                            recv(fd_, head, sizeof head - 1, 0) > 0;
+      if (answered && std::string_view(head).find("Connection: close") == std::string::npos) return;
+      require(now() < deadline, "a node does not finish its start");
+      close(fd_);
+      connect_again();
+    }
+  }
+
   /// Waits until the node listens.
-  explicit Connection(uint16_t port) {
+  void connect_again() {
     sockaddr_in address{};
     address.sin_family = AF_INET;
-    address.sin_port = htons(port);
+    address.sin_port = htons(port_);
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     for (const double deadline = now() + kDeadlineSeconds;; usleep(2000)) {
       fd_ = socket(AF_INET, SOCK_STREAM, 0);
@@ -92,6 +109,7 @@ class Connection {
   }
 
  private:
+  uint16_t port_;
   int fd_ = -1;
   std::string answer_;
 };
@@ -117,17 +135,13 @@ class Probe {
       uint16_t port = 0;
       words >> port;
       Writer& writer = writers_.emplace_back(Writer{Connection(port)});
+      writer.connection.await_node();
       words >> writer.delay_seconds;
       for (std::string group; words >> group;) writer.groups.push_back(group);
       waiting_.insert(writer.groups.begin(), writer.groups.end());
       require(!writer.groups.empty(), "a line of the plan has no group");
       epoll_event event{.events = EPOLLIN, .data = {.ptr = &writer}};
       require(epoll_ctl(epoll_, EPOLL_CTL_ADD, writer.connection.fd(), &event) == 0, "epoll fails");
-      writer.connection.request("GET /livez HTTP/1.1\r\nHost: bench\r\n\r\n");
-    }
-    // An answer proves that the node has accepted the connection, and not only its kernel.
-    for (Writer& writer : writers_) {
-      while (!writer.connection.receive()) continue;
     }
   }
 

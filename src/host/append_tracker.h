@@ -3,7 +3,7 @@
 // appends, holds back the responses that must wait for them, and knows the hard state in the log.
 
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <optional>
 #include <vector>
 
@@ -47,7 +47,7 @@ class AppendTracker {
 
   uint64_t staged_ = 0;
   uint64_t durable_ = 0;
-  std::deque<HeldBack> held_back_;
+  std::list<HeldBack> held_back_;  ///< No deque: that takes 600 bytes while it is empty.
   raft::HardState of_core_;
   raft::HardState in_log_;
 };

@@ -7,7 +7,7 @@
 //
 // A round confirms that the leader still leads, and serves all reads collected before it began.
 
-#include <deque>
+#include <list>
 #include <optional>
 #include <vector>
 
@@ -74,8 +74,8 @@ class ReadQueue {
 
   uint64_t next_id_;
   std::vector<PendingRead> gathered_;
-  std::deque<RoundUnderWay> rounds_;  ///< Oldest first.
-  std::deque<Waiting> waiting_;       ///< By ascending index.
+  std::vector<RoundUnderWay> rounds_;  ///< Oldest first.
+  std::list<Waiting> waiting_;         ///< By ascending index.
 };
 
 }  // namespace multiraft::host

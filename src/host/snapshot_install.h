@@ -5,7 +5,6 @@
 //                              |
 //                              '--no_space()--> the replica starts over; none accepted for a while
 
-#include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -53,14 +52,14 @@ class SnapshotInstall {
   /// while the disk is busy. `self` is this replica.
   std::vector<raft::Message> hold(raft::StorageAppend append, ReplicaId self);
   /// In order of hold().
-  std::deque<raft::StorageAppend> take_held() { return std::exchange(held_, {}); }
+  std::vector<raft::StorageAppend> take_held() { return std::exchange(held_, {}); }
 
  private:
   std::optional<uint64_t> expected_;
   bool under_way_ = false;
   std::unique_ptr<SnapshotWriter> writer_;
   raft::Snapshot position_;  ///< Position of the state in writer_.
-  std::deque<raft::StorageAppend> held_;
+  std::vector<raft::StorageAppend> held_;
   uint32_t without_space_ = 0;  ///< Consecutive installations without enough space.
   env::MonotonicTime none_before_;
 };
