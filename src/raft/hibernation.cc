@@ -102,6 +102,9 @@ bool Core::may_hibernate_with(const Message& heartbeat) const {
 void Core::call_for_leader() {
   if (config_.liveness == nullptr || following() == nullptr) return;
   if (election_elapsed_ % (kMissedHeartbeatsPerCall * config_.heartbeat_ticks) != 0) return;
+  // Voters that know no leader are about to campaign anyway, perhaps in thousands of groups at
+  // once.
+  if (leader() == kNoReplica && promotable()) return;
   for (const ReplicaId voter : voters_of(conf_)) {
     if (voter == id()) continue;
     Message call;
