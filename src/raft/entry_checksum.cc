@@ -1,6 +1,7 @@
 #include "raft/entry_checksum.h"
 
 #include <cstring>
+#include <type_traits>
 
 #include "base/crc32c.h"
 
@@ -16,8 +17,15 @@ uint32_t payload_checksum(uint32_t seed, std::string_view payload) { return crc3
 
 uint32_t entry_checksum(uint32_t payload_checksum, Term term, LogIndex index, EntryType type,
                         size_t size) {
-  // Whole words: the processor stalls if it reads one that was just written in halves.
-  const uint64_t place[] = {term.value, index.value, static_cast<uint64_t>(type) | size << 32};
+  struct Place {
+    uint64_t term;
+    uint64_t index;
+    uint32_t type;
+    uint32_t size;
+  };
+  static_assert(sizeof(Place) == 24 && std::has_unique_object_representations_v<Place>);
+  const Place place{term.value, index.value, static_cast<uint32_t>(type),
+                    static_cast<uint32_t>(size)};
   char bytes[sizeof place];
   std::memcpy(bytes, &place, sizeof bytes);
   return crc32c({bytes, sizeof bytes}, payload_checksum);
