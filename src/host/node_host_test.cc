@@ -120,7 +120,13 @@ TEST_P(NodeHostTest, TakeOver_ContinuesWithWhatOneNodeHas_WhateverTheOthersDoLat
   // The others come back and are a majority of the former group.
   start(1);
   start(2);
-  ASSERT_TRUE(put(1, "k", "of the former group").status.is_ok());
+  // A heartbeat from before the takeover may still have waited for their return. They would then
+  // forward the write to this node, where it is an ordinary write to the recovered group.
+  size_t former = 1;
+  while (status(former).raft.soft_state.role != raft::Role::kLeader) former = 3 - former;
+  const WriteResult elsewhere = put(former, "k", "of the former group");
+  ASSERT_TRUE(elsewhere.status.is_ok());
+  ASSERT_NE(elsewhere.leader, successor);
   EXPECT_EQ(get(0, "k"), "new");
   stop(*nodes_[0]);
   start(0);
