@@ -366,7 +366,7 @@ void Core::send(Message message) {
     case MessageType::kProp:
     case MessageType::kReadIndex:
     case MessageType::kWake:
-      break;  // These concern whoever leads: no term.
+      break;  // These are for the leader of any term, so they carry no term.
     default:
       message.term = term_;
   }
