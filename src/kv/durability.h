@@ -14,12 +14,14 @@ class Durability {
   Durability() = default;
   explicit Durability(LogIndex durable) : durable_(durable) {}
 
-  /// Everything up to `index` was written in `epoch` or earlier.
-  void written(uint64_t epoch, LogIndex index) {
+  /// Everything up to `index` was written in `epoch` or earlier. It has added `bytes` of keys and
+  /// values since the last call.
+  void written(uint64_t epoch, LogIndex index, uint64_t bytes = 0) {
     if (!marks_.empty() && marks_.back().epoch == epoch) {
       marks_.back().index = index;
+      marks_.back().bytes += bytes;
     } else {
-      marks_.push_back({epoch, index});
+      marks_.push_back({epoch, index, bytes});
     }
   }
   /// Removes epochs that have become durable, and returns the durable index.
@@ -32,11 +34,18 @@ class Durability {
     return durable_;
   }
   bool complete() const { return marks_.empty(); }
+  /// The bytes that were written after this epoch.
+  uint64_t bytes_after(uint64_t epoch) const {
+    uint64_t bytes = 0;
+    for (const Mark& mark : marks_) bytes += mark.epoch > epoch ? mark.bytes : 0;
+    return bytes;
+  }
 
  private:
   struct Mark {
     uint64_t epoch;
     LogIndex index;
+    uint64_t bytes;
   };
   LogIndex durable_;
   std::vector<Mark> marks_;

@@ -307,6 +307,26 @@ TEST_P(RangesTest, SplitKey_HalvesTheRange) {
   EXPECT_LT(*child->reader()->approximate_bytes(), bytes);
 }
 
+// RocksDB's own estimate for memtables depends on the random shape of a skip list, hence the
+// rounds.
+TEST_P(RangesTest, Size_CountsWhatIsNotFlushed) {
+  constexpr uint64_t kKeys = 200;
+  constexpr uint64_t kValueBytes = 200;
+  for (uint64_t group = kParent + 1; group <= kParent + 40; ++group) {
+    const auto range = testing::open_group(*engine_, group);
+    testing::run(*engine_, *range, {encode_claim("", "")});
+    for (uint64_t i = 0; i < kKeys; ++i) {
+      testing::run(*engine_, *range,
+                   {encode_put(std::to_string(1'000 + i), std::string(kValueBytes, 'v'))});
+    }
+    const uint64_t bytes = *range->reader()->approximate_bytes();
+    EXPECT_GE(bytes, kKeys * kValueBytes);
+    EXPECT_LE(bytes, kKeys * kValueBytes * 3 / 2);
+    ASSERT_TRUE(engine_->flush().is_ok());
+    EXPECT_LE(*range->reader()->approximate_bytes(), bytes) << "flushed rows count once";
+  }
+}
+
 class RocksRangesTest : public testing::RocksTest {};
 
 TEST_F(RocksRangesTest, Birth_IsRememberedUntilItIsForgotten) {

@@ -280,7 +280,8 @@ void RocksEngine::committed(RocksBatch& batch) {
   const uint64_t epoch = tracker().open_epoch();
   for (const auto& state : batch.dirty) {
     const std::lock_guard lock(state->mutex);
-    state->durability.written(epoch, state->applied.position.index);
+    state->durability.written(epoch, state->applied.position.index,
+                              std::exchange(state->pending_bytes, 0));
     state->pending = false;
     if (state->closed) continue;
     // Only now, because the search for the first expired key sees committed rows only.

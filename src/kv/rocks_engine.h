@@ -119,8 +119,9 @@ class RocksState final : public KvReader {
   bool reshaped = false;  ///< The descriptor has changed.
   bool watched = false;
   size_t first_pending_row = 0;
-  WallTime expires_first;  ///< Earliest new expiry time; 0: none.
-  LogIndex checkpoint;     ///< Set if the last entry is a checkpoint.
+  uint64_t pending_bytes = 0;  ///< Of keys and values that are put.
+  WallTime expires_first;      ///< Earliest new expiry time; 0: none.
+  LogIndex checkpoint;         ///< Set if the last entry is a checkpoint.
 };
 
 /// A consistent view of one group's state. Used by one thread; must not outlive the engine.

@@ -52,6 +52,7 @@ void RocksRows::put(Space space, std::string_view key, const ValueHead& head,
                     std::string_view value) {
   if (space == Space::kData) {
     batch_.rows.put(data_prefix_.view(), key, head.view(), value);
+    state_.pending_bytes += key.size() + head.view().size() + value.size();
     if (!prefetched_.empty()) prefetched_.erase(key);
     return;
   }

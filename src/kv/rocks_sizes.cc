@@ -13,11 +13,12 @@ namespace {
 /// Each step halves the remaining keys. More steps would be finer than the database's estimates.
 constexpr int kStepsMax = 40;
 
-/// Includes data in memtables.
+/// In table files only. The database's estimate for memtables depends on the random shape of a skip
+/// list: it can be zero for megabytes of rows, and stays so until the next write.
 Result<uint64_t> bytes_between(rocksdb::DB& db, std::string_view begin, std::string_view end) {
   const rocksdb::Range range(to_slice(begin), to_slice(end));
   rocksdb::SizeApproximationOptions options;
-  options.include_memtables = true;
+  options.include_memtables = false;
   uint64_t bytes = 0;
   const rocksdb::Status status =
       db.GetApproximateSizes(options, db.DefaultColumnFamily(), &range, 1, &bytes);
@@ -108,12 +109,14 @@ Result<uint64_t> RocksState::approximate_bytes() const {
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
   const KeySpan span = span_of(view.at(), Space::kData);
-  return bytes_between(engine.db(), span.begin, span.end);
+  const Result<uint64_t> in_files = bytes_between(engine.db(), span.begin, span.end);
+  if (!in_files) return in_files.status();
+  const std::lock_guard lock(mutex);
+  return *in_files + durability.bytes_after(engine.tracker().durable_epoch());
 }
 
 Result<std::optional<std::string>> RocksState::split_key() const {
-  // For memtables the database only guesses sizes, and may be wrong by half. The split needs a
-  // flush anyway, which will then be short.
+  // The search sees only table files. The split needs a flush anyway, which will then be short.
   MR_RETURN_IF_ERROR(engine.flush());
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
