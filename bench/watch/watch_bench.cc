@@ -1,175 +1,158 @@
-// Many clients watch one key of a running node. Measures how long a change takes to reach all of
-// them. bench/watch/run starts the node.
+// Many clients watch one key of a running node. Measures how long a change takes until all of them
+// have read it, and how long the machine takes to carry the same bytes without a node.
+// bench/watch/run starts the cluster.
 //
-//     bench_watch PORT [WATCHERS [CHANGES]]          (9990, 20)
+//     bench_watch WATCH_PORT WRITE_PORT WATCHERS CHANGES
+//
+// The clients share the processors with the node, so they do as little as they can: they read their
+// sockets in turn, without epoll.
+
+#include <arpa/inet.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
-#include <future>
-#include <memory>
+#include <functional>
 #include <string>
+#include <thread>
 #include <vector>
 
-#include "base/mutex.h"
-#include "env/posix/posix_env.h"
 #include "env/posix/process.h"
-
-using namespace multiraft;
 
 namespace {
 
-constexpr int64_t kConnectTimeoutNs = 30 * env::kSecond;
-constexpr std::string_view kEvent = "\nevent: put\n";
+using Sockets = std::vector<int>;
 
-/// Counts the events of all watchers, on one thread.
-class Watchers {
- public:
-  Watchers(env::Environment& env, uint16_t port) : env_(env), port_(port) {}
+constexpr std::string_view kWatch =
+    "GET /v1/groups/1/watch?key=watched HTTP/1.1\r\nHost: localhost\r\n\r\n";
+constexpr std::string_view kPut =
+    "PUT /v1/groups/1/kv/watched HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nvalue";
+constexpr std::string_view kEvent =
+    "48\r\nid: 10\nevent: put\ndata: "
+    "{\"key\":\"watched\",\"value\":\"value\",\"etag\":\"10\"}\n\n\r\n";
 
-  /// Connects `count` watchers, a few at a time, and waits until all of them are served.
-  void start(size_t count) {
-    clients_.resize(count);
-    executor_->run_and_wait([this] {
-      for (int i = 0; i < 64; ++i) connect_next();
-    });
-    wait_for(watching_, count);
-  }
-  void stop() {
-    executor_->run_and_wait([this] { clients_.clear(); });
-    executor_->stop();
-  }
-  void wait_for_events(size_t count) { wait_for(events_, count); }
+void require(bool holds, const char* what) {
+  if (holds) return;
+  std::perror(what);
+  std::_Exit(1);
+}
 
- private:
-  struct Client {
-    std::unique_ptr<env::Stream> stream;
-    std::string received;
-    char buffer[512];
-  };
+sockaddr_in loopback(int port) {
+  return {AF_INET, htons(static_cast<uint16_t>(port)), {htonl(INADDR_LOOPBACK)}, {}};
+}
 
-  void wait_for(const size_t& counter, size_t count) {
-    const MutexLock lock(mutex_);
-    wanted_ = count;
-    while (counter < count) changed_.wait(mutex_);
-  }
-  /// Wakes the waiting thread only once, because waking it for each event would cost too much.
-  void count(size_t& counter) {
-    const MutexLock lock(mutex_);
-    if (++counter == wanted_) changed_.notify_one();
-  }
+int connect_to(int port) {
+  const int fd = ::socket(AF_INET, SOCK_STREAM, 0);
+  const sockaddr_in to = loopback(port);
+  require(::connect(fd, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0, "connect");
+  const timeval patience{30, 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  return fd;
+}
 
-  void connect_next() {
-    if (next_ == clients_.size()) return;
-    const size_t number = next_++;
-    env_.network().connect(*executor_, {"127.0.0.1", port_}, kConnectTimeoutNs,
-                           [this, number](Result<std::unique_ptr<env::Stream>> stream) {
-                             if (!stream) {
-                               std::fprintf(stderr, "%s\n", stream.status().to_string().c_str());
-                               std::exit(1);
-                             }
-                             clients_[number] = std::make_unique<Client>();
-                             clients_[number]->stream = std::move(*stream);
-                             ask(*clients_[number]);
-                           });
+void send_text(int fd, std::string_view text) {
+  require(::send(fd, text.data(), text.size(), MSG_NOSIGNAL) == std::ssize(text), "send");
+}
+
+/// Events are far smaller than a packet, so none is divided between two reads.
+void read_until(int fd, const char* wanted) {
+  char buffer[4'096];
+  for (std::string_view got; got.find(wanted) == std::string_view::npos;) {
+    const ssize_t n = ::recv(fd, buffer, sizeof buffer, 0);
+    require(n > 0, wanted);
+    got = {buffer, static_cast<size_t>(n)};
   }
-  void ask(Client& client) {
-    static constexpr std::string_view kRequest[] = {
-        "GET /v1/groups/1/watch?key=watched HTTP/1.1\r\nHost: bench\r\n\r\n"};
-    client.stream->write(kRequest, [this, &client](const Status&) { read(client, true); });
-  }
-  /// Reads the first event, which confirms the watch, or else the next change.
-  void read(Client& client, bool first) {
-    client.stream->read_some(client.buffer, [this, &client, first](const Result<size_t>& n) {
-      if (!n || *n == 0) {
-        std::fprintf(stderr, "a watch ended: %s\n", client.received.c_str());
-        std::exit(1);
-      }
-      client.received.append(client.buffer, *n);
-      const std::string_view wanted = first ? std::string_view("event: progress") : kEvent;
-      const size_t at = client.received.find(wanted);
-      if (at != std::string::npos) {
-        client.received.erase(0, at + wanted.size());
-        count(first ? watching_ : events_);
-        if (first) connect_next();
-      }
-      read(client, first && at == std::string::npos);
+}
+
+/// Calls `use` for every socket, on all processors.
+void for_all(const Sockets& sockets, const std::function<void(int)>& use) {
+  const size_t step = multiraft::env::processor_count();
+  std::vector<std::jthread> threads;
+  threads.reserve(step);
+  for (size_t first = 0; first < step; ++first) {
+    threads.emplace_back([&, first] {
+      for (size_t i = first; i < sockets.size(); i += step) use(sockets[i]);
     });
   }
+}
 
-  env::Environment& env_;
-  const uint16_t port_;
-  const std::unique_ptr<env::Executor> executor_ = env_.start_executor("watchers");
-  std::vector<std::unique_ptr<Client>> clients_;
-  size_t next_ = 0;
-  Mutex mutex_;
-  Condition changed_;
-  size_t wanted_ = 0;
-  size_t watching_ = 0;
-  size_t events_ = 0;
-};
+/// Prints the times from the start of `change` until every client has read its event.
+void measure(const char* name, Sockets clients, int changes, const std::function<void()>& change) {
+  // The last client is served last. A reader that begins there is woken once, not for each socket.
+  std::reverse(clients.begin(), clients.end());
+  std::vector<double> times_ms;
+  for (int i = 0; i < changes; ++i) {
+    const auto began = std::chrono::steady_clock::now();
+    change();
+    for_all(clients, [](int fd) { read_until(fd, "event: put"); });
+    const std::chrono::duration<double, std::milli> took = std::chrono::steady_clock::now() - began;
+    times_ms.push_back(took.count());
+  }
+  std::sort(times_ms.begin(), times_ms.end());
+  std::printf("%s_p50_ms %.1f\n%s_max_ms %.1f\n", name, times_ms[times_ms.size() / 2], name,
+              times_ms.back());
+  for (const int fd : clients) ::close(fd);
+}
 
-/// Writes the watched key, and waits for the answer.
-class Writer {
- public:
-  Writer(env::Environment& env, uint16_t port) {
-    std::promise<void> connected;
-    executor_ = env.start_executor("writer");
-    executor_->post([&] {
-      env.network().connect(*executor_, {"127.0.0.1", port}, kConnectTimeoutNs,
-                            [&](Result<std::unique_ptr<env::Stream>> stream) {
-                              if (stream) stream_ = std::move(*stream);
-                              connected.set_value();
-                            });
-    });
-    connected.get_future().wait();
+void measure_node(int watch_port, int write_port, size_t watchers, int changes) {
+  Sockets clients(watchers);
+  for (int& fd : clients) {
+    fd = connect_to(watch_port);
+    send_text(fd, kWatch);
+    read_until(fd, "event: progress");
   }
-  ~Writer() {
-    executor_->run_and_wait([this] { stream_.reset(); });
-    executor_->stop();
-  }
-  void put() {
-    static constexpr std::string_view kRequest[] = {
-        "PUT /v1/groups/1/kv/watched HTTP/1.1\r\nHost: bench\r\nContent-Length: 5\r\n\r\nvalue"};
-    std::promise<void> answered;
-    executor_->post([&] {
-      stream_->write(kRequest, [](const Status&) {});
-      stream_->read_some(buffer_, [&](const Result<size_t>&) { answered.set_value(); });
-    });
-    answered.get_future().wait();
-  }
+  const int writer = connect_to(write_port);
+  measure("node", clients, changes, [writer] {
+    send_text(writer, kPut);
+    read_until(writer, "HTTP/1.1 204");
+  });
+}
 
- private:
-  std::unique_ptr<env::Executor> executor_;
-  std::unique_ptr<env::Stream> stream_;
-  char buffer_[4'096];
-};
+/// Sends an event to all clients for each byte that the first one sends.
+[[noreturn]] void serve_bare(int listener, size_t watchers) {
+  Sockets clients(watchers);
+  for (int& fd : clients) {
+    fd = ::accept(listener, nullptr, nullptr);
+    const int on = 1;
+    require(::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) == 0, "accept");
+  }
+  for (char order = 0; ::recv(clients.front(), &order, 1, 0) > 0;) {
+    for_all(clients, [](int fd) { send_text(fd, kEvent); });
+  }
+  std::_Exit(0);
+}
+
+void measure_limit(size_t watchers, int changes) {
+  const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
+  sockaddr_in own = loopback(0);
+  socklen_t size = sizeof own;
+  auto* const address = reinterpret_cast<sockaddr*>(&own);
+  require(::bind(listener, address, size) == 0 && ::listen(listener, SOMAXCONN) == 0 &&
+              ::getsockname(listener, address, &size) == 0,
+          "listen");
+  if (::fork() == 0) serve_bare(listener, watchers);
+  Sockets clients(watchers);
+  for (int& fd : clients) fd = connect_to(ntohs(own.sin_port));
+  measure("limit", clients, changes, [&] { send_text(clients.front(), "!"); });
+  ::wait(nullptr);
+}
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 2) {
-    std::fprintf(stderr, "usage: bench_watch PORT [WATCHERS [CHANGES]]\n");
+  if (argc != 5 || std::atoi(argv[3]) < 1 || std::atoi(argv[4]) < 1) {
+    std::fprintf(stderr, "usage: bench_watch WATCH_PORT WRITE_PORT WATCHERS CHANGES\n");
     return 2;
   }
-  const auto port = static_cast<uint16_t>(std::atoi(argv[1]));
-  const size_t watchers = argc > 2 ? std::strtoul(argv[2], nullptr, 10) : 9'990;
-  const size_t changes = argc > 3 ? std::strtoul(argv[3], nullptr, 10) : 20;
-  env::raise_open_files_limit();
-  const auto env = env::make_posix_environment();
-  Writer writer(*env, port);
-  Watchers clients(*env, port);
-  clients.start(watchers);
-  std::vector<double> milliseconds;
-  for (size_t i = 1; i <= changes; ++i) {
-    const env::MonotonicTime began = env->clock().now();
-    writer.put();
-    clients.wait_for_events(i * watchers);
-    milliseconds.push_back(static_cast<double>(env->clock().now() - began) / 1e6);
-  }
-  std::sort(milliseconds.begin(), milliseconds.end());
-  std::printf("watchers %zu\nchange_to_all_p50_ms %.1f\nchange_to_all_max_ms %.1f\n", watchers,
-              milliseconds[milliseconds.size() / 2], milliseconds.back());
-  clients.stop();
+  const auto watchers = static_cast<size_t>(std::atoi(argv[3]));
+  const int changes = std::atoi(argv[4]);
+  multiraft::env::raise_open_files_limit();
+  measure_node(std::atoi(argv[1]), std::atoi(argv[2]), watchers, changes);
+  measure_limit(watchers, changes);
   return 0;
 }

@@ -9,6 +9,10 @@
 namespace multiraft::cluster {
 namespace {
 
+/// A cluster that misses this node calls it twice a second. A much later call is a stranger's, and
+/// must not end the node.
+constexpr int64_t kClaimsWithinNs = 60 * env::kSecond;
+
 /// Group 0 starts with a single replica, that of the founder.
 constexpr uint32_t kFounderSerial = 1;
 
@@ -117,6 +121,7 @@ void Controller::ClusterAgent::start() {
   } else {
     join();
   }
+  context_.after(kClaimsWithinNs, [this] { progress_.established = true; });
   resync();
   departure_.start();
   divider_.start();
@@ -348,7 +353,7 @@ void Controller::ClusterAgent::unknown_caller(const transport::UnknownCaller& ca
 /// cluster under its old address.
 void Controller::ClusterAgent::called_by_other_cluster(NodeId caller, const std::string& from) {
   if (options_.founding_wait_ns < 0 || !addresses_.others().empty()) return;
-  if (context_.view()->nodes().size() > 1) return;
+  if (progress_.established || context_.view()->nodes().size() > 1) return;
   if (files_.facts().former_cluster) return;  // It is known to be that, and not of this cluster.
   const state_dir::NodePhase phase = files_.facts().phase;
   const bool founded = context_.registry_replica != raft::kNoReplica;
@@ -360,8 +365,8 @@ void Controller::ClusterAgent::called_by_other_cluster(NodeId caller, const std:
                 to_string(context_.self) + " of an existing cluster, but this node has " +
                 (founded ? "created a new cluster" : "an empty state directory") +
                 ". If its disk was lost or emptied, start it with -join and -replace_lost_disk" +
-                (founded ? " on an empty state directory" : "") +
-                "; if you really want a new cluster, start it once with -bootstrap");
+                (founded ? " on another, empty state directory" : "") +
+                "; if it is meant to be a cluster of its own, start it with -bootstrap");
 }
 
 void Controller::ClusterAgent::other_cluster(const std::string& why) {

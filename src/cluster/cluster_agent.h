@@ -125,6 +125,7 @@ class Controller::ClusterAgent {
     bool registry_state_known = false;
     bool ready = false;
     bool other_cluster = false;
+    bool established = false;  ///< No other cluster has claimed it soon after the start.
   };
   Progress progress_;
   /// Changes that other threads have reported and the controller's executor has not handled yet.

@@ -129,6 +129,14 @@ TEST_F(TrustTest, FounderThatOthersTakeForAMemberOfTheirCluster_SaysSo) {
   EXPECT_THAT(cluster_.node(1).other_cluster->message(), HasSubstr("-replace_lost_disk"));
 }
 
+TEST_F(TrustTest, SingleNodeThatHasRunForAWhile_IsNotEndedByAStranger) {
+  start_ready(1);
+  cluster_.run_for(61 * env::kSecond);
+  cluster_.node(1).controller->on_unknown_caller({NodeId(2), "two:1", true});
+  cluster_.run_for(5 * env::kSecond);
+  EXPECT_FALSE(cluster_.node(1).other_cluster.has_value());
+}
+
 TEST_F(TrustTest, ClusterOfSeveralNodes_DoesNotMindWhoCalls) {
   cluster_of(2);
   cluster_.node(1).controller->on_unknown_caller({NodeId(2), "two:1", true});

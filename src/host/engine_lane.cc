@@ -63,6 +63,7 @@ size_t EngineLane::apply_piece(size_t bytes_max) {
   for (; taken < waiting_.size() && bytes_left > 0; ++taken) {
     Replica* group = waiting_[taken];
     group->scheduling.waiting_to_apply = false;
+    group->scheduling.applying_after = group->readable_index();
     group->scheduling.applying = true;
     applied_.push_back(group);
     group->apply(bytes_left);

@@ -123,6 +123,26 @@ TEST_F(StalledEngineTest, OtherEngine_DuringARefusal_IsNotHeldUp) {
   EXPECT_EQ(stats(0).engine_stalls, 0u);
 }
 
+// A client that watches from the index of its read would otherwise miss the refused write.
+TEST_F(StalledEngineTest, LocalRead_DuringARefusal_HasTheIndexOfWhatIsCommitted) {
+  const auto index_of_a_read = [this] {
+    std::optional<LogIndex> index;
+    node(0).host->read(kGroup, ReadMode::kLocal,
+                       [&](const ReadPermit& permit) { index = permit.applied_index; });
+    EXPECT_TRUE(until([&] { return index.has_value(); }));
+    return index;
+  };
+  ASSERT_EQ(put(0, kGroup, "before", "x").code(), StatusCode::kOk);
+  const std::optional<LogIndex> before = index_of_a_read();
+  shut(0);
+  const Answer stuck = start_put(0, kGroup, "stuck", "x");
+  ASSERT_TRUE(until([&] { return valve_[0].refused > 0; }));
+  EXPECT_EQ(index_of_a_read(), before);
+  open(0);
+  ASSERT_TRUE(until([&] { return stuck->has_value(); }));
+  EXPECT_GT(index_of_a_read(), before);
+}
+
 TEST_F(StalledEngineTest, Leader_WhoseEngineStalls_HandsOverAndFollowsWhenItHeals) {
   shut(0, StatusCode::kNoSpace);
   const Answer stuck = start_put(0, kGroup, "stuck", "x");

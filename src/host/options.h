@@ -1,6 +1,7 @@
 #pragma once
 // The settings with which a host starts.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -18,6 +19,15 @@
 
 namespace multiraft::host {
 
+/// Enough for the largest request.
+inline constexpr uint64_t kWorkerBufferBytesMin = 64 * limits::kMiB;
+
+/// One worker's part of a limit for the whole node. Fixed parts spare the workers a shared counter.
+inline uint64_t worker_share(uint64_t node_bytes, uint32_t workers) {
+  return std::clamp<uint64_t>(node_bytes / workers, kWorkerBufferBytesMin,
+                              limits::kPendingWriteBytesPerWorkerMax);
+}
+
 struct HostOptions {
   std::string state_dir;
   transport::Identity identity;
@@ -28,6 +38,9 @@ struct HostOptions {
   /// Limit for connections that other nodes open to this one.
   size_t connections_max = transport::TransportOptions().connections_max;
   uint32_t workers = 1;
+  /// Memory of the whole node for each of three uses: writes in progress, cached log entries, and
+  /// messages that wait to be sent. See worker_share().
+  uint64_t buffer_bytes = UINT64_MAX;
   int64_t heartbeat_ns = 100 * env::kMillisecond;   ///< One tick of the Raft core.
   int64_t election_ns = 1'000 * env::kMillisecond;  ///< A multiple of heartbeat_ns.
   int64_t request_timeout_ns = 5 * env::kSecond;    ///< Time limit for writes and reads.

@@ -89,7 +89,7 @@ void Replica::step(raft::Message message) {
   const Status stepped = core_->step(std::move(message));
   if (type == raft::MessageType::kHeartbeat && committed && from == core_->leader() &&
       term == core_->term()) {
-    contact_.heard(services_.now(), committed, state_machine_->applied_index());
+    contact_.heard(services_.now(), committed, readable_index());
   }
   // Other errors are messages that do not concern this replica, for example from a member that it
   // does not know yet or any more. Raft repeats what matters.

@@ -149,12 +149,18 @@ class Replica {
   /// once this replica is idle and not the leader, or if no member can take over.
   bool transfer_leadership_away();
 
+  /// The index of the state that readers see, which lacks what the engine has only buffered.
+  LogIndex readable_index() const {
+    return scheduling.applying ? scheduling.applying_after : state_machine_->applied_index();
+  }
+
   /// Its place in the lists of its worker and its lane, which maintain these fields.
   struct Scheduling {
     bool ticking = true;            ///< Is in a slice of ReplicaTable.
     bool active = false;            ///< To be visited in the next turn.
     bool waiting_to_apply = false;  ///< Has entries to apply.
     bool applying = false;          ///< Has effects that the engine has not committed.
+    LogIndex applying_after;        ///< The applied index before those effects.
   };
   Scheduling scheduling;
   EngineLane* lane = nullptr;  ///< The lane of its engine; null in some tests.

@@ -15,6 +15,15 @@ std::string log_directory(const HostOptions& options, uint32_t worker) {
   return options.state_dir + "/log/" + std::to_string(worker);
 }
 
+AdmissionLimits admission_limits(const HostOptions& options) {
+  const uint64_t bytes = worker_share(options.buffer_bytes, options.workers);
+  AdmissionLimits limits;
+  limits.write_bytes = limits.uncommitted_bytes = limits.inflight_bytes = bytes;
+  limits.write_bytes_of_group = std::min(limits.write_bytes_of_group, bytes / 2);
+  limits.uncommitted_bytes_of_group = std::min(limits.uncommitted_bytes_of_group, bytes / 2);
+  return limits;
+}
+
 }  // namespace
 
 Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
@@ -22,6 +31,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
       executor_(executor),
       node_(node),
       random_(node.env().random_u64()),
+      admission_(admission_limits(node.options())),
       lanes_(index, node.options(), node.env().clock(), node.listener()),
       disk_(node.options().identity.node, log_directory(node.options(), index),
             node.options().election_ns, node.listener()),
@@ -58,6 +68,7 @@ Status Worker::open() {
   log_options.segment_bytes = options().log_segment_bytes;
   log_options.segments_kept = options().log_segments_kept;
   log_options.spares_max = options().log_spares_max;
+  log_options.cache_bytes = worker_share(options().buffer_bytes, options().workers);
   log_options.thread_name = "log-" + std::to_string(index_);
   auto opened =
       log::Log::open(log_options, node_.env(), executor_, [this](Status status) { fatal(status); });
@@ -198,8 +209,8 @@ void Worker::run_answers() {
     read.permit.state_machine = replica ? &replica->state_machine() : nullptr;
     if (!replica) {
       read.permit.status = Status(StatusCode::kNotFound, "the replica was removed from this node");
-    } else if (!replica->scheduling.applying) {
-      read.permit.applied_index = replica->state_machine().applied_index();
+    } else {
+      read.permit.applied_index = replica->readable_index();
     }
   });
   // Callbacks may have added answers, for example by a local read.

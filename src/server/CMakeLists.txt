@@ -1,7 +1,7 @@
 mr_module(server
   PUBLIC logging.h options.h server.h
-  SOURCES address_wait.cc descriptor_plan.cc disk_budget.cc logging.cc metrics.cc node_options.cc node_reporter.cc
-          options.cc process_watch.cc range_upkeep.cc restore_job.cc server.cc
+  SOURCES address_wait.cc descriptor_plan.cc disk_budget.cc logging.cc memory_plan.cc metrics.cc
+          node_options.cc node_reporter.cc options.cc process_watch.cc range_upkeep.cc restore_job.cc server.cc
   DEPS mr_node mr_rest mr_service mr_upkeep mr_cluster mr_kv mr_host mr_env_posix mr_base
   PRIVATE_DEPS mr_backup mr_client mr_registry mr_state_dir absl::flags absl::flags_reflection spdlog::spdlog
                prometheus-cpp::core)
@@ -9,5 +9,5 @@ target_compile_definitions(mr_server PRIVATE MULTIRAFT_VERSION="${PROJECT_VERSIO
 
 mr_binary(multiraft SOURCES main.cc DEPS mr_server PkgConfig::JEMALLOC)
 mr_test(server_test
-  SOURCES address_wait_test.cc descriptor_plan_test.cc options_test.cc process_watch_test.cc
+  SOURCES address_wait_test.cc descriptor_plan_test.cc memory_plan_test.cc options_test.cc process_watch_test.cc
   DEPS mr_server mr_env_posix mr_env_sim)

@@ -148,6 +148,7 @@ int serve(const CommandLine& line, env::Environment& env, env::StopSignal& stop_
 
 int run(int argc, char** argv) {
   env::StopSignal stop_signal;  // First: later threads inherit the mask.
+  env::exit_when_resources_run_out(as_int(ExitStatus::kTryAgain));
   ServerEventLog event_log;
   const auto env = env::make_posix_environment(&event_log);
   auto line = parse_command_line(argc, argv, env->file_system());

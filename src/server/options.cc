@@ -78,6 +78,9 @@ ABSL_FLAG(std::string, log_writer, "auto", "how the log is written: auto, pwrite
 ABSL_FLAG(uint32_t, snapshot_mb_per_s, 64,
           "MiB per second for all snapshots that this node sends; 0: no limit");
 ABSL_FLAG(
+    uint32_t, memory_mb, 0,
+    "MiB of memory by which caches and queues are sized; 0: that of the machine or container");
+ABSL_FLAG(
     uint32_t, cache_mb, 0,
     "MiB of values that the engine caches in memory; 0: an eighth of the memory, at least 64");
 ABSL_FLAG(uint64_t, log_keep_entries, 1000,
@@ -136,6 +139,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "version",
                                    "help",
                                    "snapshot_mb_per_s",
+                                   "memory_mb",
                                    "cache_mb",
                                    "log_keep_entries",
                                    "log_keep_mb",
@@ -435,6 +439,9 @@ Status check(ServerOptions& o) {
   o.hibernate = absl::GetFlag(FLAGS_hibernate);
   o.snapshot_bytes_per_second = absl::GetFlag(FLAGS_snapshot_mb_per_s) * limits::kMiB;
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);
+  const uint32_t memory_mb = absl::GetFlag(FLAGS_memory_mb);
+  if (memory_mb != 0 && memory_mb < 512) return usage("-memory_mb must be 0 or at least 512");
+  o.memory_bytes = memory_mb * limits::kMiB;
   const uint32_t cache_mb = absl::GetFlag(FLAGS_cache_mb);
   if (cache_mb != 0 && (cache_mb < 8 || cache_mb > 16 * 1024 * 1024)) {
     return usage("-cache_mb must be 0 or from 8 to 16777216");

@@ -82,6 +82,7 @@ TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
                                           {"-id=-1"},
                                           {"-snapshot_mb_per_s=many"},
                                           {"-cache_mb=7"},
+                                          {"-memory_mb=511"},
                                           {"-engine_files=15"},
                                           {"-log_writer=pen"},
                                           {"-join=x:y:"},

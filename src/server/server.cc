@@ -18,6 +18,7 @@
 #include "server/descriptor_plan.h"
 #include "server/disk_budget.h"
 #include "server/logging.h"
+#include "server/memory_plan.h"
 #include "server/metrics.h"
 #include "server/node_options.h"
 #include "server/node_reporter.h"
@@ -35,7 +36,6 @@ namespace multiraft::server {
 namespace {
 
 constexpr int64_t kDrainTimeoutNs = 5 * env::kSecond;
-constexpr uint64_t kCacheBytesMin = 64 * limits::kMiB;
 /// The same as for other requests.
 constexpr int64_t kColdReadTimeoutNs = 5 * env::kSecond;
 
@@ -77,9 +77,12 @@ class ServerImpl final : public Server {
   ShutdownRequest& shutdown_request_;
   const std::function<bool(int64_t)> pause_;
   const uint64_t descriptors_max_ = env::raise_open_files_limit();
+  const MemoryPlan memory_ =
+      plan_for_memory(options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes());
   DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX);
   upkeep::StateComparer comparer_;
-  service::WatchFeed watch_feed_;
+  service::WatchFeed watch_feed_{
+      service::HistoryLimits{.bytes_per_node = memory_.watch_history_bytes}};
   RangeUpkeep range_upkeep_{watch_feed_};
   std::unique_ptr<kv::KvEngine> kv_;  ///< After the objects it reports to.
   NodeReporter reporter_;
@@ -123,8 +126,9 @@ Status ServerImpl::start() {
 uint32_t engine_jobs_for(uint32_t processors) { return std::clamp(processors / 2 + 1, 2U, 8U); }
 
 uint32_t ServerImpl::worker_count() const {
-  return options_.workers != 0 ? options_.workers
-                               : std::min(env::processor_count(), disk_budget_.workers_max);
+  return options_.workers != 0
+             ? options_.workers
+             : std::min({env::processor_count(), disk_budget_.workers_max, memory_.workers_max});
 }
 
 /// Each engine only finds what it has stored itself. After a change the state would be lost if the
@@ -194,9 +198,8 @@ Status ServerImpl::open_state() {
   kv::RocksOptions rocks;
   rocks.directory = options_.state_dir + "/kv";
   rocks.listeners = listeners;
-  rocks.block_cache_bytes = options_.cache_bytes != 0
-                                ? options_.cache_bytes
-                                : std::max<uint64_t>(kCacheBytesMin, env::memory_bytes() / 8);
+  rocks.block_cache_bytes =
+      options_.cache_bytes != 0 ? options_.cache_bytes : memory_.block_cache_bytes;
   rocks.write_buffer_bytes = disk_budget_.write_buffer_bytes;
   rocks.table_bytes_target = disk_budget_.table_bytes;
   rocks.open_files_max = descriptors(worker_count()).engine_files_max;
@@ -252,6 +255,7 @@ Status ServerImpl::start_node() {
   };
   options.host = host_options(options_, disk_budget_, *kv_);
   options.host.workers = worker_count();
+  options.host.buffer_bytes = memory_.buffer_bytes;
   // This node opens as many connections to others.
   options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
@@ -294,6 +298,8 @@ Status ServerImpl::start_rest() {
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = plan.http_connections_max;
   options.limits.probe_connections_max = plan.http_probes_max;
+  options.limits.held_bytes_per_worker_max =
+      host::worker_share(memory_.buffer_bytes, node_.host().workers());
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
   auto rest = rest::RestServer::start(options, env_, std::move(executors), std::move(services));

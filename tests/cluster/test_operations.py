@@ -1,8 +1,11 @@
 """The procedures of docs/operations.md, carried out as they are written there."""
 
+import re
 import shutil
 
 from harness import PORTS, Node, curl, eventually
+from load import Load
+from test_verbs import by_command_line, do
 
 
 def groups_on_all(cluster, count):
@@ -234,3 +237,31 @@ def test_ReplacedNode_IsNotReadyBeforeItHasMostOfItsGroups_AndSendsReadersElsewh
     cluster[3].wait_ready()
     for group in range(1, 13):
         cluster.wait_voters(group, [1, 2, 3])
+
+
+def test_BadReplica_IsReplacedByACopyFromTheOthers(new_cluster):
+    cluster = new_cluster().start(3)
+    groups_on_all(cluster, 7)
+    do(cluster, by_command_line, [("member remove 3",), ("member add 3",)])
+    cluster.wait_voters(7, [1, 2, 3])
+
+    def made():
+        return set(re.findall(r"group 7: (\w+) starts at term", cluster[3].log_path.read_text()))
+
+    eventually(lambda: len(made()) == 2, "node 3 has a second replica")
+    path = "/v1/groups/7/kv/k?consistency=local"
+    eventually(lambda: cluster[3].request("GET", path).body == b"of 7", "it has the data")
+
+
+def test_Upgrade_OneNodeAfterTheOther_UnderLoad(new_cluster, tmp_path):
+    """With one program: RollingUpgrade in src/cluster/controller_test.cc mixes versions."""
+    cluster = new_cluster().start(3)
+    with Load(list(cluster)) as load:
+        for node in cluster:
+            load.wait_progress()
+            node.stop()
+            node.start().wait_ready()
+        load.wait_progress()
+    load.check(cluster[1], tmp_path)
+    version = cluster[1].ask("GET", "/v1/cluster").json()["cluster_version"]
+    cluster[3].wait_logged(f"the cluster works with version {version}")

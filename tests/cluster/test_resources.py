@@ -1,5 +1,6 @@
 """What others may use up of a process: file descriptors, and patience with its log."""
 
+import concurrent.futures
 import http.client
 import os
 import resource
@@ -125,3 +126,29 @@ def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     assert 429 in answers
     assert answers <= {429, 503, 504}
     assert cluster[1].request("GET", "/livez").status == 200
+
+
+def test_SmallMemory_RefusesWaitingWritesEarlier(new_cluster):
+    """48 MiB of writes would all be allowed to wait on a large machine."""
+    cluster = new_cluster(flags=["-memory_mb", "512"]).start(2)
+    cluster[2].kill()
+    body = bytes(8 << 20)
+
+    def put(number):
+        return cluster[1].request("PUT", f"/v1/groups/1/kv/k{number}", body, timeout=30).status
+
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        eventually(lambda: 429 in list(pool.map(put, range(6))), "a write is refused")
+
+
+def test_NoThreadCanBeStarted_IsSaid_WithTheStatusForTryingAgain(tmp_path):
+    def leave_no_room_for_stacks():
+        resource.setrlimit(resource.RLIMIT_STACK, (2 << 30, 2 << 30))
+        resource.setrlimit(resource.RLIMIT_AS, (1 << 30, 1 << 30))
+
+    _, process = start(tmp_path, preexec_fn=leave_no_room_for_stacks)
+    try:
+        assert process.wait(60) == 1
+    finally:
+        end(process)
+    assert "cannot start a thread" in (tmp_path / "log").read_text()

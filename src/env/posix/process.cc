@@ -1,6 +1,7 @@
 #include "env/posix/process.h"
 
 #include <dirent.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -9,6 +10,9 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include <exception>
+#include <new>
+#include <system_error>
 
 #include <algorithm>
 #include <cstddef>
@@ -67,6 +71,22 @@ uint64_t resident_bytes() {
   return fields == 2 ? uint64_t{resident} * static_cast<uint64_t>(sysconf(_SC_PAGESIZE)) : 0;
 }
 
+/// A line about the uncaught exception; empty if it has another cause. Allocates nothing.
+std::string_view missing_resource() {
+  try {
+    if (std::current_exception()) throw;
+  } catch (const std::bad_alloc&) {
+    return "multiraft: out of memory: give the process more, or lower -memory_mb\n";
+  } catch (const std::system_error& error) {
+    if (error.code() != std::errc::resource_unavailable_try_again) return {};
+    return "multiraft: cannot start a thread: raise the limits for tasks (ulimit -u, TasksMax) and "
+           "memory\n";
+  } catch (...) {
+    return {};
+  }
+  return {};
+}
+
 }  // namespace
 
 StopSignal::StopSignal() {
@@ -106,6 +126,19 @@ void notify_service_manager(std::string_view state) {
   (void)!sendto(fd, state.data(), state.size(), MSG_NOSIGNAL,
                 reinterpret_cast<const sockaddr*>(&address), size);
   close(fd);
+}
+
+void exit_when_resources_run_out(int status) {
+  static const int exit_status = status;
+  static const std::terminate_handler former = std::get_terminate();
+  std::set_terminate([] {
+    const std::string_view text = missing_resource();
+    if (text.empty()) return former();
+    // Standard error may be a full pipe that nobody reads.
+    pollfd output{STDERR_FILENO, POLLOUT, 0};
+    if (::poll(&output, 1, 0) > 0) (void)!::write(STDERR_FILENO, text.data(), text.size());
+    std::_Exit(exit_status);
+  });
 }
 
 ProcessUsage process_usage() {

@@ -25,6 +25,10 @@ class StopSignal {
 /// Notifies the service manager that started this process, if any (sd_notify(3), NOTIFY_SOCKET).
 void notify_service_manager(std::string_view state);
 
+/// From now on, if the system refuses memory or a thread, the process says so on standard error and
+/// ends with this status instead of aborting.
+void exit_when_resources_run_out(int status);
+
 struct ProcessUsage {
   int64_t cpu_user_ns = 0;
   int64_t cpu_system_ns = 0;

@@ -349,7 +349,7 @@ bool Operators::equal_everywhere(std::string& missing) {
           [this, at = std::pair(node, group->id)](const host::ReadPermit& permit) {
             if (!permit.status) return;
             const auto hash = permit.state_machine->hash();
-            if (hash) hashes_[at] = {permit.applied_index, *hash};
+            if (hash) hashes_[at] = {permit.state_machine->applied_index(), *hash};
           });
     }
     return false;

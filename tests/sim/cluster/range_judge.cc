@@ -23,7 +23,7 @@ void RangeJudge::look_at_replicas(uint64_t id, const registry::RegistryView& vie
           if (!permit.status) return;
           const auto& machine = static_cast<const kv::KvStateMachine&>(*permit.state_machine);
           const std::string wrong = machines_.agreement().key_space().owned(
-              group, permit.applied_index, machine.reader()->descriptor());
+              group, machine.applied_index(), machine.reader()->descriptor());
           if (!wrong.empty()) machines_.violate(wrong + " (node " + std::to_string(id) + ")");
         });
   });

@@ -1,0 +1,22 @@
+#include "server/memory_plan.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "host/options.h"
+#include "service/watch/watch_feed.h"
+
+namespace multiraft::server {
+
+MemoryPlan plan_for_memory(uint64_t total_bytes) {
+  MemoryPlan plan;
+  plan.block_cache_bytes = std::max<uint64_t>(64 * limits::kMiB, total_bytes / 8);
+  plan.watch_history_bytes = std::clamp<uint64_t>(total_bytes / 16, 32 * limits::kMiB,
+                                                  service::HistoryLimits().bytes_per_node);
+  plan.buffer_bytes = total_bytes / 8;
+  plan.workers_max = static_cast<uint32_t>(
+      std::clamp<uint64_t>(plan.buffer_bytes / host::kWorkerBufferBytesMin, 1, 64));
+  return plan;
+}
+
+}  // namespace multiraft::server

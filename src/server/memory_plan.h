@@ -1,0 +1,20 @@
+#pragma once
+// Divides the memory of a node among its caches and queues.
+
+#include <cstdint>
+
+namespace multiraft::server {
+
+/// Limits for the whole node. From 512 MiB on they add up to at most 11/16 of the memory; the rest
+/// is for memtables, replicas and connections.
+struct MemoryPlan {
+  uint64_t block_cache_bytes = 0;
+  uint64_t watch_history_bytes = 0;
+  /// For each of four uses: HTTP bodies, and the three of HostOptions::buffer_bytes.
+  uint64_t buffer_bytes = 0;
+  uint32_t workers_max = 0;  ///< For a new state directory.
+};
+
+MemoryPlan plan_for_memory(uint64_t total_bytes);
+
+}  // namespace multiraft::server
