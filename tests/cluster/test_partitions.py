@@ -151,10 +151,21 @@ class Nemesis:
     def change_members(self, node):
         """A node leaves the group that the clients use, and comes back."""
         through = self.random.choice(others(self.cluster, node))
-        removed = through.request("DELETE", f"/2/mgmt/nodes/{node.id}", timeout=30)
+        removed = self.change(through, "DELETE", f"/2/mgmt/nodes/{node.id}")
         assert removed.status in (200, 404, 503, 504), removed
-        added = through.request("POST", "/v1/groups/2/members", {"id": node.id}, timeout=30)
+        added = self.change(through, "POST", "/v1/groups/2/members", {"id": node.id})
         assert added.status in (200, 409, 503, 504), added
+
+    @staticmethod
+    def change(node, method, path, body=None):
+        """Right after a partition, a node refuses changes until its connections have recovered."""
+
+        def attempt():
+            answer = node.request(method, path, body, timeout=40)
+            refused = answer.status == 409 and answer.json()["code"] == "would_lose_quorum"
+            return not refused and answer
+
+        return eventually(attempt, f"node {node.id} reaches a majority")
 
 
 def test_RandomFaults_UnderLoad_LoseNothing(separate_cluster):
