@@ -127,7 +127,9 @@ def test_LostNodes_AreReplacedInTheNewRegistry(new_cluster):
         node.join = chosen.raft_address
         node.start(["-replace_lost_disk"])
     for node in roles.lost:
-        node.wait_ready()
+        eventually(lambda node=node: has_groups(node, 3), f"node {node.id} has the new registry")
+    # The other one cannot become ready: its only explicit group has lost its majority.
+    roles.lost[1].wait_ready()
     roles.cluster.wait_voters(2, roles.members)
     roles.cluster.wait_voters(3, roles.members)
     eventually(lambda: len(voters_of(chosen)) == 3, "group 0 has three voters again")
