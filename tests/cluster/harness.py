@@ -343,6 +343,15 @@ class Cluster:
 
         eventually(agreed, f"group {group} has voters {wanted}")
 
+    def wait_serving(self, group, ids):
+        """Until these members serve a new group. Its creation only waits for a majority."""
+        path = f"/v1/groups/{group}/kv?limit=1"
+        for node_id in ids:
+            eventually(
+                lambda node=self[node_id]: node.request("GET", path).status == 200,
+                f"node {node_id} serves group {group}",
+            )
+
     def leader(self, group=1):
         """The node that leads, once a live one says so and is it itself."""
 

@@ -33,6 +33,8 @@ def start_spread(cluster, count, groups):
     wanted = [{"id": group, "members": [1, 2, 3]} for group in groups]
     made = change(cluster[count], "POST", "/v1/groups", wanted).json()
     assert made == [{"id": group, "status": 201} for group in groups]
+    for group in groups:
+        cluster.wait_serving(group, [1, 2, 3])
     return cluster
 
 

@@ -166,6 +166,7 @@ def test_Group_IsCreatedAndListed(new_cluster):
 
 def test_WithoutAGroup_KeysAreOfTheShardedKeyspace(new_cluster):
     node = new_cluster().add(1).start().wait_ready()
+    eventually(lambda: node.request("GET", "/v1/kv").status == 200, "the first range")
 
     def ctl(*arguments):
         command = [BIN / "multiraftctl", "--endpoints", node.url, *arguments]

@@ -33,9 +33,11 @@ class Roles:
         self.survivors = [n for n in self.cluster if n not in self.lost]
         self.members = sorted(n.id for n in [self.lost[1], *self.survivors])
         assert create_group(first, 2, self.members).status == 200
+        self.cluster.wait_serving(2, self.members)
         self.survivors[0].write(2, "key", "value")
         self.survivors[0].write(1, "key", "in group 1")
         assert create_group(first, 3, self.members).status == 200
+        self.cluster.wait_serving(3, self.members)
 
     def lose_registry(self):
         for node in self.lost:

@@ -9,6 +9,7 @@ def make_group(node, group, ids):
 
 def test_Group_MadeOnListedNodes_ServesAndIsIdempotent(cluster):
     assert make_group(cluster[2], 20, [1, 2, 3]).status == 200
+    cluster.wait_serving(20, [1, 2, 3])
     for node in cluster:
         assert node.put(20, f"from-{node.id}", "v").status == 204
     assert make_group(cluster[1], 20, [1, 2, 3]).status == 200
@@ -20,6 +21,7 @@ def test_Group_MadeOnListedNodes_ServesAndIsIdempotent(cluster):
 
 def test_Groups_KeepTheirKeysApart(cluster):
     assert make_group(cluster[1], 21, [1, 2, 3]).status == 200
+    cluster.wait_serving(21, [1, 2, 3])
     assert cluster[1].put(1, "same", "in 1").status == 204
     assert cluster[1].put(21, "same", "in 21").status == 204
     assert cluster[2].get(1, "same").text() == "in 1\n"
