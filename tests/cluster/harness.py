@@ -236,6 +236,13 @@ class Node:
         assert answer.status == 200, answer
         return answer.json()
 
+    def wait_nodes(self, ids):
+        """Until it lists exactly these nodes. The list follows the registry and gossip."""
+        eventually(
+            lambda: [n["id"] for n in self.request("GET", "/v1/nodes").json()["nodes"]] == ids,
+            f"node {self.id} lists the nodes {ids}",
+        )
+
     def leader_of(self, group):
         """The id of the leader that this node knows of, or None."""
         answer = self.request("GET", f"/{group}/mgmt/nodes")

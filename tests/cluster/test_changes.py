@@ -18,6 +18,7 @@ def change(node, method, path, body=None, status=200, timeout=70):
 
 
 def voters(node, group):
+    node.read(group, "any")  # A member lists what it has applied; a read makes it catch up.
     members = node.ask("GET", f"/v1/groups/{group}/members").json()["members"]
     return [m["id"] for m in members if m["type"] == "voter"]
 
@@ -45,6 +46,7 @@ def test_Groups_MadeDeletedAndMadeAgain_StartEmpty(new_cluster):
     change(cluster[2], "POST", "/v1/groups", {"id": 7, "members": [3, 2, 1]}, 200)
     change(cluster[2], "POST", "/v1/groups", {"id": 7, "members": [1]}, 409)
     cluster[1].write(7, "old", "value")
+    assert cluster[1].read(7, "old").status == 200  # Now the write is in its own log.
     before = cluster[1].request("GET", "/v1/groups/7").json()
 
     change(cluster[3], "DELETE", "/v1/groups/7", status=204)

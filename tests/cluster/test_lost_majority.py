@@ -37,6 +37,10 @@ def test_TwoOfThreeNodesAreLost_GroupsAndRangesGoOn_AndTheLostDoNoHarm(new_clust
     eventually(lambda: [len(r["members"]) for r in ranges()] == [3, 3], "two ranges")
     assert one.request("PUT", "/v1/kv/z", b"in another").status == 204
     etag = one.request("PUT", "/v1/groups/1/kv/k", b"old").headers["ETag"]
+    # A write needs only a majority, which may be the two nodes that are about to be lost.
+    for path in ("/v1/kv/a", "/v1/kv/z", "/v1/groups/1/kv/k"):
+        local = f"{path}?consistency=local"
+        eventually(lambda local=local: one.request("GET", local).status == 200, "node 1 has it")
     refused = ctl(one, "unsafe", "recover", "--lost", "2,3", "--yes", status=1)
     assert "nothing is lost there" in refused
 

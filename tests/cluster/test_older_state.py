@@ -139,6 +139,11 @@ def test_Copy_OfANodeWithoutWhichNothingIsLeft_IsKept(new_cluster):
     write(cluster, [1, 2, 3], "before", values)
     copies = {n: copy_of(cluster[n]) for n in (1, 2)}
     write(cluster, [1, 2, 3], "after", values)
+    # Followers learn of each other's logs only up to a second later, unless one of them leads.
+    leader = cluster.leader()
+    if leader.id != 3:
+        leader.kill()
+        write(cluster, [node.id for node in cluster if node is not leader], "later", values)
     for node in (1, 2):
         cluster[node].kill()
         restore(cluster[node], copies[node])

@@ -62,7 +62,7 @@ def test_NodeThatWillNotComeBack_IsRemovedWhileItIsDead(new_cluster):
     for group in (1, 2):
         answer = cluster[1].request("DELETE", f"/{group}/mgmt/nodes/3", timeout=30)
         assert answer.status == 200, answer
-    assert [n["id"] for n in cluster[1].request("GET", "/v1/nodes").json()["nodes"]] == [1, 2]
+    cluster[1].wait_nodes([1, 2])
     answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 3, "IDs": [1, 2]})
     assert answer.status == 200, answer
 

@@ -107,8 +107,7 @@ def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send
         cluster.wait_voters(GROUP, [1, 2, 5])
         load.wait_progress()
     load.check(cluster[2], tmp_path)
-    nodes = cluster[5].request("GET", "/v1/nodes").json()["nodes"]
-    assert [node["id"] for node in nodes] == [1, 2, 4, 5]
+    cluster[5].wait_nodes([1, 2, 4, 5])
 
     def all_ended():
         listed = cluster[1].request("GET", "/v1/operations").json()["operations"]
