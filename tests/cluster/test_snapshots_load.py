@@ -114,8 +114,8 @@ def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
     values = put_large(leader, "first", 40)
     with Load([leader, other], clients=4) as load:
         for round_number in range(3):
-            last_index = int(group_status(lagging)["last_index"])
             lagging.kill()
+            last_index = int(group_status(leader)["last_index"])  # The follower has no more.
             values |= leave_behind(leader, last_index, f"round-{round_number}")
             lagging.start()
             if round_number == 1:
