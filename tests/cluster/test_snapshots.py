@@ -43,20 +43,21 @@ class CuttingProxy:
             return
         threading.Thread(target=self.copy, args=(server, client, None), daemon=True).start()
         first = client.recv(65536)
-        limit = None
-        if len(first) > 20 and first[20] == self.SNAPSHOT:
-            with self.lock:
-                if self.cuts_left > 0:
-                    self.cuts_left -= 1
-                    limit = self.cut_after
-        self.copy(client, server, limit, first)
+        is_snapshot = len(first) > 20 and first[20] == self.SNAPSHOT
+        self.copy(client, server, self.cut_after if is_snapshot else None, first)
 
-    @staticmethod
-    def copy(source, target, limit, piece=b""):
+    def take_cut(self):
+        with self.lock:
+            if self.cuts_left == 0:
+                return False
+            self.cuts_left -= 1
+            return True
+
+    def copy(self, source, target, limit, piece=b""):
         passed = 0
         try:
             piece = piece or source.recv(65536)
-            while piece and (limit is None or passed < limit):
+            while piece and (limit is None or passed < limit or not self.take_cut()):
                 target.sendall(piece)
                 passed += len(piece)
                 piece = source.recv(65536)
