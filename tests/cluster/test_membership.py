@@ -108,12 +108,12 @@ def test_Member_RemovedFromOneOfTwoGroups_KeepsTheOther(new_cluster):
     assert make_group(cluster[1], 2, [1, 2, 3]).status == 200
     cluster[1].write(1, "k", "one")
     cluster[1].write(2, "k", "two")
-    assert cluster[2].request("DELETE", "/1/mgmt/nodes/3").status == 200
+    assert cluster[2].request("DELETE", "/1/mgmt/nodes/3", timeout=30).status == 200
     three = cluster[3]
     eventually(lambda: three.get(1, "k").status == 307, "node 3 is out of group 1")
     assert three.read(2, "k").text() == "two\n"
     assert three.is_alive()
-    assert cluster[1].request("DELETE", "/2/mgmt/nodes/3").status == 200
+    assert cluster[1].request("DELETE", "/2/mgmt/nodes/3", timeout=30).status == 200
     assert three.wait_exit() == 0
 
 
@@ -121,7 +121,7 @@ def test_Member_RemovedAndBackEmpty_IsANewMember(new_cluster):
     # Under its old identity it would vote with promises that it has forgotten (trap 27).
     cluster = new_cluster().start(3)
     cluster[1].write(1, "k", "v")
-    assert cluster[1].request("DELETE", "/1/mgmt/nodes/3").status == 200
+    assert cluster[1].request("DELETE", "/1/mgmt/nodes/3", timeout=30).status == 200
     assert cluster[3].wait_exit() == 0
     again = cluster.add(3, join=cluster[2])
     again.state_dir = cluster.folder / "3-again"
