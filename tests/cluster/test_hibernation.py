@@ -2,6 +2,7 @@
 
 import signal
 
+from events import Events
 from harness import eventually
 
 GROUPS = range(10, 40)
@@ -44,3 +45,39 @@ def test_NodeFreezes_IdleGroupsElectByThemselves_AndHibernateAgain(new_cluster):
         path = f"/v1/groups/{group}/kv/k?consistency=local"
         eventually(lambda path=path: frozen.request("GET", path).body == b"new", "it catches up")
     wait_hibernating(cluster)
+
+
+def wait_all_hibernating(cluster):
+    def all_but_group_zero(node):
+        return gauge(node, "multiraft_groups_hibernating") == gauge(node, "multiraft_groups") - 1
+
+    eventually(lambda: all(map(all_but_group_zero, cluster)), "all groups hibernate")
+
+
+def test_KeyOfAnIdleGroup_Expires_AndItsWatcherIsTold(new_cluster):
+    cluster = new_cluster().start(3)
+    node = cluster.followers()[0]
+    # Long enough for the group to hibernate first. Neither watches nor local reads wake it.
+    path = "/v1/groups/1/kv/k"
+    written = node.ask("PUT", f"{path}?ttl=3", b"v", {"Idempotency-Key": "a"})
+    assert written.status == 204, written
+    index = written.headers["ETag"].strip('"')
+    with Events(node, f"?key=k&from_index={index}") as events:
+        local = f"{path}?consistency=local&min_index={index}"
+        eventually(lambda: node.request("GET", local).status == 404, "the key is gone")
+        assert events.take()[0].kind == "delete"
+    wait_all_hibernating(cluster)
+
+
+def test_LeaderThatWasReplacedWhileItHibernated_ServesNothingStale(new_cluster):
+    cluster = new_cluster(flags=["-leases"]).start(3)
+    for consistency in ("lease", "local&max_staleness=0s"):
+        wait_all_hibernating(cluster)
+        frozen = cluster.leader()
+        other = next(node for node in cluster if node is not frozen)
+        frozen.signal(signal.SIGSTOP)
+        eventually(lambda: other.leader_of(1) not in (None, frozen.id), "another node leads")
+        other.write(1, "k", consistency)
+        frozen.signal(signal.SIGCONT)
+        answer = frozen.ask("GET", f"/v1/groups/1/kv/k?consistency={consistency}")
+        assert answer.text() == consistency, answer

@@ -149,6 +149,29 @@ def test_Transaction_TakesOneBranch(node):
     assert node.request("POST", TXN, {"then": [{"put": {"key": "a"}}]}).status == 400
 
 
+def test_Transaction_HasLimits(node):
+    def status(**body):
+        return node.request("POST", TXN, body, timeout=40).status
+
+    def puts(*sizes):
+        return [{"put": {"key": f"k{i}", "value": "x" * size}} for i, size in enumerate(sizes)]
+
+    absent = [{"key": "none", "exists": False}]
+    assert status(compare=absent * 1024, then=puts(1)) == 413
+    assert status(then=puts(3 << 20, 3 << 20, 2 << 20)) == 413
+    assert get_json(node, f"{KEYS}?count_only=true") == {"count": 0}
+    assert status(compare=absent * 1023, then=puts(1)) == 200
+    assert status(then=puts(5 << 20, 1)) == 200
+
+
+def test_TimeToLiveAndIdempotencyKey_HaveLimits(node):
+    for ttl, status in ((0, 400), (31_536_001, 400), (31_536_000, 204)):
+        assert node.request("PUT", f"{path_of('k')}?ttl={ttl}", b"v").status == status
+    longest = f"limit-{time.monotonic_ns()}".ljust(128, "x")
+    for token, status in (("", 400), ("a b", 400), (longest + "x", 400), (longest, 204)):
+        assert put(node, "k", "v", Idempotency_Key=token).status == status
+
+
 def test_IdempotencyKey_BringsTheFirstAnswer_OnEveryMember(cluster, node):
     token = f"once-{node.id}-{time.monotonic_ns()}"
     first = put(node, "k", "1", Idempotency_Key=token)
@@ -251,3 +274,51 @@ def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(new_cluster):
     cluster.leader()
     check()
     eventually(lambda: node.request("GET", path_of("short")).status == 404, "the key is gone")
+
+
+@pytest.mark.parametrize("engine", ["rocksdb", "memory"])
+def test_EveryWrite_IsServedAndRemembered_AfterFailures(new_cluster, engine):
+    cluster = new_cluster(flags=[f"-engine={engine}"]).start(3)
+    answered = []
+
+    def essence(answer):
+        fields = [answer.headers.get(name) for name in ("ETag", "Multiraft-Deleted")]
+        return answer.status, fields, answer.body if answer.status == 200 else None
+
+    def write(status, method, path, body=None, headers=()):
+        headers = {**dict(headers), "Idempotency-Key": str(len(answered))}
+        answer = cluster.followers()[0].ask(method, path, body, headers)
+        assert answer.status == status, answer
+        answered.append(((method, path, body, headers), essence(answer)))
+        return answer
+
+    def write_and_repeat_all():
+        first = write(204, "PUT", path_of("a"), b"1", {"If-None-Match": "*"}).headers["ETag"]
+        second = write(204, "PUT", path_of("a"), b"2", {"If-Match": first}).headers["ETag"]
+        write(412, "DELETE", path_of("a"), None, {"If-Match": first})
+        write(204, "DELETE", path_of("a"), None, {"If-Match": second})
+        write(204, "PUT", f"{path_of('r1')}?ttl=3600", b"v")
+        write(204, "DELETE", f"{KEYS}?start=r&end=s")
+        operations = [{"put": {"key": "r2", "value": "v", "ttl": 3600}}, {"get": {"key": "r2"}}]
+        index = write(200, "POST", TXN, {"then": operations}).json()["index"]
+        for member in cluster:
+            if not member.is_alive():
+                continue
+            for request, expected in answered:
+                again = member.ask(*request)
+                assert essence(again) == expected, request
+                assert again.headers["Idempotency-Replayed"] == "true", request
+            (item,) = member.ask("GET", KEYS).json()["items"]
+            assert (item["key"], item["etag"], "expires_at" in item) == ("r2", index, True)
+
+    write_and_repeat_all()
+    cluster.leader().kill()
+    write_and_repeat_all()
+    for member in cluster:
+        if member.is_alive():  # These two restart from their states, the third from its log.
+            assert member.ask("POST", "/v1/groups/1/snapshot").status == 200
+    cluster.kill_all()
+    for member in cluster:
+        member.start()
+    cluster.wait_ready()
+    write_and_repeat_all()
