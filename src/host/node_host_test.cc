@@ -24,6 +24,42 @@ class NodeHostTest : public NodeHostFixture, public ::testing::WithParamInterfac
     EXPECT_TRUE(engine.is_ok()) << engine.status().to_string();
     return engine ? std::move(*engine) : nullptr;
   }
+
+  /// Repeats an idempotent request while it fails with an error that an election causes. This
+  /// includes kConflict: a new leader refuses changes until it has applied its log.
+  template <class Request>
+  Status despite_elections(Request request) {
+    const env::MonotonicTime deadline = env_->clock().now() + 20 * env::kSecond;
+    for (;;) {
+      Status answer = request();
+      const StatusCode code = answer.code();
+      const bool transient = code == StatusCode::kNotLeader || code == StatusCode::kConflict ||
+                             code == StatusCode::kUnavailable ||
+                             code == StatusCode::kUnknownOutcome;
+      if (!transient || env_->clock().now() > deadline) return answer;
+    }
+  }
+
+  /// Splits `parent` through its leader.
+  void divide(GroupId parent, const kv::SplitRange& split) {
+    WriteResult result;
+    bool maybe_applied = false;
+    const Status answer = despite_elections([&] {
+      const size_t at = leader(parent);
+      Slot<WriteResult> done;
+      NodeHost& host = *nodes_[at]->host;
+      host.propose_admin(parent, status(at, parent).raft.hard_state.term, kv::encode_split(split),
+                         host.executor(0), [&](WriteResult r) { done.set(std::move(r)); });
+      result = done.get();
+      if (result.status.code() == StatusCode::kUnknownOutcome) maybe_applied = true;
+      return result.status;
+    });
+    ASSERT_TRUE(answer.is_ok()) << answer.to_string();
+    const auto code = static_cast<kv::ResultCode>(result.result.code);
+    // An earlier attempt that was applied has changed the version of the range.
+    if (maybe_applied && code == kv::ResultCode::kStaleRange) return;
+    ASSERT_EQ(code, kv::ResultCode::kApplied);
+  }
 };
 
 TEST_P(NodeHostTest, Write_ThroughAnyMember_IsReadThroughAnyMember) {
@@ -53,7 +89,13 @@ TEST_P(NodeHostTest, RangeThatDivides_GoesOnAsTwo_AlsoAfterARestart) {
   constexpr GroupId kParent = kFirstRangeGroup;
   for (size_t i = 0; i < 3; ++i) start(i);
   create_on_three(kParent);
-  ASSERT_EQ(write(0, kv::encode_claim("", ""), kParent).result.code, 0u);
+  WriteResult claim;
+  const Status claimed = despite_elections([&] {
+    claim = write(0, kv::encode_claim("", ""), kParent);
+    return claim.status;
+  });
+  ASSERT_TRUE(claimed.is_ok()) << claimed.to_string();
+  ASSERT_EQ(claim.result.code, 0u);
   const auto key = [](int i) { return "k" + std::to_string(10 + i); };
   for (int i = 0; i < 50; ++i) ASSERT_TRUE(put(0, key(i), "old", kParent).status.is_ok());
   // Some children live on the parent's worker and some on others.
@@ -63,14 +105,7 @@ TEST_P(NodeHostTest, RangeThatDivides_GoesOnAsTwo_AlsoAfterARestart) {
     for (size_t i = 0; i < 3; ++i) {
       split.child.voters.push_back(ReplicaId::make(NodeId(i + 1), static_cast<uint32_t>(1 + n)));
     }
-    const size_t at = leader(kParent);
-    Slot<WriteResult> done;
-    NodeHost& host = *nodes_[at]->host;
-    host.propose_admin(kParent, status(at, kParent).raft.hard_state.term, kv::encode_split(split),
-                       host.executor(0), [&](WriteResult r) { done.set(std::move(r)); });
-    const WriteResult result = done.get();
-    ASSERT_TRUE(result.status.is_ok()) << result.status.to_string();
-    ASSERT_EQ(result.result.code, 0u);
+    ASSERT_NO_FATAL_FAILURE(divide(kParent, split));
     (void)leader(split.child.group);
   }
   const auto owner = [](int i) { return GroupId(kParent.value + (i < 10 ? 0 : 5 - i / 10)); };
@@ -214,17 +249,20 @@ TEST_P(NodeHostTest, MembershipChange_NewReplica_CatchesUpAsLearnerAndIsPromoted
                            [&](Status s) { done.set(std::move(s)); });
     return done.get();
   };
-  Status added = change(raft::ConfChangeOp::kAddLearner);
+  Status added = despite_elections([&] { return change(raft::ConfChangeOp::kAddLearner); });
   ASSERT_TRUE(added.is_ok()) << added.to_string();
   // Until the node has received its state, it refers readers to other nodes.
   while (get(3, "key").starts_with("(error) NOT_FOUND")) {
   }
   EXPECT_EQ(get(3, "key"), "value");
-  Status promoted = change(raft::ConfChangeOp::kAddVoter);
+  Status promoted = despite_elections([&] { return change(raft::ConfChangeOp::kAddVoter); });
   ASSERT_TRUE(promoted.is_ok()) << promoted.to_string();
   ASSERT_TRUE(put(3, "key", "newer").status.is_ok());
   EXPECT_EQ(get(0, "key"), "newer");
-  EXPECT_EQ(status(leader()).raft.conf_state.voters.size(), 4u);
+  // The read makes a newly elected leader apply the promotion first.
+  const size_t leading = leader();
+  EXPECT_EQ(get(leading, "key"), "newer");
+  EXPECT_EQ(status(leading).raft.conf_state.voters.size(), 4u);
 }
 
 TEST_P(NodeHostTest, DestroyReplica_StateAndLogGo_TheNodeGoesOn) {

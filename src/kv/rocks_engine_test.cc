@@ -150,7 +150,10 @@ TEST_F(RocksTest, WriteStall_Commit_IsOverloadedAndLosesNothing) {
   EXPECT_GT(engine_->stats().batches_refused, 0u);
   EXPECT_GT(CoverageMark::hits_of("kv: commit met a write stall"), 0u);
   // RocksDB reports this through the listener, not only in a log file that might hang as well.
-  EXPECT_THAT(warnings_, HasSubstr("writes because we have"));
+  {
+    const std::lock_guard lock(warnings_mutex_);
+    EXPECT_THAT(warnings_, HasSubstr("writes because we have"));
+  }
   EXPECT_FALSE(std::filesystem::exists(dir_.path() + "/LOG"));
   EXPECT_EQ(contents_of(*machine_).size(), static_cast<size_t>(keys - 1));
   disk_->hold_tables(false);
@@ -281,7 +284,10 @@ TEST_F(RocksTest, Reclaim_AfterACompactionFoundNoRoom_GivesBackWhatWasDeleted) {
   disk_->set_full(true);
   engine_->reclaim();
   disk_->set_full(false);
-  ASSERT_THAT(warnings_, HasSubstr("No space left on device"));
+  {
+    const std::lock_guard lock(warnings_mutex_);
+    ASSERT_THAT(warnings_, HasSubstr("No space left on device"));
+  }
 
   engine_->reclaim();
   EXPECT_LT(engine_->stats().disk_bytes, full / 4);

@@ -144,9 +144,9 @@ class LibraryTest : public ::testing::Test {
     propose(host(1), kGroup, "5");
     EXPECT_TRUE(reads(1, 5));
   }
-  bool reads(uint64_t id, uint64_t expected) {
+  bool reads(uint64_t id, uint64_t expected, GroupId group = kGroup) {
     return eventually([&] {
-      const auto sum = host(id).read<Counter>(kGroup, Consistency::kLinearizable, sum_of);
+      const auto sum = host(id).read<Counter>(group, Consistency::kLinearizable, sum_of);
       return sum && *sum == expected;
     });
   }
@@ -211,9 +211,14 @@ TEST_F(LibraryTest, ThreeNodes_GoOnWithoutTheirLeader) {
     for (const uint64_t id : {1, 2, 3}) (void)host(id).transfer_leadership(kGroup, NodeId(1));
     return host(1).group_status(kGroup)->role == Role::kLeader;
   }));
-  EXPECT_TRUE(members_[1].ears.heard("leader of 1 is 1"));
-  EXPECT_TRUE(members_[0].ears.heard("members of 1 1 2 3"));
+  EXPECT_TRUE(eventually([&] { return members_[1].ears.heard("leader of 1 is 1"); }));
+  EXPECT_TRUE(eventually([&] { return members_[0].ears.heard("members of 1 1 2 3"); }));
   stop(1);
+  // A proposal that is forwarded to the stopped leader has an unknown outcome.
+  ASSERT_TRUE(eventually([&] {
+    const NodeId leader = host(2).group_status(kGroup)->leader;
+    return leader == NodeId(2) || leader == NodeId(3);
+  }));
   EXPECT_EQ(propose(host(2), kGroup, "6").outcome, Outcome::kApplied);
   EXPECT_EQ(*host(3).read<Counter>(kGroup, Consistency::kLinearizable, sum_of), 11u);
 }
@@ -224,6 +229,7 @@ TEST_F(LibraryTest, Groups_ComeAndGo_AndChangeTheirMembers) {
   ASSERT_TRUE(host(1).create_group(kOther, {NodeId(1), NodeId(2)}));
   EXPECT_EQ(host(1).create_group(kOther, {NodeId(3)}).code(), StatusCode::kConflict);
   propose(host(2), kOther, "3");
+  ASSERT_TRUE(reads(1, 3, kOther));
   ASSERT_TRUE(host(1).take_snapshot(kOther));  // The new member now needs a snapshot.
   ASSERT_TRUE(host(1).set_member(kOther, {NodeId(3), false}));
   EXPECT_TRUE(eventually([&] {

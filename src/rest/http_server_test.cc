@@ -3,6 +3,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
+#include <thread>
+
 #include "base/limits.h"
 #include "rest/testing/fake_service.h"
 
@@ -13,6 +16,9 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Not;
 using testing::StartsWith;
+
+/// For timeouts that one client must exceed while another, even on a busy machine, must not.
+constexpr int64_t kTimeoutNs = 2 * env::kSecond;
 
 const std::string kHost = "Host: localhost:1\r\n";
 
@@ -308,19 +314,19 @@ TEST(HttpServer_SlowBody_Gets408, OfEitherKind) {
 
 TEST(HttpServer_IdleConnection_IsClosedWithoutAnAnswer, InTime) {
   RestOptions options;
-  options.limits.idle_timeout_ns = 20 * env::kMillisecond;
+  options.limits.idle_timeout_ns = kTimeoutNs;
   TestServer s(options);
   auto fresh = s.connect();
-  EXPECT_EQ(fresh->receive_all(), "");
   auto used = s.connect();
   EXPECT_EQ(used->exchange(get("/livez")).status, 200);
+  EXPECT_EQ(fresh->receive_all(), "");
   EXPECT_EQ(used->receive_all(), "");
 }
 
 TEST(HttpServer_WaitingForTheBackend_IsNotIdle, HoweverLong) {
   RestOptions options;
-  options.limits.idle_timeout_ns = 5 * env::kMillisecond;
-  options.limits.head_timeout_ns = 5 * env::kMillisecond;
+  options.limits.idle_timeout_ns = kTimeoutNs;
+  options.limits.head_timeout_ns = kTimeoutNs;
   TestServer s(options, 1);
   s.cluster.hold();
   auto client = s.connect();
@@ -334,7 +340,7 @@ TEST(HttpServer_WaitingForTheBackend_IsNotIdle, HoweverLong) {
 
 TEST(HttpServer_ClientThatTakesNoAnswer_IsDropped, AfterItsTime) {
   RestOptions options;
-  options.limits.write_grace_ns = 20 * env::kMillisecond;
+  options.limits.write_grace_ns = kTimeoutNs;
   options.limits.write_bytes_per_second_min = 1'000'000'000;
   TestServer s(options, 1);
   const std::string value(8 * limits::kMiB, 'x');
@@ -344,9 +350,11 @@ TEST(HttpServer_ClientThatTakesNoAnswer_IsDropped, AfterItsTime) {
   for (int i = 0; i < 8; ++i) text += get("/1/k");
   client->send(text);
   // The counters show when the server has given up.
-  while (s.request("GET", "/metrics").body.find("multiraft_http_timeouts_total 1\n") ==
-         std::string::npos) {
+  const auto metrics = [&] { return s.request("GET", "/metrics").body; };
+  while (metrics().find("multiraft_http_timeouts_total 0\n") != std::string::npos) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }
+  ASSERT_THAT(metrics(), HasSubstr("multiraft_http_timeouts_total 1\n"));
   EXPECT_LT(client->receive_all().size(), 8 * value.size());
 }
 

@@ -97,13 +97,14 @@ TEST_F(WatchStreamTest, Drain_EndsTheStream) {
 }
 
 TEST_F(WatchStreamTest, ClientThatDoesNotRead_IsToldSo) {
-  const auto client = watch("", "Connection: close\r\n");
-  client->receive_until("\n\n");
+  const std::string value(512 * 1'024, 'x');
   // More data than fits into the sockets between client and server.
-  for (int i = 0; i < 64; ++i) put("k", std::string(512 * 1'024, 'x'));
-  const std::string all = client->receive_all();
-  EXPECT_THAT(all, HasSubstr("\nevent: lagging\ndata: {}\n\n\r\n0\r\n\r\n"));
-  EXPECT_THAT(all, HasSubstr("id: 11\nevent: put"));
+  for (int i = 0; i < 64; ++i) put("k", value);
+  const auto client = watch("?from_index=10", "Connection: close\r\n");
+  EXPECT_THAT(client->receive_until("event: put"), HasSubstr("id: 11\nevent: put"));
+  // Only changes that arrive while the server is still sending count against the client.
+  for (int i = 0; i < 8; ++i) put("k", value);
+  EXPECT_THAT(client->receive_all(), HasSubstr("\nevent: lagging\ndata: {}\n\n\r\n0\r\n\r\n"));
 }
 
 class CompactedWatchTest : public WatchStreamTest {

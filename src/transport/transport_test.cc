@@ -327,9 +327,10 @@ TEST_F(TransportTest, Peer_ThatConnects_EndsTheBackoff) {
     a.send(NodeId(2), attempt);
     ASSERT_TRUE(a.seen().wait_for([&](const Seen& s) { return s.disconnected.size() >= attempt; }));
   }
-  a.send(NodeId(2), 5);
+  // A failed attempt drops what is queued, so the peer must be ready before the next message.
   TestNode b(*env_, 2, {.port = address.port});
-  b.transport->set_address(a.id(), a.address());
+  b.know(a);
+  a.send(NodeId(2), 5);
   b.send(a.id(), 1);
   ASSERT_TRUE(b.seen().wait_for([](const Seen& s) { return has_messages(s, 1); }));
   EXPECT_EQ(numbers(b.seen().get()), std::vector<uint64_t>{5});

@@ -210,7 +210,7 @@ TEST_F(CallTest, Caller_WhoSendsSomethingElse_IsClosed) {
 
 TEST_F(CallTest, Caller_WhoNeverAsks_IsClosed) {
   TestNode member(*env_, 1, {.adjust = [](TransportOptions& o) {
-    o.handshake_timeout_ns = 100 * env::kMillisecond;
+    o.handshake_timeout_ns = 2 * env::kSecond;  // Also limits the hello, which must succeed.
   }});
   RawConnection caller(*env_, member.address());
   ASSERT_EQ(caller.greet(hello_from(5, member, wire::ConnectionKind::kCall)).code, StatusCode::kOk);

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <atomic>
+#include <chrono>
 #include <thread>
 
 #include "base/assert.h"
@@ -16,6 +18,9 @@
 
 namespace multiraft::transport {
 namespace {
+
+/// Short enough to wait for, but longer than a busy machine pauses a healthy stream.
+constexpr int64_t kShortSilenceNs = 2 * env::kSecond;
 
 std::string noise(size_t bytes, uint64_t seed) {
   Prng random(seed);
@@ -411,6 +416,12 @@ TEST(SnapshotThrottle, AllStreams_ShareOneRate_AndAPauseIsNoLicenceToBurst) {
 
 class RawSnapshotTest : public SnapshotStreamTest {
  protected:
+  explicit RawSnapshotTest(int64_t silence_max_ns = TransportOptions().snapshot_silence_max_ns)
+      : node_(*env_, 1, {.adjust = [silence_max_ns](TransportOptions& o) {
+          o.snapshot_silence_max_ns = silence_max_ns;
+          o.snapshot_resume_max_ns = 20 * env::kMillisecond;
+        }}) {}
+
   wire::SnapshotHeader header() {
     wire::SnapshotHeader header;
     header.from = ReplicaId::make(NodeId(3), 1);
@@ -458,10 +469,7 @@ class RawSnapshotTest : public SnapshotStreamTest {
   }
 
   uint64_t streams_ = 0;
-  TestNode node_{*env_, 1, {.adjust = [](TransportOptions& o) {
-                   o.snapshot_silence_max_ns = 300 * env::kMillisecond;
-                   o.snapshot_resume_max_ns = 20 * env::kMillisecond;
-                 }}};
+  TestNode node_;
 };
 
 TEST_F(RawSnapshotTest, Chunks_MissingDoubledOrOutOfOrder_AreRefused) {
@@ -540,7 +548,12 @@ TEST_F(RawSnapshotTest, Stream_CutAnywhere_IsDiscarded) {
   EXPECT_TRUE(node_.inbox.state.get().finished.empty());
 }
 
-TEST_F(RawSnapshotTest, Stream_OnWhichNothingMoves_IsGivenUp) {
+class SilentSnapshotTest : public RawSnapshotTest {
+ protected:
+  SilentSnapshotTest() : RawSnapshotTest(kShortSilenceNs) {}
+};
+
+TEST_F(SilentSnapshotTest, Stream_OnWhichNothingMoves_IsGivenUp) {
   auto stream = begin();
   EXPECT_EQ(stream->read_to_end(), "");
   EXPECT_TRUE(node_.inbox.state.wait_for([](const auto& s) { return s.discarded == 1; }));
@@ -561,7 +574,7 @@ TEST_F(SnapshotStreamTest, Header_ThatWaitsForItsTurn_IsToldSo_NowAndThen) {
   HoldingReceiver receiver;
   TestNode node(*env_, 1, {.adjust = [&](TransportOptions& o) {
     o.snapshot_receiver = &receiver;
-    o.snapshot_silence_max_ns = 40 * env::kMillisecond;
+    o.snapshot_silence_max_ns = kShortSilenceNs;
   }});
   RawConnection stream(*env_, node.address());
   const wire::Hello hello = hello_from(3, node, wire::ConnectionKind::kSnapshot);
@@ -594,24 +607,27 @@ TEST_F(SnapshotStreamTest, Header_ThatWaitsForItsTurn_IsToldSo_NowAndThen) {
 TEST_F(SnapshotStreamTest, Sender_ThatIsToldToWait_WaitsLongerThanASilence) {
   constexpr std::string_view kMark = "snapshot stream waits for its turn";
   HoldingReceiver receiver;
-  const auto impatient = [](TransportOptions& o) {
-    o.snapshot_silence_max_ns = 200 * env::kMillisecond;
-  };
+  const auto impatient = [](TransportOptions& o) { o.snapshot_silence_max_ns = kShortSilenceNs; };
   TestNode a(*env_, 1, {.adjust = impatient});
   TestNode b(*env_, 2, {.adjust = [&](TransportOptions& o) {
     impatient(o);
     o.snapshot_receiver = &receiver;
   }});
   a.meet(b);
+  std::atomic<bool> sender_done = false;
   // It gets this answer four times during that time.
   auto answerer = env_->start_executor("answerer");
   answerer->post([&, before = CoverageMark::hits_of(kMark)] {
     EXPECT_TRUE(receiver.held.wait_for([](const auto& held) { return held.size() == 1; }));
-    while (CoverageMark::hits_of(kMark) < before + 9) std::this_thread::yield();
+    while (CoverageMark::hits_of(kMark) < before + 9) {
+      if (sender_done) return;  // It gave up early, which fails the test below.
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
     b.snapshot_executor().post(
         [&] { (*receiver.held.get()[0])(Status(StatusCode::kNoSpace, "no room after all")); });
   });
   EXPECT_EQ(a.send_snapshot(b.id(), source_of(1)).code(), StatusCode::kNoSpace);
+  sender_done = true;
   EXPECT_EQ(receiver.held.get().size(), 1u);
   answerer->stop();
 }
