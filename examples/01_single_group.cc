@@ -80,6 +80,12 @@ int main() {
   std::printf("40 + 2 = %s\n", std::string(second.result.data.view()).c_str());
 
   nodes[0].reset();
+  // A proposal that is forwarded to the stopped node has an unknown outcome, and repeating it could
+  // add the number twice.
+  wait_until("another node leads", [&] {
+    const NodeId leader = require(nodes[1]->group_status(kGroup)).leader;
+    return leader == NodeId(2) || leader == NodeId(3);
+  });
   add(*nodes[1], "-21");  // Two of three nodes are still a majority.
   const int64_t sum = require(nodes[2]->read<Sum>(kGroup, Consistency::kLinearizable,
                                                   [](const Sum& state) { return state.sum(); }));

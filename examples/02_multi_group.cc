@@ -1,6 +1,7 @@
 // Runs many groups on three nodes: one for each shop. All groups share the logs and connections of
 // their nodes, so a group costs little.
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -19,11 +20,13 @@ using namespace multiraft;
 constexpr uint64_t kShops = 32;
 constexpr uint64_t kOrders = 50;
 
-/// The orders of one shop, in the order in which they were placed.
+/// The orders of one shop, in the order in which they were placed. Duplicates are ignored.
 class Orders final : public MemoryStateMachine {
  public:
   ApplyResult apply(const Command& command) override {
-    orders_.emplace_back(command.data);
+    if (std::find(orders_.begin(), orders_.end(), command.data) == orders_.end()) {
+      orders_.emplace_back(command.data);
+    }
     return {.code = 0, .data = {}};
   }
   std::string save() const override {
@@ -64,15 +67,15 @@ int main() {
   }
 
   // Sends all orders without waiting in between, so that many of them share a log write and a
-  // message. It is safe to repeat an order that was not applied; one with an unknown outcome could
-  // be placed twice.
+  // message. An order with an unknown outcome may have been placed already. Repeating it is safe
+  // only because the state machine ignores duplicates.
   std::atomic<uint64_t> placed{0};
   std::function<void(uint64_t, std::string)> place = [&](uint64_t shop, std::string order) {
     nodes[shop % nodes.size()]->propose_async(
         group_of(shop), SharedBytes::copy_of(order),
         [&place, &placed, shop, order](const ProposalResult& result) {
-          if (result.outcome == Outcome::kNotApplied) return place(shop, order);
-          if (result.outcome == Outcome::kApplied) ++placed;
+          if (result.outcome != Outcome::kApplied) return place(shop, order);
+          ++placed;
         });
   };
   for (uint64_t order = 0; order < kOrders; ++order) {

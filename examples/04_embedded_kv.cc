@@ -41,6 +41,8 @@ int main() {
   KeyValueStore second(*nodes[1], kGroup);
   wait_until("there is a leader", [&] { return first.put("fruit/apple", "red").is_ok(); });
   require(first.put("fruit/banana", "yellow"));
+  // A node that has just joined answers with kNotFound until its replica has received the state.
+  wait_until("node 2 has its replica", [&] { return second.get("fruit/apple").is_ok(); });
   for (const KeyValue& item : require(second.scan("fruit/", "fruit0", 100))) {
     std::printf("%s is %s\n", item.key.c_str(), item.value.c_str());
   }
