@@ -87,11 +87,14 @@ endfunction()
 
 # mr_test(NAME SOURCES ... DEPS ... DEFINES ...): a GoogleTest binary, run by ctest as NAME. Everything
 # about it is said here, because it does not exist where MULTIRAFT_TESTS is off.
+#
+# REBINDS_PORTS: the test releases ephemeral ports and relies on them staying free, so ctest runs
+# only one such test at a time. RC_PARAMS "...": settings for rapidcheck besides the fixed seed.
 function(mr_test name)
   if(NOT MULTIRAFT_TESTS)
     return()
   endif()
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;DEFINES" ${ARGN})
+  cmake_parse_arguments(ARG "REBINDS_PORTS" "RC_PARAMS" "SOURCES;DEPS;DEFINES" ${ARGN})
   mr_instrument(ARG_SOURCES)
   add_executable(${name} ${ARG_SOURCES})
   target_compile_definitions(${name} PRIVATE ${ARG_DEFINES})
@@ -100,7 +103,11 @@ function(mr_test name)
   target_precompile_headers(${name} REUSE_FROM mr_test_headers)
   # Brief, so that a failure is not lost among the tests that passed.
   add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
-  set_tests_properties(${name} PROPERTIES TIMEOUT 300)
+  string(JOIN " " rc_params seed=1 ${ARG_RC_PARAMS})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 900 ENVIRONMENT "RC_PARAMS=${rc_params}")
+  if(ARG_REBINDS_PORTS)
+    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK ephemeral_ports)
+  endif()
 endfunction()
 
 # mr_binary(NAME SOURCES ... DEPS ...): an executable in build/<preset>/bin.

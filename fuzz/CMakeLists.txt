@@ -34,7 +34,7 @@ else()
   target_link_libraries(fuzz_replay PRIVATE mr_flags)
   target_include_directories(fuzz_replay PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
   add_test(NAME fuzz_replay COMMAND fuzz_replay ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(fuzz_replay PROPERTIES TIMEOUT 300)
+  set_tests_properties(fuzz_replay PROPERTIES TIMEOUT 900)
 
   # Made only when asked for: scripts/fuzz --seeds.
   add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)

@@ -17,7 +17,7 @@ mr_testing(mr_host_testing
   SOURCES testing/one_group.cc testing/sim_hosts.cc
   DEPS mr_host mr_kv mr_env_posix mr_env_sim)
 
-mr_test(host_test
+mr_test(host_test REBINDS_PORTS
   SOURCES admission_test.cc append_tracker_test.cc apply_queue_test.cc arrival_check_test.cc
           campaign_queue_test.cc compaction_test.cc conf_history_test.cc core_log_test.cc
           disk_guard_test.cc engine_stall_test.cc flush_pacer_test.cc leader_contact_test.cc

@@ -4,6 +4,6 @@ mr_module(library
   DEPS mr_node mr_nodes mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
   PRIVATE_DEPS mr_env_posix)
 
-mr_test(library_test
+mr_test(library_test REBINDS_PORTS
   SOURCES library_test.cc
   DEPS mr_library mr_env_posix)

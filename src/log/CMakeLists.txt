@@ -23,6 +23,7 @@ mr_test(log_bit_flip_test
   DEPS mr_log_testing)
 mr_test(log_model_test
   SOURCES log_model_test.cc
+  RC_PARAMS max_success=1000  # As in the source, whose default ctest overrides.
   DEPS mr_log_testing rapidcheck)
 mr_test(log_posix_test
   SOURCES log_posix_test.cc

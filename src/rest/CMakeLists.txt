@@ -13,7 +13,7 @@ mr_testing(mr_rest_testing
   SOURCES testing/fake_administration.cc testing/fake_service.cc
   DEPS mr_rest mr_kv mr_env_posix)
 
-mr_test(rest_test
+mr_test(rest_test REBINDS_PORTS
   SOURCES accept_test.cc admin_test.cc etag_test.cc forwarder_test.cc http_server_test.cc
           keyspace_test.cc report_test.cc
           redirect_test.cc request_state_test.cc

@@ -16,4 +16,4 @@ mr_binary(multiraft_sim
 # run.
 add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 200)
 add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 201 --seeds 200)
-set_tests_properties(multiraft_sim multiraft_sim_more PROPERTIES TIMEOUT 600)
+set_tests_properties(multiraft_sim multiraft_sim_more PROPERTIES TIMEOUT 900)

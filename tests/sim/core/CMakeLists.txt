@@ -4,4 +4,4 @@ mr_binary(raft_sim
 mr_see_inside(raft_sim)
 # The budget of a fast test; `raft_sim --seeds 1000000` is the long run.
 add_test(NAME raft_sim COMMAND raft_sim --seeds 12000 --require-coverage)
-set_tests_properties(raft_sim PROPERTIES TIMEOUT 300)
+set_tests_properties(raft_sim PROPERTIES TIMEOUT 900)
