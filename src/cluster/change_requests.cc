@@ -62,7 +62,7 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
     if (!options.force) return judge_members(request, *change);
   } else if (auto* removal = std::get_if<registry::RemoveNode>(&request->command)) {
     removal->now_ms = now_ms;
-    call_roll(context_, all_nodes(*context_.view()),
+    call_roll(context_, all_nodes(*context_.view()), Patience::kElection,
               [this, request, removal, force = options.force](const std::vector<NodeId>& answered) {
                 removal->successors = answered;
                 if (force) return propose(request);
@@ -83,7 +83,7 @@ void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMe
   const registry::GroupRecord* group = context_.view()->group(change.group);
   if (!group) return propose(request);  // The registry knows best.
   std::vector<NodeId> voters = voters_after(*group, change);
-  call_roll(context_, voters,
+  call_roll(context_, voters, Patience::kElection,
             [this, request, group = change.group, voters](const std::vector<NodeId>& answered) {
               const std::string why = lost_quorum(group, voters, answered);
               if (why.empty() || voters.empty()) return propose(request);
@@ -212,17 +212,18 @@ void ChangeRequests::look_for_living(uint64_t id) {
     for (const registry::RemainingReplica& replica : context_.view()->remaining()) {
       if (replica.group == group) nodes.push_back(replica.replica.node());
     }
-    call_roll(context_, nodes, [this, id, nodes](const std::vector<NodeId>& answered) {
-      const RequestPtr late = find(id);
-      if (!late) return;
-      const bool any_lives = std::any_of(nodes.begin(), nodes.end(), [&](NodeId node) {
-        return std::binary_search(answered.begin(), answered.end(), node);
-      });
-      if (any_lives || nodes.empty()) return look_for_living(id);
-      MR_COVERAGE("meta: group deleted while a member is dead");
-      late->result.state = registry::OperationState::kDone;
-      finish(late);
-    });
+    call_roll(context_, nodes, Patience::kHeartbeats,
+              [this, id, nodes](const std::vector<NodeId>& answered) {
+                const RequestPtr late = find(id);
+                if (!late) return;
+                const bool any_lives = std::any_of(nodes.begin(), nodes.end(), [&](NodeId node) {
+                  return std::binary_search(answered.begin(), answered.end(), node);
+                });
+                if (any_lives || nodes.empty()) return look_for_living(id);
+                MR_COVERAGE("meta: group deleted while a member is dead");
+                late->result.state = registry::OperationState::kDone;
+                finish(late);
+              });
   });
 }
 

@@ -73,23 +73,24 @@ void GroupRecovery::ask(const RecoveryPtr& recovery) {
         Status(StatusCode::kNotFound, "node " + to_string(node) + " is not in the cluster"),
         "no_such_node");
   }
-  call_roll(context_, nodes, [this, recovery](const std::vector<NodeId>& live) {
-    std::vector<NodeId> lost_and_live;
-    std::set_intersection(live.begin(), live.end(), recovery->request.lost.begin(),
-                          recovery->request.lost.end(), std::back_inserter(lost_and_live));
-    if (!lost_and_live.empty()) {
-      MR_COVERAGE("meta: recovery refused over a node that lives");
-      return recovery->refuse(
-          Status(StatusCode::kConflict,
-                 list_of(lost_and_live) + " answered just now: nothing is lost there"),
-          "node_is_live");
-    }
-    collect_reports(context_, live,
-                    [this, recovery](const std::vector<NodeId>& answered,
-                                     const std::vector<ReplicaReport>& reports) {
-                      judge(recovery, answered, reports);
-                    });
-  });
+  call_roll(
+      context_, nodes, Patience::kElection, [this, recovery](const std::vector<NodeId>& live) {
+        std::vector<NodeId> lost_and_live;
+        std::set_intersection(live.begin(), live.end(), recovery->request.lost.begin(),
+                              recovery->request.lost.end(), std::back_inserter(lost_and_live));
+        if (!lost_and_live.empty()) {
+          MR_COVERAGE("meta: recovery refused over a node that lives");
+          return recovery->refuse(
+              Status(StatusCode::kConflict,
+                     list_of(lost_and_live) + " answered just now: nothing is lost there"),
+              "node_is_live");
+        }
+        collect_reports(context_, live,
+                        [this, recovery](const std::vector<NodeId>& answered,
+                                         const std::vector<ReplicaReport>& reports) {
+                          judge(recovery, answered, reports);
+                        });
+      });
 }
 
 void GroupRecovery::judge(const RecoveryPtr& recovery, const std::vector<NodeId>& answered,

@@ -92,14 +92,15 @@ void LeadershipDrain::watch_others() {
     silent_looks_.clear();
     return context_.after(context_.timing.election_ns, [this] { watch_others(); });
   }
-  call_roll(context_, nodes, [this, nodes](const std::vector<NodeId>& answered) {
-    for (const NodeId node : nodes) {
-      int& looks = silent_looks_[node];
-      looks = contains(answered, node) ? 0 : looks + 1;
-      if (looks >= kSilentLooks && context_.leads_registry()) report(node);
-    }
-    context_.after(context_.timing.election_ns, [this] { watch_others(); });
-  });
+  call_roll(context_, nodes, Patience::kHeartbeats,
+            [this, nodes](const std::vector<NodeId>& answered) {
+              for (const NodeId node : nodes) {
+                int& looks = silent_looks_[node];
+                looks = contains(answered, node) ? 0 : looks + 1;
+                if (looks >= kSilentLooks && context_.leads_registry()) report(node);
+              }
+              context_.after(context_.timing.election_ns, [this] { watch_others(); });
+            });
 }
 
 void LeadershipDrain::report(NodeId node) {

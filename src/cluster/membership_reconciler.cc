@@ -197,9 +197,10 @@ void MembershipReconciler::ask_members(GroupId group, Term term, const raft::Con
   for (const auto* ids : {&conf.voters, &conf.learners}) {
     for (ReplicaId id : *ids) nodes.push_back(id.node());
   }
-  call_roll(context_, std::move(nodes), [this, group, term](std::vector<NodeId> answered) {
-    second_look(group, term, std::move(answered));
-  });
+  call_roll(context_, std::move(nodes), Patience::kHeartbeats,
+            [this, group, term](std::vector<NodeId> answered) {
+              second_look(group, term, std::move(answered));
+            });
 }
 
 void MembershipReconciler::set_registry_voters(std::vector<ReplicaId> voters) {

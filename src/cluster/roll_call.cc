@@ -25,7 +25,7 @@ struct RollCall {
 
 }  // namespace
 
-void call_roll(NodeContext& context, std::vector<NodeId> nodes,
+void call_roll(NodeContext& context, std::vector<NodeId> nodes, Patience patience,
                Callback<void(std::vector<NodeId>)> done) {
   std::sort(nodes.begin(), nodes.end());
   nodes.erase(std::unique(nodes.begin(), nodes.end()), nodes.end());
@@ -35,11 +35,14 @@ void call_roll(NodeContext& context, std::vector<NodeId> nodes,
   roll->open = nodes.size() + 1;
   roll->done = std::move(done);
   const std::shared_ptr<const registry::RegistryView> view = context.view();
+  const int64_t patience_ns = patience == Patience::kElection
+                                  ? context.timing.election_ns
+                                  : kPatienceHeartbeats * context.timing.heartbeat_ns;
   for (NodeId node : nodes) {
     const registry::NodeRecord* record = view->node(node);
     const StateDirId registered = record ? record->uuid : StateDirId{};
     context.host.ask(node, wire::RequestKind::kAdmin, encode(AdminRequest(IdentityProbe{})),
-                     kPatienceHeartbeats * context.timing.heartbeat_ns, context.executor,
+                     patience_ns, context.executor,
                      context.guard_posted([roll, node, registered](const Result<SharedBytes>& a) {
                        const Result<StateDirId> uuid =
                            a ? decode_uuid(*a) : Result<StateDirId>(a.status());

@@ -394,22 +394,36 @@ Result<Outcome> run_reads(const Transaction& transaction, Revision revision, con
   MR_ASSERT(!transaction.writes());
   Outcome outcome;
   outcome.revision = revision;
+  Outcome too_large = outcome;
+  too_large.code = ResultCode::kTooLarge;
+  too_large.succeeded = false;
+  // The same limit as for a transaction that writes: this may run on a worker too.
+  absl::node_hash_map<std::string_view, std::string> looked;
+  size_t looked_bytes = 0;
+  const auto look = [&](std::string_view key) -> Result<Present> {
+    const auto [it, is_new] = looked.try_emplace(key);
+    if (is_new) {
+      const Result<std::string_view> stored = find(key);
+      if (!stored) return stored.status();
+      it->second = *stored;
+      looked_bytes += stored->size();
+    }
+    return present_of(std::string_view(it->second));
+  };
   outcome.succeeded = true;
   for (const Compare& compare : transaction.compares) {
-    const Result<Present> present = present_of(find(compare.key));
+    const Result<Present> present = look(compare.key);
     if (!present) return present.status();
+    if (looked_bytes > kLookedBytesMax) return too_large;
     outcome.succeeded = holds(compare, *present);
     if (!outcome.succeeded) break;
   }
   ReadSizes sizes;
   for (const Operation& get : outcome.succeeded ? transaction.then : transaction.otherwise) {
-    const Result<Present> present = present_of(find(get.key));
+    const Result<Present> present = look(get.key);
     if (!present) return present.status();
-    if (*present && !sizes.add((*present)->value.size())) {
-      outcome.code = ResultCode::kTooLarge;
-      outcome.succeeded = false;
-      outcome.results.clear();
-      return outcome;
+    if (looked_bytes > kLookedBytesMax || (*present && !sizes.add((*present)->value.size()))) {
+      return too_large;
     }
     outcome.results.push_back(result_of_get(*present));
   }

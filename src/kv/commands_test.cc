@@ -224,6 +224,24 @@ TEST_P(CommandsTest, Transaction_ThatLooksAtTooMuch_ChangesNothing) {
   EXPECT_EQ(get("written"), "1");
 }
 
+TEST(ReadOnlyTransaction, ReadsEachKeyOnce_AndNotTooMuch) {
+  const std::string stored =
+      std::string(ValueHead(Revision(1)).view()).append(limits::kValueBytesMax, 'x');
+  int reads = 0;
+  const auto find = [&](std::string_view) -> Result<std::string_view> {
+    ++reads;
+    return std::string_view(stored);
+  };
+  Transaction transaction;
+  transaction.compares.assign(1'000, {Compare::Kind::kExists, "a"});
+  EXPECT_TRUE(run_reads(transaction, Revision(1), find)->succeeded);
+  EXPECT_EQ(reads, 1);
+  for (const char* key : {"b", "c", "d", "e", "f", "g", "h", "i"}) {
+    transaction.compares.push_back({Compare::Kind::kExists, key});
+  }
+  EXPECT_EQ(run_reads(transaction, Revision(1), find)->code, ResultCode::kTooLarge);
+}
+
 /// A single row that counts how often it is read.
 class CountedRow final : public RowStore {
  public:

@@ -311,7 +311,7 @@ Status MemoryEngine::commit(uint32_t) {
   std::vector<Change> changes;
   for (const auto& state : changed) {
     state->watched = false;
-    if (state->closed || state->changed_after == state->revision()) continue;
+    if (state->closed) continue;
     changes.clear();
     for (const OwnedChange& change : state->changes) {
       const bool removed = change.stored.empty();

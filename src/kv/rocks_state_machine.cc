@@ -195,9 +195,11 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     state_->expires_first = rows.expires_first();
   }
   if (!commands.empty()) state_->checkpoint = applier_.checkpoint();
-  // Where not all is told, what follows in the same call is not told either: watchers find a gap,
-  // and history begins again behind it.
-  if (state_->watched && !rows.is_untold()) {
+  if (state_->watched && rows.is_untold()) {
+    // Watchers find a gap, and history begins again behind it.
+    const Revision now = descriptor_.revision_at(last_index);
+    batch.watched.push_back({state_, first_row, first_row, now, now});
+  } else if (state_->watched) {
     batch.watched.push_back({state_, first_row, batch.rows.size(), descriptor_.revision_at(before),
                              descriptor_.revision_at(last_index)});
   }

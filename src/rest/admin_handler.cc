@@ -19,6 +19,20 @@ namespace {
 constexpr uint64_t kPageDefault = 100;
 constexpr uint64_t kPageMax = 10'000;
 
+/// The registry here has seen the change end, but the replica here may not have applied it yet.
+std::vector<service::MemberInfo> members_after_change(const service::GroupInfo& group) {
+  if (group.registered.empty()) return group.members;
+  std::vector<service::MemberInfo> members;
+  for (const service::MemberInfo& registered : group.registered) {
+    const auto known =
+        std::ranges::find(group.members, registered.replica, &service::MemberInfo::replica);
+    members.push_back(known == group.members.end() ? registered : *known);
+    members.back().voter = registered.voter;
+  }
+  std::ranges::sort(members, {}, &service::MemberInfo::id);
+  return members;
+}
+
 }  // namespace
 
 std::string AdminHandler::take_options(const api::Query& query, service::ChangeOptions& options) {
@@ -106,7 +120,7 @@ void AdminHandler::answer_members(http::ExchangePtr exchange, GroupId group) {
                                  service::Reply<service::GroupInfo> reply) mutable {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) return fail(*exchange, reply.error());
-    fill_text(*exchange, kJsonType, v1_members_text(reply.value().members));
+    fill_text(*exchange, kJsonType, v1_members_text(members_after_change(reply.value())));
     exchange->finish();
   });
 }
@@ -147,7 +161,8 @@ void AdminHandler::change_member(http::ExchangePtr exchange, const api::Route& r
                        service::Reply<service::GroupInfo> reply) mutable {
         if (exchange->is_abandoned()) return;
         if (!reply.is_ok()) return fail(*exchange, reply.error());
-        const std::vector<service::MemberInfo>& members = reply.value().members;
+        const std::vector<service::MemberInfo>& members =
+            reply.value().registered.empty() ? reply.value().members : reply.value().registered;
         if (std::any_of(members.begin(), members.end(),
                         [&](const service::MemberInfo& m) { return m.id == member.node; })) {
           return change_place(std::move(exchange), query, group, member);

@@ -150,11 +150,22 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
     fill_problem(*exchange_, problem);
     exchange_->finish();
   }
+  /// This node's copy of the registry does not show all new borders yet.
+  void await_index() {
+    if (again_later()) return;
+    const service::Error error{StatusCode::kUnknownOutcome,
+                               "the ranges were split, but this node does not know the new ones "
+                               "yet; the request can be repeated at any node",
+                               {}};
+    refuse(api::status_problem(error, error.leader, true));
+  }
   /// Answers with the ranges that begin with the given keys.
   void answer() {
     std::vector<service::KeyRange> ranges;
     for (const std::string& key : keys_) {
-      if (auto range = context_.service.ranges().find(key)) ranges.push_back(std::move(*range));
+      std::optional<service::KeyRange> range = context_.service.ranges().find(key);
+      if (!range || range->start != key) return await_index();
+      ranges.push_back(std::move(*range));
     }
     std::make_shared<RangeList>(context_.service, std::move(exchange_), std::move(ranges),
                                 std::string())

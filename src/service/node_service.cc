@@ -93,7 +93,7 @@ void NodeService::add_status(const registry::RegistryView& view, const host::Rep
   // A replica that was just created has no configuration yet.
   if (conf.empty()) return;
   // Show the group's actual configuration, not the one that the registry wants.
-  info.members.clear();
+  info.registered = std::exchange(info.members, {});
   const registry::GroupRecord* record = view.group(status.group);
   auto add = [&](const std::vector<ReplicaId>& ids, bool voter) {
     for (ReplicaId id : ids) {

@@ -147,6 +147,8 @@ struct GroupInfo {
   /// For a group without a replica here: how long this node has had no contact to the registry, so
   /// that its data may be old. 0: it has contact.
   uint64_t age_ms = 0;
+  /// The members according to the registry, if `members` are those that the replica here knows.
+  std::vector<MemberInfo> registered;
 };
 
 /// A part of the list of groups, sorted by id.

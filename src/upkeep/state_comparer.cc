@@ -131,7 +131,7 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   bool stopped_ = false;
   env::TimerId timer_ = 0;
   env::TimerId pace_timer_ = 0;
-  std::deque<GroupId> led_;  ///< Still without a checkpoint.
+  std::deque<GroupId> due_;  ///< Still without a checkpoint.
   bool proposing_ = false;
   std::deque<State> waiting_;
   std::optional<State> reading_;  ///< The pool has its hash during a step.
@@ -149,11 +149,11 @@ void StateComparer::Work::compare_all() {
   host_->list(*executor_,
               [self = shared_from_this()](const std::vector<host::ReplicaStatus>& replicas) {
                 if (self->stopped_) return;
-                self->led_.clear();
+                self->due_.clear();
                 for (const host::ReplicaStatus& replica : replicas) {
                   // Group 0 is the registry, not a key-value store.
                   const bool leads = replica.raft.soft_state.role == raft::Role::kLeader;
-                  if (leads && replica.group) self->led_.push_back(replica.group);
+                  if (leads && replica.group) self->due_.push_back(replica.group);
                 }
                 self->propose_next();
               });
@@ -161,9 +161,9 @@ void StateComparer::Work::compare_all() {
 
 /// Handles one group after the other: the next one when this node has read the last state.
 void StateComparer::Work::propose_next() {
-  if (stopped_ || proposing_ || led_.empty() || reading_ || !waiting_.empty()) return;
-  const GroupId group = led_.front();
-  led_.pop_front();
+  if (stopped_ || proposing_ || due_.empty() || reading_ || !waiting_.empty()) return;
+  const GroupId group = due_.front();
+  due_.pop_front();
   proposing_ = true;
   host_->write(group, kv::encode_checkpoint(), *executor_,
                [self = shared_from_this()](const host::WriteResult&) {
@@ -174,7 +174,12 @@ void StateComparer::Work::propose_next() {
 
 void StateComparer::Work::take(GroupId group, LogIndex index,
                                std::unique_ptr<kv::StateHash> state) {
-  if (stopped_ || waiting_.size() == kStatesWaitingMax) return;
+  if (stopped_) return;
+  if (waiting_.size() == kStatesWaitingMax) {
+    // This node asks for another checkpoint when it has time for it.
+    if (std::find(due_.begin(), due_.end(), group) == due_.end()) due_.push_back(group);
+    return;
+  }
   waiting_.push_back({group, index, std::move(state)});
   read_next();
 }

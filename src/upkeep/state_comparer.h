@@ -16,7 +16,7 @@ namespace multiraft::upkeep {
 
 struct StateComparerOptions {
   NodeId node;
-  /// The time between two comparisons of a group that receives writes.
+  /// The time between two comparisons of a group.
   int64_t interval_ns = 24 * 3'600 * env::kSecond;
   uint64_t bytes_per_second = 16 * limits::kMiB;  ///< Read limit for hashes on this node.
   /// Reports group, index and the members that differ. Called on a thread of the host.

@@ -82,6 +82,18 @@ TEST_F(ComparerTest, SameStates_AreFoundEqual_AgainAndAgain) {
   for (const auto& texts : texts_) EXPECT_THAT(texts, IsEmpty());
 }
 
+TEST_F(ComparerTest, CheckpointThatFindsAMemberBusy_IsRepeated) {
+  const auto checkpoint = [this](GroupId group) {
+    comparers_[2]->on_checkpoint(
+        group, LogIndex(1),
+        std::make_unique<kv::StateHash>(kv::Position{}, std::make_unique<EmptyState>()));
+  };
+  for (int i = 0; i < 50; ++i) checkpoint(GroupId(99));
+  checkpoint(SimHosts::kGroup);
+  hosts_.pass(2 * env::kSecond);  // Long before the first round.
+  for (const auto& comparer : comparers_) EXPECT_EQ(comparer->equal(), 1u);
+}
+
 TEST_F(ComparerTest, OneDiffers_IsNamedByAllAndLeftAsItIs) {
   ASSERT_TRUE(hosts_.put(0, "k", "value"));
   memories_[2].faulty = true;

@@ -1,5 +1,7 @@
 """Fixtures: clusters that end with their test, and logs where a test failed."""
 
+import signal
+
 import pytest
 
 # Their assertions are shown in full, like those of the tests themselves. Before the first import.
@@ -7,6 +9,7 @@ pytest.register_assert_rewrite("harness", "load")
 
 import scratch  # noqa: E402
 from harness import BIN, STEADY, Cluster  # noqa: E402
+from networks import Network  # noqa: E402
 
 
 def pytest_configure(config):
@@ -72,3 +75,25 @@ def cluster(shared_cluster):
     for node in shared_cluster:
         assert node.is_alive(), node.tail()
         assert node.put(1, "still-serving", "yes").status == 204
+
+
+@pytest.fixture
+def separate_cluster(new_cluster):
+    """Makes clusters whose nodes have a network namespace each: (cluster, network)."""
+    networks = []
+    clusters = []
+
+    def make(size, flags=()):
+        flags = ["-election_ms", "500", "-heartbeat_ms", "50", *flags]
+        networks.append(Network(size).__enter__())
+        clusters.append(new_cluster(flags=flags, network=networks[-1]).start(size))
+        return clusters[-1], networks[-1]
+
+    yield make
+    for cluster in clusters:
+        for node in cluster:
+            if node.is_alive():
+                node.signal(signal.SIGCONT)
+            node.kill()
+    for network in networks:
+        network.__exit__()

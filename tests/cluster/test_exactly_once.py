@@ -1,11 +1,11 @@
-"""Compare-and-set, transactions and idempotency keys while leaders are killed."""
+"""Compare-and-set, transactions and idempotency keys while leaders are killed, paused and cut off."""
 
 import http.client
 import random
+import signal
 import threading
 import uuid
 
-import http_client
 import pytest
 from harness import eventually
 
@@ -16,13 +16,14 @@ AGAIN = {408, 429, 503, 504}
 
 
 class Client(threading.Thread):
-    """Repeats a step until it is told to stop. Each request goes to some node, again and again
-    until it has a definite answer."""
+    """Repeats a step until it is told to stop. Each request is repeated, at some node, until it
+    has a definite answer."""
 
     def __init__(self, cluster, number, step):
         super().__init__(daemon=True)
-        self.ports = [node.api_port for node in cluster]
+        self.nodes = list(cluster)
         self.random = random.Random(number)
+        self.node = self.nodes[number % len(self.nodes)]
         self.step = step
         self.stopping = threading.Event()
         self.done = 0
@@ -41,16 +42,16 @@ class Client(threading.Thread):
             headers["Idempotency-Key"] = str(uuid.UUID(int=self.random.getrandbits(128)))
         while True:
             try:
-                port = self.random.choice(self.ports)
-                answer = http_client.request(port, method, path, body, headers)
+                answer = self.node.request(method, path, body, headers, timeout=1)
                 if answer.status not in AGAIN:
                     return answer
             except (OSError, http.client.HTTPException):
                 pass
+            self.node = self.random.choice(self.nodes)
             self.stopping.wait(0.02)
 
 
-def run_with_kills(cluster, step, clients=4, kills=3, steps_between=60):
+def run_with_faults(cluster, network, step, clients=4, kills=3, steps_between=60):
     threads = [Client(cluster, number, step) for number in range(clients)]
     for thread in threads:
         thread.start()
@@ -69,6 +70,15 @@ def run_with_kills(cluster, step, clients=4, kills=3, steps_between=60):
         leader.kill()
         progress()
         leader.start().wait_ready()
+    leader = cluster.leader()
+    leader.signal(signal.SIGSTOP)
+    progress()
+    leader.signal(signal.SIGCONT)
+    progress()
+    network.isolate(cluster.leader().id)
+    progress()
+    network.heal()
+    progress()
     for thread in threads:
         thread.stopping.set()
     for thread in threads:
@@ -78,8 +88,8 @@ def run_with_kills(cluster, step, clients=4, kills=3, steps_between=60):
     return sum(thread.done for thread in threads)
 
 
-def test_CountersByCompareAndSet_LoseNothing(new_cluster):
-    cluster = new_cluster().start(3)
+def test_CountersByCompareAndSet_LoseNothing(separate_cluster):
+    cluster, network = separate_cluster(3)
     counters = [f"{KEYS}/counter-{i}" for i in range(2)]
     for counter in counters:
         assert cluster[1].ask("PUT", counter, b"0").status == 204
@@ -93,14 +103,14 @@ def test_CountersByCompareAndSet_LoseNothing(new_cluster):
         assert answer.status in (204, 412), answer
         return answer.status == 204
 
-    increments = run_with_kills(cluster, increment)
+    increments = run_with_faults(cluster, network, increment)
     total = sum(int(cluster[2].ask("GET", counter).body) for counter in counters)
     assert total == increments
 
 
 @pytest.mark.parametrize("engine", ["rocksdb", "memory"])
-def test_Bank_KeepsItsTotal(new_cluster, engine):
-    cluster = new_cluster(flags=[f"-engine={engine}"]).start(3)
+def test_Bank_KeepsItsTotal(separate_cluster, engine):
+    cluster, network = separate_cluster(3, [f"-engine={engine}"])
     accounts = [f"account-{i}" for i in range(5)]
     total = 100 * len(accounts)
     opening = [{"put": {"key": account, "value": "100"}} for account in accounts]
@@ -134,7 +144,7 @@ def test_Bank_KeepsItsTotal(new_cluster, engine):
         assert answer.status == 200, answer
         return answer.json()["succeeded"]
 
-    assert run_with_kills(cluster, transfer) > 0
+    assert run_with_faults(cluster, network, transfer) > 0
     for node in cluster:
         results = node.ask("POST", TXN, everything).json()["results"]
         assert sum(int(result["get"]["value"]) for result in results) == total

@@ -12,33 +12,10 @@ import time
 
 import pytest
 
-from harness import eventually
+from harness import STEADY, eventually
 from load import Load
-from networks import Network
 
-FAST = ["-election_ms", "500", "-heartbeat_ms", "50"]
 SHORT_S = 12
-
-
-@pytest.fixture
-def separate_cluster(new_cluster):
-    """Makes clusters whose nodes have a network namespace each: (cluster, network)."""
-    networks = []
-    clusters = []
-
-    def make(size, flags=()):
-        networks.append(Network(size).__enter__())
-        clusters.append(new_cluster(flags=FAST + list(flags), network=networks[-1]).start(size))
-        return clusters[-1], networks[-1]
-
-    yield make
-    for cluster in clusters:
-        for node in cluster:
-            if node.is_alive():
-                node.signal(signal.SIGCONT)
-            node.kill()
-    for network in networks:
-        network.__exit__()
 
 
 def others(cluster, node):
@@ -58,6 +35,14 @@ def test_LeaderCutOff_UnderLoad_OthersGoOn_AndItServesNothingStale(separate_clus
         network.heal()
         load.wait_progress(100)
     load.check(leader, cluster.folder)
+
+
+def test_MemberThatDoesNotHearItsLeader_AnswersAChangeWithTheNewMembers(separate_cluster):
+    cluster, network = separate_cluster(5, STEADY)
+    assert cluster[1].ask("POST", "/v1/groups/1/leader", {"id": 2}).status == 200
+    network.cut(2, 3)
+    answer = cluster[3].ask("DELETE", "/v1/groups/1/members/4?force")
+    assert [member["id"] for member in answer.json()["members"]] == [1, 2, 3, 5]
 
 
 def test_LeaderThatIsNotHeard_UnderLoad_IsReplaced(separate_cluster):

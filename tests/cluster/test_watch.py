@@ -1,5 +1,6 @@
 """Watches on three nodes: every change, once and in order, also across broken connections."""
 
+import itertools
 import threading
 import uuid
 
@@ -69,6 +70,20 @@ def test_WatchOfTheUnknownPast_IsCompacted(new_cluster):
     events = Events(node, "?from_index=1")
     assert events.status == 410
     assert b'"compacted"' in events.response.read()
+
+
+@pytest.mark.parametrize("engine", ["rocksdb", "memory"])
+def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(new_cluster, engine):
+    node = new_cluster(flags=[f"-engine={engine}"]).start(1)[1]
+    for batch in range(101):
+        puts = [{"put": {"key": f"m{batch}/{i}", "value": ""}} for i in range(1_000)]
+        assert node.ask("POST", "/v1/groups/1/txn", {"then": puts}).status == 200
+    with Events(node, "?key=m0/0") as events:
+        assert node.ask("DELETE", f"{KEYS}?prefix=m").status == 204
+        assert "lagging" in (event.kind for event in itertools.islice(events, 3))
+    with Events(node, f"?key=m0/0&from_index={index_of(node)}") as events:
+        put(node, "m0/0", "again")
+        assert values_of(events.take()) == ["again"]
 
 
 def test_BrokenWatch_GoesOnElsewhere_AcrossKillsOfEachNode(new_cluster):

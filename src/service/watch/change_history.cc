@@ -30,6 +30,14 @@ void HistoryBudget::sealed(std::weak_ptr<ChangeHistory> history, uint64_t end) {
   {
     const MutexLock lock(mutex_);
     oldest_first_.push_back({std::move(history), end});
+    if (oldest_first_.size() > sweep_at_) {
+      // Histories also drop blocks by their own limits.
+      std::erase_if(oldest_first_, [](const Sealed& block) {
+        const auto owner = block.history.lock();
+        return !owner || !owner->read(block.end - 1);
+      });
+      sweep_at_ = 2 * oldest_first_.size();
+    }
   }
   while (used() > limits_.bytes_per_node) {
     Sealed oldest;

@@ -50,6 +50,7 @@ class HistoryBudget {
   std::atomic<size_t> used_{0};
   Mutex mutex_;
   std::deque<Sealed> oldest_first_ MR_GUARDED_BY(mutex_);
+  size_t sweep_at_ MR_GUARDED_BY(mutex_) = 0;  ///< Doubles, so that sweeps are not quadratic.
 };
 
 /// Written by the thread that applies the group's commands; read by any thread.
