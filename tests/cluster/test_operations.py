@@ -246,7 +246,7 @@ def test_BadReplica_IsReplacedByACopyFromTheOthers(new_cluster):
     cluster.wait_voters(7, [1, 2, 3])
 
     def made():
-        return set(re.findall(r"group 7: (\w+) starts at term", cluster[3].log_path.read_text()))
+        return set(re.findall(r"group 7: replica (\d+) is being created", cluster[3].log_path.read_text()))
 
     eventually(lambda: len(made()) == 2, "node 3 has a second replica")
     path = "/v1/groups/7/kv/k?consistency=local"
