@@ -6,6 +6,7 @@
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
+#include <future>
 
 #include "base/range_groups.h"
 #include "rest/testing/fake_service.h"
@@ -287,8 +288,20 @@ TEST_F(KeyspaceTest, Ranges_AreListed) {
 }
 
 TEST_F(KeyspaceTest, Division_IsMadeWhereTheRangeIsLed) {
-  const Answer answer = here_.request("POST", "/v1/ranges/split", R"({"keys":["x","m","b"]})");
+  auto asked = std::async(std::launch::async, [this] {
+    return here_.request("POST", "/v1/ranges/split", R"({"keys":["x","m","b"]})");
+  });
+  // This node's index learns of the other's split only afterwards; the answer must wait for that.
+  while (there_.cluster.calls().empty() &&
+         asked.wait_for(std::chrono::milliseconds(1)) != std::future_status::ready) {
+  }
+  here_.cluster.set_ranges({{GroupId(kLow), 3, "", "b"},
+                            {GroupId(kHigh + 1), 3, "b", "m"},
+                            {GroupId(kHigh), 3, "m", "x"},
+                            {GroupId(kHigh + 2), 3, "x", ""}});
+  const Answer answer = asked.get();
   ASSERT_EQ(answer.status, 200) << answer.body;
+  EXPECT_THAT(answer.body, HasSubstr(R"("start":"x")"));
   EXPECT_THAT(here_.cluster.calls(), testing::Contains("split " + std::to_string(kLow) + " b"));
   EXPECT_THAT(there_.cluster.calls(),
               ElementsAre("split " + std::to_string(kHigh) + " x", testing::StartsWith("group ")));

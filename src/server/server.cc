@@ -298,8 +298,6 @@ Status ServerImpl::start_rest() {
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = plan.http_connections_max;
   options.limits.probe_connections_max = plan.http_probes_max;
-  options.limits.held_bytes_per_worker_max =
-      host::worker_share(memory_.buffer_bytes, node_.host().workers());
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
   auto rest = rest::RestServer::start(options, env_, std::move(executors), std::move(services));

@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -131,7 +132,8 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   bool stopped_ = false;
   env::TimerId timer_ = 0;
   env::TimerId pace_timer_ = 0;
-  std::deque<GroupId> due_;  ///< Still without a checkpoint.
+  std::deque<GroupId> due_;     ///< Still without a checkpoint.
+  std::set<GroupId> repeated_;  ///< In this round.
   bool proposing_ = false;
   std::deque<State> waiting_;
   std::optional<State> reading_;  ///< The pool has its hash during a step.
@@ -150,6 +152,7 @@ void StateComparer::Work::compare_all() {
               [self = shared_from_this()](const std::vector<host::ReplicaStatus>& replicas) {
                 if (self->stopped_) return;
                 self->due_.clear();
+                self->repeated_.clear();
                 for (const host::ReplicaStatus& replica : replicas) {
                   // Group 0 is the registry, not a key-value store.
                   const bool leads = replica.raft.soft_state.role == raft::Role::kLeader;
@@ -176,10 +179,12 @@ void StateComparer::Work::take(GroupId group, LogIndex index,
                                std::unique_ptr<kv::StateHash> state) {
   if (stopped_) return;
   if (waiting_.size() == kStatesWaitingMax) {
-    // This node asks for another checkpoint when it has time for it.
-    if (std::find(due_.begin(), due_.end(), group) == due_.end()) due_.push_back(group);
+    // This node asks for another checkpoint when it has time for it. Only once per round, because
+    // that one may find other members busy in turn.
+    if (repeated_.insert(group).second) due_.push_back(group);
     return;
   }
+  std::erase(due_, group);
   waiting_.push_back({group, index, std::move(state)});
   read_next();
 }

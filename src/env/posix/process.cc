@@ -10,16 +10,16 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include <exception>
-#include <new>
-#include <system_error>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <exception>
 #include <fstream>
+#include <new>
+#include <system_error>
 
 namespace multiraft::env {
 namespace {

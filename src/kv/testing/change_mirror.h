@@ -26,7 +26,7 @@ class ChangeMirror final : public ChangeFeed {
                  std::span<const Change> changes) override {
     Group& of = groups[group.value];
     EXPECT_GE(after, of.through);
-    EXPECT_TRUE(through > after || (through == after && after > of.through));
+    EXPECT_GE(through, after);  // Equal behind a gap or a restore.
     if (after != of.through) ++of.gaps;
     Revision last = after;
     for (const Change& change : changes) {
