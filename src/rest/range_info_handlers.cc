@@ -36,17 +36,31 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
     with_stats_ = true;
     next();
   }
+  /// Like next(), for new ranges: gives this node a moment to hear from their leaders.
+  void start_awaiting_leaders(Forwarder& timer) {
+    timer_ = &timer;
+    next();
+  }
   void next() {
     if (exchange_->is_abandoned()) return;
     if (described_ == ranges_.size()) return finish();
     service_.group_info(
         ranges_[described_].id,
         [self = shared_from_this()](const service::Reply<service::GroupInfo>& reply) {
+          if (reply.is_ok() && !reply.value().leader && self->again_later()) return;
           self->describe(reply.is_ok() ? reply.value() : service::GroupInfo());
         });
   }
 
  private:
+  static constexpr int kPausesMax = 100;
+  static constexpr int64_t kPauseNs = 20 * env::kMillisecond;
+
+  bool again_later() {
+    if (timer_ == nullptr || ++pauses_ > kPausesMax) return false;
+    timer_->after(kPauseNs, [self = shared_from_this()] { self->next(); });
+    return true;
+  }
   void describe(const service::GroupInfo& group) {
     if (!with_stats_ || !group.leader || silent_.contains(group.leader)) return add(group, nullptr);
     service_.range_stats(
@@ -77,6 +91,8 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   std::string text_ = "{\"ranges\":[";
   size_t described_ = 0;
   bool with_stats_ = false;
+  Forwarder* timer_ = nullptr;  ///< Null: leaders are not awaited.
+  int pauses_ = 0;
   std::set<NodeId> silent_;  ///< A node that hangs delays the list only once.
 };
 
@@ -169,7 +185,7 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
     }
     std::make_shared<RangeList>(context_.service, std::move(exchange_), std::move(ranges),
                                 std::string())
-        ->next();
+        ->start_awaiting_leaders(context_.forwarder);
   }
 
   const RangeCallContext context_;
