@@ -10,7 +10,7 @@ namespace multiraft::cluster {
 
 /// How long a roll call waits for an answer.
 enum class Patience {
-  kHeartbeats,  ///< A few: for calls that are repeated if somebody is missing.
+  kHeartbeats,  ///< A few heartbeats. Enough for a caller that asks again later.
   kElection,    ///< One timeout: for an operator's request, which a short stall must not decide.
 };
 

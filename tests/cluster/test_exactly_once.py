@@ -16,7 +16,7 @@ AGAIN = {408, 429, 503, 504}
 
 
 class Client(threading.Thread):
-    """Repeats a step until it is told to stop. Each request is repeated, at some node, until it
+    """Repeats a step until `stopping` is set. Each request is repeated, at some node, until it
     has a definite answer."""
 
     def __init__(self, cluster, number, step):
