@@ -10,27 +10,33 @@ set(MR_PUBLIC_ROOT ${CMAKE_BINARY_DIR}/include_roots/public)
 set(MR_PRIVATE_ROOT ${CMAKE_BINARY_DIR}/include_roots/private)
 
 # Set by the preset `mutation` only: where scripts/mutate puts copies of sources with switches in
-# them (tests/mutation). A copy takes the place of its source, and of its header where it is included.
+# them (tests/mutation). A copy takes the place of its source.
 set(MULTIRAFT_INSTRUMENTED "" CACHE PATH "Instrumented copies of sources, for scripts/mutate")
-if(MULTIRAFT_INSTRUMENTED)
-  include_directories(BEFORE ${MULTIRAFT_INSTRUMENTED}/src ${CMAKE_SOURCE_DIR}/tests/mutation)
-endif()
 
-# mr_instrument(VARIABLE): replaces the sources in this list that have an instrumented copy.
+# mr_instrument(VARIABLE): replaces the sources in this list that have an instrumented copy. Copies
+# of headers are seen by those, and by sources that include them directly. All other sources are
+# compiled as for the release, so that ccache has them already.
 function(mr_instrument variable)
   if(NOT MULTIRAFT_INSTRUMENTED)
     return()
   endif()
   set(sources)
+  set(copies_first -iquote${MULTIRAFT_INSTRUMENTED}/src -iquote${CMAKE_SOURCE_DIR}/tests/mutation)
+  file(GLOB_RECURSE headers RELATIVE ${MULTIRAFT_INSTRUMENTED}/src ${MULTIRAFT_INSTRUMENTED}/*.h)
+  list(JOIN headers "|" headers)
   foreach(source ${${variable}})
     cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY ${CMAKE_SOURCE_DIR}
                OUTPUT_VARIABLE folder)
     set(copy ${MULTIRAFT_INSTRUMENTED}/${folder}/${source})
     if(EXISTS ${copy})
       # Broken expressions deserve their warnings.
-      set_source_files_properties(${copy} PROPERTIES COMPILE_OPTIONS -w)
+      set_source_files_properties(${copy} PROPERTIES COMPILE_OPTIONS "-w;${copies_first}")
       list(APPEND sources ${copy})
     else()
+      file(STRINGS ${source} included REGEX "^#include \"(${headers})\"")
+      if(included)
+        set_source_files_properties(${source} PROPERTIES COMPILE_OPTIONS "${copies_first}")
+      endif()
       list(APPEND sources ${source})
     endif()
   endforeach()
@@ -89,6 +95,7 @@ function(mr_test name)
     return()
   endif()
   cmake_parse_arguments(ARG "REBINDS_PORTS" "RC_PARAMS" "SOURCES;DEPS;DEFINES" ${ARGN})
+  mr_instrument(ARG_SOURCES)
   add_executable(${name} ${ARG_SOURCES})
   target_compile_definitions(${name} PRIVATE ${ARG_DEFINES})
   mr_see_inside(${name})
