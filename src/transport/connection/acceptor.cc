@@ -155,8 +155,8 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
 
   std::string remote_address() const { return stream_ ? stream_->remote_address() : ""; }
 
-  const std::string source;                      ///< Its address, without the port.
-  std::list<PendingHandshake*>::iterator place;  ///< In the order of arrival.
+  const std::string source;                                     ///< Its address, without the port.
+  std::optional<std::list<PendingHandshake*>::iterator> place;  ///< While it is a stranger.
 
   bool on_frame(const wire::FrameHeader& header, SharedBytes payload) override {
     if (answered_) return false;
@@ -167,6 +167,7 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
       refuse(verdict, hello.cluster);
       return false;
     }
+    acceptor_.forget_stranger(*this);
     acceptor_.incarnations_.note(hello);
     if (hello.kind != wire::ConnectionKind::kCall &&
         acceptor_.context_->nodes.boots().note(hello)) {
@@ -280,11 +281,11 @@ void Acceptor::accepted(std::unique_ptr<env::Stream> stream) {
     MR_COVERAGE("too many handshakes of one address");
     turn_away(*oldest(source), "too many unfinished handshakes from one address");
   }
-  if (handshakes_.size() >= context_->options.handshakes_max) {
+  if (strangers_.size() >= context_->options.handshakes_max) {
     MR_COVERAGE("too many handshakes");
     turn_away(*oldest({}), "too many unfinished handshakes");
   }
-  if (places_->full() && !handshakes_.empty()) {
+  if (places_->full() && !strangers_.empty()) {
     MR_COVERAGE("too many connections: a handshake makes room");
     turn_away(*oldest({}), "too many connections");
   }
@@ -296,17 +297,17 @@ void Acceptor::accepted(std::unique_ptr<env::Stream> stream) {
   }
   auto handshake = std::make_shared<PendingHandshake>(*this, places_->count(std::move(stream)));
   handshakes_.emplace(handshake.get(), handshake);
-  handshake->place = handshakes_in_order_.insert(handshakes_in_order_.end(), handshake.get());
+  handshake->place = strangers_.insert(strangers_.end(), handshake.get());
   strangers_by_source_.add(handshake->source);
   handshake->start();
 }
 
 Acceptor::PendingHandshake* Acceptor::oldest(std::string_view source) const {
-  const auto found = std::find_if(handshakes_in_order_.begin(), handshakes_in_order_.end(),
-                                  [&](const PendingHandshake* handshake) {
-                                    return source.empty() || handshake->source == source;
-                                  });
-  MR_ASSERT(found != handshakes_in_order_.end());
+  const auto found =
+      std::find_if(strangers_.begin(), strangers_.end(), [&](const PendingHandshake* handshake) {
+        return source.empty() || handshake->source == source;
+      });
+  MR_ASSERT(found != strangers_.end());
   return *found;
 }
 
@@ -316,10 +317,16 @@ void Acceptor::turn_away(PendingHandshake& handshake, std::string_view why) {
   held->leave();
 }
 
+void Acceptor::forget_stranger(PendingHandshake& handshake) {
+  if (!handshake.place) return;
+  strangers_by_source_.remove(handshake.source);
+  strangers_.erase(*handshake.place);
+  handshake.place.reset();
+}
+
 void Acceptor::gone(PendingHandshake& handshake) {
   if (!handshakes_.contains(&handshake)) return;
-  strangers_by_source_.remove(handshake.source);
-  handshakes_in_order_.erase(handshake.place);
+  forget_stranger(handshake);
   handshakes_.erase(&handshake);
 }
 
@@ -358,7 +365,7 @@ void Acceptor::heard(const wire::Hello& hello) {
 void Acceptor::close() {
   closed_ = true;
   if (listener_) listener_->close();
-  handshakes_in_order_.clear();
+  while (!strangers_.empty()) forget_stranger(*strangers_.front());
   for (auto& [handshake, held] : std::exchange(handshakes_, {})) held->close();
 }
 

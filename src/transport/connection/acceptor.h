@@ -74,6 +74,7 @@ class Acceptor final : public std::enable_shared_from_this<Acceptor> {
   PendingHandshake* oldest(std::string_view source) const;
   void turn_away(PendingHandshake& handshake, std::string_view why);
   void gone(PendingHandshake& handshake);
+  void forget_stranger(PendingHandshake& handshake);
   void refused(const Status& why, const std::string& whom);
   void unknown(const wire::Hello& hello, const std::string& remote_address);
   void heard(const wire::Hello& hello);
@@ -83,7 +84,8 @@ class Acceptor final : public std::enable_shared_from_this<Acceptor> {
   IncarnationTable incarnations_;
   std::unique_ptr<env::Listener> listener_;
   absl::flat_hash_map<PendingHandshake*, std::shared_ptr<PendingHandshake>> handshakes_;
-  std::list<PendingHandshake*> handshakes_in_order_;  ///< Oldest first.
+  /// Handshakes without an accepted hello, oldest first. Only these are closed to make room.
+  std::list<PendingHandshake*> strangers_;
   SourceCount strangers_by_source_;
   const std::shared_ptr<ConnectionPlaces> places_;
   env::MonotonicTime reported_at_{INT64_MIN / 2};
