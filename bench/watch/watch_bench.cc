@@ -1,6 +1,6 @@
-// Many clients watch one key of a running node. Measures how long a change takes until all of them
-// have read it, and how long the machine takes to carry the same bytes without a node.
-// bench/watch/run starts the cluster.
+// Many clients watch one key of a running node. Measures how long a change takes until it has
+// arrived in the sockets of all of them, and until all have read it; and how long the machine takes
+// to carry the same bytes without a node. bench/watch/run starts the cluster.
 //
 //     bench_watch WATCH_PORT WRITE_PORT WATCHERS CHANGES
 //
@@ -17,6 +17,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <functional>
 #include <string>
 #include <thread>
@@ -27,6 +28,7 @@
 namespace {
 
 using Sockets = std::vector<int>;
+using Clock = std::chrono::system_clock;  // The kernel dates packets by this one.
 
 constexpr std::string_view kWatch =
     "GET /v1/groups/1/watch?key=watched HTTP/1.1\r\nHost: localhost\r\n\r\n";
@@ -52,6 +54,8 @@ int connect_to(int port) {
   require(::connect(fd, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0, "connect");
   const timeval patience{30, 0};
   ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  const int on = 1;
+  require(::setsockopt(fd, SOL_SOCKET, SO_TIMESTAMPNS, &on, sizeof on) == 0, "timestamps");
   return fd;
 }
 
@@ -59,13 +63,27 @@ void send_text(int fd, std::string_view text) {
   require(::send(fd, text.data(), text.size(), MSG_NOSIGNAL) == std::ssize(text), "send");
 }
 
-/// Events are far smaller than a packet, so none is divided between two reads.
-void read_until(int fd, const char* wanted) {
+/// When the kernel received these bytes; now, if it does not say.
+Clock::time_point arrival_of(const msghdr& message) {
+  const cmsghdr* const stamp = CMSG_FIRSTHDR(&message);
+  if (stamp == nullptr || stamp->cmsg_type != SCM_TIMESTAMPNS) return Clock::now();
+  timespec at{};
+  std::memcpy(&at, CMSG_DATA(stamp), sizeof at);
+  return Clock::from_time_t(at.tv_sec) + std::chrono::nanoseconds(at.tv_nsec);
+}
+
+/// Returns when the text arrived. Events are far smaller than a packet, so none is divided between
+/// two reads.
+Clock::time_point read_until(int fd, const char* wanted) {
   char buffer[4'096];
-  for (std::string_view got; got.find(wanted) == std::string_view::npos;) {
-    const ssize_t n = ::recv(fd, buffer, sizeof buffer, 0);
+  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(timespec))];
+  while (true) {
+    iovec part{buffer, sizeof buffer};
+    msghdr message{nullptr, 0, &part, 1, control, sizeof control, 0};
+    const ssize_t n = ::recvmsg(fd, &message, 0);
     require(n > 0, wanted);
-    got = {buffer, static_cast<size_t>(n)};
+    const std::string_view got(buffer, static_cast<size_t>(n));
+    if (got.find(wanted) != std::string_view::npos) return arrival_of(message);
   }
 }
 
@@ -81,21 +99,31 @@ void for_all(const Sockets& sockets, const std::function<void(int)>& use) {
   }
 }
 
-/// Prints the times from the start of `change` until every client has read its event.
-void measure(const char* name, Sockets clients, int changes, const std::function<void()>& change) {
+void print(const std::string& name, std::vector<Clock::duration> times) {
+  using Milliseconds = std::chrono::duration<double, std::milli>;
+  std::sort(times.begin(), times.end());
+  std::printf("%s_p50_ms %.1f\n", name.c_str(), Milliseconds(times[times.size() / 2]).count());
+  std::printf("%s_max_ms %.1f\n", name.c_str(), Milliseconds(times.back()).count());
+}
+
+/// Prints the times from the start of `change` until the last event has arrived, and is read.
+void measure(const std::string& name, Sockets clients, int changes,
+             const std::function<void()>& change) {
   // The last client is served last. A reader that begins there is woken once, not for each socket.
   std::reverse(clients.begin(), clients.end());
-  std::vector<double> times_ms;
+  std::vector<Clock::time_point> arrival_by_fd(static_cast<size_t>(std::ranges::max(clients)) + 1);
+  std::vector<Clock::duration> arrived;
+  std::vector<Clock::duration> read;
   for (int i = 0; i < changes; ++i) {
-    const auto began = std::chrono::steady_clock::now();
+    const Clock::time_point began = Clock::now();
     change();
-    for_all(clients, [](int fd) { read_until(fd, "event: put"); });
-    const std::chrono::duration<double, std::milli> took = std::chrono::steady_clock::now() - began;
-    times_ms.push_back(took.count());
+    for_all(clients,
+            [&](int fd) { arrival_by_fd[static_cast<size_t>(fd)] = read_until(fd, "event: put"); });
+    read.push_back(Clock::now() - began);
+    arrived.push_back(std::ranges::max(arrival_by_fd) - began);
   }
-  std::sort(times_ms.begin(), times_ms.end());
-  std::printf("%s_p50_ms %.1f\n%s_max_ms %.1f\n", name, times_ms[times_ms.size() / 2], name,
-              times_ms.back());
+  print(name + "_arrived", arrived);
+  print(name + "_read", read);
   for (const int fd : clients) ::close(fd);
 }
 
