@@ -442,6 +442,23 @@ TEST(HttpServer_CommandsThatWait_AreCharged, UntilTheyAreAnswered) {
   EXPECT_EQ(s.request("PUT", "/1", put_body("b", std::string(100'000, 'x'))).status, 204);
 }
 
+TEST(HttpServer_CommandsThatWait_CountForTheNode, WhicheverWorkerHasThem) {
+  RestOptions options;
+  options.limits.held_bytes_per_worker_max = 300'000;
+  options.held_bytes_max = 400'000;
+  TestServer s(options, 2);
+  s.cluster.hold();
+  auto one = s.connect();
+  one->send(put("a", std::string(100'000, 'x')));
+  s.cluster.wait_held(1);
+  for (int worker = 0; worker < 2; ++worker) {
+    EXPECT_EQ(s.request("PUT", "/1", put_body("b", std::string(110'000, 'x'))).status, 429);
+  }
+  s.cluster.release();
+  EXPECT_EQ(one->receive().status, 204);
+  EXPECT_EQ(s.request("PUT", "/1", put_body("b", std::string(110'000, 'x'))).status, 204);
+}
+
 TEST(HttpServer_FirstRequestsOfAConnection_AreTakenAsLarge, UntilTheirAnswersAreKnown) {
   TestServer s({}, 1);
   s.cluster.hold();

@@ -1,5 +1,6 @@
 #include "rest/rest_server.h"
 
+#include <algorithm>
 #include <cstdio>
 
 #include "base/assert.h"
@@ -10,12 +11,28 @@
 namespace multiraft::rest {
 namespace {
 
+/// The budget of each worker. The largest requests need a whole one, so workers share budgets if
+/// the node cannot afford one for each.
+std::vector<std::shared_ptr<MemoryBudget>> make_budgets(const RestOptions& options,
+                                                        size_t workers) {
+  const size_t bytes_each = options.limits.held_bytes_per_worker_max;
+  const size_t affordable = std::max<size_t>(1, options.held_bytes_max / bytes_each);
+  std::vector<std::shared_ptr<MemoryBudget>> budgets(workers);
+  for (size_t i = 0; i < workers; ++i) {
+    budgets[i] =
+        i < affordable ? std::make_shared<MemoryBudget>(bytes_each) : budgets[i % affordable];
+  }
+  return budgets;
+}
+
 class RestServerImpl final : public RestServer {
  public:
   RestServerImpl(const RestOptions& options, env::Environment& env,
                  const std::vector<env::Executor*>& workers,
                  const std::vector<service::Service*>& services)
-      : grace_ns_(options.stop_grace_ns), executors_(workers) {
+      : grace_ns_(options.stop_grace_ns),
+        executors_(workers),
+        budgets_(make_budgets(options, workers.size())) {
     RestHandler::Config config;
     config.redirect = options.redirect;
     config.reads = options.reads;
@@ -30,8 +47,7 @@ class RestServerImpl final : public RestServer {
           std::make_unique<Forwarder>(env, *worker, options.forward_connections_max));
     }
     for (service::Service* service : services) {
-      budgets_.push_back(std::make_shared<MemoryBudget>(options.limits.held_bytes_per_worker_max));
-      service->set_budget(budgets_.back());
+      service->set_budget(budgets_[handlers_.size()]);
       handlers_.push_back(
           std::make_unique<RestHandler>(config, env, *service, *forwarders_[handlers_.size()]));
     }

@@ -21,6 +21,8 @@ struct RestOptions {
   std::string advertised_host;
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
+  /// For large bodies and values of all workers together; raised to the limit of one worker.
+  size_t held_bytes_max = SIZE_MAX;
   /// Connections of each worker to each other node, for forwarded requests.
   size_t forward_connections_max = 128;
   int64_t stop_grace_ns = 5 * env::kSecond;  ///< For requests in progress during stop().

@@ -14,6 +14,7 @@ MemoryPlan plan_for_memory(uint64_t total_bytes) {
   plan.watch_history_bytes = std::clamp<uint64_t>(total_bytes / 16, 32 * limits::kMiB,
                                                   service::HistoryLimits().bytes_per_node);
   plan.buffer_bytes = total_bytes / 8;
+  plan.http_bytes = total_bytes / 8;
   plan.workers_max = static_cast<uint32_t>(
       std::clamp<uint64_t>(plan.buffer_bytes / host::kWorkerBufferBytesMin, 1, 64));
   return plan;

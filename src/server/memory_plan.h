@@ -5,13 +5,14 @@
 
 namespace multiraft::server {
 
-/// Limits for the whole node. From 512 MiB on they add up to at most 9/16 of the memory; the rest
-/// is for HTTP bodies, memtables, replicas and connections.
+/// Limits for the whole node. From 512 MiB on they add up to at most 11/16 of the memory; the rest
+/// is for memtables, replicas and connections.
 struct MemoryPlan {
   uint64_t block_cache_bytes = 0;
   uint64_t watch_history_bytes = 0;
   /// For each of the three uses of HostOptions::buffer_bytes.
   uint64_t buffer_bytes = 0;
+  uint64_t http_bytes = 0;   ///< RestOptions::held_bytes_max.
   uint32_t workers_max = 0;  ///< For a new state directory.
 };
 

@@ -12,7 +12,8 @@ TEST(MemoryPlan, AllLimitsOfAllWorkers_FitIntoTheNode) {
     const MemoryPlan plan = plan_for_memory(total);
     for (uint32_t workers = 1; workers <= plan.workers_max; ++workers) {
       const uint64_t buffers = 3 * host::worker_share(plan.buffer_bytes, workers) * workers;
-      EXPECT_LE(buffers + plan.block_cache_bytes + plan.watch_history_bytes, total * 9 / 16)
+      EXPECT_LE(buffers + plan.block_cache_bytes + plan.watch_history_bytes + plan.http_bytes,
+                total * 11 / 16)
           << total << ", " << workers;
     }
   }

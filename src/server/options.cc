@@ -57,7 +57,8 @@ ABSL_FLAG(std::string, labels, "", "labels that describe this node, such as zone
 ABSL_FLAG(bool, redirect, true,
           "redirect requests for groups of other nodes (307); false: refuse them (421)");
 ABSL_FLAG(uint32_t, workers, 0,
-          "worker threads; 0: one per core. Fixed once the state directory exists");
+          "worker threads; 0: one per core, as far as memory and disk allow. Fixed once the state "
+          "directory exists");
 ABSL_FLAG(std::string, engine, "rocksdb", "storage engine for keys and values: rocksdb or memory");
 ABSL_FLAG(uint32_t, engine_files, 0,
           "table files that the engine keeps open; 0: a quarter of the limit of open files");

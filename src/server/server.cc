@@ -298,6 +298,7 @@ Status ServerImpl::start_rest() {
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = plan.http_connections_max;
   options.limits.probe_connections_max = plan.http_probes_max;
+  options.held_bytes_max = memory_.http_bytes;
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
   auto rest = rest::RestServer::start(options, env_, std::move(executors), std::move(services));
