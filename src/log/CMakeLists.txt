@@ -13,7 +13,7 @@ mr_testing(mr_log_testing
   DEPS mr_log mr_env_sim)
 
 mr_test(log_test
-  SOURCES log_memory_test.cc log_read_test.cc log_segments_test.cc log_test.cc
+  SOURCES log_memory_test.cc log_read_test.cc log_segments_test.cc log_test.cc write_overlap_test.cc
   DEPS mr_log_testing)
 mr_test(log_crash_test
   SOURCES log_crash_test.cc

@@ -1,6 +1,7 @@
 #include "log/format.h"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cstring>
 
@@ -30,6 +31,60 @@ char* put(char* out, T value) {
   return out + sizeof value;
 }
 
+/// Size, type and flags of a record.
+constexpr size_t kRecordPrefixBytes = 6;
+
+// Varints are LEB128: seven bits per byte, lowest first; the highest bit says that more follow.
+
+size_t varint_bytes(uint64_t value) {
+  return static_cast<size_t>(std::bit_width(value | 1) + 6) / 7;
+}
+
+char* put_varint(char* out, uint64_t value) {
+  for (; value >= 0x80; value >>= 7) out = put(out, static_cast<uint8_t>(value | 0x80));
+  return put(out, static_cast<uint8_t>(value));
+}
+
+bool decode_varint(ByteReader& in, uint64_t& value) {
+  value = 0;
+  for (int shift = 0; shift < 64; shift += 7) {
+    const uint64_t byte = in.u8();
+    value |= (byte & 0x7f) << shift;
+    if (byte < 0x80) return !in.failed() && (value >> shift) == byte;
+  }
+  return false;
+}
+
+size_t replica_bytes(ReplicaId id) {
+  return varint_bytes(id.node().value) + varint_bytes(id.serial());
+}
+
+char* put_replica(char* out, ReplicaId id) {
+  return put_varint(put_varint(out, id.node().value), id.serial());
+}
+
+bool decode_replica(ByteReader& in, ReplicaId& id) {
+  uint64_t node = 0;
+  uint64_t serial = 0;
+  if (!decode_varint(in, node) || !decode_varint(in, serial)) return false;
+  id = ReplicaId::make(NodeId(node), static_cast<uint32_t>(serial));
+  return node <= UINT32_MAX && serial <= UINT32_MAX;
+}
+
+size_t hard_state_bytes(const raft::HardState& state) {
+  return varint_bytes(state.term.value) + replica_bytes(state.vote) +
+         varint_bytes(state.commit.value);
+}
+
+char* put_hard_state(char* out, const raft::HardState& state) {
+  return put_varint(put_replica(put_varint(out, state.term.value), state.vote), state.commit.value);
+}
+
+bool decode_hard_state(ByteReader& in, raft::HardState& state) {
+  return decode_varint(in, state.term.value) && decode_replica(in, state.vote) &&
+         decode_varint(in, state.commit.value);
+}
+
 size_t snapshot_bytes(const raft::Snapshot& s) {
   const raft::ConfState& c = s.conf_state;
   return 16 + 9 +
@@ -51,10 +106,11 @@ bool decode_snapshot(ByteReader& in, std::optional<raft::Snapshot>& snapshot) {
 }
 
 bool decode_entries(std::string_view body, ByteReader& in, RecordView& record) {
-  const uint64_t first = in.u64();
-  const uint32_t count = in.u32();
-  if (in.failed() || first == 0 || count == 0 || first + count < first) return false;
-  for (uint32_t i = 0; i < count; ++i) {
+  uint64_t first = 0;
+  uint64_t count = 0;
+  if (!decode_varint(in, first) || !decode_varint(in, count)) return false;
+  if (first == 0 || count == 0 || first + count < first) return false;
+  for (uint64_t i = 0; i < count; ++i) {
     EntryView entry;
     const size_t offset = in.position();
     if (!decode_entry(body.substr(offset), LogIndex(first + i), entry)) return false;
@@ -107,19 +163,22 @@ void encode(const SegmentHeader& header, char* out) {
   put(out + 12, crc32c({out + 16, kSegmentHeaderBytes - 16}, head));
 }
 
-bool decode(std::string_view in, SegmentHeader& header) {
-  ByteReader reader(in.substr(0, kSegmentHeaderBytes));
-  if (reader.bytes(kSegmentMagic.size()) != kSegmentMagic) return false;
+std::optional<uint32_t> version_of_segment(std::string_view in) {
+  if (in.size() < kSegmentHeaderBytes || !in.starts_with(kSegmentMagic)) return std::nullopt;
+  ByteReader reader(in.substr(kSegmentMagic.size()));
   const uint32_t version = reader.u32();
-  const uint32_t checksum = reader.u32();
+  const uint32_t head = crc32c(in.substr(0, 12));
+  if (reader.u32() != crc32c(in.substr(16, kSegmentHeaderBytes - 16), head)) return std::nullopt;
+  return version;
+}
+
+bool decode(std::string_view in, SegmentHeader& header) {
+  if (version_of_segment(in) != kFormatVersion) return false;
+  ByteReader reader(in.substr(16));
   header.id = reader.u64();
   header.log_id = reader.u64();
   header.salt = reader.u64();
   header.bytes = reader.u64();
-  reader.bytes(16);
-  if (!reader.complete() || version != kFormatVersion) return false;
-  const uint32_t head = crc32c(in.substr(0, 12));
-  if (checksum != crc32c(in.substr(16, kSegmentHeaderBytes - 16), head)) return false;
   return header.id != 0 && header.bytes % kBlockBytes == 0 && header.bytes >= kSegmentBytesMin &&
          header.bytes <= kSegmentBytesMax;
 }
@@ -184,23 +243,21 @@ std::string_view record_type_name(RecordType type) {
 bool decode_record(std::string_view body, size_t& position, RecordView& record) {
   ByteReader head(body.substr(position));
   const uint32_t bytes = head.u32();
-  if (head.failed() || bytes < kRecordHeaderBytes || bytes > body.size() - position) return false;
+  if (head.failed() || bytes < kRecordPrefixBytes || bytes > body.size() - position) return false;
   const size_t end = position + bytes;
   // Read from the start of the body, because the entries' offsets are relative to it.
   ByteReader in(body.substr(0, end));
   in.bytes(position + sizeof bytes);
   const uint8_t type = in.u8();
   const uint8_t flags = in.u8();
-  const uint16_t reserved = in.u16();
   record.type = static_cast<RecordType>(type);
-  record.group = GroupId(in.u64());
-  record.replica = ReplicaId(in.u64());
+  if (!decode_varint(in, record.group.value) || !decode_replica(in, record.replica)) return false;
   record.hard_state.reset();
   record.log_start.reset();
   record.announced.reset();
   record.entries.clear();
-  if (reserved != 0 || (flags & ~kAllFlags) != 0 || !flags_fit(record.type, flags)) return false;
-  if ((flags & kHasHardState) && !raft::decode(in, record.hard_state.emplace())) return false;
+  if ((flags & ~kAllFlags) != 0 || !flags_fit(record.type, flags)) return false;
+  if ((flags & kHasHardState) && !decode_hard_state(in, record.hard_state.emplace())) return false;
   if ((flags & kHasLogStart) && !decode_snapshot(in, record.log_start)) return false;
   if ((flags & kHasAnnounced) && !decode_snapshot(in, record.announced)) return false;
   if ((flags & kHasEntries) && !decode_entries(body.substr(0, end), in, record)) return false;
@@ -228,9 +285,11 @@ bool decode_entry(std::string_view in, LogIndex index, EntryView& entry) {
 }
 
 size_t RecordParts::head_bytes() const {
-  return kRecordHeaderBytes + (hard_state ? kHardStateBytes : 0) +
+  return kRecordPrefixBytes + varint_bytes(group.value) + replica_bytes(replica) +
+         (hard_state ? hard_state_bytes(*hard_state) : 0) +
          (log_start ? snapshot_bytes(*log_start) : 0) +
-         (announced ? snapshot_bytes(*announced) : 0) + (entries > 0 ? kEntriesHeaderBytes : 0);
+         (announced ? snapshot_bytes(*announced) : 0) +
+         (entries > 0 ? varint_bytes(first_index.value) + varint_bytes(entries) : 0);
 }
 
 void RecordParts::set_entries(std::span<const raft::Entry> list) {
@@ -248,19 +307,14 @@ char* encode_record_head(const RecordParts& parts, char* out) {
   out = put(out, static_cast<uint32_t>(parts.bytes()));
   out = put(out, parts.type);
   out = put(out, flags_of(parts));
-  out = put(out, uint16_t{0});
-  out = put(out, parts.group.value);
-  out = put(out, parts.replica.value);
-  if (parts.hard_state) {
-    out = put(out, parts.hard_state->term.value);
-    out = put(out, parts.hard_state->vote.value);
-    out = put(out, parts.hard_state->commit.value);
-  }
+  out = put_varint(out, parts.group.value);
+  out = put_replica(out, parts.replica);
+  if (parts.hard_state) out = put_hard_state(out, *parts.hard_state);
   if (parts.log_start) out = put_snapshot(out, *parts.log_start);
   if (parts.announced) out = put_snapshot(out, *parts.announced);
   if (parts.entries > 0) {
-    out = put(out, parts.first_index.value);
-    out = put(out, parts.entries);
+    out = put_varint(out, parts.first_index.value);
+    out = put_varint(out, parts.entries);
   }
   return out;
 }

@@ -22,13 +22,10 @@ inline constexpr uint64_t kBlockBytes = 4096;
 /// Size of a segment, a multiple of the block size. Offsets must fit into 32 bits.
 inline constexpr uint64_t kSegmentBytesMin = 4 * kBlockBytes;
 inline constexpr uint64_t kSegmentBytesMax = uint64_t{1} << 31;
-inline constexpr uint32_t kFormatVersion = 1;
+inline constexpr uint32_t kFormatVersion = 2;
 inline constexpr size_t kSegmentHeaderBytes = 64;  ///< The header fills the first block.
 inline constexpr size_t kBatchHeaderBytes = 64;
-inline constexpr size_t kRecordHeaderBytes = 24;
-inline constexpr size_t kEntriesHeaderBytes = 12;
 inline constexpr size_t kEntryHeaderBytes = 16;
-inline constexpr size_t kHardStateBytes = 24;
 inline constexpr uint32_t kEntrySizeMask = 0x0fff'ffff;  ///< The upper four bits are the type.
 
 constexpr uint64_t round_up_to_block(uint64_t bytes) {
@@ -50,6 +47,8 @@ struct SegmentHeader {
 };
 void encode(const SegmentHeader& header, char* out);  ///< Writes kSegmentHeaderBytes bytes.
 bool decode(std::string_view in, SegmentHeader& header);
+/// The format version in a segment header of any version; nullopt if the header is damaged.
+std::optional<uint32_t> version_of_segment(std::string_view in);
 
 enum class BatchKind : uint8_t {
   kRecords = 0,

@@ -61,7 +61,7 @@ TEST(LogFormat, SegmentHeader_IsAsDocumented) {
   char bytes[kSegmentHeaderBytes];
   encode(kSegment, bytes);
   EXPECT_EQ(hex({bytes, sizeof bytes}),
-            "6d726c6f 67736567 01000000 45b029b8 07000000 00000000 88776655 44332211\n"
+            "6d726c6f 67736567 02000000 4adb7651 07000000 00000000 88776655 44332211\n"
             "00ffeedd ccbbaa99 00000004 00000000 00000000 00000000 00000000 00000000");
   SegmentHeader decoded;
   ASSERT_TRUE(decode({bytes, sizeof bytes}, decoded));
@@ -141,10 +141,8 @@ TEST(LogFormat, BatchOfAnEarlierLife_DoesNotCheck) {
 TEST(LogFormat, AppendRecord_IsAsDocumented) {
   const std::string bytes = append_record();
   EXPECT_EQ(hex(bytes),
-            "61000000 01050000 05000000 00000000 01000000 01000000 03000000 00000000\n"
-            "02000000 00000000 0b000000 00000000 0c000000 00000000 02000000 03000000\n"
-            "00000000 05000000 509fcd36 68656c6c 6f030000 00000000 00000000 2052e005\n"
-            "a5");
+            "34000000 01050501 01030002 0b0c0203 00000000 00000005 00000050 9fcd3668\n"
+            "656c6c6f 03000000 00000000 00000020 52e005a5");
   RecordView record;
   size_t position = 0;
   ASSERT_TRUE(decode_record(bytes, position, record));
@@ -168,9 +166,8 @@ TEST(LogFormat, CreateRecord_IsAsDocumented) {
   std::string bytes(parts.bytes(), '?');
   EXPECT_EQ(encode_record_head(parts, bytes.data()), bytes.data() + bytes.size());
   EXPECT_EQ(hex(bytes),
-            "41000000 02020000 05000000 00000000 09000000 00000000 0a000000 00000000\n"
-            "02000000 00000000 02000000 00000000 00010000 00000000 00020000 00000000\n"
-            "00");
+            "32000000 02020500 090a0000 00000000 00020000 00000000 00020000 00000000\n"
+            "00000100 00000000 00000200 00000000 0000");
   RecordView record;
   size_t position = 0;
   ASSERT_TRUE(decode_record(bytes, position, record));
@@ -189,11 +186,9 @@ TEST(LogFormat, RewriteRecord_IsAsDocumented) {
   std::string bytes(parts.bytes(), '?');
   EXPECT_EQ(encode_record_head(parts, bytes.data()), bytes.data() + bytes.size());
   EXPECT_EQ(hex(bytes),
-            "82000000 060b0000 05000000 00000000 09000000 00000000 04000000 00000000\n"
-            "01000000 00000000 0a000000 00000000 0a000000 00000000 02000000 00000000\n"
-            "02000000 00000000 00010000 00000000 00020000 00000000 000a0000 00000000\n"
-            "00020000 00000000 00020000 00000000 00000100 00000000 00000200 00000000\n"
-            "0000");
+            "5f000000 060b0500 09040001 0a0a0000 00000000 00020000 00000000 00020000\n"
+            "00000000 00000100 00000000 00000200 00000000 00000a00 00000000 00000200\n"
+            "00000000 00000200 00000000 00000001 00000000 00000002 00000000 000000");
   RecordView record;
   size_t position = 0;
   ASSERT_TRUE(decode_record(bytes, position, record));
@@ -275,6 +270,35 @@ TEST(LogFormat, EveryTruncationOfARecord_IsRefused) {
     size_t position = 0;
     EXPECT_FALSE(decode_record(std::string_view(bytes).substr(0, size), position, record)) << size;
     EXPECT_EQ(position, 0u);
+  }
+}
+
+TEST(LogFormat, NumbersOfEveryLength_Survive) {
+  for (int shift = 0; shift < 64; ++shift) {
+    const uint64_t n = UINT64_MAX >> shift;
+    const raft::HardState state{Term(n), ReplicaId(n + 1), LogIndex(n + 1)};
+    const RecordParts parts{.group = GroupId(n), .replica = ReplicaId(n), .hard_state = &state};
+    std::string bytes(parts.bytes(), '?');
+    EXPECT_EQ(encode_record_head(parts, bytes.data()), bytes.data() + bytes.size());
+    RecordView record;
+    size_t position = 0;
+    ASSERT_TRUE(decode_record(bytes, position, record));
+    EXPECT_EQ(record.group, parts.group);
+    EXPECT_EQ(record.replica, parts.replica);
+    EXPECT_EQ(record.hard_state, state);
+  }
+}
+
+TEST(LogFormat, NumberWithTooManyBits_IsRefused) {
+  const RecordParts parts{
+      .type = RecordType::kRemove, .group = GroupId(UINT64_MAX), .replica = ReplicaId(UINT64_MAX)};
+  for (const size_t last_byte_of_number : {15u, 20u, 25u}) {
+    std::string bytes(parts.bytes(), '?');
+    encode_record_head(parts, bytes.data());
+    ++bytes.at(last_byte_of_number);
+    RecordView record;
+    size_t position = 0;
+    EXPECT_FALSE(decode_record(bytes, position, record)) << last_byte_of_number;
   }
 }
 

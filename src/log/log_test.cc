@@ -3,9 +3,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstring>
 #include <string_view>
 
 #include "base/coverage.h"
+#include "base/crc32c.h"
 #include "log/testing/simulated_log.h"
 
 namespace multiraft::log {
@@ -22,6 +24,22 @@ TEST(Log_Open, EmptyDirectory_HoldsNoGroups) {
   EXPECT_TRUE(h.log().groups().empty());
   EXPECT_EQ(h.log().group(GroupId(1)), nullptr);
   EXPECT_FALSE(h.log().oldest_pending_write());
+}
+
+TEST(Log_Open, AnotherFormat_IsRefusedAsThat_NotAsDamage) {
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.close();
+  const std::string path = h.options.directory + "/0000000000000001.seg";
+  std::string header = h.env().disk().read_file(path)->substr(0, 64);
+  header[8] = 9;
+  const uint32_t checksum = crc32c(header.substr(0, 12) + header.substr(16));
+  std::memcpy(&header[12], &checksum, sizeof checksum);
+  const std::string_view parts[] = {header};
+  ASSERT_TRUE((*h.env().disk().open(path, env::OpenMode::kReadWrite, false))->write_at(0, parts));
+  const Status status = h.open();
+  EXPECT_EQ(status.code(), StatusCode::kUnsupported);
+  EXPECT_THAT(status.message(), HasSubstr("format 9"));
 }
 
 TEST(Log_Open, SecondOpener_IsRefused) {
@@ -276,7 +294,7 @@ TEST(Log_Recovery, DamageBelowTheMark_IsRefusedWithItsPlace) {
     h.settle();
   }
   h.close();
-  ASSERT_TRUE(h.env().disk().flip_bit("/log/0000000000000001.seg", 3 * 4096 + 140, 3));
+  ASSERT_TRUE(h.env().disk().flip_bit("/log/0000000000000001.seg", 3 * 4096 + 100, 3));
   Status status = h.open();
   EXPECT_EQ(status.code(), StatusCode::kCorruption);
   EXPECT_THAT(status.message(), HasSubstr("/log/0000000000000001.seg"));

@@ -9,13 +9,9 @@
 namespace multiraft::log {
 namespace {
 
-/// Number of simultaneous jobs, if the writer supports that: a disk serves several almost as fast
-/// as one.
-constexpr size_t kJobsUnderWayMax = 4;
-/// Smaller batches wait for the job under way and collect more records meanwhile, because a small
-/// write costs almost as much as a larger one.
+/// Batches of this size do not wait for the job under way. For smaller ones WriteOverlap decides.
 constexpr uint64_t kBytesBesideAnotherJob = 16 * limits::kKiB;
-constexpr size_t kSpareBatchesMax = kJobsUnderWayMax + 2;
+constexpr size_t kSpareBatchesMax = kWritesUnderWayMax + 2;
 
 }  // namespace
 
@@ -57,13 +53,14 @@ void WritePipeline::begin_segment() {
 
 bool WritePipeline::may_start() const {
   if (under_way_.empty()) return true;
-  if (!writer_->takes_several() || under_way_.size() >= kJobsUnderWayMax) return false;
+  if (!writer_->takes_several() || under_way_.size() >= kWritesUnderWayMax) return false;
   const Batch* gathered = flush_wanted_ ? gathering_.get() : nullptr;
   const Batch* next = sealed_.empty() ? gathered : sealed_.front().get();
   if (!next || next->segment() != under_way_.back()->items.back().batch->segment()) return false;
   uint64_t bytes = gathered ? gathered->size() : 0;
   for (const auto& batch : sealed_) bytes += batch->size();
-  return bytes >= kBytesBesideAnotherJob;
+  return bytes >= kBytesBesideAnotherJob ||
+         overlap_.allows(clock_.now() - under_way_.back()->submitted);
 }
 
 /// Takes all sealed batches that have a segment.
@@ -95,8 +92,10 @@ bool WritePipeline::start_writes() {
       return false;
     }
     blocked_since_.reset();
+    const bool alone = under_way_.empty();
     under_way_.push_back(job);
-    writer_->start(job, if_alive(lifetime_, [this, job] {
+    writer_->start(job, if_alive(lifetime_, [this, job, alone] {
+                     overlap_.finished(job->write_ns, alone);
                      job->done = true;
                      on_job_done_();
                    }));

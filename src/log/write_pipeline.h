@@ -13,6 +13,7 @@
 #include "log/batch.h"
 #include "log/group_state.h"
 #include "log/segment_table.h"
+#include "log/write_overlap.h"
 #include "log/writer.h"
 #include "multiraft/status.h"
 
@@ -103,6 +104,7 @@ class WritePipeline {
   std::vector<Callback<void()>> unsynced_;           ///< Their batches were written without a sync.
   std::optional<env::MonotonicTime> blocked_since_;  ///< Since when batches wait for a segment.
   bool flush_wanted_ = false;
+  WriteOverlap overlap_;
 
   uint64_t next_sequence_;
   uint64_t next_offset_;  ///< In the active segment, after the sealed batches.
