@@ -1,6 +1,6 @@
 mr_module(host
   PUBLIC compaction.h disk_guard.h listener.h log_retention.h node_host.h options.h results.h
-         snapshot_file.h stats.h
+         snapshot_file.h stats.h succession.h
   SOURCES admission.cc append_tracker.cc apply_queue.cc arrival_check.cc campaign_queue.cc
           compaction.cc conf_history.cc disk_guard.cc disk_stall_detector.cc engine_lane.cc
           engine_lanes.cc former_states.cc log_cutter.cc log_disk.cc log_retention.cc log_trimmer.cc
@@ -34,5 +34,5 @@ mr_test(host_test REBINDS_PORTS
 
 # Whole hosts on simulated machines, whose processes end and start again.
 mr_test(host_restart_test
-  SOURCES failover_test.cc hibernation_test.cc restart_test.cc split_test.cc
+  SOURCES failover_test.cc gathering_test.cc hibernation_test.cc restart_test.cc split_test.cc
   DEPS mr_host_testing)

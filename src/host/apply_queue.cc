@@ -63,6 +63,7 @@ void ApplyQueue::applied(size_t entries) {
   applied_of_front_ += entries;
   raft::StorageApply& front = work_.front();
   if (applied_of_front_ < front.entries.size()) return;
+  if (responses_.empty()) responses_.swap(front.responses);  // Saves an allocation.
   responses_.insert(responses_.end(), std::make_move_iterator(front.responses.begin()),
                     std::make_move_iterator(front.responses.end()));
   work_.pop_front();

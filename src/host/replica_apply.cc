@@ -139,6 +139,7 @@ void Replica::finish_apply() {
   if (dividing()) deliver_births();
   cut_log();
   note_uncommitted();
+  announce_commit_soon();
   if (core_->has_ready() || writes_.waiting()) services_.activate(*this);
 }
 

@@ -127,11 +127,15 @@ void Replica::propose_gathered() {
       }
     }
   }
+  const env::MonotonicTime now = services_.now();
+  if (writes_.should_gather(now)) {
+    MR_COVERAGE("writes gather under load");
+    return;  // finish_apply() and tick() come back here.
+  }
   std::vector<PendingWrite> writes = take_proposals();
   if (writes.empty()) return;
   std::vector<raft::Payload> payloads;
   payloads.reserve(writes.size());
-  const env::MonotonicTime now = services_.now();
   for (PendingWrite& write : writes) {
     write.proposed_at = now;
     payloads.push_back(payload_of(write));

@@ -20,7 +20,17 @@ constexpr std::string_view kUnknownText =
     "the write may or may not be applied: it was proposed but not confirmed; read the key to find "
     "out";
 
+/// With fewer writes under way the group has no load worth a delay.
+constexpr size_t kGatherFromWrites = 4;
+/// If commits take longer, as between distant nodes, waiting for one costs more than it saves.
+constexpr int64_t kQuickCommitNs = 5 * env::kMillisecond;
+
 }  // namespace
+
+bool WriteQueue::should_gather(env::MonotonicTime now) const {
+  return proposed_.size() >= kGatherFromWrites && waiting_.size() < proposed_.size() &&
+         now - proposed_.front().proposed_at < kQuickCommitNs;
+}
 
 std::vector<PendingWrite> WriteQueue::take_waiting(size_t bytes_max, bool one_at_least) {
   size_t bytes = 0;

@@ -23,6 +23,10 @@ class WriteQueue {
   }
   bool waiting() const { return !waiting_.empty(); }
   size_t size() const { return waiting_.size() + proposed_.size(); }
+  /// True if the waiting writes should wait for more, until the next commit: larger batches cost
+  /// fewer messages. Only while more writes than these are under way, and only if commits come
+  /// quickly.
+  bool should_gather(env::MonotonicTime now) const;
   /// Removes and returns all waiting writes, oldest first.
   std::vector<PendingWrite> take_waiting() { return std::exchange(waiting_, {}); }
   /// As many as fit, oldest first. `one_at_least`: the oldest even if it does not fit.
@@ -41,6 +45,7 @@ class WriteQueue {
 
   // -- Applied writes. Clients are answered when the engine has committed.
   void answer_at_commit(PendingWrite write, ApplyResult result) {
+    if (applied_.capacity() == 0) applied_.reserve(kWritesFirst);
     applied_.emplace_back(std::move(write), std::move(result));
   }
   bool applied_any() const { return !applied_.empty(); }

@@ -118,5 +118,18 @@ TEST_F(WriteQueueTest, FailAll_EveryWrite_IsAnsweredOnce) {
   EXPECT_EQ(queue_.size(), 0u);
 }
 
+TEST_F(WriteQueueTest, Writes_GatherOnlyBehindMoreWritesThatCommitQuickly) {
+  const env::MonotonicTime soon{env::kMillisecond};
+  queue_.add(make("lone"));
+  EXPECT_FALSE(queue_.should_gather(soon));
+  propose({"a", "b", "c"}, 1, 1);
+  EXPECT_FALSE(queue_.should_gather(soon));
+  propose({"d"}, 4, 1);
+  EXPECT_TRUE(queue_.should_gather(soon));
+  EXPECT_FALSE(queue_.should_gather(soon + 10 * env::kMillisecond));
+  for (const char* name : {"x", "y", "z"}) queue_.add(make(name));
+  EXPECT_FALSE(queue_.should_gather(soon));
+}
+
 }  // namespace
 }  // namespace multiraft::host
