@@ -75,6 +75,8 @@ ABSL_FLAG(std::string, read, "linearizable",
 ABSL_FLAG(bool, leases, false,
           "keep leases for reads that ask for consistency=lease; -read=lease implies it");
 ABSL_FLAG(bool, hibernate, true, "idle groups exchange no heartbeats until the next request");
+ABSL_FLAG(uint32_t, balance_leaders_s, 0,
+          "seconds between rounds that spread the leaders of explicit groups evenly; 0: never");
 ABSL_FLAG(std::string, log_writer, "auto", "how the log is written: auto, pwrite or uring");
 ABSL_FLAG(uint32_t, snapshot_mb_per_s, 64,
           "MiB per second for all snapshots that this node sends; 0: no limit");
@@ -134,6 +136,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "read",
                                    "leases",
                                    "hibernate",
+                                   "balance_leaders_s",
                                    "log_writer",
                                    "config",
                                    "check_config",
@@ -437,6 +440,7 @@ Status check(ServerOptions& o) {
   MR_RETURN_IF_ERROR(one_of("read", read, {"linearizable", "lease"}));
   o.lease_reads = read == "lease";
   o.leases = o.lease_reads || absl::GetFlag(FLAGS_leases);
+  o.balance_leaders_s = absl::GetFlag(FLAGS_balance_leaders_s);
   o.hibernate = absl::GetFlag(FLAGS_hibernate);
   o.snapshot_bytes_per_second = absl::GetFlag(FLAGS_snapshot_mb_per_s) * limits::kMiB;
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);

@@ -46,7 +46,8 @@ struct ServerOptions {
   int64_t election_ns = 0;
   bool leases = false;
   bool hibernate = true;
-  bool lease_reads = false;  ///< Reads use the lease unless they ask for something else.
+  uint32_t balance_leaders_s = 0;  ///< 0: the leaders of explicit groups are not balanced.
+  bool lease_reads = false;        ///< Reads use the lease unless they ask for something else.
   uint64_t snapshot_bytes_per_second = 0;  ///< 0: no limit.
   uint64_t memory_bytes = 0;               ///< What the node plans with. 0: all that it may use.
   uint64_t cache_bytes = 0;      ///< Size of the engine's block cache. 0: depends on the memory.

@@ -30,6 +30,7 @@
 #include "service/watch/watch_feed.h"
 #include "state_dir/repair.h"
 #include "upkeep/expiry_sweeper.h"
+#include "upkeep/leader_balancer.h"
 #include "upkeep/state_comparer.h"
 
 namespace multiraft::server {
@@ -90,6 +91,7 @@ class ServerImpl final : public Server {
   service::NodeServiceContext context_;
   std::unique_ptr<ProcessWatch> watch_;
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
+  std::unique_ptr<upkeep::LeaderBalancer> balancer_;
   std::unique_ptr<service::ColdReads> cold_reads_;
   std::vector<std::unique_ptr<service::NodeService>> services_;
   std::unique_ptr<rest::RestServer> rest_;
@@ -274,6 +276,11 @@ Status ServerImpl::start_rest() {
   context_.events = &event_history();
   watch_ = std::make_unique<ProcessWatch>(env_, node_.host());
   sweeper_ = std::make_unique<upkeep::ExpirySweeper>(options_.id, node_.host(), *kv_, env_.clock());
+  if (options_.balance_leaders_s > 0) {
+    balancer_ = std::make_unique<upkeep::LeaderBalancer>(
+        node_.host(), env_.clock(), options_.balance_leaders_s * env::kSecond,
+        [this](NodeId node) { return upkeep::may_lead(*node_.controller().view(), node); });
+  }
   range_upkeep_.start(context_, {options_.range_bytes_max, options_.split_ops_per_s});
   comparer_.start(node_.host(), env_.clock());
   context_.program_version = MULTIRAFT_VERSION;
@@ -372,6 +379,7 @@ void ServerImpl::stop() {
   restore_.reset();
   if (watch_) watch_->stop();
   sweeper_.reset();
+  balancer_.reset();
   range_upkeep_.stop();
   comparer_.stop();
   node_.stop();

@@ -64,6 +64,9 @@ Status SimNode::compose() {
   MR_RETURN_IF_ERROR(node_->start(std::move(options)));
   sweeper_ = std::make_unique<upkeep::ExpirySweeper>(settings_.id, node_->host(), engine_->keys(),
                                                      env_.clock());
+  balancer_ = std::make_unique<upkeep::LeaderBalancer>(
+      node_->host(), env_.clock(), 10 * settings_.election_ns,
+      [this](NodeId node) { return upkeep::may_lead(*node_->controller().view(), node); });
   service_ = std::make_unique<SimService>(settings_.id, *node_, env_, *feed_,
                                           settings_.range_bytes_max, 2 * settings_.election_ns);
   return Status::ok();
@@ -146,6 +149,7 @@ host::HostOptions SimNode::host_options() {
 
 void SimNode::stop() {
   sweeper_.reset();
+  balancer_.reset();
   if (service_) service_->stop();
   node_->stop();
   destroy();
@@ -182,6 +186,7 @@ Status SimNode::give_up_replicas() {
 void SimNode::destroy() {
   running_ = false;
   sweeper_.reset();
+  balancer_.reset();
   if (service_) service_->stop();
   if (node_) node_->abandon();
   service_.reset();

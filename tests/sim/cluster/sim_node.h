@@ -14,6 +14,7 @@
 #include "sim_machine.h"
 #include "sim_service.h"
 #include "upkeep/expiry_sweeper.h"
+#include "upkeep/leader_balancer.h"
 
 namespace multiraft::sim {
 
@@ -143,6 +144,7 @@ class SimNode final : public node::NodeListener {
   std::unique_ptr<SimEngine> engine_;
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
+  std::unique_ptr<upkeep::LeaderBalancer> balancer_;
   std::unique_ptr<SimService> service_;
   bool running_ = false;
   bool ready_ = false;
