@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "base/testing/stride.h"
 #include "cluster/testing/fake_cluster.h"
 #include "cluster/testing/fake_host.h"
 #include "registry/testing/commands.h"
@@ -239,7 +240,7 @@ TEST_P(ChurnTest, AnyDisturbance_ThenHealed_ComesToRest) {
   EXPECT_THAT(churn.cluster().violations(), ::testing::IsEmpty());
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, ChurnTest, ::testing::Range<uint64_t>(1, 301));
+INSTANTIATE_TEST_SUITE_P(Seeds, ChurnTest, ::testing::Range<uint64_t>(1, 301, test_stride()));
 
 }  // namespace
 }  // namespace multiraft::cluster

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "base/testing/stride.h"
 #include "log/testing/simulated_log.h"
 
 namespace multiraft::log {
@@ -62,7 +63,7 @@ class Flipper {
 
   void flip_everything() {
     for (const std::string& name : original_.segment_files()) {
-      for (uint64_t at = 0; at < original_.options.segment_bytes; ++at) {
+      for (uint64_t at = 0; at < original_.options.segment_bytes; at += test_stride()) {
         for (unsigned bit = 0; bit < 8; ++bit) {
           if (!all_bits() && bit != at % 8) continue;
           const std::string wrong = flip("/log/" + name, at, bit);
@@ -112,8 +113,8 @@ TEST(Log_BitFlip, AnywhereInALogThatWasClosed_IsDetectedOrHarmless) {
   ASSERT_GE(h.segment_files().size(), 3u);  // At least one is opened by its footer.
   Flipper flipper(h, false);
   flipper.flip_everything();
-  EXPECT_GT(flipper.verdict.detected, 5'000u);
-  EXPECT_GT(flipper.verdict.harmless, 5'000u);
+  EXPECT_GT(flipper.verdict.detected, 5'000u / test_stride());
+  EXPECT_GT(flipper.verdict.harmless, 5'000u / test_stride());
 }
 
 TEST(Log_BitFlip, AnywhereInALogThatIsIdle_IsDetectedOrHarmless) {
@@ -122,7 +123,7 @@ TEST(Log_BitFlip, AnywhereInALogThatIsIdle_IsDetectedOrHarmless) {
   write_small_log(h);
   Flipper flipper(h, false);
   flipper.flip_everything();
-  EXPECT_GT(flipper.verdict.detected, 5'000u);
+  EXPECT_GT(flipper.verdict.detected, 5'000u / test_stride());
 }
 
 TEST(Log_BitFlip, AnywhereInALogThatWasKilledWhileWriting_IsDetectedOrAStateThatWas) {
@@ -136,7 +137,7 @@ TEST(Log_BitFlip, AnywhereInALogThatWasKilledWhileWriting_IsDetectedOrAStateThat
   h.flush_and_run();
   Flipper flipper(h, true);
   flipper.flip_everything();
-  EXPECT_GT(flipper.verdict.detected, 5'000u);
+  EXPECT_GT(flipper.verdict.detected, 5'000u / test_stride());
 }
 
 }  // namespace

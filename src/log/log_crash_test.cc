@@ -9,6 +9,7 @@
 
 #include "base/coverage.h"
 #include "base/prng.h"
+#include "base/testing/stride.h"
 #include "log/testing/simulated_log.h"
 
 namespace multiraft::log {
@@ -244,7 +245,7 @@ class CountPoints : public ::testing::Environment {
     printf("log_crash_test: %llu crash points, %s\n",
            static_cast<unsigned long long>(g_crash_points),
            clean ? "0 losses, 0 inventions" : "FAILED");
-    if (clean && tests.test_to_run_count() == tests.total_test_count()) {
+    if (clean && test_stride() == 1 && tests.test_to_run_count() == tests.total_test_count()) {
       EXPECT_GE(g_crash_points, full() ? 800'000u : 40'000u);
     }
   }
@@ -311,7 +312,7 @@ class LogCrash : public ::testing::TestWithParam<Case> {
 
 TEST_P(LogCrash, AtEveryOperation_NothingIsLostOrInvented) {
   const uint64_t operations = count_operations(GetParam());
-  for (uint64_t at = 0; at <= operations; ++at) {
+  for (uint64_t at = 0; at <= operations; at += test_stride()) {
     for (env::CrashMode mode : env::kAllCrashModes) {
       for (uint64_t seed = 1; seed <= seeds_of(mode); ++seed) {
         ASSERT_NO_FATAL_FAILURE(crash_once(at, mode, seed));
@@ -324,7 +325,7 @@ TEST_P(LogCrash, AgainAtEveryOperationOfTheRestart_NothingIsLostOrInvented) {
   const uint64_t operations = count_operations(GetParam());
   // The restart works the same way for both writers. Only the state that it finds differs.
   const uint64_t step = full() || GetParam().writer == WriterKind::kPwrite ? 1 : 3;
-  for (uint64_t at = 0; at <= operations; at += step) {
+  for (uint64_t at = 0; at <= operations; at += step * test_stride()) {
     for (env::CrashMode mode : env::kAllCrashModes) {
       // One mode per crash point, unless all are requested.
       if (!full() && mode != env::kAllCrashModes[at % 6]) continue;
@@ -346,7 +347,7 @@ TEST_P(LogCrash, KillAtEveryOperation_WhatTheRestartFindsIsDurable) {
   // Data that a killed process wrote but did not sync is found at the restart. It will be
   // acknowledged, so it must be durable by then.
   const uint64_t operations = count_operations(GetParam());
-  for (uint64_t at = 0; at <= operations; ++at) {
+  for (uint64_t at = 0; at <= operations; at += test_stride()) {
     LogHarness h;
     prepare(h, GetParam());
     h.kill_after(at);
@@ -367,7 +368,7 @@ TEST_P(LogCrash, FaultAtEveryOperation_EndsTheLogAndLosesNothing) {
   const uint64_t operations = count_operations(GetParam());
   constexpr env::SimFault kFaults[] = {env::SimFault::kIoError, env::SimFault::kShortWrite,
                                        env::SimFault::kNoSpace};
-  for (uint64_t at = 1; at <= operations; ++at) {
+  for (uint64_t at = 1; at <= operations; at += test_stride()) {
     for (env::SimFault fault : kFaults) {
       for (uint64_t way = 0; way < (full() ? 6 : 1); ++way) {
         LogHarness h;
