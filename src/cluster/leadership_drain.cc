@@ -2,6 +2,7 @@
 
 #include "base/coverage.h"
 #include "base/sorted_ids.h"
+#include "cluster/leader_fitness.h"
 #include "cluster/roll_call.h"
 
 namespace multiraft::cluster {
@@ -33,9 +34,8 @@ Successor successor_of(const host::ReplicaStatus& status, const registry::Regist
   Successor successor;
   LogIndex best_match;
   for (const raft::MemberProgress& member : raft.members) {
-    const registry::NodeRecord* node = view.node(member.id.node());
     if (member.id == raft.id || !contains(raft.conf_state.voters, member.id)) continue;
-    if (!node || node->draining || node->state == registry::NodeState::kLeaving) continue;
+    if (!may_lead(view, member.id.node())) continue;
     successor.exists = true;
     if (!member.recent_active || member.match_index + kBehindMax < status.last_index) continue;
     if (successor.best && member.match_index <= best_match) continue;

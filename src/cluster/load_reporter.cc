@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "cluster/plan.h"
+#include "cluster/leader_fitness.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -33,14 +33,6 @@ uint64_t p99_us_between(const LatencyBuckets& before, const LatencyBuckets& afte
 }
 
 }  // namespace
-
-bool keeps_up(const host::ReplicaStatus& leader, const raft::MemberProgress& member) {
-  // Each check of the quorum clears `recent_active` until the next answer, which is a heartbeat
-  // away in an idle group.
-  return (member.recent_active || member.match_index == leader.last_index) &&
-         member.state == raft::ProgressState::kReplicate &&
-         member.match_index + kCaughtUpEntries >= leader.last_index;
-}
 
 void LoadReporter::report(GroupId from, Callback<void(const NodeLoad&)> done) {
   measure_syncs();

@@ -10,9 +10,6 @@
 
 namespace multiraft::cluster {
 
-/// True if the member is close enough to this leader to take over from it.
-bool keeps_up(const host::ReplicaStatus& leader, const raft::MemberProgress& member);
-
 /// On the controller's executor.
 class LoadReporter {
  public:

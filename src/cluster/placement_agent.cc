@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
+#include "cluster/leader_fitness.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -49,7 +50,7 @@ void PlacementAgent::ask(NodeId node, const AdminRequest& request, Reply reply) 
 
 void PlacementAgent::serve(const AdminRequest& request, Reply reply) {
   if (const auto* query = std::get_if<LoadQuery>(&request)) {
-    board_.set_problems(query->problems);
+    if (query->from != kAfterAllRanges) board_.set_problems(query->problems);
     reporter_.report(query->from, [reply = std::move(reply)](const NodeLoad& load) mutable {
       reply(encode(load));
     });

@@ -286,14 +286,14 @@ void Replica::process_ready() {
   if (core_->has_ready()) services_.activate(*this);
 }
 
-/// Soon tells followers the new commit index, unless the next append has done so by then. While
-/// writes are under way a newer index is about to come, so the last of them starts the timer.
+/// Soon tells followers the new commit index, unless the next append has done so by then, or a
+/// newer index is about to come.
 void Replica::announce_commit_soon() {
-  if (announced_.commit_soon || writes_.size() > 0 || !core_->commit_is_news()) return;
+  if (announced_.commit_soon || writes_.commit_is_near() || !core_->commit_is_news()) return;
   announced_.commit_soon = true;
   services_.run_later(id(), replica(), kCommitNewsNs, [](Replica& self) {
     self.announced_.commit_soon = false;
-    if (self.silent() || self.writes_.size() > 0) return;
+    if (self.silent() || self.writes_.commit_is_near()) return;
     self.core_->announce_commit();
     self.services_.activate(self);
   });

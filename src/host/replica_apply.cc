@@ -92,6 +92,7 @@ void Replica::answer_applied(const raft::Entry& entry, ApplyResult result) {
   if (!writes_.applied(entry.index, entry.term, write)) return;
   MR_ASSERT_MSG(write.command.empty() == entry.data.empty(),
                 "the write of a client became an entry without a command");
+  writes_.note_latency(services_.now() - write.proposed_at);
   services_.count_committed(write.proposed_at);
   writes_.answer_at_commit(std::move(write), std::move(result));
 }

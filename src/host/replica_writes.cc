@@ -128,7 +128,7 @@ void Replica::propose_gathered() {
     }
   }
   const env::MonotonicTime now = services_.now();
-  if (writes_.should_gather(now)) {
+  if (writes_.should_gather()) {
     MR_COVERAGE("writes gather under load");
     return;  // finish_apply() and tick() come back here.
   }

@@ -23,13 +23,17 @@ constexpr std::string_view kUnknownText =
 /// With fewer writes under way the group has no load worth a delay.
 constexpr size_t kGatherFromWrites = 4;
 /// If commits take longer, as between distant nodes, waiting for one costs more than it saves.
-constexpr int64_t kQuickCommitNs = 5 * env::kMillisecond;
+constexpr int64_t kQuickCommitNs = 10 * env::kMillisecond;
 
 }  // namespace
 
-bool WriteQueue::should_gather(env::MonotonicTime now) const {
-  return proposed_.size() >= kGatherFromWrites && waiting_.size() < proposed_.size() &&
-         now - proposed_.front().proposed_at < kQuickCommitNs;
+bool WriteQueue::commit_is_near() const {
+  return !proposed_.empty() && last_latency_ns_ < kQuickCommitNs;
+}
+
+bool WriteQueue::should_gather() const {
+  return commit_is_near() && proposed_.size() >= kGatherFromWrites &&
+         waiting_.size() < proposed_.size();
 }
 
 std::vector<PendingWrite> WriteQueue::take_waiting(size_t bytes_max, bool one_at_least) {

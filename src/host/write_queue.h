@@ -26,7 +26,10 @@ class WriteQueue {
   /// True if the waiting writes should wait for more, until the next commit: larger batches cost
   /// fewer messages. Only while more writes than these are under way, and only if commits come
   /// quickly.
-  bool should_gather(env::MonotonicTime now) const;
+  bool should_gather() const;
+  /// True if writes are under way, and the last one took only moments from proposal to apply.
+  bool commit_is_near() const;
+  void note_latency(int64_t ns) { last_latency_ns_ = ns; }
   /// Removes and returns all waiting writes, oldest first.
   std::vector<PendingWrite> take_waiting() { return std::exchange(waiting_, {}); }
   /// As many as fit, oldest first. `one_at_least`: the oldest even if it does not fit.
@@ -73,6 +76,7 @@ class WriteQueue {
   std::vector<PendingWrite> waiting_;
   std::deque<PendingWrite> proposed_;  ///< By ascending index.
   std::vector<std::pair<PendingWrite, ApplyResult>> applied_;
+  int64_t last_latency_ns_ = INT64_MAX;
 };
 
 }  // namespace multiraft::host

@@ -119,16 +119,19 @@ TEST_F(WriteQueueTest, FailAll_EveryWrite_IsAnsweredOnce) {
 }
 
 TEST_F(WriteQueueTest, Writes_GatherOnlyBehindMoreWritesThatCommitQuickly) {
-  const env::MonotonicTime soon{env::kMillisecond};
+  queue_.note_latency(env::kMillisecond);
   queue_.add(make("lone"));
-  EXPECT_FALSE(queue_.should_gather(soon));
+  EXPECT_FALSE(queue_.should_gather());
   propose({"a", "b", "c"}, 1, 1);
-  EXPECT_FALSE(queue_.should_gather(soon));
+  EXPECT_FALSE(queue_.should_gather());
   propose({"d"}, 4, 1);
-  EXPECT_TRUE(queue_.should_gather(soon));
-  EXPECT_FALSE(queue_.should_gather(soon + 10 * env::kMillisecond));
+  EXPECT_TRUE(queue_.should_gather());
+  queue_.note_latency(50 * env::kMillisecond);
+  EXPECT_FALSE(queue_.should_gather());
+  EXPECT_FALSE(queue_.commit_is_near());
+  queue_.note_latency(env::kMillisecond);
   for (const char* name : {"x", "y", "z"}) queue_.add(make(name));
-  EXPECT_FALSE(queue_.should_gather(soon));
+  EXPECT_FALSE(queue_.should_gather());
 }
 
 }  // namespace

@@ -12,9 +12,9 @@ namespace multiraft::log {
 inline constexpr size_t kWritesUnderWayMax = 4;
 
 /// On a fast disk a small batch waits for the write under way and collects more records, which
-/// saves CPU time. On a slow disk that wait adds half a write to every commit, so writes start at
-/// even intervals instead. That only helps if the disk serves them side by side, as network volumes
-/// do. If they turn out to queue, overlapping pauses.
+/// saves CPU time. On a slow disk that wait adds half a write to every commit, so a flush may start
+/// the next write after a quarter of that time. That only helps if the disk serves them side by
+/// side, as network volumes do. If they turn out to queue, overlapping pauses.
 class WriteOverlap {
  public:
   static constexpr int64_t kSlowNs = 2 * env::kMillisecond;
@@ -29,8 +29,7 @@ class WriteOverlap {
   void finished(int64_t took_ns, bool alone) {
     if (alone) {
       alone_ns_ += (took_ns - alone_ns_) / kSmoothing;
-      overlapped_ns_ = alone_ns_;
-      if (pause_ > 0) --pause_;
+      if (pause_ > 0 && --pause_ == 0) overlapped_ns_ = alone_ns_;
       return;
     }
     overlapped_ns_ += (took_ns - overlapped_ns_) / kSmoothing;

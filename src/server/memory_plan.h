@@ -6,7 +6,8 @@
 namespace multiraft::server {
 
 /// Limits for the whole node. From 512 MiB on they add up to at most 11/16 of the memory; the rest
-/// is for memtables, replicas and connections.
+/// is for memtables, replicas and connections. Below 2 GiB, HTTP takes more than its part under a
+/// load of large values.
 struct MemoryPlan {
   uint64_t block_cache_bytes = 0;
   uint64_t watch_history_bytes = 0;

@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "base/mutex.h"
+#include "cluster/leader_fitness.h"
 #include "env/posix/process.h"
 #include "host/node_host.h"
 #include "kv/command.h"
@@ -279,7 +280,7 @@ Status ServerImpl::start_rest() {
   if (options_.balance_leaders_s > 0) {
     balancer_ = std::make_unique<upkeep::LeaderBalancer>(
         node_.host(), env_.clock(), options_.balance_leaders_s * env::kSecond,
-        [this](NodeId node) { return upkeep::may_lead(*node_.controller().view(), node); });
+        [this](NodeId node) { return cluster::may_lead(*node_.controller().view(), node); });
   }
   range_upkeep_.start(context_, {options_.range_bytes_max, options_.split_ops_per_s});
   comparer_.start(node_.host(), env_.clock());

@@ -6,6 +6,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "cluster/leader_fitness.h"
 #include "host/succession.h"
 
 namespace multiraft::upkeep {
@@ -47,9 +48,8 @@ ReplicaId successor(const host::ReplicaStatus& replica, Surplus& surplus) {
   ReplicaId best;
   int64_t lowest = 0;
   for (const raft::MemberProgress& member : replica.raft.members) {
-    const bool keeps_up = member.recent_active && member.state == raft::ProgressState::kReplicate &&
-                          member.next_index > replica.raft.hard_state.commit;
-    if (member.learner || !keeps_up || surplus[member.id.node()] >= lowest) continue;
+    if (member.learner || !cluster::keeps_up(replica, member)) continue;
+    if (surplus[member.id.node()] >= lowest) continue;
     best = member.id;
     lowest = surplus[best.node()];
   }
@@ -58,19 +58,14 @@ ReplicaId successor(const host::ReplicaStatus& replica, Surplus& surplus) {
 
 }  // namespace
 
-bool may_lead(const registry::RegistryView& view, NodeId node) {
-  const registry::NodeRecord* const record = view.node(node);
-  return record && !record->draining && record->state == registry::NodeState::kMember;
-}
-
 std::vector<HandOver> plan_hand_overs(std::span<const host::ReplicaStatus> replicas,
-                                      const MayLead& may_lead, size_t most) {
+                                      const MayLead& may_lead) {
   std::vector<HandOver> plan;
   for (const auto& [nodes, groups] : by_candidates(replicas, may_lead)) {
     Surplus surplus = surplus_of(nodes, groups);
     for (const host::ReplicaStatus* replica : groups) {
       const NodeId self = replica->raft.id.node();
-      if (plan.size() == most || surplus[self] <= 0) break;
+      if (surplus[self] <= 0) break;
       if (replica->change_pending || replica->raft.transfer_target) continue;
       const ReplicaId to = successor(*replica, surplus);
       if (!to) continue;
@@ -101,14 +96,27 @@ void LeaderBalancer::wait_for_round() {
 }
 
 void LeaderBalancer::run_round() {
-  host_.list(
-      executor_, if_alive(*lifetime_, [this](const std::vector<host::ReplicaStatus>& replicas) {
-        for (const HandOver& move : plan_hand_overs(replicas, may_lead_, kHandOversPerRound)) {
-          MR_COVERAGE("leadership of an explicit group balanced");
-          host_.transfer_leadership(move.group, move.to);
-        }
-        wait_for_round();
-      }));
+  auto listed = [this](const std::vector<host::ReplicaStatus>& replicas) {
+    std::map<NodeId, std::vector<HandOver>> by_node;
+    for (const HandOver& move : plan_hand_overs(replicas, may_lead_)) {
+      std::vector<HandOver>& moves = by_node[move.to.node()];
+      if (moves.size() < kHandOversPerRound) moves.push_back(move);
+    }
+    for (auto& [node, moves] : by_node) hand_over_if_fit(node, std::move(moves));
+    wait_for_round();
+  };
+  host_.list(executor_, if_alive(*lifetime_, listed));
+}
+
+/// A node that leads little may have given its groups away for a reason.
+void LeaderBalancer::hand_over_if_fit(NodeId node, std::vector<HandOver> moves) {
+  auto answered = [this, moves = std::move(moves)](bool fit) {
+    if (!fit) return;
+    MR_COVERAGE("leaders of explicit groups balanced");
+    for (const HandOver& move : moves) host_.transfer_leadership(move.group, move.to);
+  };
+  cluster::ask_whether_fit_to_lead(host_, node, executor_,
+                                   if_alive(*lifetime_, std::move(answered)));
 }
 
 }  // namespace multiraft::upkeep

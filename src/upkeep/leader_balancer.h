@@ -12,7 +12,6 @@
 #include "env/executor.h"
 #include "host/node_host.h"
 #include "multiraft/types.h"
-#include "registry/view.h"
 
 namespace multiraft::upkeep {
 
@@ -22,21 +21,18 @@ struct HandOver {
 };
 using MayLead = std::function<bool(NodeId)>;
 
-/// False for a node that is drained, leaving or unknown.
-bool may_lead(const registry::RegistryView& view, NodeId node);
-
-/// The leaderships that a node should give away, at most `most`. `replicas` are its own, by group.
+/// The leaderships that a node should give away. `replicas` are its own, by group.
 ///
 /// Groups with voters on the same nodes are shared equally among those nodes. Each of them knows
 /// all these groups and their leaders, so they agree on the shares without a message. A leadership
 /// only moves from a node above its share to one below, and only to a member that keeps up.
 std::vector<HandOver> plan_hand_overs(std::span<const host::ReplicaStatus> replicas,
-                                      const MayLead& may_lead, size_t most);
+                                      const MayLead& may_lead);
 
 /// One per node. Works on one executor of the host, where it calls `may_lead`.
 class LeaderBalancer {
  public:
-  static constexpr size_t kHandOversPerRound = 32;
+  static constexpr size_t kHandOversPerRound = 32;  ///< To each other node.
 
   /// `host` and `clock` must outlive this object. The first round begins after `interval_ns`.
   LeaderBalancer(host::NodeHost& host, const env::Clock& clock, int64_t interval_ns,
@@ -49,6 +45,7 @@ class LeaderBalancer {
  private:
   void wait_for_round();
   void run_round();
+  void hand_over_if_fit(NodeId node, std::vector<HandOver> moves);
 
   host::NodeHost& host_;
   const env::Clock& clock_;

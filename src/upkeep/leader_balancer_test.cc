@@ -33,7 +33,7 @@ class LeaderBalancerTest : public ::testing::Test {
       raft::RaftStatus& status = replicas.back().raft;
       status.id = replica(self);
       status.soft_state.leader = replica(group.leader);
-      status.hard_state.commit = LogIndex(10);
+      replicas.back().last_index = LogIndex(5'000);
       for (const uint64_t node : group.nodes) {
         status.conf_state.voters.push_back(replica(node));
         if (group.leader != self) continue;
@@ -41,7 +41,7 @@ class LeaderBalancerTest : public ::testing::Test {
         member.id = replica(node);
         member.state = raft::ProgressState::kReplicate;
         member.recent_active = node != silent_;
-        member.next_index = LogIndex(node == lagging_ ? 5 : 11);
+        member.match_index = LogIndex(node == lagging_ ? 5 : 4'999);
       }
     }
     return replicas;
@@ -54,8 +54,7 @@ class LeaderBalancerTest : public ::testing::Test {
     for (int round = 0; round < 100; ++round) {
       std::vector<HandOver> all;
       for (uint64_t node = 1; node <= kNodes; ++node) {
-        const std::vector<HandOver> plan = plan_hand_overs(replicas_of(node), undrained, 8);
-        EXPECT_LE(plan.size(), 8u);
+        const std::vector<HandOver> plan = plan_hand_overs(replicas_of(node), undrained);
         all.insert(all.end(), plan.begin(), plan.end());
       }
       if (all.empty()) return moved;

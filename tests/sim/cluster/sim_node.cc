@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "cluster/leader_fitness.h"
 #include "kv/command.h"
 #include "state_dir/node_identity.h"
 #include "state_dir/repair.h"
@@ -66,7 +67,7 @@ Status SimNode::compose() {
                                                      env_.clock());
   balancer_ = std::make_unique<upkeep::LeaderBalancer>(
       node_->host(), env_.clock(), 10 * settings_.election_ns,
-      [this](NodeId node) { return upkeep::may_lead(*node_->controller().view(), node); });
+      [this](NodeId node) { return cluster::may_lead(*node_->controller().view(), node); });
   service_ = std::make_unique<SimService>(settings_.id, *node_, env_, *feed_,
                                           settings_.range_bytes_max, 2 * settings_.election_ns);
   return Status::ok();
