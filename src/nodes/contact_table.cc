@@ -11,15 +11,17 @@ void raise(std::atomic<int64_t>& value, int64_t to) {
 
 }  // namespace
 
+// The count is written last and read first. A reader that sees a new connection must also see its
+// process and its time, or it would take a node that has just connected for a silent one.
 void ContactTable::Entry::opened(env::MonotonicTime now, uint64_t incarnation) {
-  connections_.fetch_add(1, std::memory_order_relaxed);
   incarnation_.store(incarnation, std::memory_order_relaxed);
   heard(now);
+  connections_.fetch_add(1, std::memory_order_release);
 }
 
 void ContactTable::Entry::closed(env::MonotonicTime now) {
-  connections_.fetch_sub(1, std::memory_order_relaxed);
   failed(now);
+  connections_.fetch_sub(1, std::memory_order_release);
 }
 
 void ContactTable::Entry::heard(env::MonotonicTime now) { raise(last_heard_ns_, now.ns); }
@@ -28,7 +30,7 @@ void ContactTable::Entry::failed(env::MonotonicTime now) { raise(last_failed_ns_
 
 Contact ContactTable::Entry::read() const {
   Contact contact;
-  contact.connected = connections_.load(std::memory_order_relaxed) > 0;
+  contact.connected = connections_.load(std::memory_order_acquire) > 0;
   contact.last_heard = {last_heard_ns_.load(std::memory_order_relaxed)};
   contact.last_failed = {last_failed_ns_.load(std::memory_order_relaxed)};
   contact.incarnation = incarnation_.load(std::memory_order_relaxed);
