@@ -87,8 +87,12 @@ TEST_F(ContactTest, NodesWithNothingToSay_HearOfEachOther_UntilOneEnds) {
     EXPECT_TRUE(eventually(*b, heard_after(*b, a->id(), now)));
   }
   b->stop();
-  EXPECT_TRUE(eventually(*a, [&] { return !a->transport->contact(b->id()).connected; }));
-  EXPECT_GE(a->transport->contact(b->id()).last_failed, a->transport->contact(b->id()).last_heard);
+  nodes::Contact contact;
+  EXPECT_TRUE(eventually(*a, [&] {
+    contact = a->transport->contact(b->id());
+    return !contact.connected;
+  }));
+  EXPECT_GE(contact.last_failed, contact.last_heard);
 }
 
 TEST_F(ContactTest, NodeThatReturns_IsConnectedAgain_ThoughNothingIsToBeSent) {
@@ -106,8 +110,11 @@ TEST_F(ContactTest, NodeThatReturns_IsConnectedAgain_ThoughNothingIsToBeSent) {
                                   options.identity.boot_count = 2;
                                 }});
   b->transport->set_address(a->id(), a->address());
-  EXPECT_TRUE(eventually(*a, [&] { return a->transport->contact(b->id()).connected; }));
-  EXPECT_NE(a->transport->contact(b->id()).incarnation, before);
+  // A hello that the stopped process had sent may still be accepted before that of the new one.
+  EXPECT_TRUE(eventually(*a, [&] {
+    const nodes::Contact contact = a->transport->contact(b->id());
+    return contact.connected && contact.incarnation != before;
+  }));
 }
 
 }  // namespace

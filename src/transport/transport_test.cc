@@ -61,7 +61,8 @@ TEST_F(TransportTest, ManyTurns_BothWays_ArriveInOrder) {
   EXPECT_EQ(numbers(a.seen().get()), expected);
   EXPECT_EQ(numbers(b.seen().get()), expected);
   EXPECT_TRUE(a.seen().get().disconnected.empty());
-  a.run([](WorkerTransport&) {});  // By now writes have been counted.
+  // The worker may still be in the round of its last write, which is counted in the next round.
+  for (int round = 0; round < 2; ++round) a.run([](WorkerTransport&) {});
   const TransportStats stats = a.transport->stats();
   EXPECT_EQ(stats.messages_sent, 500u);
   EXPECT_EQ(stats.messages_received, 500u);
@@ -205,7 +206,7 @@ TEST_F(TransportTest, UnknownNode_IsNotHeard_AndReported_UntilItIsKnown) {
   EXPECT_EQ(callers.get().front().node, a.id());
   EXPECT_FALSE(callers.get().front().other_cluster);
   ASSERT_TRUE(a.seen().wait_for([](const Seen& s) { return !s.disconnected.empty(); }));
-  b.transport->set_address(a.id(), a.address());
+  b.know(a);
   a.send(b.id(), 2);
   ASSERT_TRUE(b.seen().wait_for([](const Seen& s) { return has_messages(s, 1); }));
   EXPECT_EQ(numbers(b.seen().get()), std::vector<uint64_t>{2});
@@ -247,7 +248,7 @@ TEST_F(TransportTest, Handshake_SaysWhereTheNodeIsReached_Once) {
 
 TEST_F(TransportTest, NodeThatIsNotAtItsBestAddress_IsFoundAtTheOther) {
   TestNode a(*env_, 1), b(*env_, 2);
-  b.transport->set_address(a.id(), a.address());
+  b.know(a);
   a.transport->set_node(b.id(), {{{"127.0.0.1", 1}, b.address()}});
   a.send(b.id(), 1);
   ASSERT_TRUE(a.seen().wait_for([](const Seen& s) { return !s.disconnected.empty(); }));

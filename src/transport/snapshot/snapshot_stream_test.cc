@@ -273,13 +273,15 @@ TEST_F(SnapshotStreamTest, Receiver_ThatConfirmsWhatWasNotSent_IsNotBelieved) {
 // -- Connections that break.
 
 /// A proxy between two nodes. It cuts the first connection after `cut_after` bytes towards the
-/// target. Later connections are not cut.
+/// target. Later connections are not cut; they are delayed until `before_reconnect` returns.
 class CuttingProxy {
  public:
-  CuttingProxy(env::Environment& env, env::Address target, size_t cut_after)
+  CuttingProxy(env::Environment& env, env::Address target, size_t cut_after,
+               Task before_reconnect = nullptr)
       : env_(env),
         target_(std::move(target)),
         cut_after_(cut_after),
+        before_reconnect_(std::move(before_reconnect)),
         executor_(env.start_executor("proxy")) {
     auto listener = env.network().listen(
         *executor_, {"127.0.0.1", 0},
@@ -298,6 +300,7 @@ class CuttingProxy {
   };
 
   void connect(std::unique_ptr<env::Stream> accepted) {
+    if (!pipes_.empty() && before_reconnect_) before_reconnect_();
     pipes_.push_back(std::make_unique<Pipe>());
     Pipe& pipe = *pipes_.back();
     pipe.client = std::move(accepted);
@@ -331,6 +334,7 @@ class CuttingProxy {
   env::Environment& env_;
   const env::Address target_;
   const size_t cut_after_;
+  Task before_reconnect_;
   std::unique_ptr<env::Executor> executor_;
   std::unique_ptr<env::Listener> listener_;
   std::vector<std::unique_ptr<Pipe>> pipes_;
@@ -383,10 +387,12 @@ TEST_F(SnapshotStreamTest, Connection_CutAnywhere_GoesOnWithWhatIsMissing) {
 }
 
 TEST_F(SnapshotStreamTest, Receiver_ForgotWhatItTook_TheSenderGivesUp) {
-  // The receiver gives up at once, so a stream that reconnects finds nothing.
+  // The receiver gives up as soon as it notices the cut. The sender reconnects after that.
   TestNode a(*env_, 1);
   TestNode b(*env_, 2, {.adjust = [](TransportOptions& o) { o.snapshot_resume_max_ns = 0; }});
-  CuttingProxy proxy(*env_, b.address(), 2'000'000);
+  CuttingProxy proxy(*env_, b.address(), 2'000'000, [&] {
+    EXPECT_TRUE(b.inbox.state.wait_for([](const auto& s) { return s.discarded > 0; }));
+  });
   b.know(a);
   a.transport->set_address(b.id(), proxy.address());
   const Status status = a.send_snapshot(b.id(), std::make_unique<GeneratedSource>([](uint64_t n) {
