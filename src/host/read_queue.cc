@@ -110,9 +110,10 @@ std::vector<PendingRead> ReadQueue::take_late(env::MonotonicTime now, int64_t ro
     MR_COVERAGE("read round repeated");
     gather_again(take_round(rounds_.front().id));
   }
-  // Checked after the rounds, so that reads that move from one round to the next expire, too.
   std::vector<PendingRead> late;
   move_late(gathered_, now, late);
+  for (RoundUnderWay& round : rounds_) move_late(round.reads, now, late);
+  std::erase_if(rounds_, [](const RoundUnderWay& round) { return round.reads.empty(); });
   for (Waiting& waiting : waiting_) move_late(waiting.reads, now, late);
   return late;
 }

@@ -104,9 +104,18 @@ TEST_F(ReadQueueTest, Deadlines_HoldWhereverAReadWaits) {
   add(30);
   add(5'000);
   EXPECT_EQ(names(queue_.take_late({10}, kRoundTimeout)), Names{10});
-  // The round must be given up first. Otherwise its read would move from round to round forever.
+  // A read also expires while it moves from one round to the next.
   EXPECT_EQ(names(queue_.take_late({200}, kRoundTimeout)), (Names{30, 20}));
   EXPECT_EQ(names(queue_.take_all()), Names{5'000});
+}
+
+TEST_F(ReadQueueTest, Deadline_BeforeTheRoundTimesOut_Holds) {
+  add(10);
+  add(20);
+  (void)queue_.start_rounds({0});
+  EXPECT_EQ(names(queue_.take_late({10}, kRoundTimeout)), Names{10});
+  EXPECT_EQ(names(queue_.take_late({20}, kRoundTimeout)), Names{20});
+  EXPECT_TRUE(queue_.empty());
 }
 
 TEST_F(ReadQueueTest, TakeAll_LeavesNothing) {

@@ -481,8 +481,8 @@ void Replica::expire_applied(env::MonotonicTime now) {
 void Replica::expire(env::MonotonicTime now) {
   writes_.expire(now, no_leader_text());
   expire_applied(now);
-  const int64_t round_timeout_ns = 3 * services_.options().heartbeat_ns;
-  std::vector<PendingRead> late = reads_.take_late(now, round_timeout_ns);
+  // A late answer is ignored, so with a short limit no round would ever succeed on a slow network.
+  std::vector<PendingRead> late = reads_.take_late(now, services_.options().election_ns);
   if (!late.empty()) {
     fail_reads(std::move(late), Status(StatusCode::kUnavailable, no_leader_text()));
   }

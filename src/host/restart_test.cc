@@ -173,6 +173,17 @@ TEST(Lease, LeaseRead_WithoutPromises_IsConfirmedByARound) {
   EXPECT_FALSE(read->has_value());
 }
 
+// A follower's read takes two round trips, here six heartbeat intervals.
+TEST(SlowNetwork, Read_WhoseRoundTakesManyHeartbeats_IsServed) {
+  SimHosts s(1);
+  ASSERT_TRUE(s.put(0, "x", "old").is_ok());
+  s.pass(SimHosts::kElectionNs);
+  constexpr int64_t kDelayNs = 3 * SimHosts::kHeartbeatNs / 2;
+  s.network().set_delay({kDelayNs, kDelayNs});
+  ASSERT_TRUE(s.put(1, "x", "new").is_ok());
+  for (size_t i = 0; i < SimHosts::kNodes; ++i) EXPECT_EQ(s.get(i, "x"), "new") << i;
+}
+
 // trap 27. The change was decided with a registry that may be outdated by now.
 TEST(Membership, ChangeThatWasDecidedInAnotherTerm_IsRefused) {
   SimHosts s(1);
