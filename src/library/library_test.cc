@@ -22,6 +22,11 @@ using ::testing::IsEmpty;
 
 constexpr GroupId kGroup{1};
 
+MATCHER(Succeeds, "") {
+  *result_listener << arg.to_string();
+  return arg.is_ok();
+}
+
 /// Adds numbers; answers with the sum.
 class Counter final : public MemoryStateMachine {
  public:
@@ -226,29 +231,29 @@ TEST_F(LibraryTest, ThreeNodes_GoOnWithoutTheirLeader) {
 TEST_F(LibraryTest, Groups_ComeAndGo_AndChangeTheirMembers) {
   for (const uint64_t id : {1, 2, 3}) start(id);
   constexpr GroupId kOther{7};
-  ASSERT_TRUE(host(1).create_group(kOther, {NodeId(1), NodeId(2)}));
+  ASSERT_THAT(host(1).create_group(kOther, {NodeId(1), NodeId(2)}), Succeeds());
   EXPECT_EQ(host(1).create_group(kOther, {NodeId(3)}).code(), StatusCode::kConflict);
   propose(host(2), kOther, "3");
   ASSERT_TRUE(reads(1, 3, kOther));
   ASSERT_TRUE(host(1).take_snapshot(kOther));  // The new member now needs a snapshot.
-  ASSERT_TRUE(host(1).set_member(kOther, {NodeId(3), false}));
+  ASSERT_THAT(host(1).set_member(kOther, {NodeId(3), false}), Succeeds());
   EXPECT_TRUE(eventually([&] {
     const auto sum = host(3).read<Counter>(kOther, Consistency::kLinearizable, sum_of);
     return sum && *sum == 3;
   })) << "the learner has received the snapshot";
   EXPECT_EQ(host(3).group_status(kOther)->role, Role::kLearner);
-  ASSERT_TRUE(host(2).set_members(kOther, {{NodeId(1)}, {NodeId(3)}}));
-  ASSERT_TRUE(host(2).remove_member(kOther, NodeId(1)));
+  ASSERT_THAT(host(2).set_members(kOther, {{NodeId(1)}, {NodeId(3)}}), Succeeds());
+  ASSERT_THAT(host(2).remove_member(kOther, NodeId(1)), Succeeds());
   EXPECT_TRUE(eventually([&] { return !host(1).group_status(kOther); }));
   EXPECT_EQ(propose(host(3), kOther, "4").result.data.view(), "7");
-  ASSERT_TRUE(host(1).delete_group(kOther));
+  ASSERT_THAT(host(1).delete_group(kOther), Succeeds());
   EXPECT_THAT(host(3).groups(), ElementsAre(kGroup));
   EXPECT_EQ(host(1).nodes().size(), 3u);
 }
 
 TEST_F(LibraryTest, RemovedNode_HearsOfIt) {
   for (const uint64_t id : {1, 2}) start(id);
-  ASSERT_TRUE(host(1).remove_node(NodeId(2)));
+  ASSERT_THAT(host(1).remove_node(NodeId(2)), Succeeds());
   EXPECT_TRUE(eventually([&] {
     return members_[1].ears.heard("stopped " +
                                   std::to_string(static_cast<int>(StopReason::kRemoved)));
@@ -271,7 +276,7 @@ TEST_F(LibraryTest, ForcedChange_IsListedAndCancelled) {
   NodeHost& one = start(1, std::move(impatient));
   start(2);  // Of two nodes, only the first votes in the registry.
   constexpr GroupId kOther{7};
-  ASSERT_TRUE(host(2).create_group(kOther, {NodeId(1)}));
+  ASSERT_THAT(host(2).create_group(kOther, {NodeId(1)}), Succeeds());
   stop(2);
   EXPECT_EQ(one.set_member(kOther, {NodeId(2)}).code(), StatusCode::kConflict);
   EXPECT_EQ(one.set_member(kOther, {NodeId(2)}, Force::kYes).code(), StatusCode::kUnknownOutcome);
@@ -280,7 +285,7 @@ TEST_F(LibraryTest, ForcedChange_IsListedAndCancelled) {
   EXPECT_EQ(operation.kind, OperationStatus::Kind::kChangeMembers);
   EXPECT_EQ(operation.state, OperationStatus::State::kRunning);
   EXPECT_EQ(operation.group, kOther);
-  ASSERT_TRUE(one.cancel_operation(operation.id));
+  ASSERT_THAT(one.cancel_operation(operation.id), Succeeds());
   EXPECT_TRUE(eventually(
       [&] { return one.operations().back().state == OperationStatus::State::kCancelled; }));
   EXPECT_EQ(one.cancel_operation(operation.id + 1'000).code(), StatusCode::kNotFound);
