@@ -11,6 +11,7 @@ namespace multiraft::server {
 namespace {
 
 constexpr int64_t kPollNs = env::kSecond;
+constexpr int64_t kStartPollNs = 20 * env::kMillisecond;
 constexpr uint64_t kAlarmPercent = 80;
 constexpr uint64_t kQuietPercent = 70;
 
@@ -25,9 +26,17 @@ bool DescriptorAlarm::update(uint64_t used, uint64_t limit) {
   return raised_;
 }
 
-ProcessWatch::ProcessWatch(env::Environment& env, host::NodeHost& host)
-    : env_(env), host_(host), thread_(env.start_executor("process-watch")) {
-  thread_->post([this] { poll(); });
+ProcessWatch::ProcessWatch(env::Environment& env, host::NodeHost& host,
+                           const std::atomic<bool>& caught_up, std::function<void()> on_counted)
+    : env_(env),
+      host_(host),
+      caught_up_(caught_up),
+      on_counted_(std::move(on_counted)),
+      thread_(env.start_executor("process-watch")) {
+  thread_->post([this] {
+    look_at_leaders();
+    look_at_descriptors();
+  });
 }
 
 ProcessWatch::~ProcessWatch() { stop(); }
@@ -42,33 +51,43 @@ service::LeaderGauge ProcessWatch::leaders() const {
   return leaders_;
 }
 
-void ProcessWatch::poll() {
+void ProcessWatch::look_at_leaders() {
   if (stopped_) return;
-  look_at_descriptors();
-  if (!std::exchange(asking_, true)) look_at_leaders();
-  thread_->run_at(env_.clock().now() + kPollNs, [this] { poll(); });
+  // Read first: a count that began earlier may miss replicas, which would pass for filled.
+  const bool complete = caught_up_;
+  host_.status(
+      registry::kRegistryGroup, *thread_, [this, complete](Result<host::ReplicaStatus> registry) {
+        // Without a replica of group 0 the node can only judge its own groups.
+        const bool hosted = registry.is_ok();
+        const bool led = !hosted || registry->raft.soft_state.leader != raft::kNoReplica;
+        host_.stats(*thread_, [this, complete, hosted, led](const host::HostStats& stats) {
+          if (stopped_) return;
+          service::LeaderGauge::UserGroups groups;
+          groups.all = stats.groups - std::min<uint64_t>(stats.groups, hosted ? 1 : 0);
+          groups.leaderless = std::min(
+              groups.all, stats.groups_without_leader -
+                              std::min<uint64_t>(stats.groups_without_leader, led ? 0 : 1));
+          groups.unfilled = std::min(groups.all, stats.groups_unfilled);
+          {
+            MutexLock lock(mutex_);
+            leaders_.update(led, groups);
+          }
+          if (starting_ && complete) finish_start();
+          thread_->run_at(env_.clock().now() + (starting_ ? kStartPollNs : kPollNs),
+                          [this] { look_at_leaders(); });
+        });
+      });
 }
 
-void ProcessWatch::look_at_leaders() {
-  host_.status(registry::kRegistryGroup, *thread_, [this](Result<host::ReplicaStatus> registry) {
-    // Without a replica of group 0 the node can only judge its own groups.
-    const bool hosted = registry.is_ok();
-    const bool led = !hosted || registry->raft.soft_state.leader != raft::kNoReplica;
-    host_.stats(*thread_, [this, hosted, led](const host::HostStats& stats) {
-      asking_ = false;
-      service::LeaderGauge::UserGroups groups;
-      groups.all = stats.groups - std::min<uint64_t>(stats.groups, hosted ? 1 : 0);
-      groups.leaderless =
-          std::min(groups.all, stats.groups_without_leader -
-                                   std::min<uint64_t>(stats.groups_without_leader, led ? 0 : 1));
-      groups.unfilled = std::min(groups.all, stats.groups_unfilled);
-      MutexLock lock(mutex_);
-      leaders_.update(led, groups);
-    });
-  });
+void ProcessWatch::finish_start() {
+  if (on_counted_) std::exchange(on_counted_, nullptr)();
+  const service::LeaderGauge gauge = leaders();
+  starting_ = !gauge.registry().ok || !gauge.groups().ok;
 }
 
 void ProcessWatch::look_at_descriptors() {
+  if (stopped_) return;
+  thread_->run_at(env_.clock().now() + kPollNs, [this] { look_at_descriptors(); });
   const uint64_t limit = env::open_files_max();
   const uint64_t used = env::open_files();
   if (!descriptors_.update(used, limit)) return;

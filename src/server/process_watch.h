@@ -1,9 +1,10 @@
 #pragma once
 // Checks once per second whether the node's groups have leaders, and how many file descriptors are
-// in use.
+// in use. Until the node is ready for the first time, it checks more often.
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -26,7 +27,10 @@ class DescriptorAlarm {
 /// Polls on a thread of its own. The host must outlive it.
 class ProcessWatch {
  public:
-  ProcessWatch(env::Environment& env, host::NodeHost& host);
+  /// `caught_up` becomes true when the node has created its replicas, and must outlive the watch.
+  /// `on_counted` is called once, on the watch's thread, when leaders() includes these replicas.
+  ProcessWatch(env::Environment& env, host::NodeHost& host, const std::atomic<bool>& caught_up,
+               std::function<void()> on_counted);
   ~ProcessWatch();
 
   /// Thread-safe.
@@ -35,16 +39,18 @@ class ProcessWatch {
   void stop();
 
  private:
-  void poll();
   void look_at_leaders();
+  void finish_start();
   void look_at_descriptors();
 
   env::Environment& env_;
   host::NodeHost& host_;
+  const std::atomic<bool>& caught_up_;
+  std::function<void()> on_counted_;
   mutable Mutex mutex_;
   service::LeaderGauge leaders_ MR_GUARDED_BY(mutex_);
   DescriptorAlarm descriptors_;
-  bool asking_ = false;
+  bool starting_ = true;
   bool stopped_ = false;
   const std::unique_ptr<env::Executor> thread_;
 };

@@ -86,7 +86,8 @@ class ServerImpl final : public Server {
   service::WatchFeed watch_feed_{
       service::HistoryLimits{.bytes_per_node = memory_.watch_history_bytes}};
   RangeUpkeep range_upkeep_{watch_feed_};
-  std::unique_ptr<kv::KvEngine> kv_;  ///< After the objects it reports to.
+  std::atomic<bool> caught_up_{false};  ///< With the registry, and with a backup to restore.
+  std::unique_ptr<kv::KvEngine> kv_;    ///< After the objects it reports to.
   NodeReporter reporter_;
   node::Node node_;  ///< After the engine, which it uses.
   service::NodeServiceContext context_;
@@ -236,7 +237,7 @@ Status ServerImpl::prepare_restore() {
     log_event(Severity::kInfo, "restore", {{"progress", text}});
   };
   job.on_end = [this](const Status& status) {
-    if (status) return be_ready();
+    if (status) return caught_up_.store(true);
     log_event(Severity::kError, "backup not restored", {{"reason", status.message()}});
     shutdown_request_.request(status_of_fatal(status.code()));
   };
@@ -275,7 +276,7 @@ Status ServerImpl::start_rest() {
   context_.cold_reads = cold_reads_.get();
   context_.watch_feed = &watch_feed_;
   context_.events = &event_history();
-  watch_ = std::make_unique<ProcessWatch>(env_, node_.host());
+  watch_ = std::make_unique<ProcessWatch>(env_, node_.host(), caught_up_, [this] { be_ready(); });
   sweeper_ = std::make_unique<upkeep::ExpirySweeper>(options_.id, node_.host(), *kv_, env_.clock());
   if (options_.balance_leaders_s > 0) {
     balancer_ = std::make_unique<upkeep::LeaderBalancer>(
@@ -337,7 +338,7 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
 
 void ServerImpl::on_ready() {
   // What is there so far must not be taken for the whole.
-  restore_ ? restore_->start() : be_ready();
+  restore_ ? restore_->start() : caught_up_.store(true);
 }
 
 void ServerImpl::be_ready() {

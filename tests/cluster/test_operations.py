@@ -1,5 +1,6 @@
 """The procedures of docs/operations.md, carried out as they are written there."""
 
+import os
 import re
 import shutil
 
@@ -104,12 +105,12 @@ def test_NodeRemovedAndStartedAgain_GetsItsFurtherGroupsByRequest(new_cluster):
 def test_RemovalThatWaits_IsShownAndCancelled(new_cluster):
     cluster = new_cluster(flags=["-election_ms", "300"]).start(3)
     cluster[3].kill()
-    answer = cluster[1].request("DELETE", "/v1/groups/1/members/2?wait=1s&force", timeout=40)
+    answer = cluster[1].ask("DELETE", "/v1/groups/1/members/2?wait=1s&force", again=(503,))
     assert answer.status == 202, answer
     leaving = [m["id"] for m in cluster[1].members(1) if m.get("leaving")]
     assert leaving == [2]
     number = answer.json()["operation"]
-    assert cluster[1].request("DELETE", f"/v1/operations/{number}").status == 200
+    assert cluster[1].ask("DELETE", f"/v1/operations/{number}", again=(503,)).status == 200
     cluster[3].start().wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
     assert not [m for m in cluster[1].members(1) if m.get("leaving")]
@@ -237,6 +238,18 @@ def test_ReplacedNode_IsNotReadyBeforeItHasMostOfItsGroups_AndSendsReadersElsewh
     cluster[3].wait_ready()
     for group in range(1, 13):
         cluster.wait_voters(group, [1, 2, 3])
+
+
+def test_ReplacedNode_FirstAnswerThatItIsReady_ComesAfterItHasData(new_cluster):
+    cluster = new_cluster(flags=["-snapshot_mb_per_s=1"]).start(3)
+    groups_on_all(cluster, 3)
+    for group in (1, 2, 3):
+        cluster[1].write(group, "big", os.urandom(700_000).hex())
+    lose_disk(cluster[3])
+    node = cluster[3].start(["-replace_lost_disk"]).wait_ready()
+    # Half of its four groups are enough, and one of them may be the range.
+    reads = [node.ask("GET", f"/{group}/k") for group in (1, 2, 3)]
+    assert 200 in [read.status for read in reads], "an empty replica redirects"
 
 
 def test_BadReplica_IsReplacedByACopyFromTheOthers(new_cluster):
