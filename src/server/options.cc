@@ -101,6 +101,8 @@ ABSL_FLAG(uint32_t, dead_after_s, 300,
           "seconds of silence after which a node's replicas of ranges are replaced");
 ABSL_FLAG(uint32_t, move_mb_per_s, 64,
           "MiB per second that placement moves to one node, on average; 0: no limit");
+ABSL_FLAG(uint32_t, compare_every_s, 86400,
+          "seconds between two comparisons of the states of a group's members");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
 ABSL_FLAG(bool, check_config, false, "check flags and configuration, then exit");
 ABSL_FLAG(bool, version, false, "print the version and exit");
@@ -153,6 +155,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "placement",
                                    "dead_after_s",
                                    "move_mb_per_s",
+                                   "compare_every_s",
                                    "gossip",
                                    "gossip_keys",
                                    "suspect_s",
@@ -443,6 +446,8 @@ Status check(ServerOptions& o) {
   o.balance_leaders_s = absl::GetFlag(FLAGS_balance_leaders_s);
   o.hibernate = absl::GetFlag(FLAGS_hibernate);
   o.snapshot_bytes_per_second = absl::GetFlag(FLAGS_snapshot_mb_per_s) * limits::kMiB;
+  o.compare_interval_ns = absl::GetFlag(FLAGS_compare_every_s) * env::kSecond;
+  if (o.compare_interval_ns == 0) return usage("-compare_every_s must be at least 1");
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);
   const uint32_t memory_mb = absl::GetFlag(FLAGS_memory_mb);
   if (memory_mb != 0 && memory_mb < 512) return usage("-memory_mb must be 0 or at least 512");

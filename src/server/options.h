@@ -56,6 +56,7 @@ struct ServerOptions {
   bool placement = true;
   int64_t dead_after_ns = 0;
   uint64_t move_bytes_per_s = 0;  ///< 0: no limit.
+  int64_t compare_interval_ns = 0;
   uint64_t log_keep_entries = 0;
   uint64_t log_keep_bytes = 0;     ///< 0: depends on the size of the disk.
   uint64_t log_segment_bytes = 0;  ///< 0: depends on the size of the disk.

@@ -166,6 +166,7 @@ Status ServerImpl::wait_until_addresses_are_there() {
 upkeep::StateComparerOptions ServerImpl::comparer_options() const {
   upkeep::StateComparerOptions options;
   options.node = options_.id;
+  options.interval_ns = options_.compare_interval_ns;
   options.on_difference = [](const std::string& text) {
     log_event(Severity::kError, "replicas differ", {{"where", text}});
   };

@@ -29,6 +29,7 @@ def flags_for(folder, *flags):
         ["-id", "1", "-engine", "paper"],
         ["-id", "1", "-read", "sometimes"],
         ["-id", "1", "-election_ms", "0"],
+        ["-id", "1", "-compare_every_s", "0"],
         ["-id", "1", "-log_level", "loud"],
         ["-id", "1", "-join", "nowhere"],
         ["-id", "1", "-config", "no-such-file"],

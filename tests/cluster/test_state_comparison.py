@@ -1,0 +1,62 @@
+"""The members of a group compare hashes of their states in the background."""
+
+import os
+import pathlib
+import re
+import signal
+
+import pytest
+from harness import STEADY, eventually
+from load import Load
+from test_snapshots import metric
+
+FLAGS = [*STEADY, "-compare_every_s=1"]
+EQUAL = "multiraft_states_equal_total"
+DIFFERENT = "multiraft_states_different_total"
+# Larger mappings are the shadow memory of sanitizers.
+MAPPING_BYTES_MAX = 128 << 20
+
+
+def damage_memory(node, value):
+    """Overwrites the first byte of every copy of `value` in the process with a question mark."""
+    process = pathlib.Path(f"/proc/{node.process.pid}")
+    node.signal(signal.SIGSTOP)
+    os.waitpid(node.process.pid, os.WUNTRACED)
+    try:
+        with open(process / "mem", "r+b", buffering=0) as memory:
+            for bounds in re.findall(r"^(\w+)-(\w+) rw-p", (process / "maps").read_text(), re.M):
+                start, end = (int(bound, 16) for bound in bounds)
+                if end - start > MAPPING_BYTES_MAX:
+                    continue
+                for copy in re.finditer(value, os.pread(memory.fileno(), end - start, start)):
+                    os.pwrite(memory.fileno(), b"?", start + copy.start())
+    except PermissionError:
+        pytest.skip("no access to the memory of a child process")
+    finally:
+        node.signal(signal.SIGCONT)
+
+
+def test_States_ComparedUnderLoad_AreEqual(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    with Load(cluster, clients=2) as load:
+        load.wait_progress()
+        # Two rounds for group 1 and the range.
+        goals = {node: metric(node, EQUAL) + 4 for node in cluster}
+        eventually(lambda: all(metric(n, EQUAL) >= goals[n] for n in cluster), "comparisons")
+    load.raise_errors()
+    assert [metric(node, DIFFERENT) for node in cluster] == [0, 0, 0]
+
+
+def test_Member_WithDamagedMemory_IsNamedByAll_AndNotRepaired(new_cluster):
+    cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
+    victim = cluster.followers()[0]
+    value = os.urandom(32).hex()
+    cluster[1].write(1, "k", value)
+    for node in cluster:
+        assert node.read(1, "k").text() == value + "\n"
+    damage_memory(victim, value.encode())
+    line = rf"group 1 at index \d+: the state of node {victim.id} differs from that of the majority"
+    for node in cluster:
+        eventually(lambda node=node: re.search(line, node.log_path.read_text()), "the report")
+        assert metric(node, DIFFERENT) > 0
+        assert node.read(1, "k").text().strip() == ("?" + value[1:] if node is victim else value)
