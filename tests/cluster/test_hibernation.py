@@ -1,6 +1,7 @@
 """Idle groups of real nodes hibernate, serve, and survive a node that freezes."""
 
 import signal
+import uuid
 
 from events import Events
 from harness import eventually
@@ -25,7 +26,7 @@ def test_NodeFreezes_IdleGroupsElectByThemselves_AndHibernateAgain(new_cluster):
     cluster = new_cluster().start(3)
     one = cluster[1]
     for group in GROUPS:
-        made = one.request("PUT", "/mgmt/groups", {"GroupID": group, "IDs": [1, 2, 3]}, timeout=30)
+        made = one.ask("PUT", "/mgmt/groups", {"GroupID": group, "IDs": [1, 2, 3]})
         assert made.status == 200, made
     wait_hibernating(cluster)
     frozen = cluster.leader(GROUPS[0])
@@ -57,14 +58,23 @@ def wait_all_hibernating(cluster):
 def test_KeyOfAnIdleGroup_Expires_AndItsWatcherIsTold(new_cluster):
     cluster = new_cluster().start(3)
     node = cluster.followers()[0]
-    # Long enough for the group to hibernate first. Neither watches nor local reads wake it.
     path = "/v1/groups/1/kv/k"
-    written = node.ask("PUT", f"{path}?ttl=3", b"v", {"Idempotency-Key": "a"})
-    assert written.status == 204, written
-    index = written.headers["ETag"].strip('"')
+
+    def is_gone(index):
+        """Neither local reads nor watches wake the group."""
+        return node.request("GET", f"{path}?consistency=local&min_index={index}").status == 404
+
+    def hibernates_with_the_key():
+        """The index of the write, unless a slow machine let the key expire first."""
+        written = node.ask("PUT", f"{path}?ttl=3", b"v", {"Idempotency-Key": uuid.uuid4().hex})
+        assert written.status == 204, written
+        index = written.headers["ETag"].strip('"')
+        wait_all_hibernating(cluster)
+        return not is_gone(index) and index
+
+    index = eventually(hibernates_with_the_key, "the group hibernates before the key expires")
     with Events(node, f"?key=k&from_index={index}") as events:
-        local = f"{path}?consistency=local&min_index={index}"
-        eventually(lambda: node.request("GET", local).status == 404, "the key is gone")
+        eventually(lambda: is_gone(index), "the key is gone")
         assert events.take()[0].kind == "delete"
     wait_all_hibernating(cluster)
 
