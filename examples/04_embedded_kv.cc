@@ -54,9 +54,18 @@ int main() {
   const auto owner = require(second.get("lock"));
   std::printf("the lock is with %s\n", owner->value.c_str());
 
+  // The group can spare a node only when all three vote.
+  wait_until("all three vote", [&] {
+    size_t voters = 0;
+    for (const GroupMember& member : require(nodes[0]->group_status(kGroup)).members) {
+      voters += member.voter ? 1 : 0;
+    }
+    return voters == nodes.size();
+  });
+
   // A node that was stopped catches up when it starts again.
   nodes[2].reset();
-  require(first.put("fruit/cherry", "dark red"));
+  wait_until("two nodes go on", [&] { return first.put("fruit/cherry", "dark red").is_ok(); });
   nodes[2] = start(3, folder, {nodes[0]->address()});
   KeyValueStore third(*nodes[2], kGroup);
   wait_until("node 3 has caught up", [&] {
