@@ -26,6 +26,9 @@ PROGRESS_DEADLINE_S = 30
 # For clusters in which no node fails: a busy machine does not make their leaders change.
 STEADY = ("-election_ms=4000",)
 
+# Answers of a member during an election, or before it has its replica of a new group.
+NOT_YET = (307, 503, 504)
+
 
 def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
     """Returns the first true value of condition(); fails after the deadline."""
@@ -149,9 +152,15 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def is_ready(self):
+        return self.passes("/readyz")
+
+    def is_listening(self):
+        return self.passes("/livez")
+
+    def passes(self, probe):
         assert self.is_alive(), f"node {self.id} ended with {self.process.poll()}\n{self.tail()}"
         try:
-            return self.request("GET", "/readyz", timeout=2).status == 200
+            return self.request("GET", probe, timeout=2).status == 200
         except OSError:
             return False
 
@@ -224,12 +233,12 @@ class Node:
 
     def write(self, group, key, value):
         """A put that has to be acknowledged, though not at the first attempt."""
-        answer = self.ask("PUT", f"/{group}", {"Key": key, "Value": value})
+        answer = self.ask("PUT", f"/{group}", {"Key": key, "Value": value}, again=NOT_YET)
         assert answer.status == 204, answer
 
     def read(self, group, key):
         """The first definite answer to a get. A stale or missing value gets no second chance."""
-        return self.ask("GET", f"/{group}/{http_client.quote(key)}")
+        return self.ask("GET", f"/{group}/{http_client.quote(key)}", again=NOT_YET)
 
     def members(self, group):
         answer = self.request("GET", f"/{group}/mgmt/nodes")
@@ -338,7 +347,10 @@ class Cluster:
 
         def agreed():
             for node_id in wanted:
-                answer = self[node_id].request("GET", f"/{group}/mgmt/nodes")
+                try:
+                    answer = self[node_id].request("GET", f"/{group}/mgmt/nodes")
+                except ConnectionError:  # It is starting, perhaps after giving up its replicas.
+                    return False
                 if answer.status != 200:
                     return False
                 members = answer.json()

@@ -71,7 +71,7 @@ def transfer(names, read, amount):
 
 
 def items(node, keyspace, prefix):
-    answer = node.request("GET", f"{keyspace}/kv?prefix={prefix}&limit=10000")
+    answer = node.ask("GET", f"{keyspace}/kv?prefix={prefix}&limit=10000")
     assert answer.status == 200, answer
     return {item["key"]: (item["value"], item["etag"]) for item in answer.json()["items"]}
 
@@ -86,17 +86,17 @@ def fill(node, keyspace):
     """Some keys that nobody writes later: (value, etag) by key."""
     for n in range(150):
         path = f"{keyspace}/kv/still-{n:03}"
-        assert node.request("PUT", path, b"x" * (n * 14)).status == 204
+        assert node.ask("PUT", path, b"x" * (n * 14)).status == 204
     return items(node, keyspace, "still-")
 
 
 def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
     source = new_cluster(flags=STEADY).start(3)
     nodes = list(source)
-    assert nodes[0].request("PUT", "/mgmt/groups", {"GroupID": 7, "IDs": [2, 3]}).status == 200
+    assert nodes[0].ask("PUT", "/mgmt/groups", {"GroupID": 7, "IDs": [2, 3]}).status == 200
     eventually(lambda: nodes[0].request("PUT", "/v1/kv/a", b"").status == 204, "the keyspace")
     split = {"keys": ["account-4", "still-100"]}
-    assert nodes[0].request("POST", "/v1/ranges/split", split, timeout=30).status == 200
+    assert nodes[0].ask("POST", "/v1/ranges/split", split).status == 200
     ctl(nodes[0], "rule", "set", "r", "--start", "still-100", "--constraints", "disk!=tape")
     rules = nodes[0].request("GET", "/v1/placement/rules").json()
     still = {keyspace: fill(nodes[1], keyspace) for keyspace in ("/v1/groups/1", "/v1")}

@@ -163,8 +163,7 @@ def test_RemovedNode_IsReplacedInAllOfItsGroups_UnderLoad(new_cluster, tmp_path,
             assert len(voters(cluster[1], group)) == 3 and 3 not in voters(cluster[1], group)
         load.wait_progress()
     load.check(cluster[1], tmp_path)
-    listed = cluster[1].request("GET", "/v1/nodes").json()["nodes"]
-    assert [n["id"] for n in listed] == [1, 2, 4, 5]
+    cluster[1].wait_nodes([1, 2, 4, 5])
     if not dead:
         assert cluster[3].wait_exit() == 0
 

@@ -105,7 +105,8 @@ def test_LastWrite_CutOff_NodeRejoinsAndLosesNothing(new_cluster, cut):
         assert victim.wait_exit() == 3 and "multiraft-log repair" in victim.tail()
         heal_by_repair(cluster, victim)
     elif cut == 3996:  # The header is there, the rest of the write is not.
-        assert "removed an incomplete write" in victim.tail(200) and ".seg" in victim.tail(200)
+        victim.wait_logged("removed an incomplete write")
+        assert ".seg" in victim.tail(200)
     values["after"] = "the cut"
     cluster[1].write(1, "after", "the cut")
     eventually(lambda: all_have(cluster, values), "every node has every key")

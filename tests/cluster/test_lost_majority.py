@@ -3,7 +3,7 @@
 import shutil
 import subprocess
 
-from harness import BIN, PORTS, eventually
+from harness import BIN, NOT_YET, PORTS, eventually
 
 FLAGS = ("-log_segment_mb=13", "-election_ms=500", "-heartbeat_ms=50")
 
@@ -20,7 +20,7 @@ def has_registry_leader(node):
 
 
 def value(node, path):
-    answer = node.ask("GET", path)
+    answer = node.ask("GET", path, again=NOT_YET)
     assert answer.status == 200, answer
     return answer.body
 
@@ -31,12 +31,12 @@ def test_TwoOfThreeNodesAreLost_GroupsAndRangesGoOn_AndTheLostDoNoHarm(new_clust
     eventually(lambda: one.request("PUT", "/v1/kv/a", b"in a range").status == 204, "a range")
     ranges = lambda: one.request("GET", "/v1/ranges").json()["ranges"]  # noqa: E731
     eventually(lambda: len(ranges()[0]["members"]) == 3, "the range has three replicas")
-    split = one.request("POST", "/v1/ranges/split", {"keys": ["m"]}, timeout=30)
+    split = one.ask("POST", "/v1/ranges/split", {"keys": ["m"]})
     assert split.status == 200, split
     # The survivor's copy of the registry has to know both halves.
     eventually(lambda: [len(r["members"]) for r in ranges()] == [3, 3], "two ranges")
-    assert one.request("PUT", "/v1/kv/z", b"in another").status == 204
-    etag = one.request("PUT", "/v1/groups/1/kv/k", b"old").headers["ETag"]
+    assert one.ask("PUT", "/v1/kv/z", b"in another").status == 204
+    etag = one.ask("PUT", "/v1/groups/1/kv/k", b"old").headers["ETag"]
     # A write needs only a majority, which may be the two nodes that are about to be lost.
     for path in ("/v1/kv/a", "/v1/kv/z", "/v1/groups/1/kv/k"):
         local = f"{path}?consistency=local"
@@ -57,9 +57,9 @@ def test_TwoOfThreeNodesAreLost_GroupsAndRangesGoOn_AndTheLostDoNoHarm(new_clust
     one.wait_ready()
     assert value(one, "/v1/groups/1/kv/k") == b"old"
     assert (value(one, "/v1/kv/a"), value(one, "/v1/kv/z")) == (b"in a range", b"in another")
-    written = one.request("PUT", "/v1/groups/1/kv/k", b"new", {"If-Match": etag})
+    written = one.ask("PUT", "/v1/groups/1/kv/k", b"new", {"If-Match": etag}, again=(503,))
     assert written.status == 204, written
-    assert one.request("PUT", "/v1/kv/z", b"new").status == 204
+    assert one.ask("PUT", "/v1/kv/z", b"new").status == 204
     assert "nothing needs to be recovered" in ctl(
         one, "unsafe", "recover", "--lost", "2,3", "--yes", status=1
     )

@@ -138,8 +138,13 @@ class Nemesis:
         through = self.random.choice(others(self.cluster, node))
         removed = self.change(through, "DELETE", f"/2/mgmt/nodes/{node.id}")
         assert removed.status in (200, 404, 503, 504), removed
-        added = self.change(through, "POST", "/v1/groups/2/members", {"id": node.id})
-        assert added.status in (200, 409, 503, 504), added
+
+        def is_back():
+            added = self.change(through, "POST", "/v1/groups/2/members", {"id": node.id})
+            assert added.status in (200, 409, 503, 504), added
+            return added.status == 200
+
+        eventually(is_back, f"node {node.id} is a member again")  # Any node is read in the end.
 
     @staticmethod
     def change(node, method, path, body=None):

@@ -80,13 +80,13 @@ def installs(node):
     return metric(node, "multiraft_snapshots_installed_total")
 
 
-def kill_in_the_middle(node):
+def kill_in_the_middle(node, after_bytes):
     """kill -9 while the snapshot arrives or is installed, or at the latest right after."""
     sizes = []
 
     def half_or_done():
         sizes[:] = arriving(node)
-        return sum(sizes) >= 2 * 1024 * 1024 or (node.is_ready() and installs(node))
+        return (sizes and sum(sizes) >= after_bytes) or (node.is_ready() and installs(node))
 
     end = time.monotonic() + 30
     while not half_or_done():
@@ -119,11 +119,10 @@ def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
             values |= leave_behind(leader, last_index, f"round-{round_number}")
             lagging.start()
             if round_number == 1:
-                eventually(lambda: arriving(lagging), "a snapshot arrives")
-                lagging.kill()
+                kill_in_the_middle(lagging, after_bytes=0)
                 lagging.start()
             if round_number == 2:
-                kill_in_the_middle(lagging)
+                kill_in_the_middle(lagging, after_bytes=2 << 20)
                 lagging.start()
             lagging.wait_ready()
             assert leader.put(1, f"caught-up-{round_number}", "yes").status == 204

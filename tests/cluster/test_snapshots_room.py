@@ -20,6 +20,7 @@ def start_with_small_third(cluster, disks, mib):
         node.start()
     cluster.wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
+    cluster.wait_registry(3)
     wanted = {"GroupID": 2, "IDs": [1, 2, 3]}
     assert first.ask("PUT", "/mgmt/groups", wanted).status == 200
     cluster.wait_voters(2, [1, 2, 3])
@@ -54,7 +55,7 @@ def test_Snapshot_TooLargeForTheDisk_IsRefused_UntilThereIsRoom(new_cluster):
         leader = cluster.leader()
         values = put_large(leader, "big", 1400)
         values |= leave_behind(leader, last_index, "more")
-        small.start()
+        eventually(small.start().is_listening, "node 3 is back")
         eventually(
             lambda: said(leader, "to node 3 failed") or said(cluster[1], "to node 3 failed")
             or said(cluster[2], "to node 3 failed"),
@@ -85,8 +86,13 @@ def test_Installation_WithoutRoom_IsUndone_AndDoneOnceThereIs(new_cluster):
         leader = cluster.leader()
         put_large(leader, "big", 400)
         leave_behind(leader, last_index, "more")
-        small.start()
-        eventually(lambda: sum(arriving(small)) >= 12 * 1024 * 1024, "most has arrived", 60)
+        eventually(small.start().is_listening, "node 3 is back")
+        eventually(
+            lambda: sum(arriving(small)) >= 12 << 20
+            or int(group_status(small).get("applied", 0)) >= last_index + 400,
+            "most has arrived, or all of it between two checks",
+            60,
+        )
         filler = small.state_dir / "filler"
         with contextlib.suppress(OSError):
             with open(filler, "wb", buffering=0) as file:

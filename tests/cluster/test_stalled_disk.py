@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from harness import eventually
+from harness import STEADY, eventually
 
 DISK_MIB = 400
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a disk needs root")
@@ -72,6 +72,7 @@ def three_disks(cluster):
             node.start()
         cluster.wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
+        cluster.wait_registry(3)
         yield disks
 
 
@@ -134,7 +135,7 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
 
 @needs_root
 def test_Follower_WithAFrozenDisk_HoldsNobodyUp(new_cluster):
-    cluster = new_cluster()
+    cluster = new_cluster(flags=STEADY)
     with three_disks(cluster) as disks:
         leader = cluster.leader()
         frozen, other = [node for node in cluster if node is not leader]

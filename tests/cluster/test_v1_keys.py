@@ -28,7 +28,7 @@ def put(node, key, value, **headers):
 
 
 def get_json(node, target):
-    answer = node.request("GET", target, headers={"Accept": "application/json"})
+    answer = node.ask("GET", target, headers={"Accept": "application/json"})
     assert answer.status == 200, answer
     return answer.json()
 
@@ -232,15 +232,15 @@ def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(new_cluster):
 def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(new_cluster):
     cluster = new_cluster(flags=["-leases"]).start(3)
     node = cluster[1]
-    first = put(node, "k", "1", Idempotency_Key="a")
-    assert node.request("PUT", f"{path_of('short')}?ttl=2", b"v").status == 204
+    first = node.ask("PUT", path_of("k"), b"1", {"Idempotency-Key": "a"})
+    assert node.ask("PUT", f"{path_of('short')}?ttl=2", b"v").status == 204
     for i in range(5):
-        put(node, f"r{i}", "v")
+        node.write(1, f"r{i}", "v")
     page = get_json(node, f"{KEYS}?prefix=r&limit=3")
     puts = [{"put": {"key": key, "value": "v"}} for key in ("t1", "t2", "t3a", "t3b", "t4")]
-    assert node.request("POST", TXN, {"then": puts}).status == 200
-    assert node.request("DELETE", path_of("t2")).status == 204
-    assert node.request("DELETE", f"{KEYS}?prefix=t3").status == 204
+    assert node.ask("POST", TXN, {"then": puts}).status == 200
+    assert node.ask("DELETE", path_of("t2")).status == 204
+    assert node.ask("DELETE", f"{KEYS}?prefix=t3").status == 204
 
     def check():
         """Reads, conditions, tokens and remembered answers are what they were."""
@@ -249,18 +249,18 @@ def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(new_cluster):
                 continue
             again = member.ask("PUT", path_of("k"), b"1", {"Idempotency-Key": "a"})
             assert again.headers["Idempotency-Replayed"] == "true", again
-            assert put(member, "k", "2", If_None_Match="*").status == 412
-            assert member.request("GET", path_of("k")).headers["ETag"] == first.headers["ETag"]
+            assert member.ask("PUT", path_of("k"), b"2", {"If-None-Match": "*"}).status == 412
+            assert member.ask("GET", path_of("k")).headers["ETag"] == first.headers["ETag"]
             rest = get_json(member, f"{KEYS}?prefix=r&page_token={page['next_page_token']}")
             assert [item["key"] for item in rest["items"]] == ["r3", "r4"]
             left = get_json(member, f"{KEYS}?prefix=t&consistency=lease")
             assert [item["key"] for item in left["items"]] == ["t1", "t4"]
             etag = first.headers["ETag"]
-            assert member.request("HEAD", path_of("k")).headers["ETag"] == etag
-            unchanged = member.request("GET", path_of("k"), headers={"If-None-Match": etag})
+            assert member.ask("HEAD", path_of("k")).headers["ETag"] == etag
+            unchanged = member.ask("GET", path_of("k"), headers={"If-None-Match": etag})
             assert unchanged.status == 304
             swap = {"compare": [{"key": "t2", "exists": False}], "then": puts[:1]}
-            assert member.request("POST", TXN, swap).json()["succeeded"]
+            assert member.ask("POST", TXN, swap).json()["succeeded"]
 
     leader = cluster.leader()
     leader.kill()

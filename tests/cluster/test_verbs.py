@@ -95,8 +95,8 @@ def do(cluster, send, steps):
 @pytest.mark.parametrize("send", [by_http, by_command_line])
 def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send):
     cluster = new_cluster(flags=["-election_ms", "500"]).start(5)
-    made = cluster[1].request("POST", "/v1/groups", {"id": GROUP, "members": [1, 2, 3]}, timeout=40)
-    assert made.status == 201, made
+    made = cluster[1].ask("POST", "/v1/groups", {"id": GROUP, "members": [1, 2, 3]})
+    assert made.status in (200, 201), made
 
     with Load([cluster[1], cluster[2]], group=GROUP) as load:
         load.wait_progress()
@@ -137,4 +137,4 @@ def test_EveryVerb_OnThreeNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, sen
         cluster.wait_voters(GROUP, [1, 2])
         load.wait_progress()
     load.check(cluster[2], tmp_path)
-    assert [node["id"] for node in cluster[1].request("GET", "/v1/nodes").json()["nodes"]] == [1, 2]
+    cluster[1].wait_nodes([1, 2])

@@ -8,13 +8,18 @@ from harness import curl, eventually
 OK = (0, 200)
 
 
+def ask(*arguments):
+    """Types the command again during an election, which a slow disk can cause at any time."""
+    return eventually(lambda: (a := curl(*arguments))[1] not in (503, 504) and a, str(arguments))
+
+
 def put(url, group, key, value):
     text = f'{{"Key":"{key}", "Value":"{value}"}}'
-    assert curl("-L", f"{url}/{group}", "-X", "PUT", "-d", text) == (0, 204, "")
+    assert ask("-L", f"{url}/{group}", "-X", "PUT", "-d", text) == (0, 204, "")
 
 
 def expect(url, group, key, value):
-    assert curl("-L", f"{url}/{group}/{key}") == (*OK, f"{value}\n")
+    assert ask("-L", f"{url}/{group}/{key}") == (*OK, f"{value}\n")
 
 
 def voters(url, group):
@@ -37,6 +42,7 @@ def test_Walkthrough_FromOneNodeToTwoGroups_WorksAsWritten(new_cluster):
     three = cluster.add(3, join=one).start()
     cluster.wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
+    cluster.wait_registry(3)
     for node in (one, two, three):
         put(node.url, 1, f"from-{node.id}", "any")
         for reader in (one, two, three):
@@ -51,7 +57,7 @@ def test_Walkthrough_FromOneNodeToTwoGroups_WorksAsWritten(new_cluster):
 
     # A second group, then a fourth node that is in that group only.
     request = '{"GroupID":2, "IDs":[1,2],"JoinAddr":":%d"}' % one.raft_port
-    assert curl("-L", f"{one.url}/mgmt/groups", "-d", request, "-XPUT")[:2] == OK
+    assert ask("-L", f"{one.url}/mgmt/groups", "-d", request, "-XPUT")[:2] == OK
     four = cluster.add(4, join=one, flags=["-initial_group_id", "2"]).start().wait_ready()
     cluster.wait_voters(2, [1, 2, 4])
     put(one.url, 1, "mykey", "1")
