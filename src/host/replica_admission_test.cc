@@ -159,4 +159,44 @@ TEST_F(GroupAdmissionTest, Read_OfAReplicaWithoutItsState_IsForOthersToServe) {
   }
 }
 
+TEST_F(GroupAdmissionTest, AppliedWrite_ThatTheEngineNeverCommits_EndsAtItsDeadline) {
+  create({1});
+  std::optional<StatusCode> answer;
+  PendingWrite write;
+  write.command = SharedBytes::copy_of("w");
+  write.checksum = raft::payload_checksum(raft::group_checksum_seed(kGroup), write.command);
+  write.deadline = services_->now() + env::kSecond;
+  write.done = [&](const WriteResult& result) { answer = result.status.code(); };
+  group_->write(std::move(write));
+  group_->begin_turn();
+  group_->process_ready();
+  log_->flush();
+  env_.run_until_idle();
+  group_->process_ready();
+  ASSERT_TRUE(group_->begin_apply());
+  size_t bytes_left = SIZE_MAX;
+  group_->apply(bytes_left);
+  EXPECT_FALSE(answer);
+  env_.advance(env::kSecond);
+  group_->tick();
+  EXPECT_EQ(answer, StatusCode::kUnknownOutcome);
+}
+
+TEST_F(GroupAdmissionTest, FirstRead_OfTheNextLife_HasAnotherId) {  // trap 15
+  const auto id_of_a_read = [this] {
+    step(raft::MessageType::kHeartbeat, 2, [](raft::Message& message) { message.term = Term(2); });
+    PendingRead read;
+    read.deadline = services_->now() + env::kSecond;
+    read.done = [](const ReadPermit&) {};
+    group_->read(ReadMode::kLinearizable, std::move(read));
+    run();
+    EXPECT_EQ(services_->sent.back().type, raft::MessageType::kReadIndex);
+    return services_->sent.back().read_id;
+  };
+  create({1, 2, 3});
+  const auto before = id_of_a_read();
+  ASSERT_TRUE(start_again());
+  EXPECT_NE(id_of_a_read(), before);
+}
+
 }  // namespace multiraft::host::testing

@@ -17,5 +17,5 @@ mr_test(kv_test
   SOURCES command_test.cc commands_test.cc cow_map_test.cc flush_tracker_test.cc
           kv_engine_test.cc model_test.cc outcome_test.cc ranges_test.cc rocks_engine_test.cc rocks_keys_test.cc
           rocks_prefetch_test.cc rocks_space_test.cc rocks_verify_test.cc snapshot_format_test.cc
-          write_pressure_test.cc
+          pending_rows_test.cc write_pressure_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)
