@@ -67,17 +67,20 @@ void SimBytes::put(uint64_t offset, std::string_view bytes) {
 }
 
 void SimBytes::put_zeros(uint64_t offset, uint64_t length) {
-  for_each_page(offset, length, [&](uint64_t number, uint64_t at, uint64_t n) {
-    const auto it = pages.find(number);
-    if (it == pages.end()) return;
-    if (n == kSimPageBytes) {
-      pages.erase(it);
-      return;
-    }
-    auto fresh = std::make_shared<SimPage>(*it->second);
-    std::memset(fresh->bytes.data() + at, 0, n);
-    it->second = std::move(fresh);
-  });
+  // Beyond the last page everything is zero already.
+  const uint64_t end = pages.empty() ? 0 : (pages.rbegin()->first + 1) * kSimPageBytes;
+  for_each_page(offset, std::min(length, end - std::min(end, offset)),
+                [&](uint64_t number, uint64_t at, uint64_t n) {
+                  const auto it = pages.find(number);
+                  if (it == pages.end()) return;
+                  if (n == kSimPageBytes) {
+                    pages.erase(it);
+                    return;
+                  }
+                  auto fresh = std::make_shared<SimPage>(*it->second);
+                  std::memset(fresh->bytes.data() + at, 0, n);
+                  it->second = std::move(fresh);
+                });
   if (length > 0) size = std::max(size, offset + length);
 }
 
@@ -93,6 +96,7 @@ void SimBytes::truncate(uint64_t new_size) {
 
 void SimContent::record(uint64_t operation, uint64_t offset, uint64_t length, bool divisible) {
   Change change{operation, offset, length, current_.size, divisible, {}};
+  change.pages.reserve(length / kSimPageBytes + 2);
   for_each_page(offset, length, [&](uint64_t number, uint64_t, uint64_t) {
     change.pages.emplace_back(number, current_.page(number));
   });
@@ -144,7 +148,7 @@ void SimContent::apply(const Change& change, SimBytes& to) {
   for (const auto& [number, page] : change.pages) {
     if (page) {
       to.pages[number] = page;
-    } else {
+    } else if (!to.pages.empty()) {
       to.pages.erase(number);
     }
   }

@@ -3,9 +3,10 @@ mr_testing(mr_sim_nodes
           sim_service.cc
   DEPS mr_service mr_upkeep mr_node mr_cluster mr_host mr_kv mr_state_dir mr_env_sim)
 target_include_directories(mr_sim_nodes PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+# A library, because the sources of tests are not optimized.
+mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS mr_sim_nodes)
 # Bounded; scripts/crash_test runs all of it.
-mr_test(node_crash_test SOURCES node_crash_test.cc ledger.cc scenarios.cc sim_cluster.cc
-        DEPS mr_sim_nodes)
+mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc histories.cc machines.cc main.cc operators.cc range_clients.cc
