@@ -56,9 +56,7 @@ TEST(Restart, Read_OfTheNextProcess_IsNotConfirmedByARoundFromBeforeIt) {
   uint64_t seeds_checked = 0;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    HostOptions options;
-    options.hibernate = false;  // Waking up would send heartbeats, which end the old round.
-    SimHosts s(seed, options);
+    SimHosts s(seed);
     const size_t leader = 0, asker = 1, other = 2;
     ASSERT_TRUE(s.put(leader, "x", "old").is_ok());
     s.pass(SimHosts::kElectionNs + SimHosts::kHeartbeatNs / 20);

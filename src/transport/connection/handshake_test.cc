@@ -1,6 +1,8 @@
 // Callers of all kinds at the raft port. Each is answered, counted and closed.
 
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
 
 #include <future>
 
@@ -8,6 +10,7 @@
 #include "base/crc32c.h"
 #include "base/prng.h"
 #include "env/posix/posix_env.h"
+#include "env/posix/unique_fd.h"
 #include "transport/testing/test_node.h"
 #include "wire/batch.h"
 #include "wire/testing/samples.h"
@@ -129,6 +132,19 @@ TEST_F(StrangersTest, SilentConnections_UpToTheLimit_MakeRoomForTheNext) {
   EXPECT_EQ(silent.front()->read_to_end(), "");
   EXPECT_EQ(node.transport->stats().connections_refused, 1u);
   silent.clear();
+}
+
+TEST_F(StrangersTest, SilentConnections_OfAllAddresses_HaveOneLimit) {
+  TestNode node(*env_, 1, {.adjust = [](TransportOptions& o) { o.handshakes_max = 1; }});
+  const env::UniqueFd silent(::socket(AF_INET, SOCK_STREAM, 0));
+  const sockaddr_in from{AF_INET, 0, {htonl(INADDR_LOOPBACK + 1)}, {}};
+  const sockaddr_in to{AF_INET, htons(node.address().port), {htonl(INADDR_LOOPBACK)}, {}};
+  ASSERT_EQ(::bind(silent.get(), reinterpret_cast<const sockaddr*>(&from), sizeof from), 0);
+  ASSERT_EQ(::connect(silent.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to), 0);
+  RawConnection late(*env_, node.address());
+  EXPECT_EQ(late.greet(hello_from(3, node)).code, StatusCode::kOk);
+  char byte = 0;
+  EXPECT_EQ(::recv(silent.get(), &byte, 1, 0), 0);  // Closed, without waiting for its hello.
 }
 
 TEST_F(StrangersTest, CallersOfOneAddress_LeavePlacesForOthers) {
