@@ -9,6 +9,8 @@ import pytest
 from harness import BIN, eventually
 
 TOOL = str(BIN / "multiraft-log")
+# Behind the headers of segment and batch. A record of a new replica has 34 bytes or more.
+IN_FIRST_RECORD = 4096 + 64 + 16
 FLAGS = ("-log_segment_mb=13", "-workers=1")
 
 
@@ -79,7 +81,7 @@ def test_NewestSegment_CutAtItsEnd_NodeRejoinsAndLosesNothing(new_cluster, cuts)
         check_all(cluster, values)
 
 
-@pytest.mark.parametrize("cut", [1, 513, 3996, 4096])
+@pytest.mark.parametrize("cut", [1, 513, 4096 - 64, 4096])
 def test_LastWrite_CutOff_NodeRejoinsAndLosesNothing(new_cluster, cut):
     """The end of what was written, not of the file: what a lost power leaves, or a disk that lied.
 
@@ -104,7 +106,7 @@ def test_LastWrite_CutOff_NodeRejoinsAndLosesNothing(new_cluster, cut):
         # An idle log had noted on disk already that this write was durable.
         assert victim.wait_exit() == 3 and "multiraft-log repair" in victim.tail()
         heal_by_repair(cluster, victim)
-    elif cut == 3996:  # The header is there, the rest of the write is not.
+    elif cut == 4096 - 64:  # The header is there, the rest of the write is not.
         victim.wait_logged("removed an incomplete write")
         assert ".seg" in victim.tail(200)
     values["after"] = "the cut"
@@ -152,7 +154,7 @@ def test_OldSegment_WithAFlippedBit_IsRefusedAndHealsBothWays(new_cluster):
     for heal in ("repair", "wipe"):
         victim.kill()
         old = written_segments(victim)[0]
-        flip(old["file"], 4096 + 100)
+        flip(old["file"], IN_FIRST_RECORD)
         status, out, _ = tool("verify", f"-state_dir={victim.state_dir}", "-o", "json")
         assert status == 1
         damage = json.loads(out)["damage"]
