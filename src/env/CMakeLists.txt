@@ -20,7 +20,7 @@ target_link_libraries(mr_env_posix
 # A machine in memory, for tests.
 mr_testing(mr_env_sim
   SOURCES sim/sim_content.cc sim/sim_direct_writer.cc sim/sim_disk.cc sim/sim_environment.cc
-          sim/sim_file_system.cc sim/sim_network.cc
+          sim/sim_file_system.cc sim/sim_network.cc sim/sim_timers.cc
   DEPS mr_env)
 
 mr_test(env_sim_test

@@ -58,7 +58,8 @@ void SimBytes::put(uint64_t offset, std::string_view bytes) {
   const char* in = bytes.data();
   for_each_page(offset, bytes.size(), [&](uint64_t number, uint64_t at, uint64_t n) {
     const SimPageRef old = page(number);
-    auto fresh = old ? std::make_shared<SimPage>(*old) : std::make_shared<SimPage>();
+    const bool keeps_some = old && n < kSimPageBytes;
+    auto fresh = keeps_some ? std::make_shared<SimPage>(*old) : std::make_shared<SimPage>();
     std::memcpy(fresh->bytes.data() + at, in, n);
     pages[number] = std::move(fresh);
     in += n;
@@ -109,8 +110,14 @@ void SimContent::write(uint64_t operation, uint64_t offset, std::string_view byt
 }
 
 void SimContent::zero(uint64_t operation, uint64_t offset, uint64_t size) {
+  // Files are reserved by filling them with zeros. That changes no page if there is none.
+  const bool has_no_pages = current_.pages.empty();
   current_.put_zeros(offset, size);
-  record(operation, offset, size, true);
+  if (has_no_pages) {
+    unsynced_.push_back({operation, offset, size, current_.size, true, {}});
+  } else {
+    record(operation, offset, size, true);
+  }
 }
 
 void SimContent::truncate(uint64_t operation, uint64_t size) {

@@ -5,11 +5,13 @@
 
 #include "base/assert.h"
 #include "env/sim/sim_direct_writer.h"
+#include "env/sim/sim_timers.h"
 
 namespace multiraft::env {
 namespace {
 
 constexpr int kTasksUntilIdleMax = 1'000'000;
+constexpr uint64_t kFnvPrime = 0x100000001b3;
 
 class NoNetwork final : public SimNetworkPort {
  public:
@@ -52,30 +54,20 @@ MonotonicTime SimMachineClock::to_world(MonotonicTime when) const {
   return since_ + ((when - at_) * 1000 + permille_ - 1) / permille_;
 }
 
-SimScheduler::~SimScheduler() { MR_ASSERT(executors_.empty()); }
+SimScheduler::SimScheduler(uint64_t seed) : random_(seed), timers_(std::make_unique<SimTimers>()) {}
+
+SimScheduler::~SimScheduler() { MR_ASSERT(executors_ == 0); }
 
 bool SimScheduler::step() {
   MR_ASSERT_MSG(running_ == nullptr, "a task cannot drive the scheduler it runs on");
-  if (fire_due_timer()) return true;
-  ready_.clear();
-  for (SimExecutor* executor : executors_) {
-    if (executor->ready()) ready_.push_back(executor);
+  if (const auto due = timers_->first(); due && due->when <= clock_.now()) {
+    SimTimers::Timer timer = timers_->remove(due->id);
+    timer.executor->run(std::move(timer.task));
+    return true;
   }
   if (ready_.empty()) return false;
   ready_[random_.below(ready_.size())]->run_one();
   return true;
-}
-
-bool SimScheduler::fire_due_timer() {
-  for (auto it = timers_.begin(); it != timers_.end() && it->first.when <= clock_.now(); ++it) {
-    SimExecutor* executor = it->second.executor;
-    if (executor->stands()) continue;
-    Task task = std::move(it->second.task);
-    timers_.erase(it);
-    executor->run(std::move(task));
-    return true;
-  }
-  return false;
 }
 
 void SimScheduler::run_until_idle() {
@@ -83,12 +75,9 @@ void SimScheduler::run_until_idle() {
 }
 
 bool SimScheduler::next_timer(MonotonicTime& when) const {
-  for (const auto& [key, timer] : timers_) {
-    if (timer.executor->stands()) continue;
-    when = key.when;
-    return true;
-  }
-  return false;
+  const auto due = timers_->first();
+  if (due) when = due->when;
+  return due.has_value();
 }
 
 void SimScheduler::advance(int64_t ns) {
@@ -115,54 +104,67 @@ bool SimScheduler::run_until(const std::function<bool()>& done, int64_t limit_ns
 SimExecutor::SimExecutor(SimScheduler& scheduler, std::string name, bool blocking,
                          Registry registry, const SimMachineClock* clock)
     : scheduler_(scheduler),
+      number_(++scheduler.executors_created_),
       name_(std::move(name)),
       blocking_(blocking),
       registry_(std::move(registry)),
       clock_(clock) {
-  scheduler_.executors_.push_back(this);
+  ++scheduler_.executors_;
   registry_->push_back(this);
 }
 
 SimExecutor::~SimExecutor() {
   stop();
-  std::erase(scheduler_.executors_, this);
+  --scheduler_.executors_;
   std::erase(*registry_, this);
 }
 
 void SimExecutor::post(Task task) {
   if (!stopped_) posted_.push_back(std::move(task));
+  update_readiness();
 }
 
 void SimExecutor::defer(Task task) {
   MR_ASSERT(in_executor() && !blocking_);
   if (!stopped_) deferred_.push_back(std::move(task));
+  update_readiness();
 }
 
 TimerId SimExecutor::run_at(MonotonicTime when, Task task) {
   MR_ASSERT(in_executor() && !blocking_);
-  const TimerId id = scheduler_.next_timer_++;
-  if (!stopped_) {
-    scheduler_.timers_.emplace(
-        SimScheduler::TimerKey{clock_ != nullptr ? clock_->to_world(when) : when, id},
-        SimScheduler::Timer{this, std::move(task)});
-  }
-  return id;
+  if (stopped_) return 0;
+  if (clock_ != nullptr) when = clock_->to_world(when);
+  return scheduler_.timers_->add(when, *this, std::move(task));
 }
 
 void SimExecutor::schedule(MonotonicTime when, Task task) {
-  if (stopped_) return;
-  scheduler_.timers_.emplace(SimScheduler::TimerKey{when, scheduler_.next_timer_++},
-                             SimScheduler::Timer{this, std::move(task)});
+  if (!stopped_) scheduler_.timers_->add(when, *this, std::move(task));
 }
 
 void SimExecutor::cancel(TimerId timer) {
   MR_ASSERT(in_executor() && !blocking_);
-  for (auto it = scheduler_.timers_.begin(); it != scheduler_.timers_.end(); ++it) {
-    if (it->first.id != timer) continue;
-    // Destroy it outside of the map, because its destructor may use the map.
-    const Task cancelled = std::move(it->second.task);
-    scheduler_.timers_.erase(it);
-    return;
+  scheduler_.timers_->remove(timer);
+}
+
+void SimExecutor::set_paused(bool paused) {
+  if (std::exchange(paused_, paused)) scheduler_.timers_->executor_resumed();
+  update_readiness();
+}
+
+void SimExecutor::set_frozen(bool frozen) {
+  if (std::exchange(frozen_, frozen)) scheduler_.timers_->executor_resumed();
+  update_readiness();
+}
+
+void SimExecutor::update_readiness() {
+  const bool ready = !(posted_.empty() && deferred_.empty()) && !stands();
+  if (std::exchange(ready_, ready) == ready) return;
+  std::vector<SimExecutor*>& list = scheduler_.ready_;
+  const auto place = std::ranges::lower_bound(list, number_, {}, &SimExecutor::number_);
+  if (ready) {
+    list.insert(place, this);
+  } else {
+    list.erase(place);
   }
 }
 
@@ -170,11 +172,15 @@ bool SimExecutor::in_executor() const {
   return scheduler_.running_ == this || scheduler_.running_ == nullptr;
 }
 
-void SimExecutor::run(Task task) {
+void SimExecutor::run(Task&& task) {
+  ++scheduler_.steps_;
+  const uint64_t event = static_cast<uint64_t>(scheduler_.clock_.now().ns) + (number_ << 48);
+  scheduler_.trace_hash_ = (scheduler_.trace_hash_ ^ event) * kFnvPrime;
   SimExecutor* const before = std::exchange(scheduler_.running_, this);
   task();
   task = nullptr;
   scheduler_.running_ = before;
+  update_readiness();
 }
 
 void SimExecutor::run_one() { run(take_first(posted_.empty() ? deferred_ : posted_)); }
@@ -209,15 +215,8 @@ void SimExecutor::halt() {
   stopped_ = true;
   const std::deque<Task> posted = std::exchange(posted_, {});
   const std::deque<Task> deferred = std::exchange(deferred_, {});
-  std::vector<Task> timers;
-  for (auto it = scheduler_.timers_.begin(); it != scheduler_.timers_.end();) {
-    if (it->second.executor != this) {
-      ++it;
-      continue;
-    }
-    timers.push_back(std::move(it->second.task));
-    it = scheduler_.timers_.erase(it);
-  }
+  update_readiness();
+  scheduler_.timers_->remove_all_of(*this);
 }
 
 SimEnvironment::SimEnvironment(uint64_t seed)
@@ -265,7 +264,7 @@ void SimEnvironment::set_paused(std::string_view name, bool paused) {
 }
 
 void SimEnvironment::freeze(bool frozen) {
-  for (SimExecutor* executor : *executors_) executor->frozen_ = frozen;
+  for (SimExecutor* executor : *executors_) executor->set_frozen(frozen);
 }
 
 void SimEnvironment::hang_disk(bool hangs) {

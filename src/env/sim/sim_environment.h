@@ -19,6 +19,7 @@
 namespace multiraft::env {
 
 class SimExecutor;
+class SimTimers;
 
 /// Only a SimScheduler changes this time.
 class SimClock final : public Clock {
@@ -57,7 +58,7 @@ class SimMachineClock final : public Clock {
 /// might.
 class SimScheduler {
  public:
-  explicit SimScheduler(uint64_t seed) : random_(seed) {}
+  explicit SimScheduler(uint64_t seed);
   ~SimScheduler();
   SimScheduler(const SimScheduler&) = delete;
   SimScheduler& operator=(const SimScheduler&) = delete;
@@ -75,28 +76,23 @@ class SimScheduler {
   bool run_until(const std::function<bool()>& done, int64_t limit_ns);
   /// When the next timer is due. False if there is none.
   bool next_timer(MonotonicTime& when) const;
+  /// Number of tasks and timers that have run.
+  uint64_t steps() const { return steps_; }
+  /// A hash over which executor ran at what time, in every step so far.
+  uint64_t trace_hash() const { return trace_hash_; }
 
  private:
   friend class SimExecutor;
-  struct TimerKey {
-    MonotonicTime when;
-    TimerId id;
-    friend auto operator<=>(const TimerKey&, const TimerKey&) = default;
-  };
-  struct Timer {
-    SimExecutor* executor;
-    Task task;
-  };
-
-  bool fire_due_timer();
 
   Prng random_;
   SimClock clock_;
-  std::vector<SimExecutor*> executors_;  ///< In the order of their creation.
-  std::vector<SimExecutor*> ready_;      ///< For step().
+  size_t executors_ = 0;
+  uint64_t executors_created_ = 0;
+  std::vector<SimExecutor*> ready_;  ///< Those that can run a task, in the order of their creation.
   SimExecutor* running_ = nullptr;
-  std::map<TimerKey, Timer> timers_;
-  TimerId next_timer_ = 1;
+  const std::unique_ptr<SimTimers> timers_;
+  uint64_t steps_ = 0;
+  uint64_t trace_hash_ = 0;
 };
 
 /// An executor without a thread: a SimScheduler runs its tasks. Deferred tasks run when no posted
@@ -125,7 +121,9 @@ class SimExecutor final : public Executor {
   /// scheduler.
   void schedule(MonotonicTime when, Task task);
   /// A paused executor runs no tasks or timers, like a thread that is stuck in a write.
-  void set_paused(bool paused) { paused_ = paused; }
+  void set_paused(bool paused);
+  /// True if it is paused, or its process is frozen.
+  bool stands() const { return paused_ || frozen_; }
   /// Destroys all tasks without running them and accepts no more: the process ends.
   void halt();
   size_t queued() const { return posted_.size() + deferred_.size(); }
@@ -133,16 +131,19 @@ class SimExecutor final : public Executor {
  private:
   friend class SimScheduler;
   friend class SimEnvironment;
-  bool stands() const { return paused_ || frozen_; }
-  bool ready() const { return queued() > 0 && !stands(); }
+  void set_frozen(bool frozen);
+  /// Enters this executor in the scheduler's list of ready ones, or takes it out.
+  void update_readiness();
   void run_one();
-  void run(Task task);
+  void run(Task&& task);
 
   SimScheduler& scheduler_;
+  const uint64_t number_;
   const std::string name_;
   const bool blocking_;
   const Registry registry_;
   const SimMachineClock* const clock_;
+  bool ready_ = false;
   bool paused_ = false;
   bool frozen_ = false;
   bool stopped_ = false;

@@ -92,6 +92,7 @@ class SimNetwork::StreamImpl final : public Stream {
     MR_ASSERT(connection_ && !end().write_done && !end().finished);
     Parcel parcel;
     for (std::string_view part : parts) parcel.bytes += part;
+    if (network_.tap_) network_.tap_(end().host, parcel.bytes);
     end().write_done = std::move(done);
     end().unread_bytes += parcel.bytes.size();
     if (!parcel.bytes.empty()) network_.send(connection_, side_, std::move(parcel));
@@ -315,7 +316,8 @@ void SimNetwork::send(const std::shared_ptr<Connection>& connection, size_t from
 void SimNetwork::arrive(const std::shared_ptr<Connection>& connection, size_t from) {
   End& sender = connection->ends[from];
   End& receiver = connection->ends[1 - from];
-  if (sender.sent.empty() || cut_.contains({sender.host, receiver.host})) return;
+  if (sender.sent.empty()) return;
+  if (!cut_.empty() && cut_.contains({sender.host, receiver.host})) return;
   Parcel parcel = std::move(sender.sent.front());
   sender.sent.pop_front();
   if (!receiver.open) {

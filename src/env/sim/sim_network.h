@@ -3,9 +3,11 @@
 // directions, connections that break, and datagrams that are lost. Deterministic for a seed.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -64,6 +66,9 @@ class SimNetwork {
   /// `host` loses its connections to `other` and may open new ones, but data it has sent still
   /// arrives, perhaps after data on the new connections: late, and twice if it is sent again.
   void drop_connections(const std::string& host, const std::string& other);
+  /// Sees the bytes of each write to a stream before they leave `host`, and may change them.
+  using Tap = std::function<void(const std::string& host, std::span<char> bytes)>;
+  void set_tap(Tap tap) { tap_ = std::move(tap); }
 
  private:
   class Port;
@@ -96,6 +101,7 @@ class SimNetwork {
   Prng loss_random_;  ///< Separate, so that datagrams do not change the behaviour of streams.
   double loss_ = 0;
   SimExecutor world_;  ///< Its timers are the arrivals.
+  Tap tap_;
   SimDelay default_delay_;
   std::map<Link, SimDelay> delays_;
   std::set<Link> cut_;
