@@ -13,7 +13,7 @@ mr_binary(multiraft_sim
           range_judge.cc range_orders.cc range_schedules.cc requests.cc schedules.cc settings.cc
           watchers.cc world.cc
   DEPS mr_sim_nodes mr_linearizability)
-# A tenth faster than the allocator of the C library. Sanitizers bring their own.
+# A run allocates often, so it uses the allocator of the server. Sanitizers bring their own.
 if(NOT MULTIRAFT_ASAN AND NOT MULTIRAFT_TSAN)
   target_link_libraries(multiraft_sim PRIVATE PkgConfig::JEMALLOC)
 endif()
