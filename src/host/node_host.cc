@@ -253,7 +253,7 @@ Status NodeHostImpl::start_transport() {
   };
   options.connections_max = options_.connections_max;
   // Half for bulk, and as much for urgent messages.
-  options.send_queue_bytes_max = worker_share(options_.buffer_bytes, options_.workers) / 2;
+  options.send_queue_bytes_max = options_.worker_buffer_bytes() / 2;
   options.snapshot_receiver = snapshots_.get();
   options.snapshot_executor = snapshot_executor_.get();
   options.snapshot_bytes_per_second = options_.snapshot_bytes_per_second;

@@ -23,8 +23,9 @@ namespace multiraft::host {
 inline constexpr uint64_t kWorkerBufferBytesMin = 64 * limits::kMiB;
 
 /// One worker's part of a limit for the whole node. Fixed parts spare the workers a shared counter.
-inline uint64_t worker_share(uint64_t node_bytes, uint32_t workers) {
-  return std::clamp<uint64_t>(node_bytes / workers, kWorkerBufferBytesMin,
+inline uint64_t worker_share(uint64_t node_bytes, uint32_t workers,
+                             uint64_t bytes_min = kWorkerBufferBytesMin) {
+  return std::clamp<uint64_t>(node_bytes / workers, bytes_min,
                               limits::kPendingWriteBytesPerWorkerMax);
 }
 
@@ -41,6 +42,8 @@ struct HostOptions {
   /// Memory of the whole node for each of three uses: writes in progress, cached log entries, and
   /// messages that wait to be sent. See worker_share().
   uint64_t buffer_bytes = UINT64_MAX;
+  /// A worker gets at least this much of them. It must be a few times the largest command.
+  uint64_t worker_buffer_bytes_min = kWorkerBufferBytesMin;
   int64_t heartbeat_ns = 100 * env::kMillisecond;   ///< One tick of the Raft core.
   int64_t election_ns = 1'000 * env::kMillisecond;  ///< A multiple of heartbeat_ns.
   int64_t request_timeout_ns = 5 * env::kSecond;    ///< Time limit for writes and reads.
@@ -73,6 +76,10 @@ struct HostOptions {
   /// Frees disk space. Called repeatedly while space is low, on a thread of its own; may take long.
   /// May be null.
   std::function<void()> reclaim_space;
+
+  uint64_t worker_buffer_bytes() const {
+    return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);
+  }
 };
 
 }  // namespace multiraft::host

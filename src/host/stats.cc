@@ -15,6 +15,9 @@ void HostStats::add(const HostStats& other) {
   entries_applied += other.entries_applied;
   writes += other.writes;
   reads += other.reads;
+  writes_waiting += other.writes_waiting;
+  write_bytes_waiting += other.write_bytes_waiting;
+  reads_waiting += other.reads_waiting;
   writes_forwarded += other.writes_forwarded;
   stray_messages += other.stray_messages;
   checksum_failures += other.checksum_failures;

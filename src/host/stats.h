@@ -23,6 +23,8 @@ struct HostStats {
   uint64_t entries_applied = 0;
   uint64_t writes = 0;  ///< From clients of this node and forwarded from other nodes.
   uint64_t reads = 0;
+  /// Requests that were admitted and have no answer yet.
+  uint64_t writes_waiting = 0, write_bytes_waiting = 0, reads_waiting = 0;
   uint64_t writes_forwarded = 0;  ///< To leaders on other nodes.
   uint64_t stray_messages = 0;    ///< For replicas that this node does not have.
   /// Entries and forwarded commands that arrived in intact frames but failed their own checksums.

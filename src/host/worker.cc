@@ -16,7 +16,7 @@ std::string log_directory(const HostOptions& options, uint32_t worker) {
 }
 
 AdmissionLimits admission_limits(const HostOptions& options) {
-  const uint64_t bytes = worker_share(options.buffer_bytes, options.workers);
+  const uint64_t bytes = options.worker_buffer_bytes();
   AdmissionLimits limits;
   limits.write_bytes = limits.uncommitted_bytes = limits.inflight_bytes = bytes;
   limits.write_bytes_of_group = std::min(limits.write_bytes_of_group, bytes / 2);
@@ -68,7 +68,7 @@ Status Worker::open() {
   log_options.segment_bytes = options().log_segment_bytes;
   log_options.segments_kept = options().log_segments_kept;
   log_options.spares_max = options().log_spares_max;
-  log_options.cache_bytes = worker_share(options().buffer_bytes, options().workers);
+  log_options.cache_bytes = options().worker_buffer_bytes();
   log_options.thread_name = "log-" + std::to_string(index_);
   auto opened =
       log::Log::open(log_options, node_.env(), executor_, [this](Status status) { fatal(status); });

@@ -152,6 +152,9 @@ HostStats Worker::stats() {
   stats.worker_pause_ns_max = counts_.pauses.max(now());
   replicas_.count(options().identity.node, stats);
   lanes_.count(stats);
+  stats.writes_waiting = admission_.load().writes;
+  stats.write_bytes_waiting = admission_.load().write_bytes;
+  stats.reads_waiting = admission_.load().reads;
   stats.replicas_to_upgrade = replicas_to_upgrade();
   stats.checksum_failures = arrival_.failures();
   stats.disk_stalls = disk_.stalls();

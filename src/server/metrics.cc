@@ -89,6 +89,12 @@ void add_groups(const host::HostStats& h, Families& f) {
           number(h.groups_hibernating));
   f.gauge("multiraft_groups_without_leader", "Replicas on this node that know no leader",
           number(h.groups_without_leader));
+  f.gauge("multiraft_writes_waiting", "Writes that were admitted and have no answer yet",
+          number(h.writes_waiting));
+  f.gauge("multiraft_writes_waiting_bytes", "The size of these writes",
+          number(h.write_bytes_waiting));
+  f.gauge("multiraft_reads_waiting", "Reads that were admitted and have no answer yet",
+          number(h.reads_waiting));
   f.counter("multiraft_turns_total", "Turns (rounds of the event loop) of all workers",
             number(h.turns));
   f.counter("multiraft_groups_visited_total", "Groups visited by turns", number(h.groups_visited));
