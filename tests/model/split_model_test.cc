@@ -26,6 +26,7 @@ void tell_with_every_crash(const std::function<void(SplitNode&)>& story) {
     node.lose_power_after(change);
     story(node);
     ended = !node.power_lost();
+    ASSERT_FALSE(ended && change == 1) << "the scenario never touches the disk";
     node.restart(change % 3);
     node.check();
     // Recovered data is durable, or is recovered again.
@@ -58,10 +59,13 @@ TEST(SplitModel, Split_ThenSnapshotsOfBothHalves) {
   tell_with_every_crash([](SplitNode& node) {
     node.split(kParent, "m", kChild);
     node.start_newborns();
+    node.lag(kParent);
+    node.lag(kChild);
+    node.put(kParent, "a", "2");
     node.put(kChild, "m", "2");
     node.install(kParent);
-    node.put(kParent, "a", "2");
     node.install(kChild);
+    node.catch_up(kChild);
     node.put(kChild, "z", "2");
   });
 }
@@ -95,6 +99,37 @@ TEST(SplitModel, ChildThatGotASnapshotBefore_KeepsIt) {
     node.put(kChild, "m", "2");
     node.catch_up(kParent);
     node.put(kChild, "z", "2");
+    node.flush();  // Of the batch in which the parent drops its upper part.
+  });
+}
+
+// The node was away during the split. Until the child has its snapshot, nobody here has its keys.
+TEST(SplitModel, SnapshotFromBehindTheSplit_OfTheParentFirst) {
+  tell_with_every_crash([](SplitNode& node) {
+    node.flush();
+    node.lag(kParent);
+    node.split(kParent, "m", kChild);
+    node.put(kParent, "a", "2");
+    node.put(kChild, "m", "2");
+    node.install(kParent);
+    node.create_empty(kChild);
+    node.install(kChild);
+    node.put(kChild, "z", "2");
+  });
+}
+
+// For a while the old parent and the child both have rows of the same keys.
+TEST(SplitModel, SnapshotFromBehindTheSplit_OfTheChildFirst) {
+  tell_with_every_crash([](SplitNode& node) {
+    node.flush();
+    node.lag(kParent);
+    node.split(kParent, "m", kChild);
+    node.put(kParent, "a", "2");
+    node.put(kChild, "m", "2");
+    node.create_empty(kChild);
+    node.install(kChild);
+    node.put(kChild, "z", "2");
+    node.install(kParent);
   });
 }
 

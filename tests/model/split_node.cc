@@ -128,8 +128,11 @@ void SplitNode::install(GroupId group) {
   Replica& replica = replicas_[group];
   const kv::testing::Snapshot snapshot =
       kv::testing::take_snapshot(*groups_[group].elsewhere, 1'000);
-  (void)kv::testing::restore(*replica.state, snapshot);
-  if (!power_lost()) replica.empty = false;
+  const Status installed = kv::testing::restore(*replica.state, snapshot);
+  if (power_lost()) return;
+  ASSERT_TRUE(installed.is_ok()) << installed.to_string();
+  replica.empty = false;
+  replica.durable = replica.state->applied_index();
 }
 
 void SplitNode::destroy(GroupId group) {
@@ -138,7 +141,10 @@ void SplitNode::destroy(GroupId group) {
   replica.destroyed = true;
   replica.in_log = false;
   replica.state.reset();
-  (void)engine_->destroy(group);
+  const Status destroyed = engine_->destroy(group);
+  if (power_lost()) return;
+  ASSERT_TRUE(destroyed.is_ok()) << destroyed.to_string();
+  replica.erased = true;
 }
 
 void SplitNode::restart(uint64_t keep_seed) {
@@ -153,6 +159,7 @@ void SplitNode::restart(uint64_t keep_seed) {
     replica.lags = false;
     if (!replica.in_log) continue;
     replica.state = open_group(*engine_, group.value);
+    ASSERT_GE(replica.state->applied_index(), replica.durable) << "LOST: an installed snapshot";
     // If an announced installation has happened, the log completes it at the restart.
     if (replica.state->applied_index() > LogIndex(0)) replica.empty = false;
   }
@@ -180,6 +187,7 @@ void SplitNode::drop_leftovers() {
   ASSERT_TRUE(groups.is_ok());
   for (const GroupId group : *groups) {
     if (replicas_[group].in_log) continue;
+    EXPECT_FALSE(replicas_[group].erased) << "the state of group " << group << " has come back";
     ASSERT_TRUE(engine_->destroy(group).is_ok());
   }
 }

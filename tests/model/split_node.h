@@ -66,6 +66,8 @@ class SplitNode {
     bool in_log = false;
     bool empty = false;  ///< Waits for a snapshot.
     bool destroyed = false;
+    bool erased = false;  ///< The engine has finished destroying its state.
+    LogIndex durable;     ///< Index of its last snapshot. The log before it is gone.
     bool made_by_split = false;
     bool lags = false;
     std::unique_ptr<kv::KvStateMachine> state;
