@@ -471,6 +471,24 @@ TEST(ElectionMembers, Learner_NeverCampaignsButVotesWhenAsked) {
   EXPECT_FALSE(answers[0].reject);
 }
 
+// A replica that waits for its first snapshot. After a split the others may need its vote before
+// there is a leader that could send one.
+TEST(ElectionMembers, ReplicaWithoutAConfiguration_NeverCampaignsButVotesWhenAsked) {
+  Group group(2);
+  (void)group.add_blank();
+  group[3].tick(100);
+  group[3]->campaign();
+  group[3].pump();
+  EXPECT_EQ(group[3]->role(), Role::kFollower);
+  EXPECT_TRUE(group[3].logged("3 is unpromotable and can not campaign"));
+  EXPECT_TRUE(group[3].take_sent().empty());
+
+  (void)group[3].receive(vote_request(MessageType::kVote, 2, 3, 2, 0, 0));
+  const auto answers = group[3].take_sent(MessageType::kVoteResp);
+  ASSERT_EQ(answers.size(), 1u);
+  EXPECT_FALSE(answers[0].reject);
+}
+
 // trap 8. No scenario file covers this: no campaign with an unapplied change, not even if forced.
 TEST(ElectionMembers, Follower_WithAnUnappliedChange_DoesNotCampaign) {
   for (const bool forced : {false, true}) {
