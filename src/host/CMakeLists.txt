@@ -19,6 +19,7 @@ mr_testing(mr_host_testing
 
 mr_test(host_test REBINDS_PORTS
   SOURCES admission_test.cc append_tracker_test.cc apply_queue_test.cc arrival_check_test.cc
+          birth_recovery_test.cc
           campaign_queue_test.cc compaction_test.cc conf_history_test.cc core_log_test.cc
           disk_guard_test.cc engine_stall_test.cc flush_pacer_test.cc leader_contact_test.cc
           log_retention_test.cc node_host_test.cc nursery_test.cc outgoing_snapshots_test.cc

@@ -24,17 +24,20 @@ class ReplicaSplitTest : public ReplicaTest {
     options_.compaction.tail_entries = 10;
     state_.offspring = {kChild, {kNewborn}, {}};
   }
-  void split() {
+  void propose_split(Term term, Callback<void(WriteResult)> done) {
     PendingWrite write;
     write.command = SharedBytes::copy_of("split");
     write.checksum = raft::payload_checksum(raft::group_checksum_seed(kGroup), write.command);
     write.deadline = services_->now() + 5 * env::kSecond;
     write.forwarded = true;
-    write.done = [](WriteResult result) {
-      EXPECT_TRUE(result.status) << result.status.to_string();
-    };
-    group().propose_admin(group().core().term(), std::move(write));
+    write.done = std::move(done);
+    group().propose_admin(term, std::move(write));
     run();
+  }
+  void split() {
+    propose_split(group().core().term(), [](WriteResult result) {
+      EXPECT_TRUE(result.status) << result.status.to_string();
+    });
   }
 
   std::unique_ptr<kv::KvEngine> engine_ = kv::make_memory_engine();
@@ -66,6 +69,16 @@ TEST_F(ReplicaSplitTest, ReplicaThatIsThere_IsNotMadeAgain) {
   split();
   EXPECT_THAT(state_.newborns, ElementsAre(ReplicaId()));
   EXPECT_FALSE(group().dividing());
+}
+
+TEST_F(ReplicaSplitTest, SplitOfAnotherTerm_IsRefused) {
+  create({1});
+  write(1);
+  StatusCode code = StatusCode::kOk;
+  propose_split(Term(group().core().term().value - 1),
+                [&](WriteResult result) { code = result.status.code(); });
+  EXPECT_EQ(code, StatusCode::kNotLeader);
+  EXPECT_THAT(state_.newborns, IsEmpty());
 }
 
 TEST_F(ReplicaSplitTest, SnapshotDuringASplit_IsRefused) {

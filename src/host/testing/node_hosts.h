@@ -6,6 +6,7 @@
 #include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -96,6 +97,7 @@ class NodeHostFixture : public ::testing::Test {
     options.election_ns = 600 * env::kMillisecond;
     options.compaction.entries = 100;
     options.compaction.tail_entries = 10;
+    options.was_destroyed = was_destroyed_;
     StateMachineEngine* engine = node.wrapper ? node.wrapper.get() : node.engine.get();
     options.engines = {engine};
     options.engine = [engine](GroupId) -> StateMachineEngine& { return *engine; };
@@ -188,6 +190,7 @@ class NodeHostFixture : public ::testing::Test {
   virtual std::unique_ptr<StateMachineEngine> wrap(size_t, kv::KvEngine&) { return nullptr; }
 
   uint32_t workers_ = 2;
+  std::function<bool(ReplicaId)> was_destroyed_;  ///< See HostOptions.
   std::unique_ptr<env::Environment> env_ = env::make_posix_environment();
   std::string directory_;
   std::vector<std::unique_ptr<Node>> nodes_;
