@@ -216,6 +216,7 @@ TEST_P(RangesTest, ExpiringKeysAndExecutedRequests_GoWithTheirKeys) {
       {right, encode_put("z", "2", {{}, 0, "left"}), encode_put("z", "3", {{}, 0, "right"})});
   EXPECT_TRUE(again[0].replayed);
   EXPECT_FALSE(again[1].replayed);
+  EXPECT_EQ(again[1].code, ResultCode::kApplied) << "the token belongs to the other half";
   EXPECT_EQ(again[2].code, ResultCode::kOtherRequest);
   EXPECT_TRUE(testing::commit(*engine_).is_ok());
 }
