@@ -110,6 +110,11 @@ TEST_F(RangeDividerTest, NextLeader_ReportsWhatTheFormerHasDone) {
   const Answer answer = start_split(1, "m");
   cluster_.run_for(env::kSecond);
   EXPECT_THAT(borders(), ElementsAre(""));
+  // The report suffices: the index needs no correction.
+  cluster_.takes_command = [](NodeId from, const registry::RegistryCommand& command) {
+    return !std::holds_alternative<registry::LearnGroups>(command) &&
+           (from != NodeId(1) || !std::holds_alternative<registry::SplitDone>(command));
+  };
   cluster_.elect(kRange, 2);
   EXPECT_TRUE(divides({"", "m"}));
   EXPECT_TRUE(cluster_.run_until([&] { return answer->has_value(); }));
