@@ -53,6 +53,10 @@ std::string failure_text(const api::Problem& problem) {
   return out + '}';
 }
 
+/// A node that lacks a range cannot redirect a batch, whose other parts it may have executed. It
+/// says so in the failure_text() of each operation of that range.
+bool is_wrong_node(std::string_view result) { return result.starts_with("{\"status\":421,"); }
+
 void append_operation(std::string& out, const kv::Operation& operation) {
   const bool is_put = operation.kind == kv::Operation::Kind::kPut;
   out += is_put                                           ? "{\"put\":{"
@@ -173,7 +177,12 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
     auto results =
         response && response->status == 200 ? api::parse_results(response->body) : std::nullopt;
     if (results && results->size() == places.size()) {
-      for (size_t i = 0; i < places.size(); ++i) results_[places[i]] = std::move((*results)[i]);
+      Places missed;
+      for (size_t i = 0; i < places.size(); ++i) {
+        if (is_wrong_node((*results)[i])) missed.push_back(places[i]);
+        results_[places[i]] = std::move((*results)[i]);
+      }
+      if (!missed.empty() && again_later(missed, attempts)) return;
       return part_done();
     }
     // 429 and 503 always mean "not applied", whoever has answered.
@@ -189,11 +198,12 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
   bool again_later(const Places& places, int attempts) {
     if (attempts >= kAttemptsMax) return false;
     MR_COVERAGE("part of a batch is tried again: its range has moved");
-    context_.forwarder.after(kPauseNs << attempts, [self = shared_from_this(), places, attempts] {
-      if (self->exchange_->is_abandoned()) return;
-      self->divide(places, attempts + 1);
-      self->part_done();
-    });
+    context_.forwarder.retry_after(kPauseNs << attempts,
+                                   [self = shared_from_this(), places, attempts] {
+                                     if (self->exchange_->is_abandoned()) return;
+                                     self->divide(places, attempts + 1);
+                                     self->part_done();
+                                   });
     return true;
   }
 

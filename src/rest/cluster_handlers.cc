@@ -257,6 +257,7 @@ void RestHandler::metrics(http::ExchangePtr exchange) {
   service_.metrics([this, exchange = std::move(exchange)](std::string text) {
     if (exchange->is_abandoned()) return;
     text += http::AccessStats::render(config_.all_stats);
+    text += Forwarder::render_metrics(config_.all_forwarders);
     fill_text(*exchange, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
     exchange->finish();
   });

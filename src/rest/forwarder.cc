@@ -109,6 +109,7 @@ std::shared_ptr<client::Request> request_to_forward(const http::RequestHead& hea
 
 void Forwarder::ask(std::shared_ptr<MemoryBudget> budget, std::vector<std::string> servers,
                     std::shared_ptr<const client::Request> request, bool follows, Done done) {
+  forwards_.add();
   const uint64_t id = next_id_++;
   Call call;
   call.budget = std::move(budget);
@@ -314,6 +315,27 @@ std::unique_ptr<RemoteStream> Forwarder::open_stream(RemoteStream::Options optio
 
 void Forwarder::after(int64_t ns, Task task) {
   executor_.run_at(env_.clock().now() + ns, if_alive(lifetime_, std::move(task)));
+}
+
+void Forwarder::retry_after(int64_t ns, Task task) {
+  retries_.add();
+  after(ns, std::move(task));
+}
+
+std::string Forwarder::render_metrics(std::span<const Forwarder* const> all) {
+  const auto render = [all](const std::string& name, const char* help,
+                            Counter Forwarder::*counter) {
+    uint64_t sum = 0;
+    for (const Forwarder* each : all) sum += (each->*counter).value();
+    return "# HELP " + name + " " + help + "\n# TYPE " + name + " counter\n" + name + " " +
+           std::to_string(sum) + "\n";
+  };
+  return render("multiraft_router_forwards_total",
+                "Requests, or parts of them, that were forwarded to another node",
+                &Forwarder::forwards_) +
+         render("multiraft_router_retries_total",
+                "Requests, or parts of them, that were repeated because they missed their range",
+                &Forwarder::retries_);
 }
 
 void Forwarder::stop() {

@@ -7,10 +7,12 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/counter.h"
 #include "base/lifetime.h"
 #include "base/memory_budget.h"
 #include "client/connection.h"
@@ -55,8 +57,13 @@ class Forwarder {
   void release(const std::shared_ptr<void>& request) { held_.erase(request); }
   /// Runs `task` later, unless stop() is called before.
   void after(int64_t ns, Task task);
+  /// Like after(), for a request that has missed its range. Counts it.
+  void retry_after(int64_t ns, Task task);
   /// Pending requests get no answer any more.
   void stop();
+
+  /// The counters of all workers, in Prometheus text format. Any thread.
+  static std::string render_metrics(std::span<const Forwarder* const> all);
 
  private:
   struct Call {
@@ -116,6 +123,8 @@ class Forwarder {
   std::set<std::shared_ptr<void>> held_;
   /// Each open stream has a reference to it.
   const std::shared_ptr<const void> streams_ = std::make_shared<char>();
+  Counter forwards_;
+  Counter retries_;
   Lifetime lifetime_;
 };
 

@@ -130,7 +130,8 @@ class KeyWalk : public std::enable_shared_from_this<KeyWalk> {
   bool again_later() {
     if (++attempts_ > kAttemptsMax) return false;
     MR_COVERAGE("part of a request is tried again: its range has moved");
-    context_.forwarder.after(kPauseNs << attempts_, [self = shared_from_this()] { self->next(); });
+    context_.forwarder.retry_after(kPauseNs << attempts_,
+                                   [self = shared_from_this()] { self->next(); });
     return true;
   }
 

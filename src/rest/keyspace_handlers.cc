@@ -231,7 +231,7 @@ bool RestHandler::serve_later(http::ExchangePtr& exchange) {
   if (state.repetitions >= kRepetitionsMax) return false;
   MR_COVERAGE("request is served again: its range has moved");
   const int64_t pause_ns = kPauseNs << state.repetitions++;
-  forwarder_.after(pause_ns, [this, exchange = std::move(exchange)]() mutable {
+  forwarder_.retry_after(pause_ns, [this, exchange = std::move(exchange)]() mutable {
     if (!exchange->is_abandoned()) serve_again(std::move(exchange));
   });
   return true;

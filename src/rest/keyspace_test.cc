@@ -103,6 +103,16 @@ TEST_F(KeyspaceTest, Pages_RunAcrossRanges) {
   }
 }
 
+TEST_F(KeyspaceTest, PageToken_OfAnotherList_IsRefused) {
+  for (const char* key : {"a", "b"}) put(key);
+  const json::value page = json::parse(here_.request("GET", "/v1/kv?limit=1").body);
+  const std::string next =
+      "/v1/kv?page_token=" + std::string(page.at("next_page_token").as_string());
+  EXPECT_EQ(here_.request("GET", next).status, 200);
+  EXPECT_EQ(here_.request("GET", next + "&order=desc").status, 400);
+  EXPECT_EQ(here_.request("GET", next + "&start=c").status, 400);
+}
+
 TEST_F(KeyspaceTest, RangeWithoutSuchKeys_MakesNoEmptyPage) {
   put("n");
   for (TestServer* server : {&here_, &there_}) EXPECT_THAT(pages(*server, ""), ElementsAre("n"));
@@ -179,6 +189,79 @@ TEST_F(KeyspaceTest, BatchWhoseNodeIsDown_SaysWhatWasNotApplied) {
   EXPECT_EQ(document.at("results").at(1).at("outcome"), "not_applied");
 }
 
+// The registry lists a member of a new range before the split has created its replica.
+TEST_F(KeyspaceTest, BatchAtANodeThatLacksTheRange_IsSentAgain) {
+  TestServer lacking;
+  lacking.cluster.set_ranges({kLowRange, kHighRange});
+  lacking.cluster.add_elsewhere(kHigh, {member(2, there_)});
+  here_.cluster.add_elsewhere(kHigh, {member(3, lacking)});
+  lacking.cluster.hold();
+  auto asked = std::async(std::launch::async, [this] {
+    return here_.request("POST", "/v1/batch", R"({"ops":[{"put":{"key":"z","value":"1"}}]})");
+  });
+  lacking.cluster.wait_held(1);
+  here_.cluster.add_elsewhere(kHigh, {member(2, there_)});
+  lacking.cluster.release();
+  EXPECT_EQ(json::parse(asked.get().body).at("results").at(0).at("status"), 204);
+  EXPECT_EQ(there_.cluster.value_of(kHigh, "z"), "1");
+}
+
+TEST_F(KeyspaceTest, BatchOfANodeThatHasNotHeardOfADivision_IsDividedAgain) {
+  here_.cluster.set_ranges({{GroupId(kLow), 1, "", ""}});
+  here_.cluster.set_ranges_after_refusal({kLowRange, kHighRange});
+  here_.request("POST", "/v1/batch",
+                R"({"ops":[{"put":{"key":"a","value":"1"}},{"put":{"key":"z","value":"2"}}]})");
+  EXPECT_EQ(here_.cluster.value_of(kLow, "a"), "1");
+  EXPECT_EQ(there_.cluster.value_of(kHigh, "z"), "2");
+}
+
+TEST_F(KeyspaceTest, WriteWithAnUnknownOutcome_IsNotRepeated) {
+  const service::Error timeout{StatusCode::kUnknownOutcome, "no answer in time", {}};
+  const auto expect_once = [&](TestServer& owner, const std::string& key) {
+    owner.cluster.fail_with(timeout);
+    EXPECT_EQ(here_.request("PUT", "/v1/kv/" + key, "v").status, 504);
+    const Answer batch =
+        here_.request("POST", "/v1/batch", R"({"ops":[{"delete":{"key":")" + key + R"("}}]})");
+    EXPECT_EQ(json::parse(batch.body).at("results").at(0).at("outcome"), "unknown");
+    EXPECT_EQ(owner.cluster.calls().size(), 2u);
+    owner.cluster.fail_with(std::nullopt);
+  };
+  expect_once(here_, "a");
+  expect_once(there_, "z");
+}
+
+TEST_F(KeyspaceTest, WriteWhoseConnectionBreaks_IsNotRepeated) {
+  RestOptions abrupt;
+  abrupt.stop_grace_ns = 0;
+  TestServer owner(abrupt);
+  owner.cluster.add_range(kHigh, "m", "");
+  TestServer gateway({}, /*workers=*/1);
+  gateway.cluster.add_elsewhere(kHigh, {member(2, owner)});
+  for (TestServer* server : {&owner, &gateway}) server->cluster.set_ranges({kHighRange});
+  // The next request uses the same connection. A read would be sent again if that breaks.
+  EXPECT_EQ(gateway.request("PUT", "/v1/kv/z", "1").status, 204);
+  owner.cluster.hold();
+  auto asked =
+      std::async(std::launch::async, [&] { return gateway.request("PUT", "/v1/kv/z", "2"); });
+  owner.cluster.wait_held(1);
+  owner.server().stop();
+  const Answer answer = asked.get();
+  EXPECT_EQ(answer.status, 504);
+  EXPECT_THAT(answer.body, HasSubstr("passed on"));
+}
+
+TEST_F(KeyspaceTest, ForwardedRequest_IsNotForwardedAgain) {
+  TestServer former;
+  former.cluster.set_ranges({kLowRange, kHighRange});
+  former.cluster.add_elsewhere(kHigh, {member(2, there_)});
+  here_.cluster.add_elsewhere(kHigh, {member(3, former)});
+  put("z");
+  EXPECT_THAT(former.request("GET", "/metrics").body,
+              HasSubstr("\nmultiraft_router_forwards_total 0\n"));
+  EXPECT_THAT(here_.request("GET", "/metrics").body,
+              HasSubstr("\nmultiraft_router_forwards_total 1\n"));
+}
+
 TEST_F(KeyspaceTest, WatchOfSeveralRanges_MergesThem_AndContinuesAnywhere) {
   auto client = here_.connect();
   client->send("GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -229,6 +312,8 @@ TEST_F(KeyspaceTest, NodeThatNeverHearsOfIt_SaysThatNothingWasApplied) {
   EXPECT_EQ(answer.status, 503);
   EXPECT_EQ(code_of(answer), "range_moved");
   EXPECT_THAT(answer.body, HasSubstr("not_applied"));
+  EXPECT_THAT(here_.request("GET", "/metrics").body,
+              HasSubstr("\nmultiraft_router_retries_total 5\n"));
 }
 
 TEST_F(KeyspaceTest, RangeByItsNumber_HoldsNoKeysOfAGroup) {

@@ -35,6 +35,7 @@ class RestHandler final : public http::Handler {
     service::Consistency reads =
         service::Consistency::kLinearizable;          ///< Unless the request says otherwise.
     std::vector<const http::AccessStats*> all_stats;  ///< One per worker, for /metrics.
+    std::vector<const Forwarder*> all_forwarders;     ///< Likewise.
   };
 
   /// `env` and `forwarder` must outlive it.

@@ -45,6 +45,7 @@ class RestServerImpl final : public RestServer {
     for (env::Executor* worker : workers) {
       forwarders_.push_back(
           std::make_unique<Forwarder>(env, *worker, options.forward_connections_max));
+      config.all_forwarders.push_back(forwarders_.back().get());
     }
     for (service::Service* service : services) {
       service->set_budget(budgets_[handlers_.size()]);
