@@ -8,6 +8,7 @@
 #include "api/problem.h"
 #include "api/text.h"
 #include "base/coverage.h"
+#include "rest/missed_range.h"
 #include "rest/range_calls.h"
 #include "rest/redirect.h"
 #include "rest/request_state.h"
@@ -183,6 +184,7 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
         results_[places[i]] = std::move((*results)[i]);
       }
       if (!missed.empty() && again_later(missed, attempts)) return;
+      fail(missed, range_not_found());
       return part_done();
     }
     // 429 and 503 always mean "not applied", whoever has answered.

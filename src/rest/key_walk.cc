@@ -8,6 +8,7 @@
 #include "api/text.h"
 #include "base/coverage.h"
 #include "kv/command.h"
+#include "rest/missed_range.h"
 #include "rest/range_calls.h"
 #include "rest/redirect.h"
 #include "rest/request_state.h"
@@ -121,6 +122,7 @@ class KeyWalk : public std::enable_shared_from_this<KeyWalk> {
   void answered_there(const Result<client::Response>& response) {
     if (exchange_->is_abandoned()) return;
     if (api::is_not_there(response) && again_later()) return;
+    if (is_sent_elsewhere(response)) return refuse(range_not_found());
     if (response && response->status / 100 == 2 && take_answer(*response)) return part_done();
     if (any_done_ && !http::is_safe(exchange_->method)) return refuse(api::Problem());
     pass_on(*exchange_, response);

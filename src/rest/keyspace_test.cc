@@ -206,6 +206,18 @@ TEST_F(KeyspaceTest, BatchAtANodeThatLacksTheRange_IsSentAgain) {
   EXPECT_EQ(there_.cluster.value_of(kHigh, "z"), "1");
 }
 
+// The leader died right after a split, which the other members have not applied yet.
+TEST_F(KeyspaceTest, RangeThatNoNodeHasYet_IsUnavailable) {
+  TestServer lacking;
+  lacking.cluster.set_ranges({kLowRange, kHighRange});
+  lacking.cluster.add_elsewhere(kHigh, {member(1, here_)});
+  here_.cluster.add_elsewhere(kHigh, {member(3, lacking)});
+  EXPECT_EQ(here_.request("PUT", "/v1/kv/z", "1").status, 503);
+  EXPECT_EQ(here_.request("DELETE", "/v1/kv?prefix=z").status, 503);
+  const Answer batch = here_.request("POST", "/v1/batch", R"({"ops":[{"delete":{"key":"z"}}]})");
+  EXPECT_EQ(json::parse(batch.body).at("results").at(0).at("status"), 503);
+}
+
 TEST_F(KeyspaceTest, BatchOfANodeThatHasNotHeardOfADivision_IsDividedAgain) {
   here_.cluster.set_ranges({{GroupId(kLow), 1, "", ""}});
   here_.cluster.set_ranges_after_refusal({kLowRange, kHighRange});

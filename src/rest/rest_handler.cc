@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "rest/listing.h"
+#include "rest/missed_range.h"
 #include "rest/redirect.h"
 
 namespace multiraft::rest {
@@ -334,6 +335,9 @@ void RestHandler::forward(http::ExchangePtr exchange, const service::Error& erro
                    if (exchange->is_abandoned()) return;
                    if (is_keyspace) {
                      if (api::is_not_there(response) && serve_later(exchange)) return;
+                     if (is_sent_elsewhere(response)) {
+                       return refuse_with(*exchange, range_not_found());
+                     }
                      exchange->response.clear();  // The other node adds the header for the range.
                    }
                    pass_on(*exchange, response);
