@@ -69,7 +69,7 @@ class Client(threading.Thread):
             self.error = error
 
     def work(self):
-        while not self.load.stopping.is_set():
+        while not self.load.stopping.wait(self.load.pause_s):
             kind = self.random.random()
             key = f"shared-{self.random.randrange(self.load.shared_keys)}"
             self.sequence += 1
@@ -137,12 +137,13 @@ class Client(threading.Thread):
 
 class Load:
     """Use as a context manager; the clients stop at its end. Without a group they use the sharded
-    keyspace."""
+    keyspace. `pause_s` between two operations of a client leaves processors for other work."""
 
-    def __init__(self, nodes, clients=6, group=1, shared_keys=5):
+    def __init__(self, nodes, clients=6, group=1, shared_keys=5, pause_s=0):
         self.servers = [(node.address, node.api_port) for node in nodes]
         self.group = group
         self.shared_keys = shared_keys
+        self.pause_s = pause_s
         self.history = History()
         self.stopping = threading.Event()
         self.refusals = {}

@@ -1,9 +1,10 @@
 """Ranges that split by themselves: by size, by load, and not fast enough."""
 
-import concurrent.futures
+import contextlib
 import os
 import random
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from events import Events
@@ -16,6 +17,7 @@ KEYS = int(os.environ.get("MULTIRAFT_GROWTH_KEYS", "8000"))
 RANGE_MB, VALUE_BYTES = (4, 32) if KEYS >= 500_000 else (1, 600)
 WRITERS = 8
 BATCH = 100
+SECTIONS = 7  # A prime, so that every round of writes reaches all sections.
 KILLS = 2 + KEYS // 100_000
 
 long_run = pytest.mark.skipif(
@@ -53,86 +55,113 @@ def scan(nodes, prefix):
 
 
 class Growth:
-    """Writes keys that lie between those of `Load`, so that borders separate the latter."""
+    """Writes one section of keys after each shared key of `Load`, so that borders separate them."""
 
     def __init__(self, cluster):
         self.nodes = list(cluster)
         self.lock = threading.Lock()
-        self.sent = {}
-        self.acknowledged = {}
-        self.etag = 0
+        self.sent = [{} for _ in range(SECTIONS)]
+        self.acknowledged = [{} for _ in range(SECTIONS)]
+        self.etags = [{0} for _ in range(SECTIONS)]
 
-    def write(self, first):
-        values = random.Random(first)
-        batch = {
-            f"p{number * 2654435761 % 2**32:08x}": values.randbytes(VALUE_BYTES // 2).hex()
-            for number in range(first, first + BATCH)
-        }
+    def write(self, number):
+        """A batch of new keys. It also overwrites one key of its section, whose ETag must grow."""
+        section = number % SECTIONS
+        prefix = f"shared-{section}/{number * 2654435761 % 2**32:08x}"
+        values = random.Random(number)
+        batch = {f"{prefix}{i:03}": values.randbytes(VALUE_BYTES // 2).hex() for i in range(BATCH)}
         with self.lock:
-            self.sent.update(batch)
-        body = {"ops": [{"put": {"key": key, "value": value}} for key, value in batch.items()]}
-        ask(self.nodes, "POST", "/v1/batch", body, self.all_written)
+            self.sent[section].update(batch)
+            highest = max(self.etags[section])
+        puts = [(f"shared-{section}~", ""), *batch.items()]
+        body = {"ops": [{"put": {"key": key, "value": value}} for key, value in puts]}
+        answer = ask(self.nodes, "POST", "/v1/batch", body, self.all_written)
+        etag = int(answer["results"][0]["etag"])
         with self.lock:
-            self.acknowledged.update(batch)
+            self.acknowledged[section].update(batch)
+            assert etag > highest and etag not in self.etags[section]
+            self.etags[section].add(etag)
 
     @staticmethod
     def all_written(answer):
-        return all(result["status"] == 204 for result in answer["results"])
+        statuses = {result["status"] for result in answer["results"]}
+        assert statuses <= {204, 429, 503, 504}
+        return statuses == {204}
 
-    def check(self):
-        """A scan agrees with what was written, and the ETag of the last key has grown."""
+    def check(self, section, nodes):
+        """A scan has all that was acknowledged before it, and nothing that was never sent."""
         with self.lock:
-            before = dict(self.acknowledged)
-        found = scan(self.nodes, "p")
+            before = dict(self.acknowledged[section])
+        found = scan(nodes, f"shared-{section}/")
         with self.lock:
-            assert not before.items() - found.items()
-            assert not found.items() - self.sent.items()
-        answer = ask(self.nodes, "POST", "/v1/txn", {"then": [{"put": {"key": "z", "value": ""}}]})
-        etag = int(answer["results"][0]["put"]["etag"])
-        assert etag > self.etag
-        self.etag = etag
+            lost = [key for key, value in before.items() if found.get(key) != value]
+            foreign = [key for key, value in found.items() if self.sent[section].get(key) != value]
+        assert not lost[:10] and not foreign[:10]
 
 
 def test_KeyspaceGrowsWhileNodesAreKilled_NothingIsLost(new_cluster):
     cluster = new_cluster(flags=[*FLAGS, f"-range_max_mb={RANGE_MB}"]).start(3)
     wait_range(cluster)
     growth = Growth(cluster)
-    batches = range(0, KEYS, BATCH)
+    batches = range(KEYS // BATCH)
+    kills_at_a_split = 0
 
     def splits_begun():
         return {n: n.log_path.read_text(errors="replace").count("is being split") for n in cluster}
 
-    def victim(before, writes):
-        """A node that has just begun a split; any node if no split is due."""
-        for node, count in splits_begun().items():
-            if count > before[node]:
-                return node
-        if not all(write.done() for write in writes):
-            return None
-        sizes = [range_.get("size_bytes", 2**60) for range_ in ranges_of(cluster[1])]
-        return len(sizes) > 1 and max(sizes) <= RANGE_MB << 20 and random.choice(growth.nodes)
+    def splitting(before):
+        return [node for node, count in splits_begun().items() if count > before[node]]
 
-    with Load(cluster, clients=2, group=None) as load:
-        with concurrent.futures.ThreadPoolExecutor(WRITERS) as writers:
+    def is_split_at(key):
+        with contextlib.suppress(OSError):
+            node = random.choice(growth.nodes)
+            return node.request("POST", "/v1/ranges/split", {"keys": [key]}).status == 200
+
+    def await_split(part, writes):
+        """The nodes that have just begun a split. Asks for one if none comes by itself in time."""
+        begun = splits_begun()
+        eventually(lambda: splitting(begun) or writes[len(writes) // 2].done(), "writes", 120)
+        if not splitting(begun):
+            key = f"shared-{part % SECTIONS}/{part:04x}"
+            asked = operator.submit(eventually, lambda: is_split_at(key), "a split by request")
+            eventually(lambda: splitting(begun) or asked.done(), "a split")
+        return splitting(begun)
+
+    def sizes():
+        return [range_.get("size_bytes", 2**60) for range_ in ranges_of(cluster[1])]
+
+    with Load(cluster, clients=4, group=None, shared_keys=SECTIONS, pause_s=0.01) as load:
+        with ThreadPoolExecutor(WRITERS) as writers, ThreadPoolExecutor(1) as operator:
             for part in range(KILLS):
-                begun = splits_begun()
-                writes = [writers.submit(growth.write, first) for first in batches[part::KILLS]]
-                node = eventually(lambda b=begun, w=writes: victim(b, w), "a split", 120)
+                writes = [writers.submit(growth.write, number) for number in batches[part::KILLS]]
+                leaders = await_split(part, writes)
+                kills_at_a_split += bool(leaders)
+                # In turns the leader of the split, and any node.
+                node = random.choice(leaders if leaders and part % 2 == 0 else growth.nodes)
                 node.kill()
+                growth.check(part % SECTIONS, growth.nodes)
                 node.start().wait_ready()
-                growth.check()
                 for write in writes:
                     write.result()
+        eventually(lambda: max(sizes()) <= RANGE_MB << 20, "no range is too large", 120)
+        # The histories must cover a time in which the shared keys are in several ranges.
+        eventually(
+            lambda: any("shared-0" < b <= f"shared-{SECTIONS - 1}" for b in borders_of(cluster[1])),
+            "a border between the shared keys",
+        )
         load.wait_progress()
+    assert kills_at_a_split > 0
+    assert sum(map(len, growth.acknowledged)) == KEYS
     for node in cluster:
         eventually(lambda node=node: len(borders_of(node)) >= 3, "several ranges", 60)
-        assert not scan([node], "p").items() ^ growth.acknowledged.items()
-    growth.check()
+        for section in range(SECTIONS):
+            growth.check(section, [node])
     load.raise_errors()
     own = scan(growth.nodes, "own-")
     assert not [item for client in load.clients for item in client.kept.items() - own.items()]
     load.history.check(cluster.folder / "history.jsonl")
-    print(f"{len(growth.acknowledged)} keys in {len(borders_of(cluster[1]))} ranges")
+    print(f"{KEYS} keys in ranges of these sizes: {sizes()}")
+    print(f"{kills_at_a_split} of {KILLS} kills at a split; {len(load.history.lines)} operations")
 
 
 @long_run
