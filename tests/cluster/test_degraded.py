@@ -7,6 +7,7 @@ import subprocess
 from harness import BIN, eventually
 from test_lost_majority import FLAGS, ctl, has_registry_leader, reachable
 from test_lost_registry import voters_of
+from test_ranges import borders_of, nodes_of, split, wait_range
 
 
 def start(new_cluster, groups):
@@ -150,3 +151,32 @@ def test_RegistryThatMissedAGroup_IsRebuiltFromItsReplicas(new_cluster):
     assert "7" not in missing()
     assert one.ask("POST", "/v1/groups/7/members", {"id": 1}).status == 200
     eventually(lambda: one.get(7, "k").body == b"v\n", "its new member has the data")
+
+
+def test_RegistryThatMissedASplit_LearnsItFromOneReplica(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(4)
+    members = [cluster[node_id] for node_id in nodes_of(wait_range(cluster))]
+    (behind,) = [node for node in cluster if node not in members]
+    witness = members[0]
+    behind.stop()
+    split(witness, "m")
+    for key in "az":
+        assert witness.ask("PUT", f"/v1/kv/{key}", b"v").status == 204
+        assert witness.ask("GET", f"/v1/kv/{key}").body == b"v"
+    for node in members:
+        node.stop()
+    behind.start(["-force_new_registry"])
+    eventually(lambda: reachable(behind) and has_registry_leader(behind), "a new registry")
+    # With one replica each, the ranges have no leaders that could correct the index themselves.
+    witness.start()
+    eventually(lambda: reachable(witness) and has_registry_leader(witness), "a node follows it")
+    assert borders_of(behind) == [""]
+
+    def rebuilt():
+        ctl(behind, "--timeout", "60", "unsafe", "rebuild-registry", "--yes")
+        return borders_of(behind) == ["", "m"]
+
+    eventually(rebuilt, "the registry has both ranges")
+    members[1].start()
+    for key in "az":
+        assert behind.ask("GET", f"/v1/kv/{key}").body == b"v"
