@@ -1,5 +1,6 @@
 """Fixtures: clusters that end with their test, and logs where a test failed."""
 
+import contextlib
 import signal
 
 import pytest
@@ -10,6 +11,7 @@ pytest.register_assert_rewrite("harness", "load")
 import scratch  # noqa: E402
 from harness import BIN, STEADY, Cluster  # noqa: E402
 from networks import Network  # noqa: E402
+from scratch import small_disk  # noqa: E402
 
 
 def pytest_configure(config):
@@ -79,15 +81,23 @@ def cluster(shared_cluster):
 
 @pytest.fixture
 def separate_cluster(new_cluster):
-    """Makes clusters whose nodes have a network namespace each: (cluster, network)."""
+    """Makes clusters whose nodes have a network namespace each: (cluster, network).
+
+    With `disk_mib` each node also has a tmpfs of that size for itself.
+    """
+    disks = contextlib.ExitStack()
     networks = []
     clusters = []
 
-    def make(size, flags=()):
+    def make(size, flags=(), disk_mib=None):
         flags = ["-election_ms", "500", "-heartbeat_ms", "50", *flags]
         networks.append(Network(size).__enter__())
-        clusters.append(new_cluster(flags=flags, network=networks[-1]).start(size))
-        return clusters[-1], networks[-1]
+        clusters.append(new_cluster(flags=flags, network=networks[-1]))
+        if disk_mib:
+            for node_id in range(1, size + 1):
+                state_dir = clusters[-1].folder / str(node_id)
+                disks.enter_context(small_disk(state_dir, disk_mib))
+        return clusters[-1].start(size), networks[-1]
 
     yield make
     for cluster in clusters:
@@ -95,5 +105,6 @@ def separate_cluster(new_cluster):
             if node.is_alive():
                 node.signal(signal.SIGCONT)
             node.kill()
+    disks.close()
     for network in networks:
         network.__exit__()

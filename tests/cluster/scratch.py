@@ -1,9 +1,11 @@
 """Directories for the files of tests: in memory where possible, because disks stall."""
 
+import contextlib
 import os
 import pathlib
 import re
 import shutil
+import subprocess
 import tempfile
 
 PREFIX = "multiraft-test-"
@@ -37,3 +39,15 @@ def remove(folder, failed=False):
             shutil.copy(file, kept)
         print(f"logs and histories of {folder} are kept in {kept}")
     shutil.rmtree(folder, ignore_errors=True)
+
+
+@contextlib.contextmanager
+def small_disk(path, mib=48, inodes=None):
+    """Mounts a tmpfs of that size, which needs root."""
+    path.mkdir(parents=True, exist_ok=True)
+    options = f"size={mib}m" + (f",nr_inodes={inodes}" if inodes else "")
+    subprocess.run(["mount", "-t", "tmpfs", "-o", options, "multiraft-test", str(path)], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "-l", str(path)], check=True)

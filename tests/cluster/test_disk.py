@@ -10,21 +10,9 @@ import tempfile
 import pytest
 
 from harness import eventually, run_to_exit
-
-DISK_MIB = 48
+from scratch import small_disk
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
-
-
-@contextlib.contextmanager
-def small_disk(path, mib=DISK_MIB, inodes=None):
-    path.mkdir(parents=True, exist_ok=True)
-    options = f"size={mib}m" + (f",nr_inodes={inodes}" if inodes else "")
-    subprocess.run(["mount", "-t", "tmpfs", "-o", options, "multiraft-test", str(path)], check=True)
-    try:
-        yield
-    finally:
-        subprocess.run(["umount", "-l", str(path)], check=True)
 
 
 def value_of(key):

@@ -5,7 +5,8 @@ import shutil
 import time
 
 from harness import eventually
-from test_disk import needs_root, small_disk
+from scratch import small_disk
+from test_disk import needs_root
 
 GROUPS = range(1, 13)
 

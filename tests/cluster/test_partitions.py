@@ -1,10 +1,12 @@
 """Networks that break, under load: each node is on a machine of its own as far as the network goes.
 
-The nemeses of test_RandomFaults run for a quarter of a minute, or for MULTIRAFT_NEMESIS_MINUTES:
+The nemeses of test_RandomFaults run for some seconds. MULTIRAFT_NEMESIS_MINUTES makes it a long run,
+which adds the slow ones, full disks and rolling restarts:
 
     MULTIRAFT_NEMESIS_MINUTES=30 /usr/bin/python3 -m pytest tests/cluster/test_partitions.py -k Random
 """
 
+import errno
 import os
 import random
 import signal
@@ -14,8 +16,10 @@ import pytest
 
 from harness import STEADY, eventually
 from load import Load
+from test_range_growth import metric
 
 SHORT_S = 12
+DISK_MIB = 384
 
 
 def others(cluster, node):
@@ -76,16 +80,22 @@ def test_MajorityAndMinority_UnderLoad_TheMajorityGoesOn(separate_cluster):
 class Nemesis:
     """Does one thing at a time, and undoes it."""
 
-    def __init__(self, cluster, network, seed):
+    def __init__(self, cluster, network, seed, long_run):
         self.cluster = cluster
         self.network = network
         self.random = random.Random(seed)
         self.kinds = [self.kill, self.freeze, self.restart, self.isolate, self.one_way, self.split,
                       self.bridge, self.change_members]
+        if long_run:
+            self.kinds += [self.fill_disk, self.restart_all]
+        self.next_kinds = []
 
     def strike(self):
+        """Every kind has its turn before one is repeated."""
+        if not self.next_kinds:
+            self.next_kinds = self.random.sample(self.kinds, len(self.kinds))
         node = self.random.choice(list(self.cluster))
-        kind = self.random.choice(self.kinds)
+        kind = self.next_kinds.pop()
         print(f"{time.monotonic():.2f} {kind.__name__} {node.id}")
         kind(node)
 
@@ -100,6 +110,22 @@ class Nemesis:
     def restart(self, node):
         assert node.stop() == 0
         node.start().wait_ready()
+
+    def restart_all(self, node):
+        for each in [node, *others(self.cluster, node)]:
+            self.restart(each)
+
+    def fill_disk(self, node):
+        """Another program takes all free space, until the node has noticed."""
+        filler = node.state_dir / "filler"
+        with open(filler, "wb", buffering=0) as file, pytest.raises(OSError) as refusal:
+            while True:
+                file.write(bytes(1 << 20))
+        assert refusal.value.errno == errno.ENOSPC
+        eventually(lambda: metric(node, "multiraft_disk_state") > 0, "the disk is full")
+        self.wait()
+        filler.unlink()
+        eventually(lambda: metric(node, "multiraft_disk_state") == 0, "the disk has space")
 
     def freeze(self, node):
         node.signal(signal.SIGSTOP)
@@ -162,10 +188,11 @@ def test_RandomFaults_UnderLoad_LoseNothing(separate_cluster):
     seed = int(os.environ.get("MULTIRAFT_NEMESIS_SEED", random.SystemRandom().randrange(1 << 32)))
     minutes = float(os.environ.get("MULTIRAFT_NEMESIS_MINUTES", SHORT_S / 60))
     print(f"MULTIRAFT_NEMESIS_SEED={seed}")
-    cluster, network = separate_cluster(5)
+    long_run = "MULTIRAFT_NEMESIS_MINUTES" in os.environ
+    cluster, network = separate_cluster(5, disk_mib=DISK_MIB if long_run else None)
     request = {"GroupID": 2, "IDs": [1, 2, 3, 4, 5]}
     assert cluster[1].ask("PUT", "/mgmt/groups", request).status == 200
-    nemesis = Nemesis(cluster, network, seed)
+    nemesis = Nemesis(cluster, network, seed, long_run)
     end = time.monotonic() + 60 * minutes
     while time.monotonic() < end:
         # Histories of a minute each: the checker's work grows with their length.

@@ -3,7 +3,8 @@
 import contextlib
 
 from harness import STEADY, eventually
-from test_disk import needs_root, small_disk
+from scratch import small_disk
+from test_disk import needs_root
 from test_snapshots import arriving, caught_up, metric
 from test_snapshots_load import group_status, leave_behind, put_large
 
