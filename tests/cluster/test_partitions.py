@@ -1,7 +1,7 @@
 """Networks that break, under load: each node is on a machine of its own as far as the network goes.
 
-The nemeses of test_RandomFaults run for some seconds. MULTIRAFT_NEMESIS_MINUTES makes it a long run,
-which adds the slow ones, full disks and rolling restarts:
+The nemeses of test_RandomFaults run for some seconds. MULTIRAFT_NEMESIS_MINUTES makes it a long
+run, which adds the slow ones, full disks and rolling restarts:
 
     MULTIRAFT_NEMESIS_MINUTES=30 /usr/bin/python3 -m pytest tests/cluster/test_partitions.py -k Random
 """
