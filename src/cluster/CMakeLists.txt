@@ -4,8 +4,9 @@ mr_module(cluster
          leader_fitness.h range_stats_query.h
          placement_board.h placement_commands.h placement_messages.h placement_options.h
   SOURCES admin_operations.cc change_requests.cc cluster_agent.cc controller.cc deletion_reporter.cc
-          former_leader.cc group_recovery.cc rebuild_plan.cc recovery_plan.cc replica_reports.cc
-          join.cc leader_hints.cc leadership_drain.cc membership_reconciler.cc messages.cc
+          flush_hints.cc former_leader.cc group_recovery.cc rebuild_plan.cc recovery_plan.cc
+          replica_reports.cc join.cc leader_hints.cc leadership_drain.cc membership_reconciler.cc
+          messages.cc
           node_context.cc node_files.cc node_search.cc plan.cc quorum_check.cc range_divider.cc
           range_keeper.cc registration.cc registry_restore.cc registry_voters.cc
           leader_fitness.cc range_stats_query.cc removal_watcher.cc

@@ -41,7 +41,8 @@ Controller::ClusterAgent::ClusterAgent(
                 }),
       keeper_(context_, options.registry_voter_patience_ns),
       ranges_(context_, options.has_keyspace),
-      divider_(context_),
+      flush_hints_(context_, options.flush_engine),
+      divider_(context_, flush_hints_),
       placement_(context_, options.placement, range_stats, placement_board, divider_),
       deletions_(context_, files_, replicas_),
       drain_(context_),
@@ -60,7 +61,7 @@ Controller::ClusterAgent::ClusterAgent(
           [this] { follow_new_registry(); }),
       notices_(context_),
       requests_(context_, addresses_, search_, leader_hints_, departure_, range_stats, placement_,
-                options.raft_address),
+                flush_hints_, options.raft_address),
       rollback_guard_(context_, addresses_, files_.facts().boot_count,
                       [this](const Status& why) { listener_.on_state_rollback(why); }) {
   for (const auto& [group, replica] : found_.replicas) {

@@ -12,6 +12,7 @@
 #include "cluster/change_requests.h"
 #include "cluster/controller.h"
 #include "cluster/deletion_reporter.h"
+#include "cluster/flush_hints.h"
 #include "cluster/group_recovery.h"
 #include "cluster/join.h"
 #include "cluster/leader_hints.h"
@@ -102,6 +103,7 @@ class Controller::ClusterAgent {
   ReplicaReconciler replicas_;
   MembershipReconciler keeper_;
   RangeKeeper ranges_;
+  FlushHints flush_hints_;
   RangeDivider divider_;
   PlacementAgent placement_;
   DeletionReporter deletions_;

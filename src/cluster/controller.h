@@ -52,6 +52,9 @@ struct ControllerOptions {
   int64_t registry_voter_patience_ns = 30 * env::kSecond;
   /// Optional. Starts the parts of the node that must know its cluster, just before it is ready.
   std::function<void()> before_ready;
+  /// Optional. Called before a range with a replica on this node is split. Makes the states of the
+  /// ranges durable without blocking, then calls `done` on any thread, also after a failure.
+  std::function<void(Task done)> flush_engine;
 };
 
 /// Receives the events of a node's life, on the controller's executor unless noted otherwise. The

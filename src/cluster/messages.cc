@@ -87,6 +87,7 @@ struct AdminFields {
     io(m.key);
   }
   void operator()(PlacementQuery& m) { io(m.range); }
+  void operator()(FlushHint&) {}
 };
 
 template <size_t I = 0>

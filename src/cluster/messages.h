@@ -106,10 +106,14 @@ struct RangeStatsQuery {
   GroupId range;
   friend bool operator==(const RangeStatsQuery&, const RangeStatsQuery&) = default;
 };
+/// -> nothing, once the receiver has flushed its engine. "A range of yours is about to be split."
+struct FlushHint {
+  friend bool operator==(const FlushHint&, const FlushHint&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
-                 TransferOrder, BorderOrder, PlacementQuery>;
+                 TransferOrder, BorderOrder, PlacementQuery, FlushHint>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

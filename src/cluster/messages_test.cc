@@ -35,6 +35,7 @@ std::vector<AdminRequest> admin_requests() {
           TransferOrder{GroupId(5), NodeId(2)},
           BorderOrder{GroupId(5), "m"},
           PlacementQuery{GroupId(5)},
+          FlushHint{},
           ReplicasQuery{GroupId(5)}};
 }
 
@@ -170,6 +171,10 @@ TEST(Messages, JoinBytes_AreTheDocumentedOnes) {
             "05000000000000000600000000000000"
             "02000000000000000500000074776f3a32"
             "00000000000000000000000000000000");
+}
+
+TEST(Messages, FlushHintBytes_AreTheDocumentedOnes) {
+  EXPECT_EQ(hex(encode(AdminRequest(FlushHint{}))), "010e");
 }
 
 TEST(Messages, RangeStatsBytes_AreTheDocumentedOnes) {

@@ -299,6 +299,10 @@ void RangeDivider::begin(GroupId range, const Facts& facts) {
     return finish(range, owner && owner->start == key ? Status::ok() : moved());
   }
   if (is_joint(facts.members)) return next_later(range, context_.timing.heartbeat_ns);
+  if (!std::exchange(work_.at(range).orders.front().hinted, true)) {
+    // The flushes take a while, and `facts` may be outdated afterwards.
+    return flush_hints_.send(facts.members, [this, range] { look_again(range, 0); });
+  }
   reserve(range, facts);
 }
 

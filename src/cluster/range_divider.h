@@ -1,6 +1,7 @@
 #pragma once
 // Divides ranges that this node leads, and sees to it that the registry hears of it.
 //
+//   FlushHint     -> the members: they flush now, so that the flush after the split is short
 //   ReserveSplit  -> group 0: a number for the offspring, and a replica of it beside each of the
 //                    range's
 //   split         -> the range's own log: the one place where it happens
@@ -22,6 +23,7 @@
 #include <string>
 
 #include "base/counter.h"
+#include "cluster/flush_hints.h"
 #include "cluster/node_context.h"
 #include "kv/range_descriptor.h"
 
@@ -30,7 +32,8 @@ namespace multiraft::cluster {
 /// On the controller's executor.
 class RangeDivider {
  public:
-  explicit RangeDivider(NodeContext& context) : context_(context) {}
+  RangeDivider(NodeContext& context, FlushHints& flush_hints)
+      : context_(context), flush_hints_(flush_hints) {}
 
   /// Done once both halves have leaders; at once where the range begins with the key already.
   /// kNotLeader: another node leads the range; kConflict: the key is another range's by now;
@@ -58,6 +61,7 @@ class RangeDivider {
     std::string key;
     env::MonotonicTime deadline;  ///< Until it has been proposed.
     Callback<void(Status)> done;
+    bool hinted = false;  ///< The members were asked to flush.
   };
   /// A range is looked at by one task at a time.
   struct Work {
@@ -90,6 +94,7 @@ class RangeDivider {
   void await_leader(GroupId range, GroupId offspring, env::MonotonicTime deadline);
 
   NodeContext& context_;
+  FlushHints& flush_hints_;
   absl::flat_hash_map<GroupId, Work> work_;
   Counter splits_;
 };

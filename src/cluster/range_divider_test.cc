@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <map>
 #include <optional>
 #include <string>
 #include <variant>
@@ -75,8 +76,22 @@ class RangeDividerTest : public ::testing::Test {
                                        std::holds_alternative<registry::LearnGroups>(command));
     };
   }
+  /// From now on a flush ends only when the test calls its entry in `flushes_`.
+  void hold_flushes() {
+    for (uint64_t id = 1; id <= 3; ++id) {
+      cluster_.node(id).flush_engine = [this, id](Task done) {
+        EXPECT_TRUE(flushes_.emplace(id, std::move(done)).second) << "asked twice";
+      };
+    }
+  }
+  /// True if the range is split within a fraction of the time that flushes may take.
+  bool is_split_soon() {
+    cluster_.run_for(200 * env::kMillisecond);
+    return borders().size() > 1;
+  }
 
   FakeCluster cluster_;
+  std::map<uint64_t, Task> flushes_;
 };
 
 TEST_F(RangeDividerTest, Split_IsReported_AndBothHalvesGoOn) {
@@ -86,6 +101,34 @@ TEST_F(RangeDividerTest, Split_IsReported_AndBothHalvesGoOn) {
   EXPECT_TRUE(split(1, "c"));
   EXPECT_EQ(split(1, "x").code(), StatusCode::kConflict) << "another range's key";
   EXPECT_THAT(borders(), ElementsAre("", "c", "m"));
+  expect_confirmed();
+}
+
+TEST_F(RangeDividerTest, Split_WaitsUntilAMajorityHasFlushed) {
+  hold_flushes();
+  (void)start_split(1, "m");
+  EXPECT_FALSE(is_split_soon());
+  ASSERT_EQ(flushes_.size(), 3u);
+  flushes_[1]();
+  EXPECT_FALSE(is_split_soon());
+  flushes_[3]();
+  EXPECT_TRUE(is_split_soon());
+}
+
+TEST_F(RangeDividerTest, Split_WaitsUntilTheLeaderHasFlushed) {
+  hold_flushes();
+  (void)start_split(1, "m");
+  ASSERT_TRUE(cluster_.run_until([&] { return flushes_.size() == 3; }));
+  flushes_[2]();
+  flushes_[3]();
+  EXPECT_FALSE(is_split_soon());
+  flushes_[1]();
+  EXPECT_TRUE(is_split_soon());
+}
+
+TEST_F(RangeDividerTest, FlushesThatHang_OnlyDelayTheSplit) {
+  hold_flushes();
+  EXPECT_TRUE(split(1, "m"));
   expect_confirmed();
 }
 

@@ -54,6 +54,8 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     const std::optional<RangeStats> stats = range_stats_.find(measured->range);
     if (!stats) return respond(StatusCode::kNotFound, text_bytes("the range is not measured here"));
     respond(StatusCode::kOk, encode(*stats));
+  } else if (std::get_if<FlushHint>(&request)) {
+    flush_hints_.flush([respond = std::move(respond)]() mutable { respond(StatusCode::kOk, {}); });
   } else if (std::get_if<IdentityProbe>(&request)) {
     respond(StatusCode::kOk, encode(context_.uuid));
   } else if (std::get_if<RegistryQuery>(&request)) {

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "cluster/flush_hints.h"
 #include "cluster/join.h"
 #include "cluster/leader_hints.h"
 #include "cluster/node_context.h"
@@ -22,7 +23,7 @@ class RequestServer {
   RequestServer(NodeContext& context, const AddressPublisher& addresses, const NodeSearch& search,
                 LeaderHints& leader_hints, RemovalWatcher& removal,
                 const RangeStatsTable& range_stats, PlacementAgent& placement,
-                std::string raft_address)
+                FlushHints& flush_hints, std::string raft_address)
       : context_(context),
         addresses_(addresses),
         search_(search),
@@ -30,6 +31,7 @@ class RequestServer {
         removal_(removal),
         range_stats_(range_stats),
         placement_(placement),
+        flush_hints_(flush_hints),
         raft_address_(std::move(raft_address)),
         join_server_(context) {}
 
@@ -46,6 +48,7 @@ class RequestServer {
   RemovalWatcher& removal_;
   const RangeStatsTable& range_stats_;
   PlacementAgent& placement_;
+  FlushHints& flush_hints_;
   const std::string raft_address_;
   JoinServer join_server_;
 };

@@ -258,6 +258,16 @@ Status ServerImpl::start_node() {
     load.store_bytes = kv_->stats().disk_bytes;
     load.stopping = context_.draining;
   };
+  options.cluster.flush_engine = [this](Task done) {
+    // Each flush makes a table file, which is not worth it for a few writes.
+    constexpr uint64_t kBytesMin = 256 * limits::kKiB;
+    node_.host().pool().post(env::BlockingPool::Lane::kBulk,
+                             [this, done = std::move(done)]() mutable {
+                               // After a failure the next commit reports it.
+                               if (kv_->stats().memtable_bytes >= kBytesMin) (void)kv_->flush();
+                               done();
+                             });
+  };
   options.host = host_options(options_, disk_budget_, *kv_);
   options.host.workers = worker_count();
   options.host.buffer_bytes = memory_.buffer_bytes;

@@ -103,6 +103,10 @@ Status FakeCluster::start(uint64_t id, std::optional<StartOptions> given) {
   };
   options.registry_voter_patience_ns = kVoterPatienceNs;
   options.versions = node.versions;
+  options.flush_engine = [&node](Task done) {
+    if (!node.flush_engine) return done();
+    node.flush_engine(std::move(done));
+  };
   node.listener = std::make_unique<Reports>(node);
   node.controller = std::make_unique<Controller>(*node.identity, *node.registry, *node.env,
                                                  std::move(options), *node.listener);

@@ -45,9 +45,10 @@ struct FakeNode {
   /// Versions of the program that starts next. By default the first version, without ranges,
   /// because their groups would disturb tests that count groups.
   VersionRange versions{1, 1};
-  bool connected = true;         ///< To all other nodes.
-  bool receives = true;          ///< False: gets no messages of leaders.
-  env::MonotonicTime seen_last;  ///< When it was last up and connected.
+  bool connected = true;                   ///< To all other nodes.
+  bool receives = true;                    ///< False: gets no messages of leaders.
+  std::function<void(Task)> flush_engine;  ///< See ControllerOptions; may be set at any time.
+  env::MonotonicTime seen_last;            ///< When it was last up and connected.
 
   // -- Reports of its controller.
   int ready = 0;
