@@ -12,8 +12,6 @@ namespace {
 
 /// After this many rounds of processing one replica, the turn goes on to the next.
 constexpr int kReadyRoundsPerTurn = 4;
-/// How much later than the leader a follower may show a write that no other write follows.
-constexpr int64_t kCommitNewsNs = env::kMillisecond;
 
 }  // namespace
 
@@ -291,7 +289,7 @@ void Replica::process_ready() {
 void Replica::announce_commit_soon() {
   if (announced_.commit_soon || writes_.commit_is_near() || !core_->commit_is_news()) return;
   announced_.commit_soon = true;
-  services_.run_later(id(), replica(), kCommitNewsNs, [](Replica& self) {
+  services_.run_later(id(), replica(), writes_.commit_news_delay_ns(), [](Replica& self) {
     self.announced_.commit_soon = false;
     if (self.silent() || self.writes_.commit_is_near()) return;
     self.core_->announce_commit();

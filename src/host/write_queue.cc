@@ -24,11 +24,19 @@ constexpr std::string_view kUnknownText =
 constexpr size_t kGatherFromWrites = 4;
 /// If commits take longer, as between distant nodes, waiting for one costs more than it saves.
 constexpr int64_t kQuickCommitNs = 10 * env::kMillisecond;
+constexpr int64_t kCommitNewsNsMin = env::kMillisecond;
 
 }  // namespace
 
 bool WriteQueue::commit_is_near() const {
   return !proposed_.empty() && last_latency_ns_ < kQuickCommitNs;
+}
+
+/// When the load is spread over many groups, each gets its next write about one commit later. An
+/// earlier announcement would cost as many messages as the write itself.
+int64_t WriteQueue::commit_news_delay_ns() const {
+  if (last_latency_ns_ == INT64_MAX) return kCommitNewsNsMin;  // No write yet.
+  return std::clamp(last_latency_ns_, kCommitNewsNsMin, kQuickCommitNs);
 }
 
 bool WriteQueue::should_gather() const {

@@ -29,6 +29,9 @@ class WriteQueue {
   bool should_gather() const;
   /// True if writes are under way, and the last one took only moments from proposal to apply.
   bool commit_is_near() const;
+  /// How long the leader waits for another append to carry a new commit index, before it sends a
+  /// message for that alone. Followers may show a write that much later than the leader.
+  int64_t commit_news_delay_ns() const;
   void note_latency(int64_t ns) { last_latency_ns_ = ns; }
   /// Removes and returns all waiting writes, oldest first.
   std::vector<PendingWrite> take_waiting() { return std::exchange(waiting_, {}); }

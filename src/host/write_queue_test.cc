@@ -40,6 +40,17 @@ class WriteQueueTest : public ::testing::Test {
   std::map<std::string, StatusCode> answers_;
 };
 
+TEST(WriteQueue, CommitNewsDelay_FollowsTheLatencyWithinLimits) {
+  WriteQueue queue;
+  EXPECT_EQ(queue.commit_news_delay_ns(), env::kMillisecond);
+  queue.note_latency(100 * env::kMicrosecond);
+  EXPECT_EQ(queue.commit_news_delay_ns(), env::kMillisecond);
+  queue.note_latency(4 * env::kMillisecond);
+  EXPECT_EQ(queue.commit_news_delay_ns(), 4 * env::kMillisecond);
+  queue.note_latency(env::kSecond);
+  EXPECT_EQ(queue.commit_news_delay_ns(), 10 * env::kMillisecond);
+}
+
 TEST_F(WriteQueueTest, Applied_SameIndexAndTerm_IsTheWrite) {
   propose({"a", "b"}, 5, 2);
   EXPECT_EQ(applied(4, 2), "");
