@@ -298,7 +298,6 @@ class Replica {
   Batch batch_;  ///< For apply_entries(); a member to reuse its memory.
   struct Births {
     std::vector<PendingBirth> pending;
-    int checks = 0;  ///< How often the oldest birth was checked for durability.
     bool check_scheduled = false;
   };
   Births births_;

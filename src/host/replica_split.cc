@@ -12,8 +12,6 @@ namespace {
 
 /// How often to check whether the split is durable: a flush takes some ms.
 constexpr int64_t kLookNs = 2 * env::kMillisecond;
-/// The engine may ignore a flush request while others are running, so it is repeated.
-constexpr int kLooksPerFlush = 25;
 
 /// The member of the offspring on this node; 0 if there is none.
 ReplicaId member_on(const Offspring& offspring, NodeId node) {
@@ -45,6 +43,8 @@ ApplyResult Replica::apply_split(const raft::Entry& entry, Offspring offspring) 
     return result;
   }
   births_.pending.push_back({{newborn, std::move(offspring)}, entry.index, false});
+  // The offspring has no leader until other members have applied the split too.
+  core_->announce_commit();
   return result;
 }
 
@@ -66,7 +66,8 @@ void Replica::deliver_births() {
     services_.make_offspring(*this, pending.birth, core_->role() == raft::Role::kLeader);
   }
   if (!waiting || std::exchange(births_.check_scheduled, true)) return;
-  if (births_.checks++ % kLooksPerFlush == 0) services_.options().engine(id()).request_flush();
+  // At every check, because the engine ignores the request while an earlier flush is running.
+  services_.options().engine(id()).request_flush();
   services_.run_later(id(), replica(), kLookNs, [](Replica& self) {
     self.births_.check_scheduled = false;
     self.deliver_births();
@@ -76,7 +77,6 @@ void Replica::deliver_births() {
 void Replica::birth_done(GroupId group) {
   std::erase_if(births_.pending,
                 [&](const PendingBirth& pending) { return pending.birth.group.group == group; });
-  if (births_.pending.empty()) births_.checks = 0;
 }
 
 }  // namespace multiraft::host

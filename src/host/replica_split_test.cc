@@ -63,6 +63,28 @@ TEST_F(ReplicaSplitTest, Offspring_StartsOnceTheSplitIsDurable) {
   EXPECT_EQ(services_->births.size(), 1u);
 }
 
+// RocksDB ignores the request while an earlier flush is running.
+TEST_F(ReplicaSplitTest, Flush_IsRequestedAgainAfterAMoment) {
+  struct CountingEngine final : StateMachineEngine {
+    Result<std::unique_ptr<StateMachine>> open(GroupId) override {
+      return Status(StatusCode::kUnsupported, "not used");
+    }
+    Status destroy(std::span<const GroupId>) override { return Status::ok(); }
+    Status commit(uint32_t) override { return Status::ok(); }
+    void request_flush() override { ++requests; }
+    int requests = 0;
+  };
+  const auto engine = std::make_shared<CountingEngine>();
+  options_.engine = [engine](GroupId) -> StateMachineEngine& { return *engine; };
+  create({1});
+  write(1);
+  split();
+  const int before = engine->requests;
+  env_.advance(5 * env::kMillisecond);
+  run();
+  EXPECT_GT(engine->requests, before);
+}
+
 TEST_F(ReplicaSplitTest, ReplicaThatIsThere_IsNotMadeAgain) {
   create({1});
   ASSERT_TRUE(services_->nursery().occupy(kChild, kNewborn, false));

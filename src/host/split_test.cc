@@ -113,6 +113,26 @@ TEST_F(SplitTest, RequestsForVotes_ThatComeBeforeTheReplica_AreAnsweredByIt) {
   EXPECT_LT(s_.now() - before, 3 * SimHosts::kHeartbeatNs / 2);
 }
 
+TEST_F(SplitTest, Write_ThatComesBeforeTheReplica_WaitsForIt) {
+  s_.machine(kLeader).set_paused("snapshots", true);
+  split();
+  const SimHosts::Write early = s_.start_write(kLeader, kv::encode_put("m", "2"), kChild);
+  s_.pass(SimHosts::kHeartbeatNs / 2);
+  EXPECT_FALSE(early->has_value());
+  s_.machine(kLeader).set_paused("snapshots", false);
+  EXPECT_TRUE(result_of(early).status.is_ok());
+  EXPECT_EQ(s_.get(kFollower, "m", ReadMode::kLinearizable, kChild), "2");
+}
+
+TEST_F(SplitTest, Write_ThatComesLongBeforeTheReplica_IsRefused) {
+  s_.machine(kLeader).set_paused("snapshots", true);
+  split();
+  const SimHosts::Write early = s_.start_write(kLeader, kv::encode_put("m", "2"), kChild);
+  s_.pass(2 * SimHosts::kHeartbeatNs);
+  s_.machine(kLeader).set_paused("snapshots", false);
+  EXPECT_EQ(result_of(early).status.code(), StatusCode::kNotFound);
+}
+
 TEST_F(SplitTest, StaleSplit_HasNoEffect) {
   split();
   ASSERT_TRUE(s_.until([&] { return all_host_child(); }));

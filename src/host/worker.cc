@@ -124,6 +124,7 @@ void Worker::close() {
   if (log_) log_->close();
   replicas_.clear();
   starting_.newborns.clear();
+  while (!starting_.requests.empty()) release_held(starting_.requests.begin()->first);
   for (auto& [group, takeover] : std::exchange(starting_.takeovers, {})) takeover.done(stopping);
   while (!answers_.empty()) run_answers();
 }

@@ -259,7 +259,17 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   /// Calls destroy_replica() again after a short time.
   void destroy_later(GroupId group, ReplicaId replica, Callback<void(Status)> done);
 
+  // Requests.
+  void write_now(GroupId group, SharedBytes command, uint32_t checksum,
+                 Callback<void(WriteResult)> done);
+  void read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done);
+
   // Replicas created by splits.
+  /// True if a split is creating the replica of the group, which does not exist yet.
+  bool is_unborn(GroupId group);
+  /// Runs a client's request when the replica has started, after one heartbeat interval at most.
+  void hold_until_born(GroupId group, Task request);
+  void release_held(GroupId group);
   Status recover_births();
   Status start_log(const StateMachineEngine::Birth& birth);
   void open_newborn(GroupId group);
@@ -305,6 +315,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
     std::map<GroupId, Newborn> newborns;
     std::map<GroupId, Takeover> takeovers;
     EarlyMessages messages;
+    std::map<GroupId, std::vector<Task>> requests;  ///< See hold_until_born().
   };
   Starting starting_;
 

@@ -108,6 +108,25 @@ void Worker::start_newborn(GroupId group) {
   });
   schedule_.turn_soon();
   deliver_early(group);
+  release_held(group);
+}
+
+bool Worker::is_unborn(GroupId group) {
+  return !closed_ && !replicas_.find(group) && node_.nursery().awaits(group);
+}
+
+/// The other members wait for their flushes too, so a refused request would only travel between
+/// them. But if the flush here takes long, another member may be able to serve it.
+void Worker::hold_until_born(GroupId group, Task request) {
+  std::vector<Task>& held = starting_.requests[group];
+  if (held.empty()) after(options().heartbeat_ns, group, &Worker::release_held);
+  held.push_back(std::move(request));
+}
+
+void Worker::release_held(GroupId group) {
+  const auto held = starting_.requests.extract(group);
+  if (!held) return;
+  for (Task& request : held.mapped()) request();
 }
 
 /// The other members cannot answer before they have applied the split.

@@ -17,6 +17,15 @@ Status no_replica(StatusCode code) { return {code, "this node has no replica of 
 
 void Worker::write(GroupId group, SharedBytes command, uint32_t checksum,
                    Callback<void(WriteResult)> done) {
+  if (!is_unborn(group)) return write_now(group, std::move(command), checksum, std::move(done));
+  hold_until_born(group, [this, group, command = std::move(command), checksum,
+                          done = std::move(done)]() mutable {
+    write_now(group, std::move(command), checksum, std::move(done));
+  });
+}
+
+void Worker::write_now(GroupId group, SharedBytes command, uint32_t checksum,
+                       Callback<void(WriteResult)> done) {
   Replica* const replica = replicas_.find(group);
   if (!replica) {
     WriteResult result;
@@ -35,6 +44,13 @@ void Worker::write(GroupId group, SharedBytes command, uint32_t checksum,
 }
 
 void Worker::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
+  if (!is_unborn(group)) return read_now(group, mode, std::move(done));
+  hold_until_born(group, [this, group, mode, done = std::move(done)]() mutable {
+    read_now(group, mode, std::move(done));
+  });
+}
+
+void Worker::read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
   Replica* const replica = replicas_.find(group);
   if (!replica) {
     ReadPermit permit;
