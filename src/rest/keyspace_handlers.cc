@@ -15,9 +15,10 @@
 namespace multiraft::rest {
 namespace {
 
-/// A range that was just split soon has a leader and its record in the registry.
-constexpr int kRepetitionsMax = 5;
-constexpr int64_t kPauseNs = 5 * env::kMillisecond;
+/// A range that was just split soon has a leader and its record in the registry. The pause doubles
+/// with each repetition.
+constexpr int kRepetitionsMax = 8;
+constexpr int64_t kPauseNs = env::kMillisecond;
 
 void name_range(http::Exchange& exchange, const service::KeyRange& range) {
   exchange.response.add_header("Multiraft-Range",
