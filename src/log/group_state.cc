@@ -13,10 +13,13 @@ uint64_t live_size(uint32_t data_bytes) { return kEntryHeaderBytes + data_bytes;
 }  // namespace
 
 GroupState::GroupState(GroupId group, GroupContext& context)
-    : context_(context), group_(group), checksum_seed_(raft::group_checksum_seed(group)) {}
+    : context_(context), group_(group), checksum_seed_(raft::group_checksum_seed(group)) {
+  count_memory();
+}
 
 GroupState::~GroupState() {
   clear_entries();
+  context_.index_bytes -= counted_memory_bytes_;
   context_.segments.move_pin(states_in_.hard_state, 0);
   context_.segments.move_pin(states_in_.log_start, 0);
   context_.segments.move_pin(states_in_.announced, 0);
@@ -102,6 +105,7 @@ void GroupState::append(const raft::Entry& entry, Location location) {
   Cached cached{entry.data.trimmed(), entry.checksum};
   context_.cache_bytes += cached.memory_bytes();
   cache_.push_back(std::move(cached));
+  count_memory();
 }
 
 void GroupState::truncate_from(LogIndex index) {
@@ -114,6 +118,7 @@ void GroupState::truncate_from(LogIndex index) {
   terms_.truncate_from(from);
   segments_.truncate_from(from);
   while (!conf_changes_.empty() && conf_changes_.back() >= from) conf_changes_.pop_back();
+  count_memory();
 }
 
 void GroupState::drop_through(LogIndex index) {
@@ -132,6 +137,7 @@ void GroupState::drop_through(LogIndex index) {
   segments_.drop_below(first_);
   conf_changes_.erase(conf_changes_.begin(),
                       std::lower_bound(conf_changes_.begin(), conf_changes_.end(), first_));
+  count_memory();
 }
 
 void GroupState::relocate(uint64_t from, uint64_t to, LogIndex low,
@@ -149,6 +155,7 @@ void GroupState::relocate(uint64_t from, uint64_t to, LogIndex low,
   segments_.assign(begin, high, end(), to);
   context_.segments.drop_live(from, bytes);
   context_.segments.add_live(to, bytes, high - begin);
+  count_memory();
 }
 
 bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max) {
@@ -197,6 +204,7 @@ Status GroupState::finish_recovery() {
   if (hole != 0) {
     return {StatusCode::kCorruption, name + ": entry " + std::to_string(hole) + " is missing"};
   }
+  count_memory();
   return Status::ok();
 }
 
@@ -235,6 +243,7 @@ void GroupState::evict_before(Location end_location) {
   const uint64_t begin = cache_begin();
   while (n < cache_.size() && location(LogIndex(begin + n)) < end_location) ++n;
   drop_cached_front(n);
+  count_memory();
 }
 
 size_t GroupState::memory_bytes() const {
@@ -243,6 +252,11 @@ size_t GroupState::memory_bytes() const {
          terms_.runs().capacity() * sizeof(IndexRuns<uint64_t>::Run) +
          segments_.runs().capacity() * sizeof(IndexRuns<uint64_t>::Run) +
          conf_changes_.capacity() * sizeof(uint64_t);
+}
+
+void GroupState::count_memory() {
+  context_.index_bytes -= std::exchange(counted_memory_bytes_, memory_bytes());
+  context_.index_bytes += counted_memory_bytes_;
 }
 
 void GroupState::drop_live(uint64_t low, uint64_t high) {
@@ -279,6 +293,7 @@ void GroupState::clear_entries() {
   terms_.clear();
   segments_.clear();
   conf_changes_.clear();
+  count_memory();
 }
 
 void GroupState::note_type(uint64_t index, raft::EntryType type) {

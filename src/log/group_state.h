@@ -58,6 +58,8 @@ struct GroupContext {
   SegmentTable segments;
   uint64_t cache_bytes = 0;
   uint64_t cache_misses = 0;
+  /// Sum of GroupState::memory_bytes(). Adding up ten thousand groups would pause the worker.
+  uint64_t index_bytes = 0;
   /// Reads entries that are not cached. Null: GroupLog::entries() reads them itself and blocks.
   OldEntries* old_entries = nullptr;
   /// Called if an entry of the log cannot be read: kCorruption, or the error of the disk. The
@@ -196,6 +198,8 @@ class GroupState final : public GroupLog {
   void note_type(uint64_t index, raft::EntryType type);
   void place(const EntryMeta& entry, Location location);
   void count_entry(uint32_t data_bytes);
+  /// Updates GroupContext::index_bytes. Call it after memory_bytes() may have changed.
+  void count_memory();
   void add_to_footer(FooterGroup& footer, uint64_t index, uint32_t offset) const;
   Result<std::vector<raft::Entry>> collect_entries(LogIndex low, LogIndex high, size_t bytes_max,
                                                    bool wait);
@@ -224,6 +228,7 @@ class GroupState final : public GroupLog {
   std::vector<uint64_t> conf_changes_;
   Tail<Cached> cache_;
   uint64_t bytes_ = 0;
+  size_t counted_memory_bytes_ = 0;
 };
 
 using GroupMap = absl::flat_hash_map<GroupId, std::unique_ptr<GroupState>>;

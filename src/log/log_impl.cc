@@ -158,7 +158,7 @@ LogStats LogImpl::stats() const {
   stats.read_bytes = old_entries_->bytes();
   stats.entries = context_.entries;
   stats.entry_bytes = context_.bytes;
-  for (const auto& [id, group] : groups_) stats.index_bytes += group->memory_bytes();
+  stats.index_bytes = context_.index_bytes;
   return stats;
 }
 

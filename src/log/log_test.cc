@@ -536,5 +536,22 @@ TEST(Log_Memory, IdleGroup_CostsLessThanAKibibyte) {
   EXPECT_EQ(h.check(), "");
 }
 
+TEST(Log_Memory, IndexBytes_FollowAppendsRecoveryAndRemoval) {
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1, 1, snapshot_at(1000, 5));
+  h.settle();
+  const uint64_t empty = h.log().stats().index_bytes;
+  EXPECT_GT(empty, 0u);
+  h.append(1, 1001, 100, 5, 0);
+  h.settle();
+  EXPECT_GE(h.log().stats().index_bytes, empty + 800);
+  ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepAll));
+  EXPECT_GE(h.log().stats().index_bytes, empty + 800);
+  h.remove(1);
+  h.settle();
+  EXPECT_EQ(h.log().stats().index_bytes, 0u);
+}
+
 }  // namespace
 }  // namespace multiraft::log
