@@ -1,5 +1,5 @@
 -- wrk script: writes or reads random keys of one of the two systems under comparison.
--- Arguments behind `--`: SYSTEM (multiraft|keyspace|etcd|plain) OPERATION (put|get|fill) KEYS
+-- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|etcd|plain) OPERATION (put|get|fill) KEYS
 -- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
 -- ports in the environment's PORTS, "9090,9091", in turn. For multiraft a list of groups per thread
 -- may follow, "1,4,5" "2,3"; the default is group 1.
@@ -34,9 +34,10 @@ local function request_for(system, operation, group, key, value)
     local body = '{"key":"' .. base64(key) .. '","value":"' .. base64(value) .. '"}'
     return wrk.format("POST", "/v3/kv/put", json, body)
   end
-  if system == "keyspace" then
-    if operation == "get" then return wrk.format("GET", "/v1/kv/" .. key) end
-    return wrk.format("PUT", "/v1/kv/" .. key, {}, value)
+  if system == "keyspace" or system == "v1" then
+    local path = (system == "v1" and "/v1/groups/" .. group or "/v1") .. "/kv/" .. key
+    if operation == "get" then return wrk.format("GET", path) end
+    return wrk.format("PUT", path, {}, value)
   end
   if operation == "get" then return wrk.format("GET", "/" .. group .. "/" .. key) end
   return wrk.format("PUT", "/" .. group, json, '{"Key":"' .. key .. '","Value":"' .. value .. '"}')

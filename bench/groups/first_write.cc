@@ -55,18 +55,24 @@ class Connection {
  public:
   explicit Connection(uint16_t port) : port_(port) { connect_again(); }
 
-  /// Returns once the node itself has accepted the connection, and not only its kernel. A node that
-  /// is still starting answers probes, but closes their connections.
+  /// A failure shows in await_node().
+  void send_probe() const {
+    static constexpr std::string_view kProbe = "HEAD /livez HTTP/1.1\r\nHost: bench\r\n\r\n";
+    (void)send(fd_, kProbe.data(), kProbe.size(), MSG_NOSIGNAL);
+  }
+
+  /// Call it after send_probe(). Returns once the node itself has accepted the connection, and not
+  /// only its kernel. A node that is still starting answers probes, but closes their connections.
   void await_node() {
-    for (const double deadline = now() + kDeadlineSeconds;; usleep(5000)) {
-      static constexpr std::string_view kProbe = "HEAD /livez HTTP/1.1\r\nHost: bench\r\n\r\n";
+    for (const double deadline = now() + kDeadlineSeconds;;) {
       char head[4096] = {};
-      const bool answered = send(fd_, kProbe.data(), kProbe.size(), MSG_NOSIGNAL) > 0 &&
-                            recv(fd_, head, sizeof head - 1, 0) > 0;
+      const bool answered = recv(fd_, head, sizeof head - 1, 0) > 0;
       if (answered && std::string_view(head).find("Connection: close") == std::string::npos) return;
       require(now() < deadline, "a node does not finish its start");
       close(fd_);
+      usleep(5000);
       connect_again();
+      send_probe();
     }
   }
 
@@ -130,16 +136,25 @@ struct Writer {
 class Probe {
  public:
   explicit Probe(std::istream& plan) {
+    std::unordered_set<uint16_t> started;
     for (std::string line; std::getline(plan, line);) {
       std::istringstream words(line);
       uint16_t port = 0;
       words >> port;
       Writer& writer = writers_.emplace_back(Writer{Connection(port)});
-      writer.connection.await_node();
+      if (started.insert(port).second) {
+        writer.connection.send_probe();
+        writer.connection.await_node();
+      }
       words >> writer.delay_seconds;
       for (std::string group; words >> group;) writer.groups.push_back(group);
       waiting_.insert(writer.groups.begin(), writer.groups.end());
       require(!writer.groups.empty(), "a line of the plan has no group");
+    }
+    // All at once: after a restart each answer takes a long turn of a busy worker.
+    for (const Writer& writer : writers_) writer.connection.send_probe();
+    for (Writer& writer : writers_) {
+      writer.connection.await_node();
       epoll_event event{.events = EPOLLIN, .data = {.ptr = &writer}};
       require(epoll_ctl(epoll_, EPOLL_CTL_ADD, writer.connection.fd(), &event) == 0, "epoll fails");
     }
