@@ -439,15 +439,16 @@ void NodeHostImpl::list(env::Executor& reply_on, Callback<void(std::vector<Repli
 }
 
 void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done) {
-  gather<HostStats>(
-      reply_on, [](Worker& worker, HostStats& sum) { sum.add(worker.stats()); },
-      [this, done = std::move(done)](HostStats sum) mutable {
-        if (transport_) sum.transport = transport_->stats();
-        sum.disk_free_bytes = disk_->free_bytes();
-        sum.disk_free_files = disk_->free_files();
-        sum.disk_state = disk_->state();
-        done(std::move(sum));
-      });
+  // Everything is read on the workers: when `done` runs, the host may be gone.
+  const auto visit = [this](Worker& worker, HostStats& sum) {
+    sum.add(worker.stats());
+    if (&worker != workers_.back().get()) return;
+    if (transport_) sum.transport = transport_->stats();
+    sum.disk_free_bytes = disk_->free_bytes();
+    sum.disk_free_files = disk_->free_files();
+    sum.disk_state = disk_->state();
+  };
+  gather<HostStats>(reply_on, visit, std::move(done));
 }
 
 void NodeHostImpl::ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,

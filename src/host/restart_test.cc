@@ -259,5 +259,21 @@ TEST(Permit, EntriesAppliedInTheTurnOfTheRead_CountInItsIndex) {
   }
 }
 
+// The executor that gets the answer may outlive the host.
+TEST(Restart, Stats_DeliveredAfterTheHostIsGone_AreThoseOfThatHost) {
+  SimHosts s(1);
+  const HostStats before = s.stats(0);
+  std::optional<HostStats> late;
+  s.set_paused(1, true);
+  s.host(0).stats(s.host(1).executor(0), [&](HostStats stats) { late = std::move(stats); });
+  s.pass(env::kMillisecond);
+  s.crash(0);
+  s.set_paused(1, false);
+  ASSERT_TRUE(s.until([&] { return late.has_value(); }));
+  EXPECT_EQ(late->groups, 1U);
+  EXPECT_GE(late->transport.frames_sent, before.transport.frames_sent);
+  EXPECT_GT(late->transport.frames_sent, 0U);
+}
+
 }  // namespace
 }  // namespace multiraft::host::testing
