@@ -1,6 +1,7 @@
 // Commands for the ranges of the sharded keyspace.
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/limits.h"
@@ -21,6 +22,13 @@ RegistryOutcome stale(std::string text) {
 RegistryOutcome being_recovered() { return stale("the range is being recovered"); }
 RegistryOutcome no_such_range(GroupId range) {
   return not_found("there is no range " + to_string(range));
+}
+
+bool has_two_on_a_node(const ReserveSplit& c) {
+  std::set<NodeId> nodes;
+  for (const ReplicaId id : c.voters) nodes.insert(id.node());
+  for (const ReplicaId id : c.learners) nodes.insert(id.node());
+  return nodes.size() < c.voters.size() + c.learners.size();
 }
 
 }  // namespace
@@ -71,6 +79,8 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
   if (std::ranges::all_of(c.voters, [&](ReplicaId id) { return view_->is_removed(c.range, id); })) {
     return stale("a recovery has replaced these members of the range");
   }
+  // A replica on a lost disk and its successor. Both would become lasting members of the new range.
+  if (has_two_on_a_node(c)) return stale("a node has two replicas of the range at the moment");
   if (view_->group_count() >= limits::kGroupsMax) {
     return exhausted("the cluster has " + std::to_string(limits::kGroupsMax) +
                      " groups, its limit");

@@ -237,6 +237,14 @@ TEST_F(Division, LaterLeader_TakesTheReservationOver) {
   EXPECT_EQ(apply_.view().group_count(), 3u);
 }
 
+TEST_F(Division, WhileALostReplicaAndItsSuccessorAreMembers_NothingIsReserved) {
+  const ReplicaId lost = apply_.view().group(kFirstRangeGroup)->members.front().replica;
+  const ReplicaId successor = ReplicaId::make(lost.node(), lost.serial() + 100);
+  EXPECT_EQ(apply_(ReserveSplit{kFirstRangeGroup, 1, Term(1), {lost}, {successor}}).code,
+            RegistryCode::kStaleDecision);
+  EXPECT_EQ(apply_(ReserveSplit{kFirstRangeGroup, 1, Term(1), {lost}, {}}).code, RegistryCode::kOk);
+}
+
 TEST_F(Division, WrongBordersOrRanges_AreRefused) {
   EXPECT_EQ(reserve(kFirstRangeGroup, 2, 1).code, RegistryCode::kStaleDecision);
   EXPECT_EQ(reserve(GroupId(1), 1, 1).code, RegistryCode::kNotFound);

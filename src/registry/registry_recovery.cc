@@ -73,6 +73,12 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
           find_member(record, replica)->confirmed = true;
         }
       }
+      // Of two replicas on one node, the older one was on a disk that is lost.
+      for (MemberRecord& member : record.members) {
+        member.leaving = std::ranges::any_of(record.members, [&](const MemberRecord& other) {
+          return other.replica.node() == member.replica.node() && other.replica > member.replica;
+        });
+      }
     }
     if (known.version > 0) {
       const std::optional<RangeRecord>& had = record.range;

@@ -116,6 +116,14 @@ TEST_F(RegistryRecoveryTest, LearnedSplit_EndsItsReservation) {
   EXPECT_EQ(apply_(LearnGroups{{parent}}).code, RegistryCode::kStaleDecision);
 }
 
+TEST_F(RegistryRecoveryTest, LearnedGroup_WithTwoReplicasOnANode_LosesTheOlderOne) {
+  const ReplicaId lost = ReplicaId::make(NodeId(1), 1);
+  const ReplicaId successor = ReplicaId::make(NodeId(1), 2);
+  ASSERT_EQ(apply_(LearnGroups{{{GroupId(77), {lost}, {successor}}}}).code, RegistryCode::kOk);
+  EXPECT_TRUE(apply_.view().group(GroupId(77))->member(lost)->leaving);
+  EXPECT_FALSE(apply_.view().group(GroupId(77))->member(successor)->leaving);
+}
+
 TEST_F(RegistryRecoveryTest, NewCluster_KeepsWhatTheSurvivorHas) {
   apply_(EnableRanges{{NodeId(2), NodeId(3)}});
   const ReplicaId kept = apply_.replica(2, 1);
