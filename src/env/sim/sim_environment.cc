@@ -61,6 +61,13 @@ SimScheduler::~SimScheduler() { MR_ASSERT(executors_ == 0); }
 bool SimScheduler::step() {
   MR_ASSERT_MSG(running_ == nullptr, "a task cannot drive the scheduler it runs on");
   if (const auto due = timers_->first(); due && due->when <= clock_.now()) {
+    // If the machine's clock has slowed down since the timer was set, it is not due yet.
+    const SimTimers::Timer& first = timers_->at(due->id);
+    if (const SimMachineClock* clock = first.executor->clock_;
+        clock != nullptr && clock->now() < first.not_before) {
+      timers_->postpone_first(clock->to_world(first.not_before));
+      return true;
+    }
     SimTimers::Timer timer = timers_->remove(due->id);
     timer.executor->run(std::move(timer.task));
     return true;
@@ -133,8 +140,8 @@ void SimExecutor::defer(Task task) {
 TimerId SimExecutor::run_at(MonotonicTime when, Task task) {
   MR_ASSERT(in_executor() && !blocking_);
   if (stopped_) return 0;
-  if (clock_ != nullptr) when = clock_->to_world(when);
-  return scheduler_.timers_->add(when, *this, std::move(task));
+  const MonotonicTime in_world = clock_ != nullptr ? clock_->to_world(when) : when;
+  return scheduler_.timers_->add(in_world, *this, std::move(task), when);
 }
 
 void SimExecutor::schedule(MonotonicTime when, Task task) {

@@ -216,5 +216,18 @@ TEST(SimEventLog, Events_AreKeptAsLines) {
   EXPECT_EQ(env.event_log().count("node=3"), 1u);
 }
 
+TEST(SimMachineClock, Timer_WhenTheClockSlowsDown_DoesNotFireEarly) {
+  SimEnvironment env;
+  const auto executor = env.start_executor("worker");
+  env.set_clock_rate(2'000);
+  const MonotonicTime due = env.clock().now() + kSecond;
+  MonotonicTime fired;
+  executor->run_at(due, [&] { fired = env.clock().now(); });
+  env.advance(kSecond / 4);
+  env.set_clock_rate(1'000);
+  env.advance(kSecond);
+  EXPECT_EQ(fired, due);
+}
+
 }  // namespace
 }  // namespace multiraft::env

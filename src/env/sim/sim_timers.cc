@@ -6,7 +6,8 @@
 
 namespace multiraft::env {
 
-TimerId SimTimers::add(MonotonicTime when, SimExecutor& executor, Task task) {
+TimerId SimTimers::add(MonotonicTime when, SimExecutor& executor, Task task,
+                       MonotonicTime not_before) {
   if (free_slots_.empty()) {
     free_slots_.push_back(slots_.size());
     slots_.emplace_back();
@@ -18,6 +19,7 @@ TimerId SimTimers::add(MonotonicTime when, SimExecutor& executor, Task task) {
   timer.id = ++added_ << kSlotBits | slot;
   timer.executor = &executor;
   timer.task = std::move(task);
+  timer.not_before = not_before;
   queue_.push({when, timer.id});
   return timer.id;
 }
@@ -27,8 +29,8 @@ SimTimers::Timer SimTimers::remove(TimerId id) {
   if (id == 0 || slot >= slots_.size() || slots_[slot].id != id) return {};
   free_slots_.push_back(slot);
   Timer& timer = slots_[slot];
-  return {std::exchange(timer.id, 0), std::exchange(timer.executor, nullptr),
-          std::move(timer.task)};
+  return {std::exchange(timer.id, 0), std::exchange(timer.executor, nullptr), std::move(timer.task),
+          timer.not_before};
 }
 
 std::vector<SimTimers::Timer> SimTimers::remove_all_of(const SimExecutor& executor) {
@@ -48,6 +50,12 @@ std::optional<SimTimers::Due> SimTimers::first() {
     held_.push_back(due);
   }
   return std::nullopt;
+}
+
+void SimTimers::postpone_first(MonotonicTime when) {
+  const TimerId id = queue_.top().id;
+  queue_.pop();
+  queue_.push({when, id});
 }
 
 void SimTimers::executor_resumed() {

@@ -19,9 +19,11 @@ class SimTimers {
     TimerId id = 0;
     SimExecutor* executor = nullptr;
     Task task;
+    MonotonicTime not_before;  ///< By the clock of the executor's machine.
   };
 
-  TimerId add(MonotonicTime when, SimExecutor& executor, Task task);
+  TimerId add(MonotonicTime when, SimExecutor& executor, Task task, MonotonicTime not_before = {});
+  const Timer& at(TimerId id) const { return slots_[slot_of(id)]; }
   /// Returns an empty timer if this one has fired or was removed already.
   Timer remove(TimerId id);
   std::vector<Timer> remove_all_of(const SimExecutor& executor);
@@ -33,6 +35,8 @@ class SimTimers {
   };
   /// The first timer of an executor that does not stand still.
   std::optional<Due> first();
+  /// Gives the timer that first() has just returned a later time.
+  void postpone_first(MonotonicTime when);
   /// Call this when an executor no longer stands still.
   void executor_resumed();
 
