@@ -111,6 +111,12 @@ void EngineLane::finish() {
 
 bool EngineLane::take_resumed() { return std::exchange(resumed_, false); }
 
+bool EngineLane::take_probe(env::MonotonicTime now) {
+  if (now < next_probe_) return false;
+  next_probe_ = now + options_.stall_ns;
+  return true;
+}
+
 DiskStallDetector::Change EngineLane::watch(env::MonotonicTime now) {
   return stall_.update(waiting_since(), now);
 }

@@ -64,6 +64,10 @@ class EngineLane {
   /// True once after a refusal has ended: replicas held back entries that can now be applied.
   bool take_resumed();
 
+  /// True at most once per Options::stall_ns. A leader that refuses all writes because the engine
+  /// falls behind then proposes an empty entry: a stall shows only when there is a batch to commit.
+  bool take_probe(env::MonotonicTime now);
+
   /// Updates the stall state. Call it once per tick, and whenever the answer matters.
   DiskStallDetector::Change watch(env::MonotonicTime now);
   bool stalled() const { return stall_.stalled(); }
@@ -94,6 +98,7 @@ class EngineLane {
   bool resumed_ = false;
   std::optional<env::MonotonicTime> refused_since_;
   env::MonotonicTime retry_at_;
+  env::MonotonicTime next_probe_;
   Backoff retries_;
   Status refusal_;
   DiskStallDetector stall_;

@@ -249,6 +249,16 @@ TEST_F(StalledEngineTest, Engine_ThatFallsBehind_RefusesWritesAtTheLeaderAtOnce)
   EXPECT_EQ(put(1, kGroup, "after", "x").code(), StatusCode::kOk);
 }
 
+TEST_F(StalledEngineTest, Leader_ThatRefusesAllWrites_StillNoticesTheStall) {
+  valve_[0].keeps_up = false;
+  shut(0);
+  const Answer refused = start_put(0, kGroup, "refused", "x");
+  ASSERT_TRUE(until([&] { return role(0, kGroup) != raft::Role::kLeader; }, 3 * kElectionNs));
+  EXPECT_EQ((*refused)->code(), StatusCode::kOverloaded);
+  EXPECT_EQ(put(1, kGroup, "during", "x").code(), StatusCode::kOk);
+  open(0);
+}
+
 TEST_F(StalledEngineTest, ManyBytes_AreCommittedInPieces) {
   const std::string value(limits::kMiB, 'v');
   shut(2);

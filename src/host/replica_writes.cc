@@ -125,6 +125,10 @@ void Replica::propose_gathered() {
       for (PendingWrite& write : refuse_overload(writes_.take_waiting(), behind)) {
         writes_.add(std::move(write));
       }
+      if (lane->take_probe(services_.now())) {
+        const uint32_t checksum = raft::payload_checksum(raft::group_checksum_seed(id()), {});
+        (void)core_->propose(std::vector<raft::Payload>{{SharedBytes(), checksum}});
+      }
     }
   }
   const env::MonotonicTime now = services_.now();
