@@ -124,6 +124,19 @@ TEST_F(SplitTest, Write_ThatComesBeforeTheReplica_WaitsForIt) {
   EXPECT_EQ(s_.get(kFollower, "m", ReadMode::kLinearizable, kChild), "2");
 }
 
+TEST_F(SplitTest, Writes_ThatComeBeforeTheReplica_AreLimited) {
+  s_.machine(kLeader).set_paused("snapshots", true);
+  split();
+  std::vector<SimHosts::Write> early;
+  for (int i = 0; i < 2'000; ++i) {
+    early.push_back(s_.start_write(kLeader, kv::encode_put("m", "2"), kChild));
+  }
+  s_.pass(SimHosts::kHeartbeatNs / 2);
+  EXPECT_FALSE(early.front()->has_value());
+  EXPECT_TRUE(early.back()->has_value());
+  s_.machine(kLeader).set_paused("snapshots", false);
+}
+
 TEST_F(SplitTest, Write_ThatComesLongBeforeTheReplica_IsRefused) {
   s_.machine(kLeader).set_paused("snapshots", true);
   split();

@@ -10,6 +10,9 @@
 namespace multiraft::host {
 namespace {
 
+/// For each group that is about to be born. Further requests are refused at once.
+constexpr size_t kHeldRequestsMax = 1024;
+
 raft::Snapshot log_start_of(const Offspring& offspring) {
   raft::Snapshot log_start{kOffspringIndex, kOffspringTerm, {}};
   log_start.conf_state.voters = offspring.voters;
@@ -119,6 +122,7 @@ bool Worker::is_unborn(GroupId group) {
 /// them. But if the flush here takes long, another member may be able to serve it.
 void Worker::hold_until_born(GroupId group, Task request) {
   std::vector<Task>& held = starting_.requests[group];
+  if (held.size() == kHeldRequestsMax) return request();
   if (held.empty()) after(options().heartbeat_ns, group, &Worker::release_held);
   held.push_back(std::move(request));
 }
