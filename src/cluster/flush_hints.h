@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <utility>
+#include <vector>
 
 #include "base/task.h"
 #include "cluster/node_context.h"
@@ -22,12 +23,14 @@ class FlushHints {
   /// Asks all members to flush, this node included. Calls `done` when this node and a majority of
   /// the voters have done so, when all have answered or failed, or after an election timeout.
   void send(const raft::ConfState& members, Task done);
-  /// Flushes the engine of this node, then calls `done`.
+  /// Flushes the engine of this node, then calls `done`. Hints that arrive during a flush share it:
+  /// several at once could use up the engine's memtables and stall all writes.
   void flush(Task done);
 
  private:
   NodeContext& context_;
   const std::function<void(Task)> flush_engine_;
+  std::vector<Task> waiting_;  ///< For the flush that is running.
 };
 
 }  // namespace multiraft::cluster

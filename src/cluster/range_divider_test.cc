@@ -132,6 +132,16 @@ TEST_F(RangeDividerTest, FlushesThatHang_OnlyDelayTheSplit) {
   expect_confirmed();
 }
 
+TEST_F(RangeDividerTest, Hint_DuringAFlush_StartsNoOtherOne) {
+  hold_flushes();  // It fails the test if a node starts a second flush.
+  ASSERT_TRUE(split(1, "m"));
+  const Answer second = start_split(1, "g");
+  cluster_.run_for(10 * env::kMillisecond);
+  for (auto& [id, flush_ends] : flushes_) flush_ends();
+  ASSERT_TRUE(cluster_.run_until([&] { return second->has_value(); }));
+  EXPECT_TRUE(**second) << (*second)->to_string();
+}
+
 TEST_F(RangeDividerTest, OthersThanTheLeader_Refuse) {
   EXPECT_EQ(split(2, "m").code(), StatusCode::kNotLeader);
   EXPECT_EQ(reserved(), GroupId());
