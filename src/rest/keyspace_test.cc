@@ -325,7 +325,7 @@ TEST_F(KeyspaceTest, NodeThatNeverHearsOfIt_SaysThatNothingWasApplied) {
   EXPECT_EQ(code_of(answer), "range_moved");
   EXPECT_THAT(answer.body, HasSubstr("not_applied"));
   EXPECT_THAT(here_.request("GET", "/metrics").body,
-              HasSubstr("\nmultiraft_router_retries_total 5\n"));
+              HasSubstr("\nmultiraft_router_retries_total 8\n"));
 }
 
 TEST_F(KeyspaceTest, RangeByItsNumber_HoldsNoKeysOfAGroup) {

@@ -96,6 +96,14 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   std::set<NodeId> silent_;  ///< A node that hangs delays the list only once.
 };
 
+/// The range of the key according to the index, without hints: lists must agree with the answer.
+std::optional<service::KeyRange> indexed_range(const service::Service& service,
+                                               std::string_view key) {
+  std::vector<service::KeyRange> ranges = service.ranges().list(key, 1);
+  if (ranges.empty() || !ranges.front().contains(key)) return std::nullopt;
+  return std::move(ranges.front());
+}
+
 /// Creates one border after the other. Each split is done by the leader of the range with the key.
 class SplitRun : public std::enable_shared_from_this<SplitRun> {
  public:
@@ -106,7 +114,7 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
   void next() {
     if (exchange_->is_abandoned()) return;
     if (done_ == keys_.size()) return answer();
-    const std::optional<service::KeyRange> range = context_.service.ranges().find(keys_[done_]);
+    const std::optional<service::KeyRange> range = indexed_range(context_.service, keys_[done_]);
     if (!range) return refuse(api::no_owner());
     if (range->start == keys_[done_]) return key_done();
     context_.service.split_range(
@@ -179,7 +187,7 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
   void answer() {
     std::vector<service::KeyRange> ranges;
     for (const std::string& key : keys_) {
-      std::optional<service::KeyRange> range = context_.service.ranges().find(key);
+      std::optional<service::KeyRange> range = indexed_range(context_.service, key);
       if (!range || range->start != key) return await_index();
       ranges.push_back(std::move(*range));
     }
@@ -227,7 +235,7 @@ void RestHandler::list_ranges(http::ExchangePtr exchange) {
   std::vector<service::KeyRange> ranges;
   std::string token;
   if (key) {
-    if (auto range = service_.ranges().find(*key)) ranges.push_back(std::move(*range));
+    if (auto range = indexed_range(service_, *key)) ranges.push_back(std::move(*range));
   } else {
     ranges = service_.ranges().list(bounds.start, static_cast<size_t>(limit));
     if (ranges.size() == limit && !ranges.back().end.empty()) {

@@ -1,15 +1,17 @@
 mr_module(service
   PUBLIC administration.h cold_reads.h event_watch.h group_backup.h group_finder.h health.h
          leader_gauge.h leader_transfer.h
-         node_administration.h node_service.h range_directory.h read_slices.h registry_ranges.h
+         node_administration.h node_service.h range_directory.h range_hints.h read_slices.h
+         registry_ranges.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
   SOURCES cold_reads.cc event_watch.cc group_backup.cc group_finder.cc group_metrics.cc health.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
-          node_service.cc node_watches.cc read_slices.cc redirect_order.cc registry_ranges.cc
+          node_service.cc node_watches.cc range_hints.cc read_slices.cc redirect_order.cc
+          registry_ranges.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc
   DEPS mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test
   SOURCES cold_reads_test.cc health_test.cc node_service_cluster_test.cc node_service_reads_test.cc
-          read_slices_test.cc redirect_order_test.cc watch/watch_test.cc
+          range_hints_test.cc read_slices_test.cc redirect_order_test.cc watch/watch_test.cc
   DEPS mr_service mr_cluster_testing mr_env_posix mr_env_sim)

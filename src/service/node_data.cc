@@ -14,6 +14,9 @@
 namespace multiraft::service {
 namespace {
 
+/// A refusal follows a chain of splits this far.
+constexpr int kDescendantsMax = 7;
+
 /// How long a read waits for data that is not here yet; the same as in the host.
 constexpr int64_t kReadTimeoutNs = 5 * env::kSecond;
 /// A worker reads at most this many keys of a range at once; the pool does larger reads.
@@ -79,6 +82,38 @@ size_t bytes_of(const WriteAnswer& answer) {
 
 }  // namespace
 
+// -- Keys that have moved.
+
+template <class T>
+void NodeService::refuse_moved(GroupId range, const Position& position,
+                               Callback<void(Reply<T>)> done) {
+  learn_borders(range, kDescendantsMax, range_moved(),
+                [position, done = std::move(done)](Error error) mutable {
+                  done(failure<T>(std::move(error), position));
+                });
+}
+
+void NodeService::learn_borders(GroupId range, int more, Error error, Callback<void(Error)> done) {
+  context_.host->read(
+      range, host::ReadMode::kLocal,
+      [this, range, more, error = std::move(error),
+       done = std::move(done)](const host::ReadPermit& permit) mutable {
+        kv::RangeDescriptor borders;
+        if (permit.status) borders = reader_of(permit)->descriptor();
+        on(executor_, [this, range, more, borders = std::move(borders), error = std::move(error),
+                       done = std::move(done)]() mutable {
+          if (borders.version == 0) return done(std::move(error));
+          error.detail +=
+              "; range " + to_string(range) + " is at version " + std::to_string(borders.version);
+          ranges_.learn({range, borders.version, std::move(borders.start), std::move(borders.end)});
+          if (more == 0 || !borders.last_child) return done(std::move(error));
+          learn_borders(borders.last_child, more - 1, std::move(error), std::move(done));
+        });
+      });
+}
+
+// -- Writes.
+
 void NodeService::write(GroupId group, SharedBytes command,
                         Callback<void(Reply<WriteAnswer>)> done) {
   // Commands that every supported version has need no check of the registry.
@@ -103,7 +138,7 @@ void NodeService::write(GroupId group, SharedBytes command,
           if (!outcome)
             return done(failure<WriteAnswer>(service::to_error(outcome.status()), position));
           if (outcome->code == kv::ResultCode::kNotInRange) {
-            return done(failure<WriteAnswer>(range_moved(), position));
+            return refuse_moved(group, position, std::move(done));
           }
           // Above the index where revisions go on from those of another log.
           const LogIndex revision(outcome->revision.value);
@@ -219,7 +254,7 @@ void NodeService::count_read(GroupId group, std::string_view key, size_t bytes) 
 size_t NodeService::serve_read(GroupId group, std::shared_ptr<const kv::KvReader> reader,
                                const Position& position, std::string key, ReadDone done) {
   if (budget_->exhausted()) {
-    answer<ReadAnswer>(position, too_many_bytes(), std::move(done));
+    answer<ReadAnswer>(group, position, too_many_bytes(), std::move(done));
     return 0;
   }
   ReadValue value = reader->get(key, kv::ReadTier::kCached);
@@ -231,18 +266,19 @@ size_t NodeService::serve_read(GroupId group, std::shared_ptr<const kv::KvReader
                               done = std::move(done)](ReadValue read) mutable {
                                if (read)
                                  count_read(group, counted, counted.size() + bytes_of(read));
-                               answer_read(position, std::move(read), std::move(done));
+                               answer_read(group, position, std::move(read), std::move(done));
                              });
     return 0;
   }
   const size_t bytes = bytes_of(value);
   if (value) count_read(group, key, key.size() + bytes);
-  answer_read(position, std::move(value), std::move(done));
+  answer_read(group, position, std::move(value), std::move(done));
   return bytes;
 }
 
-void NodeService::answer_read(const Position& position, ReadValue value, ReadDone done) {
-  if (!value) return answer<ReadAnswer>(position, value.status(), std::move(done));
+void NodeService::answer_read(GroupId group, const Position& position, ReadValue value,
+                              ReadDone done) {
+  if (!value) return answer<ReadAnswer>(group, position, value.status(), std::move(done));
   ReadAnswer read;
   if (*value) {
     read.value = std::move((*value)->value);
@@ -255,22 +291,24 @@ void NodeService::answer_read(const Position& position, ReadValue value, ReadDon
     const size_t bytes = read.value->size();
     if (bytes >= kChargedBytesMin) {
       read.charge = MemoryCharge::take(budget_, bytes);
-      if (!read.charge) return answer<ReadAnswer>(position, too_many_bytes(), std::move(done));
+      if (!read.charge)
+        return answer<ReadAnswer>(group, position, too_many_bytes(), std::move(done));
     }
   }
-  answer<ReadAnswer>(position, std::move(read), std::move(done));
+  answer<ReadAnswer>(group, position, std::move(read), std::move(done));
 }
 
 // -- Several keys from one state.
 
 template <class T>
-void NodeService::answer(const Position& position, Result<T> value, Callback<void(Reply<T>)> done) {
+void NodeService::answer(GroupId group, const Position& position, Result<T> value,
+                         Callback<void(Reply<T>)> done) {
   Reply<T> reply;
   reply.position = position;
   if (value) {
     reply.result = std::move(*value);
   } else if (value.status().code() == StatusCode::kConflict) {
-    reply.result = range_moved();
+    return refuse_moved(group, position, std::move(done));
   } else {
     reply.result = service::to_error(value.status());
   }
@@ -279,15 +317,16 @@ void NodeService::answer(const Position& position, Result<T> value, Callback<voi
 }
 
 template <class T>
-void NodeService::read_cold(std::shared_ptr<const kv::KvReader> reader, const Position& position,
-                            Fetch<T> fetch, Callback<void(Reply<T>)> done) {
+void NodeService::read_cold(GroupId group, std::shared_ptr<const kv::KvReader> reader,
+                            const Position& position, Fetch<T> fetch,
+                            Callback<void(Reply<T>)> done) {
   auto value = std::make_shared<Result<T>>(T());
   Task read = [value, reader = std::move(reader), fetch = std::move(fetch)] {
     *value = fetch(*reader, kv::ReadTier::kAny);
   };
-  context_.cold_reads->run(std::move(read), [this, value, position,
+  context_.cold_reads->run(std::move(read), [this, group, value, position,
                                              done = std::move(done)](const Status& status) mutable {
-    answer<T>(position, status ? std::move(*value) : Result<T>(status), std::move(done));
+    answer<T>(group, position, status ? std::move(*value) : Result<T>(status), std::move(done));
   });
 }
 
@@ -300,17 +339,18 @@ void NodeService::read_state(GroupId group, const ReadOptions& options, bool che
            if (!permit.status) return refuse_read(group, options, permit, std::move(done));
            const Position position = position_of(group, permit);
            if (!cheap)
-             return read_cold(reader_of(permit), position, std::move(fetch), std::move(done));
+             return read_cold(group, reader_of(permit), position, std::move(fetch),
+                              std::move(done));
            context_.read_slices[context_.host->worker_of(group)]->run(
-               [this, reader = reader_of(permit), position, fetch = std::move(fetch),
+               [this, group, reader = reader_of(permit), position, fetch = std::move(fetch),
                 done = std::move(done)]() mutable -> size_t {
                  Result<T> value = fetch(*reader, kv::ReadTier::kCached);
                  if (!value && value.status().code() == StatusCode::kUnavailable) {
-                   read_cold(std::move(reader), position, std::move(fetch), std::move(done));
+                   read_cold(group, std::move(reader), position, std::move(fetch), std::move(done));
                    return 0;
                  }
                  const size_t bytes = value ? bytes_of(*value) : 0;
-                 answer<T>(position, std::move(value), std::move(done));
+                 answer<T>(group, position, std::move(value), std::move(done));
                  return bytes;
                });
          });
@@ -327,10 +367,11 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
         });
       };
   permit(group, Consistency::kLocal,
-         [this, measured = std::move(measured)](const host::ReadPermit& permit) mutable {
-           if (!permit.status) return answer<uint64_t>({}, permit.status, std::move(measured));
+         [this, group, measured = std::move(measured)](const host::ReadPermit& permit) mutable {
+           if (!permit.status)
+             return answer<uint64_t>(group, {}, permit.status, std::move(measured));
            read_cold<uint64_t>(
-               reader_of(permit), {},
+               group, reader_of(permit), {},
                [](const kv::KvReader& reader, kv::ReadTier) { return reader.approximate_bytes(); },
                std::move(measured));
          });

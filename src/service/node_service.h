@@ -56,7 +56,7 @@ struct NodeServiceContext {
 class NodeService final : public Service {
  public:
   NodeService(const NodeServiceContext& context, env::Executor& executor)
-      : context_(context), executor_(executor), ranges_(context.controller) {}
+      : context_(context), executor_(executor), ranges_(context.controller, context.clock) {}
 
   NodeId node() const override { return context_.node; }
   const RangeDirectory& ranges() const override { return ranges_; }
@@ -105,10 +105,11 @@ class NodeService final : public Service {
   void read_state(GroupId group, const ReadOptions& options, bool cheap, Fetch<T> fetch,
                   Callback<void(Reply<T>)> done);
   template <class T>
-  void read_cold(std::shared_ptr<const kv::KvReader> reader, const Position& position,
-                 Fetch<T> fetch, Callback<void(Reply<T>)> done);
+  void read_cold(GroupId group, std::shared_ptr<const kv::KvReader> reader,
+                 const Position& position, Fetch<T> fetch, Callback<void(Reply<T>)> done);
   template <class T>
-  void answer(const Position& position, Result<T> value, Callback<void(Reply<T>)> done);
+  void answer(GroupId group, const Position& position, Result<T> value,
+              Callback<void(Reply<T>)> done);
   // Runs on the thread of the group's worker; `done` is called on this one's.
   template <class T>
   void refuse_read(GroupId group, const ReadOptions& options, const host::ReadPermit& permit,
@@ -118,7 +119,14 @@ class NodeService final : public Service {
                     const Position& position, std::string key, ReadDone done);
   /// Any thread. Does nothing for explicit groups.
   void count_read(GroupId group, std::string_view key, size_t bytes) const;
-  void answer_read(const Position& position, ReadValue value, ReadDone done);
+  void answer_read(GroupId group, const Position& position, ReadValue value, ReadDone done);
+  /// Refuses a request for keys that the range has given away, after learning who has them now. Any
+  /// thread; `done` is called on this one's.
+  template <class T>
+  void refuse_moved(GroupId range, const Position& position, Callback<void(Reply<T>)> done);
+  /// Makes hints of the borders of the range and of its latest descendants here, at most `more` of
+  /// them, and adds them to the text of `error`.
+  void learn_borders(GroupId range, int more, Error error, Callback<void(Error)> done);
   /// On the thread of the group's worker.
   void start_watch(GroupId group, const host::ReadPermit& permit, WatchRequest request, Task wake,
                    WatchDone done);
@@ -142,7 +150,7 @@ class NodeService final : public Service {
 
   const NodeServiceContext& context_;
   env::Executor& executor_;
-  const RegistryRanges ranges_;
+  RegistryRanges ranges_;
   std::shared_ptr<MemoryBudget> budget_;
   GroupFinder finder_{context_, executor_};
   NodeAdministration administration_{context_, executor_, finder_};

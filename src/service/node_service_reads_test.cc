@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/range_groups.h"
+#include "cluster/testing/fake_cluster.h"
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
 #include "host/node_host.h"
@@ -27,7 +29,7 @@ constexpr size_t kLarge = ReadSlices::kBytesPerRound * 3 / 4;
 /// the same task that reads the value.
 class NodeServiceReadsTest : public ::testing::Test {
  protected:
-  NodeServiceReadsTest()
+  explicit NodeServiceReadsTest(cluster::Controller* controller = nullptr)
       : env_(scheduler_, std::make_unique<env::SimFileSystem>(), 1, network_.attach("node")) {
     (void)env_.disk().create_directories("/state");
     host::HostOptions options;
@@ -43,6 +45,7 @@ class NodeServiceReadsTest : public ::testing::Test {
     host_ = std::move(*host);
     context_.host = host_.get();
     context_.clock = &env_.clock();
+    context_.controller = controller;
     context_.watch_feed = &feed_;
     context_.read_slices.push_back(std::make_unique<ReadSlices>(worker()));
     service_ = std::make_unique<NodeService>(context_, worker());
@@ -55,12 +58,12 @@ class NodeServiceReadsTest : public ::testing::Test {
   }
 
   env::Executor& worker() { return host_->executor(0); }
-  void create() {
-    const ReplicaId replica = ReplicaId::make(NodeId(1), 1);
+  void create(GroupId group = kGroup, uint32_t serial = 1) {
+    const ReplicaId replica = ReplicaId::make(NodeId(1), serial);
     raft::Snapshot founders{LogIndex(1), Term(1), {}};
     founders.conf_state.voters = {replica};
     std::optional<Status> status;
-    host_->create_replica(kGroup, replica, founders, worker(),
+    host_->create_replica(group, replica, founders, worker(),
                           [&](Status s) { status = std::move(s); });
     wait([&] { return status.has_value(); });
     EXPECT_TRUE(*status) << status->to_string();
@@ -189,6 +192,61 @@ TEST_F(NodeServiceReadsTest, Watch_SeesWhatIsWritten) {
   ASSERT_EQ(batch.changes.size(), 2U);
   EXPECT_EQ(batch.changes[0].value, "1");
   EXPECT_EQ(batch.changes[1].value, "2");
+}
+
+/// A controller whose index has the whole keyspace in one range, and never hears of a split.
+struct OldIndex {
+  OldIndex() {
+    cluster.node(1).versions = {1, 2};
+    EXPECT_TRUE(cluster.start(1, cluster::testing::StartOptions{}));
+    EXPECT_TRUE(cluster.run_until([&] { return controller()->view()->ranges().size() == 1; }));
+  }
+  cluster::Controller* controller() { return cluster.node(1).controller.get(); }
+  cluster::testing::FakeCluster cluster;
+};
+
+class NodeServiceHintsTest : private OldIndex, public NodeServiceReadsTest {
+ protected:
+  static constexpr GroupId kParent = kFirstRangeGroup;
+  static constexpr GroupId kChild{kParent.value + 1};
+
+  NodeServiceHintsTest() : NodeServiceReadsTest(controller()) {
+    create(kParent, 2);
+    EXPECT_TRUE(write(kParent, kv::encode_claim("", "")).is_ok());
+    EXPECT_TRUE(write(kParent, kv::encode_put("z", "1")).is_ok());
+    const kv::SplitRange split{1, "m", {kChild, {ReplicaId::make(NodeId(1), 3)}, {}}};
+    EXPECT_TRUE(write(kParent, kv::encode_split(split)).is_ok());
+    scheduler_.advance(env::kSecond);
+  }
+  Reply<WriteAnswer> write(GroupId group, SharedBytes command) {
+    return ask<WriteAnswer>([&](auto done) { service_->write(group, command, std::move(done)); });
+  }
+  Reply<ReadAnswer> get(const std::string& key) {
+    return ask<ReadAnswer>([&](auto done) {
+      service_->read(range_of(key), key, Consistency::kLinearizable, std::move(done));
+    });
+  }
+  GroupId range_of(const std::string& key) { return service_->ranges().find(key)->id; }
+};
+
+TEST_F(NodeServiceHintsTest, Write_ByAnOldIndex_IsRefusedOnce_AndThenFindsTheChild) {
+  ASSERT_EQ(range_of("z"), kParent);
+  const Reply<WriteAnswer> refused = write(kParent, kv::encode_put("z", "2"));
+  ASSERT_FALSE(refused.is_ok());
+  EXPECT_EQ(refused.error().reason, kRangeMoved);
+  EXPECT_NE(refused.error().detail.find(to_string(kChild)), std::string::npos);
+  EXPECT_EQ(range_of("z"), kChild);
+  EXPECT_EQ(service_->ranges().find("a")->end, "m");
+  EXPECT_EQ(service_->ranges().find_below("")->id, kChild);
+  EXPECT_TRUE(write(kChild, kv::encode_put("z", "2")).is_ok());
+  EXPECT_EQ(service_->ranges().list("", 10).size(), 1U) << "the index itself is unchanged";
+}
+
+TEST_F(NodeServiceHintsTest, Read_ByAnOldIndex_IsRefusedOnce_AndThenFindsTheChild) {
+  EXPECT_FALSE(get("z").is_ok());
+  const Reply<ReadAnswer> second = get("z");
+  ASSERT_TRUE(second.is_ok());
+  EXPECT_EQ(second.value().value->view(), "1");
 }
 
 }  // namespace

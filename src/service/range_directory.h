@@ -22,7 +22,7 @@ struct KeyRange {
   bool contains(std::string_view key) const { return start <= key && (end.empty() || key < end); }
 };
 
-/// Any thread.
+/// On the thread of its service.
 class RangeDirectory {
  public:
   virtual ~RangeDirectory() = default;

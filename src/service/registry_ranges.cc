@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/coverage.h"
+
 namespace multiraft::service {
 namespace {
 
@@ -10,16 +12,24 @@ std::optional<KeyRange> to_range(const registry::RangeEntry* entry) {
   return KeyRange{entry->group, entry->version, entry->start, entry->end};
 }
 
+std::optional<KeyRange> newer_of(const registry::RangeEntry* entry, const KeyRange* hint) {
+  if (hint == nullptr || (entry != nullptr && entry->version >= hint->version))
+    return to_range(entry);
+  MR_COVERAGE("request routed by a hint");
+  return *hint;
+}
+
 }  // namespace
 
 std::optional<KeyRange> RegistryRanges::find(std::string_view key) const {
   const auto view = controller_->view();
-  return to_range(view->ranges().find(key));
+  return newer_of(view->ranges().find(key),
+                  hints_.empty() ? nullptr : hints_.find(key, clock_->now()));
 }
 
 std::optional<KeyRange> RegistryRanges::find_below(std::string_view end) const {
   const auto view = controller_->view();
-  return to_range(view->ranges().find_below(end));
+  return newer_of(view->ranges().find_below(end), hints_.find_below(end, clock_->now()));
 }
 
 std::vector<KeyRange> RegistryRanges::list(std::string_view start, size_t limit) const {

@@ -1,15 +1,22 @@
 #pragma once
-// Implements RangeDirectory with the registry.
+// Implements RangeDirectory with the index in the registry. find() and find_below() prefer hints
+// that are newer; list() and get() show the index alone. On the thread of one worker.
+
+#include <utility>
 
 #include "cluster/controller.h"
-#include "service/range_directory.h"
+#include "service/range_hints.h"
 
 namespace multiraft::service {
 
 class RegistryRanges final : public RangeDirectory {
  public:
-  /// The controller must outlive this object.
-  explicit RegistryRanges(const cluster::Controller* controller) : controller_(controller) {}
+  /// Both must outlive this object.
+  RegistryRanges(const cluster::Controller* controller, const env::Clock* clock)
+      : controller_(controller), clock_(clock) {}
+
+  /// A replica on this node has these borders.
+  void learn(KeyRange range) { hints_.add(std::move(range), clock_->now()); }
 
   std::optional<KeyRange> find(std::string_view key) const override;
   std::optional<KeyRange> find_below(std::string_view end) const override;
@@ -18,6 +25,8 @@ class RegistryRanges final : public RangeDirectory {
 
  private:
   const cluster::Controller* const controller_;
+  const env::Clock* const clock_;
+  RangeHints hints_;
 };
 
 }  // namespace multiraft::service
