@@ -72,6 +72,7 @@ CLI::App& add_command(Parser& parser, const Command& command) {
     parent->description(others + (others.empty() ? "" : ", ") + std::string(name));
   }
   CLI::App* app = parent->add_subcommand(std::string(name), std::string(command.help));
+  if (name == "list") app->alias("ls");
   parser.command_of[app] = &command;
   return *app;
 }

@@ -38,6 +38,12 @@ TEST(CommandLine, VerbOfTwoWords) {
   EXPECT_TRUE(line.arguments.has("learner"));
 }
 
+TEST(CommandLine, Ls_MeansList) {
+  const CommandLine line = parse({"range", "ls"});
+  ASSERT_NE(line.command, nullptr) << line.text;
+  EXPECT_EQ(line.command->name, "range list");
+}
+
 TEST(CommandLine, ValuesThatLookLikeOptions_FollowTwoDashes) {
   const CommandLine line = parse({"put", "--", "-k", "--v"});
   ASSERT_NE(line.command, nullptr) << line.text;
