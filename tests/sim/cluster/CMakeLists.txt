@@ -9,16 +9,20 @@ mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS
 mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 
 mr_binary(multiraft_sim
-  SOURCES chaos.cc clients.cc histories.cc machines.cc main.cc operators.cc range_clients.cc
-          range_judge.cc range_orders.cc range_schedules.cc requests.cc schedules.cc settings.cc
-          watchers.cc world.cc
-  DEPS mr_sim_nodes mr_linearizability)
+  SOURCES chaos.cc clients.cc coverage_points.cc histories.cc machines.cc main.cc message_judge.cc
+          node_judge.cc operators.cc range_clients.cc range_judge.cc range_orders.cc
+          range_schedules.cc requests.cc schedules.cc settings.cc watchers.cc wiretap.cc world.cc
+          write_probe.cc
+  DEPS mr_sim_nodes mr_wire mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server. Sanitizers bring their own.
 if(NOT MULTIRAFT_ASAN AND NOT MULTIRAFT_TSAN)
   target_link_libraries(multiraft_sim PRIVATE PkgConfig::JEMALLOC)
 endif()
-# Two halves, so that they run at the same time; `multiraft_sim --minutes 60 --coverage` is the long
-# run.
+# Two halves, so that they run at the same time; README.md has the long run.
 add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 200)
 add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 201 --seeds 200)
 set_tests_properties(multiraft_sim multiraft_sim_more PROPERTIES TIMEOUT 900)
+# Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
+add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 100)
+set_tests_properties(multiraft_sim_broken_clocks PROPERTIES
+                     PASS_REGULAR_EXPRESSION "STALE: [^\n]*by lease")

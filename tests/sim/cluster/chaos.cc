@@ -26,9 +26,12 @@ void count(Fault fault) {
 
 }  // namespace
 
-Chaos::Chaos(Machines& machines, Operators& operators, const Settings& settings)
+Chaos::Chaos(Machines& machines, Operators& operators, WriteProbe& probe, Wiretap& wiretap,
+             const Settings& settings)
     : machines_(machines),
       operators_(operators),
+      probe_(probe),
+      wiretap_(wiretap),
       settings_(settings),
       ranges_(machines, operators, settings),
       range_schedules_(machines, operators, ranges_, settings),
@@ -48,6 +51,7 @@ void Chaos::run() {
     pass(static_cast<int64_t>(random_.below(static_cast<uint64_t>(2 * between))));
   }
   over_ = true;
+  wiretap_.at_next_snapshot(nullptr);
 }
 
 // -- Random choices.
@@ -90,7 +94,6 @@ int64_t Chaos::elections(double most) {
 
 void Chaos::inject(Fault fault) {
   const uint64_t id = any_node();
-  const bool running = machines_.node(id).running();
   count(fault);
   switch (fault) {
     case Fault::kCrash:
@@ -126,7 +129,7 @@ void Chaos::inject(Fault fault) {
       slow_network();
       break;
     case Fault::kSlowDisk:
-      slow_disk(id, 20);
+      slow_down(&Machines::hang_disk, id, 20);
       break;
     case Fault::kHungDisk:
       machines_.hang_disk(id, elections(10));
@@ -135,11 +138,11 @@ void Chaos::inject(Fault fault) {
       fail_disk(id);
       break;
     case Fault::kFullDisk:
-      fill_disk(id);
+      machines_.fill_disk(id, random_.below(100'000), elections(8));
       break;
     case Fault::kStalledEngine:
       // Some stalls last longer than any request may take.
-      if (running) machines_.stall_engine(id, elections(random_.chance(0.5) ? 30 : 4));
+      machines_.stall_engine(id, elections(random_.chance(0.5) ? 30 : 4));
       break;
     case Fault::kClockRate:
       change_clock(id);
@@ -148,9 +151,13 @@ void Chaos::inject(Fault fault) {
       operators_.transfer(any_group(), id);
       break;
     case Fault::kCreateGroup:
+      operators_.create_group();
+      break;
     case Fault::kAddMember:
+      operators_.add_member(any_group(), id);
+      break;
     case Fault::kRemoveMember:
-      change_members(fault);
+      operators_.remove_member(any_group(), id);
       break;
     case Fault::kLostDisk:
       lose_disk(id, false);
@@ -166,6 +173,30 @@ void Chaos::inject(Fault fault) {
       break;
     case Fault::kNewAddress:
       if (machines_.move(id)) restart(id);
+      break;
+    case Fault::kSlowEngine:
+      slow_down(&Machines::stall_engine, id, 20);
+      break;
+    case Fault::kFlippedOnWire:
+      wiretap_.flip_bit_on_the_wire();
+      break;
+    case Fault::kFlippedInMemory:
+      wiretap_.flip_bit_in_memory();
+      break;
+    case Fault::kDeleteGroup:
+      operators_.delete_group(operators_.groups()[random_.below(operators_.groups().size())]);
+      break;
+    case Fault::kRemoveNode:
+      if (operators_.view()->nodes().size() > 3) operators_.remove_node(id);
+      break;
+    case Fault::kDrainNode:
+      operators_.drain_node(id);
+      break;
+    case Fault::kMoveReplica:
+      operators_.move_replica(ranges_.any_range(), id);
+      break;
+    case Fault::kDuringSnapshot:
+      await_snapshot();
       break;
   }
 }
@@ -188,12 +219,12 @@ void Chaos::slow_network() {
   machines_.network().set_delay(host(any_node()), host(any_node()), {most / 10, most});
 }
 
-/// The disk hangs several times, each time too briefly to be noticed as a stall.
-void Chaos::slow_disk(uint64_t id, uint64_t times) {
+/// A disk or an engine stalls several times, each time too briefly to be reported.
+void Chaos::slow_down(Stall stall, uint64_t id, uint64_t times) {
   if (times == 0 || over_) return;
-  machines_.hang_disk(id, elections(0.3));
+  (machines_.*stall)(id, elections(0.3));
   machines_.later(elections(0.5) + settings_.election_ns() / 3,
-                  [this, id, times] { slow_disk(id, times - 1); });
+                  [this, stall, id, times] { slow_down(stall, id, times - 1); });
 }
 
 void Chaos::fail_disk(uint64_t id) {
@@ -204,13 +235,34 @@ void Chaos::fail_disk(uint64_t id) {
   machines_.node(id).disk().fail_operation(1 + random_.below(30), kErrors[random_.below(3)]);
 }
 
-void Chaos::fill_disk(uint64_t id) {
-  env::SimFileSystem& disk = machines_.node(id).disk();
-  machines_.say(id, "has a disk that is nearly full");
-  machines_.expect_disk_errors(id);
-  disk.set_space_limit(disk.used_bytes() + random_.below(100'000));
-  machines_.later(elections(8),
-                  [this, id] { machines_.node(id).disk().set_space_limit(std::nullopt); });
+/// A small snapshot is sent and installed within a millisecond, which random faults hardly ever
+/// hit.
+void Chaos::await_snapshot() {
+  wiretap_.at_next_snapshot([this](const wire::SnapshotHeader& snapshot) {
+    machines_.later(static_cast<int64_t>(random_.below(600)) * env::kMicrosecond,
+                    [this, from = snapshot.from.node().value, to = snapshot.to.node().value] {
+                      if (!over_) disturb_snapshot(from, to);
+                    });
+  });
+}
+
+void Chaos::disturb_snapshot(uint64_t sender, uint64_t receiver) {
+  MR_COVERAGE("sim: fault during a snapshot");
+  env::SimFileSystem& disk = machines_.node(receiver).disk();
+  switch (random_.below(8)) {
+    case 0:
+      return machines_.network().break_connections(host(sender), host(receiver));
+    case 1:
+      return machines_.cut(sender, receiver, elections(3));
+    case 2:
+      return machines_.crash(sender, env::CrashMode::kKeepNone, elections(2));
+    case 3:
+      return machines_.hang_disk(receiver, elections(2));
+    case 4:
+      return machines_.fill_disk(receiver, random_.below(10'000), elections(3));
+    default:
+      return disk.crash_after(disk.operation_count() + random_.below(16));
+  }
 }
 
 /// Leases tolerate clock rates that differ by up to 6 %. Everything else tolerates any rate.
@@ -218,16 +270,6 @@ void Chaos::change_clock(uint64_t id) {
   const uint64_t permille =
       settings_.leases ? random_.between(972, 1028) : random_.between(500, 2'000);
   machines_.set_clock_rate(id, static_cast<int64_t>(permille));
-}
-
-void Chaos::change_members(Fault fault) {
-  if (fault == Fault::kCreateGroup) {
-    operators_.create_group();
-  } else if (fault == Fault::kAddMember) {
-    operators_.add_member(any_group(), any_node());
-  } else {
-    operators_.remove_member(any_group(), any_node());
-  }
 }
 
 void Chaos::lose_disk(uint64_t id, bool old_copy) {
@@ -248,13 +290,7 @@ void Chaos::put_old_disk() {
   const int64_t limit_ns = 100 * settings_.election_ns();
   machines_.heal();
   std::string missing;
-  const bool calm = machines_.wait(
-      [&] {
-        operators_.look();
-        return operators_.settled(missing);
-      },
-      limit_ns);
-  if (calm) {
+  if (operators_.await_settled(limit_ns, missing)) {
     MR_COVERAGE("sim: older copy of a disk");
     machines_.crash(id, env::CrashMode::kKeepAll, elections(2));
     machines_.replace_disk(id, std::move(old_disk_.copy));

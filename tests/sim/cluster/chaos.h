@@ -6,12 +6,15 @@
 
 #include "operators.h"
 #include "range_schedules.h"
+#include "wiretap.h"
+#include "write_probe.h"
 
 namespace multiraft::sim {
 
 class Chaos {
  public:
-  Chaos(Machines& machines, Operators& operators, const Settings& settings);
+  Chaos(Machines& machines, Operators& operators, WriteProbe& probe, Wiretap& wiretap,
+        const Settings& settings);
 
   /// Runs until the time is over or a violation is found. Some faults may still last afterwards.
   void run();
@@ -23,23 +26,28 @@ class Chaos {
   void restart(uint64_t id);
   void partition();
   void slow_network();
-  void slow_disk(uint64_t id, uint64_t times);
+  using Stall = void (Machines::*)(uint64_t id, int64_t ns);
+  void slow_down(Stall stall, uint64_t id, uint64_t times);
   void fail_disk(uint64_t id);
-  void fill_disk(uint64_t id);
   void change_clock(uint64_t id);
   void lose_disk(uint64_t id, bool old_copy);
   void put_old_disk();
   void flip_bit(uint64_t id);
-  void change_members(Fault fault);
+  void await_snapshot();
+  void disturb_snapshot(uint64_t sender, uint64_t receiver);
 
   // -- Biased schedules. Each call plays one round.
   void steer();
   void restart_in_time();
+  void crash_again_and_again();
   void pause_leader();
   void figure8();
   void write_slowly();
   void shrink();
   void swizzle();
+  void fail_one_node();
+  bool leads_a_group(uint64_t id);
+  void outrun_lease();
 
   uint64_t any_node();
   /// The leader of some group, or else any node.
@@ -51,6 +59,8 @@ class Chaos {
 
   Machines& machines_;
   Operators& operators_;
+  WriteProbe& probe_;
+  Wiretap& wiretap_;
   const Settings& settings_;
   RangeOrders ranges_;
   RangeSchedules range_schedules_;

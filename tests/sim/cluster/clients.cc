@@ -41,6 +41,8 @@ void Clients::next(uint64_t client, int64_t after_ns) {
 uint64_t Clients::choose_node(GroupId group) {
   const std::vector<uint64_t> serving = machines_.serving();
   if (serving.empty()) return 0;
+  const uint64_t favourite = machines_.favourite();
+  if (favourite != 0 && machines_.node(favourite).serves() && random_.chance(0.5)) return favourite;
   const uint64_t leader = machines_.leader(group);
   const bool leads = std::find(serving.begin(), serving.end(), leader) != serving.end();
   if (leads && random_.chance(settings_.through_leader)) return leader;
@@ -205,8 +207,9 @@ void Clients::check_deadlines() {
   }
 }
 
-bool Clients::all_expired(std::string& missing) const {
+bool Clients::all_expired(const registry::RegistryView& registry, std::string& missing) const {
   for (const GroupId group : groups_) {
+    if (!registry.group(group)) continue;  // It was deleted.
     const GroupModel* const model = machines_.agreement().model(group);
     if (model == nullptr || model->changes().empty()) continue;
     for (const auto& [key, value] : model->content_at(model->changes().back().index)) {

@@ -33,7 +33,7 @@ class Clients {
   bool idle() const { return waiting_.empty(); }
 
   /// True if no key with a time to live is left; otherwise `missing` names one.
-  bool all_expired(std::string& missing) const;
+  bool all_expired(const registry::RegistryView& registry, std::string& missing) const;
   /// Checks the recorded histories. Returns an empty string if they are linearizable.
   std::string judge() const;
   uint64_t answered() const { return answered_; }

@@ -53,6 +53,7 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.compaction.entries = settings_.log_entries;
   node.compaction.tail_entries = settings_.log_entries / 4;
   node.workers = settings_.workers_of(id);
+  node.worker_buffer_bytes = settings_.worker_buffer_bytes;
   node.range_bytes_max = settings_.range_bytes_max;
   node.leases = settings_.leases;
   node.heartbeat_ns = settings_.heartbeat_ns;
@@ -77,6 +78,7 @@ void Machines::violate(const std::string& what) {
   if (what.empty() || !violation_.empty()) return;
   say(0, "VIOLATION " + what);
   violation_ = what;
+  violation_step_ = scheduler_.steps();
   attention_ = true;
 }
 
@@ -84,6 +86,7 @@ void Machines::violate(const std::string& what) {
 
 void Machines::later(int64_t ns, std::function<void()> what) {
   due_.emplace(now() + ns, std::move(what));
+  attention_ = true;  // If a task calls this, the scheduler must not run past that time.
 }
 
 bool Machines::run_due() {
@@ -187,7 +190,10 @@ void Machines::start(uint64_t id) {
   machine.disturbed_at = now();
   machine.node->disk().on_crash([this] { attention_ = true; });
   const Status status = machine.node->start();
-  if (status.is_ok()) return;
+  if (status.is_ok()) {
+    if (started_ && machine.node->serves()) started_(id);
+    return;
+  }
   say(id, "does not start: " + status.to_string());
   if (machine.node->left()) {
     machine.left = true;
@@ -264,7 +270,16 @@ void Machines::hang_disk(uint64_t id, int64_t ns) {
   });
 }
 
+void Machines::fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns) {
+  env::SimFileSystem& disk = node(id).disk();
+  say(id, "has a disk that is nearly full");
+  expect_disk_errors(id);
+  disk.set_space_limit(disk.used_bytes() + free_bytes);
+  later(ns, [this, id] { node(id).disk().set_space_limit(std::nullopt); });
+}
+
 void Machines::stall_engine(uint64_t id, int64_t ns) {
+  if (!node(id).running()) return;
   say(id, "has an engine that takes nothing for " + std::to_string(ns / env::kMillisecond) + " ms");
   node(id).engine().set_stalled(true);
   later(ns, [this, id] {

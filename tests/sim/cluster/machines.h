@@ -3,7 +3,7 @@
 // disk error, or when the node leaves the cluster) and start again. This class does what an
 // operator or a service manager would do.
 //
-// Call everything from outside of the scheduler's tasks, except violate() and say().
+// Call everything from outside of the scheduler's tasks, except later(), violate() and say().
 
 #include <cstdint>
 #include <functional>
@@ -54,6 +54,9 @@ class Machines {
   env::MonotonicTime disturbed_at(uint64_t id) const { return machines_.at(id).disturbed_at; }
   /// The last known leader of the group, or 0 if none is known yet.
   uint64_t leader(GroupId group) const;
+  /// Clients send half of their requests to this node. 0: to none in particular.
+  uint64_t favourite() const { return favourite_; }
+  void set_favourite(uint64_t id) { favourite_ = id; }
 
   void start(uint64_t id);
   /// Cuts the power. The process starts again after `down_ns`, or never if that is negative.
@@ -62,6 +65,8 @@ class Machines {
   void restart(uint64_t id, int64_t down_ns);
   void freeze(uint64_t id, int64_t ns);
   void hang_disk(uint64_t id, int64_t ns);
+  /// Leaves only `free_bytes` of the disk for a while.
+  void fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns);
   /// Its engine takes no batch.
   void stall_engine(uint64_t id, int64_t ns);
   void set_clock_rate(uint64_t id, int64_t permille);
@@ -85,6 +90,7 @@ class Machines {
   void scrap(uint64_t id);
   /// True if some disk is damaged.
   bool damaged() const { return damaged_ != 0; }
+  bool damaged(uint64_t id) const { return damaged_ == id; }
   /// Gives the machine a new disk, or an older copy of its disk. The process must be down.
   void wipe(uint64_t id);
   void replace_disk(uint64_t id, std::unique_ptr<env::SimFileSystem> copy);
@@ -97,12 +103,16 @@ class Machines {
   bool left(uint64_t id) const { return machines_.at(id).left; }
 
   // -- What happens.
+  void on_process_start(std::function<void(uint64_t id)> notice) { started_ = std::move(notice); }
   void on_process_end(std::function<void(uint64_t id)> notice) { ended_ = std::move(notice); }
   void say(uint64_t node, std::string_view text) const;
   bool traces() const { return trace_ != nullptr; }
   void violate(const std::string& what);
   const std::string& violation() const { return violation_; }
-  uint64_t digest() const { return agreement_.digest() ^ static_cast<uint64_t>(now().ns); }
+  /// The step of the scheduler at which the violation was found.
+  uint64_t violation_step() const { return violation_step_; }
+  /// A hash over every step of the scheduler and everything that was applied.
+  uint64_t trace_hash() const { return agreement_.digest() ^ scheduler_.trace_hash(); }
 
  private:
   struct Machine {
@@ -137,11 +147,14 @@ class Machines {
   std::vector<uint64_t> ids_;
   std::map<GroupId, uint64_t> leaders_;
   std::multimap<env::MonotonicTime, std::function<void()>> due_;
+  std::function<void(uint64_t)> started_;
   std::function<void(uint64_t)> ended_;
+  uint64_t favourite_ = 0;
   uint64_t damaged_ = 0;
   uint64_t moved_ = 0;
   bool attention_ = false;  ///< Some process may have to end.
   std::string violation_;
+  uint64_t violation_step_ = 0;
 };
 
 }  // namespace multiraft::sim

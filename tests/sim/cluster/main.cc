@@ -1,16 +1,21 @@
 // multiraft_sim: simulates a whole cluster per seed. A failure prints one line with the command
 // that repeats it.
 
+#include <cinttypes>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
-#include <map>
 #include <optional>
 #include <string>
 
-#include "base/coverage.h"
+#include "coverage_points.h"
 #include "world.h"
+
+/// Settings for jemalloc: the next seed needs the memory again, so it stays with the process.
+extern "C" {
+const char* malloc_conf = "dirty_decay_ms:-1,oversize_threshold:0,tcache_max:262144";
+}
 
 namespace multiraft::sim {
 namespace {
@@ -23,6 +28,7 @@ struct Arguments {
   std::optional<Schedule> schedule;
   bool trace = false;
   bool coverage = false;
+  bool require_coverage = false;
   bool keep_going = false;
 };
 
@@ -32,7 +38,7 @@ constexpr uint64_t kDeterminismSeeds = 3;
 int usage() {
   std::fprintf(stderr,
                "usage: multiraft_sim [--first S] [--seeds N | --minutes M] [--schedule NAME]\n"
-               "                     [--coverage] [--keep-going]\n"
+               "                     [--coverage] [--require-coverage] [--keep-going]\n"
                "       multiraft_sim --replay SEED [--schedule NAME] [--trace]\n"
                "schedules:");
   for (size_t i = 0; i < kSchedules; ++i) {
@@ -56,6 +62,8 @@ std::optional<Arguments> parse(int argc, char** argv) {
       a.trace = true;
     } else if (arg == "--coverage") {
       a.coverage = true;
+    } else if (arg == "--require-coverage") {
+      a.require_coverage = true;
     } else if (arg == "--keep-going") {
       a.keep_going = true;
     } else if (i + 1 == argc) {
@@ -90,15 +98,18 @@ std::optional<Arguments> parse(int argc, char** argv) {
 uint64_t current_seed = 0;
 Schedule current_schedule = Schedule::kSwarm;
 
-void print_failure(const std::string& what) {
-  std::printf("FAILED seed %llu: %s\n  replay: multiraft_sim --replay %llu --schedule %s --trace\n",
-              static_cast<unsigned long long>(current_seed), what.c_str(),
-              static_cast<unsigned long long>(current_seed),
+void print_failure(uint64_t step, const std::string& what) {
+  std::printf("FAILED seed %" PRIu64 ", step %" PRIu64 ": %s\n", current_seed, step, what.c_str());
+  std::printf("  replay: multiraft_sim --replay %" PRIu64 " --schedule %s --trace\n", current_seed,
               std::string(schedule_name(current_schedule)).c_str());
   std::fflush(stdout);
 }
 
-extern "C" void on_abort(int) { print_failure("an assertion failed"); }
+extern "C" void on_crash(int signal) {
+  print_failure(current_step(), signal == SIGABRT ? "ASSERTION: see the line above"
+                                                  : "CRASH: invalid memory access");
+  std::signal(signal, SIG_DFL);
+}
 
 RunResult run_one(uint64_t seed, const Arguments& a) {
   current_seed = seed;
@@ -108,19 +119,14 @@ RunResult run_one(uint64_t seed, const Arguments& a) {
   return run_seed(Settings::of(seed, current_schedule), std::move(trace));
 }
 
-void print_coverage() {
-  for (const CoverageMark::Count& count : CoverageMark::all()) {
-    std::printf("%10llu  %s\n", static_cast<unsigned long long>(count.hits),
-                std::string(count.name).c_str());
-  }
-}
-
 int run(const Arguments& a) {
-  std::signal(SIGABRT, on_abort);
+  std::signal(SIGABRT, on_crash);
+  std::signal(SIGSEGV, on_crash);
   const std::time_t started = std::time(nullptr);
   const std::clock_t start = std::clock();
   uint64_t seeds = 0;
   uint64_t failures = 0;
+  uint64_t steps = 0;
   uint64_t requests = 0;
   double simulated = 0;
   for (uint64_t seed = a.first;; ++seed) {
@@ -130,25 +136,28 @@ int run(const Arguments& a) {
     }
     ++seeds;
     const RunResult result = run_one(seed, a);
+    steps += result.steps;
     requests += result.requests;
     simulated += result.seconds;
     std::string violation = result.violation;
     if (violation.empty() && !a.trace && seed < a.first + kDeterminismSeeds &&
-        run_one(seed, a).digest != result.digest) {
-      violation = "the same seed took another course";
+        run_one(seed, a).trace_hash != result.trace_hash) {
+      violation = "NOT DETERMINISTIC: the same seed took another course";
     }
+    if (a.replay) std::printf("trace hash %016" PRIx64 "\n", result.trace_hash);
     if (violation.empty()) continue;
     ++failures;
-    print_failure(violation);
+    print_failure(result.violation_step, violation);
     if (!a.keep_going) break;
   }
   // CPU time, so that other work on the machine does not count.
   const double seconds = static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC;
   if (a.coverage) print_coverage();
-  std::printf("%llu seeds, %llu requests, %.0f simulated seconds, %llu violations, %.1f s of CPU\n",
-              static_cast<unsigned long long>(seeds), static_cast<unsigned long long>(requests),
-              simulated, static_cast<unsigned long long>(failures), seconds);
-  return failures == 0 ? 0 : 1;
+  const bool covered = !a.require_coverage || reached_required_points();
+  std::printf("%" PRIu64 " seeds, %" PRIu64 " steps, %" PRIu64
+              " requests, %.0f simulated seconds, %" PRIu64 " violations, %.1f s of CPU\n",
+              seeds, steps, requests, simulated, failures, seconds);
+  return failures == 0 && covered ? 0 : 1;
 }
 
 }  // namespace

@@ -128,23 +128,76 @@ void Operators::ask_to_remove(GroupId group, uint64_t id) {
       });
 }
 
-void Operators::remove_node(uint64_t id) {
+void Operators::remove_from_all_groups(uint64_t id) {
   for (const GroupId group : view()->groups_of(NodeId(id))) remove_member(group, id);
 }
 
-void Operators::give_up_machine(uint64_t id) {
-  if (!can_lose_disk(id) || !machines_.damage(id)) return;
-  MR_COVERAGE("sim: machine gone for good");
-  machines_.scrap(id);
-  given_up_ = id;
-  remove_given_up();
+void Operators::change(const std::string& what, const registry::RegistryCommand& command) {
+  ask(what, [&](SimNode& node, Callback<void(Status)> done) {
+    node.controller().change(command, {.wait_ns = 5 * settings_.election_ns()}, executor_,
+                             [done = std::move(done)](const cluster::ChangeResult& result) mutable {
+                               done(result.status);
+                             });
+  });
 }
 
-/// Repeats the removal until the registry no longer has the node.
-void Operators::remove_given_up() {
-  if (given_up_ == 0 || machines_.now() < asked_to_remove_at_ + 5 * settings_.election_ns()) return;
-  asked_to_remove_at_ = machines_.now();
-  for (const GroupId group : view()->groups_of(NodeId(given_up_))) {
+void Operators::delete_group(GroupId group) {
+  if (members_fixed_ || group == kFirst) return;
+  may_be_deleted_.insert(group);
+  change("delete group " + to_string(group), registry::DeleteGroup{group});
+}
+
+void Operators::remove_node(uint64_t id) {
+  if (members_fixed_) return;
+  change("remove node " + std::to_string(id), registry::RemoveNode{NodeId(id), {}});
+}
+
+void Operators::drain_node(uint64_t id) {
+  change("drain node " + std::to_string(id), registry::DrainNode{NodeId(id)});
+}
+
+void Operators::move_replica(GroupId range, uint64_t to) {
+  const auto registry = view();
+  const registry::GroupRecord* const record = registry->group(range);
+  if (members_fixed_ || !record || !record->range || record->member_on(NodeId(to))) return;
+  const std::vector<registry::MemberPlace> places = registry::places_of(*record);
+  const NodeId from = places[random_.below(places.size())].node;
+  change(
+      "move range " + to_string(range) + " from node " + to_string(from) + " to node " +
+          std::to_string(to),
+      registry::PlaceReplicas{
+          range, places, {{from, registry::Place::kNone}, {NodeId(to), registry::Place::kVoter}}});
+}
+
+void Operators::cancel_change(GroupId group) {
+  const auto registry = view();
+  const registry::OperationRecord* const running =
+      registry->operations().of_group(registry::OperationKind::kChangeMembers, group);
+  if (!running) return;
+  MR_COVERAGE("sim: running change is cancelled");
+  change("cancel the change of group " + to_string(group), registry::CancelOperation{running->id});
+}
+
+void Operators::give_up_machine(uint64_t id, int64_t lives_on_ns) {
+  if (!can_lose_disk(id) || !machines_.damage(id)) return;
+  MR_COVERAGE("sim: machine gone for good");
+  given_up_ = id;
+  repeated_at_ = {};
+  repeat_requests();
+  if (machines_.pass(lives_on_ns)) machines_.scrap(id);
+}
+
+/// Repeats the requests that must succeed for the cluster to recover.
+void Operators::repeat_requests() {
+  if (machines_.now() < repeated_at_ + 2 * settings_.election_ns()) return;
+  repeated_at_ = machines_.now();
+  const auto registry = view();
+  for (const registry::NodeRecord& node : registry->nodes()) {
+    if (!node.draining || !ends_drains_) continue;
+    change("end the drain of node " + to_string(node.id), registry::DrainNode{node.id, false});
+  }
+  if (given_up_ == 0) return;
+  for (const GroupId group : registry->groups_of(NodeId(given_up_))) {
     if (group != registry::kRegistryGroup) ask_to_remove(group, given_up_);
   }
 }
@@ -186,7 +239,7 @@ std::shared_ptr<const registry::RegistryView> Operators::view() {
 }
 
 void Operators::look() {
-  remove_given_up();
+  repeat_requests();
   for (const uint64_t id : machines_.serving()) {
     machines_.node(id).host().list(executor_, [this, id](std::vector<host::ReplicaStatus> all) {
       auto& seen = seen_[id];
@@ -239,8 +292,13 @@ bool Operators::settled(std::string& missing) {
     missing = "node " + std::to_string(id) + " is not ready";
     return false;
   }
-  bool all = true;
   const auto registry = view();
+  for (GroupId id = kFirst; id.value <= settings_.groups; id = GroupId(id.value + 1)) {
+    if (registry->group(id) || may_be_deleted_.contains(id)) continue;
+    missing = "the registry has lost group " + to_string(id);
+    return false;
+  }
+  bool all = true;
   registry->for_each_group([&](const registry::GroupRecord& group) {
     all = all && settled(group, missing);
     if (!all || !group.range || is_placed(*registry, group)) return;
@@ -248,6 +306,15 @@ bool Operators::settled(std::string& missing) {
     all = false;
   });
   return all && !has_leftovers(*registry, missing);
+}
+
+bool Operators::await_settled(int64_t limit_ns, std::string& missing) {
+  return machines_.wait(
+      [&] {
+        look();
+        return machines_.pass(0) && settled(missing);
+      },
+      limit_ns);
 }
 
 /// A replica that nobody wants goes, however it was made.

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,10 +31,23 @@ class Operators {
   GroupId create_group();
   void add_member(GroupId group, uint64_t node);
   void remove_member(GroupId group, uint64_t node);
-  /// Removes the node from all of its groups, after which it leaves the cluster.
+  /// Any group but the first, which nodes join.
+  void delete_group(GroupId group);
+  /// Removes the node from its groups one by one, after which it leaves the cluster.
+  void remove_from_all_groups(uint64_t node);
+  /// Removes the node in one operation, which gives its replicas to other nodes.
   void remove_node(uint64_t node);
-  /// Switches the machine off for good and removes it from all groups that work without it.
-  void give_up_machine(uint64_t node);
+  /// It lasts until end_drains().
+  void drain_node(uint64_t node);
+  /// From now on look() makes drained nodes ordinary ones again.
+  void end_drains() { ends_drains_ = true; }
+  /// Moves a random replica of the range to a node that has none.
+  void move_replica(GroupId range, uint64_t to);
+  /// Cancels the change of the group's members, if one is running.
+  void cancel_change(GroupId group);
+  /// Removes the node from all groups, if they work without it, and switches its machine off for
+  /// good after `lives_on_ns`.
+  void give_up_machine(uint64_t node, int64_t lives_on_ns);
   void transfer(GroupId group, uint64_t to);
   /// True if the cluster survives the loss of this machine's disk: each of its groups has two other
   /// voters and no change is in progress. If true, no further changes are started.
@@ -44,6 +58,8 @@ class Operators {
   /// True if each group has the members that the registry wants, all up to date, and one leader
   /// that they agree on. Otherwise `missing` says what is not so.
   bool settled(std::string& missing);
+  /// Lets time pass until settled() holds. False after `limit_ns`.
+  bool await_settled(int64_t limit_ns, std::string& missing);
   /// Asks all nodes for the data that settled() needs. The answers arrive later.
   void look();
   /// Writes the state of the replicas of each leaderless group to the trace.
@@ -64,7 +80,8 @@ class Operators {
 
   void ask(const std::string& what, const Question& question);
   void ask_to_remove(GroupId group, uint64_t id);
-  void remove_given_up();
+  void change(const std::string& what, const registry::RegistryCommand& command);
+  void repeat_requests();
   std::vector<NodeId> some_nodes();
   const host::ReplicaStatus* status(uint64_t node, GroupId group) const;
   bool settled(const registry::GroupRecord& group, std::string& missing) const;
@@ -77,9 +94,11 @@ class Operators {
   std::vector<GroupId> groups_;
   uint64_t next_question_ = 1;
   std::map<uint64_t, uint64_t> open_questions_;  ///< Request id -> node that was asked.
+  std::set<GroupId> may_be_deleted_;
   bool members_fixed_ = false;
   uint64_t given_up_ = 0;
-  env::MonotonicTime asked_to_remove_at_;
+  bool ends_drains_ = false;
+  env::MonotonicTime repeated_at_;
   std::map<uint64_t, std::map<GroupId, host::ReplicaStatus>> seen_;
   std::map<std::pair<uint64_t, GroupId>, Hash> hashes_;
 };

@@ -15,8 +15,8 @@ using linearizability::Outcome;
 
 // As rest::RestHandler does it.
 constexpr int kHopsMax = 2;
-constexpr int kRepetitionsMax = 5;
-constexpr int64_t kPauseNs = 5 * env::kMillisecond;
+constexpr int kRepetitionsMax = 8;
+constexpr int64_t kPauseNs = env::kMillisecond;
 
 constexpr int kRetriesMax = 10;
 constexpr size_t kPageItems = 3;

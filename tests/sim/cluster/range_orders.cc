@@ -3,12 +3,6 @@
 #include "base/coverage.h"
 
 namespace multiraft::sim {
-namespace {
-
-/// More would only cost time.
-constexpr size_t kRangesMax = 14;
-
-}  // namespace
 
 RangeOrders::RangeOrders(Machines& machines, Operators& operators, const Settings& settings)
     : machines_(machines),
@@ -32,10 +26,14 @@ GroupId RangeOrders::range_of(const std::string& key) {
   return range == nullptr ? GroupId() : range->group;
 }
 
+GroupId RangeOrders::any_range() {
+  return range_of("k" + std::to_string(random_.below(settings_.range_keys)));
+}
+
 void RangeOrders::split(const std::string& key) {
   const GroupId range = range_of(key);
   const uint64_t leader = machines_.leader(range);
-  if (machines_.agreement().key_space().count() >= kRangesMax) return;
+  if (machines_.agreement().key_space().count() >= settings_.ranges_max) return;
   if (leader == 0 || !machines_.node(leader).serves()) return;
   machines_.say(leader, "is to divide range " + to_string(range) + " at \"" + key + "\"");
   machines_.node(leader).controller().split_range(

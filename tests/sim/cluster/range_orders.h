@@ -22,6 +22,8 @@ class RangeOrders {
 
   /// As far as the registry knows. 0: none has it.
   GroupId range_of(const std::string& key);
+  /// The range of some key that clients use.
+  GroupId any_range();
   /// Who led it last; 0: nobody yet.
   uint64_t leader_of(const std::string& key) { return machines_.leader(range_of(key)); }
 

@@ -27,6 +27,7 @@ class RangeSchedules {
   void move_parent();
   void mix_snapshots();
   void change_members();
+  void disturb_move();
   void abandon_reservation();
   void pause_parent();
   void move_keys();

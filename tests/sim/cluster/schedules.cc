@@ -9,15 +9,10 @@ namespace multiraft::sim {
 
 void Chaos::steer() {
   switch (settings_.schedule) {
-    case Schedule::kSwarm:
-    case Schedule::kStalledEngine:
-    case Schedule::kReconfiguration:
-    case Schedule::kLagging:
-    case Schedule::kCrashEveryWrite:
-    case Schedule::kBadDisk:
-      return;
     case Schedule::kQuickRestarts:
       return restart_in_time();
+    case Schedule::kCrashLoop:
+      return crash_again_and_again();
     case Schedule::kPausedLeader:
       return pause_leader();
     case Schedule::kFigure8:
@@ -28,8 +23,12 @@ void Chaos::steer() {
       return shrink();
     case Schedule::kSwizzle:
       return swizzle();
+    case Schedule::kOneSickNode:
+      return fail_one_node();
+    case Schedule::kBrokenClocks:
+      return outrun_lease();
     default:
-      return;  // RangeSchedules has the others.
+      return;  // The others only choose their faults, or belong to RangeSchedules.
   }
 }
 
@@ -50,11 +49,38 @@ void Chaos::restart_in_time() {
   pass(elections(4));
 }
 
+/// One busy node crashes again and again, often with a disk that hangs, while the network between
+/// the others is slow. Answers to one process are still under way when the next one asks.
+void Chaos::crash_again_and_again() {
+  const uint64_t id = any_node();
+  const int64_t most = elections(0.5);
+  for (const uint64_t a : machines_.ids()) {
+    for (const uint64_t b : machines_.ids()) {
+      if (a == id || b == id) continue;
+      machines_.network().set_delay(SimNode::host_name(NodeId(a)), SimNode::host_name(NodeId(b)),
+                                    {most / 2, most});
+    }
+  }
+  machines_.set_favourite(id);
+  for (uint64_t crashes = random_.between(5, 25); crashes > 0; --crashes) {
+    const int64_t down = elections(0.05);
+    machines_.crash(id, env::kAllCrashModes[random_.below(2)], down);
+    if (!pass(down)) return;
+    const int64_t up = elections(0.3);
+    if (random_.chance(0.7)) machines_.hang_disk(id, up + elections(1));
+    if (!pass(up)) return;
+  }
+  machines_.set_favourite(0);
+  machines_.network().set_delay({});
+  MR_COVERAGE("sim: crash loop");
+}
+
 /// A leader pauses or is cut off while the others elect another one. What they sent to it arrives
 /// late, or never.
 void Chaos::pause_leader() {
   GroupId group;
   const uint64_t leader = some_leader(group);
+  machines_.set_favourite(leader);  // Clients stay with it when others have replaced it.
   if (random_.chance(0.5)) {
     const int64_t ns = settings_.election_ns() + elections(3);
     machines_.freeze(leader, ns);
@@ -121,10 +147,16 @@ void Chaos::shrink() {
   for (const uint64_t id : machines_.ids()) {
     (machines_.left(id) ? gone : members).push_back(id);
   }
-  if (random_.chance(0.3)) {
-    operators_.give_up_machine(members[random_.below(members.size())]);
+  if (random_.chance(0.5)) {
+    std::string missing;
+    if (!operators_.await_settled(3 * settings_.election_ns(), missing)) return;
+    // The machine dies at any moment of its removal: microseconds after the request, or much later.
+    const uint64_t id = members[random_.below(members.size())];
+    const int64_t ns = elections(1);
+    operators_.give_up_machine(id, ns >> random_.below(16));
   } else if (members.size() > 1 && random_.chance(0.8)) {
-    operators_.remove_node(members[random_.below(members.size())]);
+    const uint64_t id = members[random_.below(members.size())];
+    random_.chance(0.5) ? operators_.remove_from_all_groups(id) : operators_.remove_node(id);
     MR_COVERAGE("sim: node removed from all its groups");
   } else if (!gone.empty()) {
     operators_.add_member(GroupId(1), gone.front());
@@ -140,6 +172,55 @@ void Chaos::swizzle() {
   }
   MR_COVERAGE("sim: swizzle");
   pass(elections(3));
+}
+
+/// While one node of a healthy cluster fails in some way, the groups must go on without it
+/// (invariant 23, traps 37 and 46 to 48).
+void Chaos::fail_one_node() {
+  std::string missing;
+  if (!operators_.await_settled(30 * settings_.election_ns(), missing)) return;
+  // A write that was forwarded to the node ends after five election timeouts, and is repeated.
+  const int64_t limit_ns = 24 * settings_.election_ns();
+  GroupId group;
+  const uint64_t id = some_leader(group);
+  const uint64_t fault = random_.below(5);
+  if (fault == 0) machines_.hang_disk(id, limit_ns);
+  if (fault == 1) machines_.stall_engine(id, limit_ns);
+  if (fault == 2) machines_.freeze(id, limit_ns);
+  if (fault == 3) machines_.cut_off(id, limit_ns);
+  if (fault == 4) machines_.crash(id, env::CrashMode::kKeepNone, limit_ns);
+  const env::MonotonicTime end = machines_.now() + limit_ns;
+  // An engine's stall shows only when there is something to apply.
+  if (fault != 1 && random_.chance(0.5) &&
+      !machines_.wait([&] { return !leads_a_group(id); }, limit_ns / 2)) {
+    return machines_.violate("INVARIANT 23: nobody takes over from node " + std::to_string(id));
+  }
+  if (!probe_.write_everywhere(end - machines_.now(), missing, id)) {
+    return machines_.violate("INVARIANT 23: no write succeeds without node " + std::to_string(id) +
+                             " in " + missing);
+  }
+  MR_COVERAGE("sim: all groups go on without one node");
+  pass(std::max<int64_t>(0, end - machines_.now()));
+}
+
+/// True if the node is the last known leader of a group that could do without it.
+bool Chaos::leads_a_group(uint64_t id) {
+  const auto registry = operators_.view();
+  return std::ranges::any_of(registry->groups(), [&](const registry::GroupRecord* group) {
+    return group->members.size() >= 3 && machines_.leader(group->id) == id;
+  });
+}
+
+/// The clock of a leader runs at a quarter of the speed of all others, so that it still trusts its
+/// lease when they have elected another leader.
+void Chaos::outrun_lease() {
+  GroupId group;
+  const uint64_t leader = some_leader(group);
+  for (const uint64_t id : machines_.ids())
+    machines_.set_clock_rate(id, id == leader ? 500 : 2'000);
+  machines_.set_favourite(leader);
+  machines_.cut_off(leader, 3 * settings_.election_ns());
+  pass(elections(5));
 }
 
 }  // namespace multiraft::sim

@@ -30,34 +30,56 @@ constexpr std::array<std::string_view, kFaults> kFaultNames = {
     "older disk",
     "flipped bit",
     "range divided",
-    "new address"};
+    "new address",
+    "slow engine",
+    "bit flipped on the wire",
+    "bit flipped in memory",
+    "group deleted",
+    "node removed",
+    "node drained",
+    "replica moved",
+    "snapshot disturbed"};
 
-constexpr std::array<std::string_view, kSchedules> kScheduleNames = {"swarm",
-                                                                     "quick-restarts",
-                                                                     "paused-leader",
-                                                                     "figure8",
-                                                                     "aba",
-                                                                     "stalled-engine",
-                                                                     "reconfiguration",
-                                                                     "shrinking",
-                                                                     "swizzle",
-                                                                     "lagging",
-                                                                     "crash-every-write",
-                                                                     "bad-disk",
-                                                                     "split-crash",
-                                                                     "birth-crash",
-                                                                     "early-votes",
-                                                                     "behind-splits",
-                                                                     "offspring-removed",
-                                                                     "offspring-replaced",
-                                                                     "parent-moves",
-                                                                     "split-snapshots",
-                                                                     "split-and-members",
-                                                                     "abandoned-reservation",
-                                                                     "paused-parent",
-                                                                     "entity-tags",
-                                                                     "repeated-writes",
-                                                                     "pages"};
+constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
+    "swarm",
+    "quick-restarts",
+    "crash-loop",
+    "paused-leader",
+    "figure8",
+    "aba",
+    "stalled-engine",
+    "reconfiguration",
+    "shrinking",
+    "swizzle",
+    "lagging",
+    "crash-every-write",
+    "bad-disk",
+    "older-disk",
+    "overload",
+    "one-sick-node",
+    "split-crash",
+    "birth-crash",
+    "early-votes",
+    "behind-splits",
+    "offspring-removed",
+    "offspring-replaced",
+    "parent-moves",
+    "split-snapshots",
+    "split-and-members",
+    "abandoned-reservation",
+    "paused-parent",
+    "entity-tags",
+    "repeated-writes",
+    "pages",
+    "moves",
+    "broken-clocks",
+};
+
+/// The share of seeds with up to 7 nodes, 200 groups and 30 election timeouts of faults.
+constexpr double kLargeRuns = 0.015;
+constexpr uint64_t kLargeValueBytes = 9'000;
+/// Half of it, the limit for one group, has space for a transaction with three large values.
+constexpr uint64_t kSmallBufferBytes = 64 * limits::kKiB;
 
 /// A number between `low` and `high`. Each order of magnitude is equally likely.
 uint64_t log_uniform(Prng& prng, uint64_t low, uint64_t high) {
@@ -77,14 +99,16 @@ void draw_cluster(Prng& prng, Settings& s) {
   s.uring = prng.chance(0.4);
   s.engine.kind = prng.chance(0.7) ? MachineKind::kDisk : MachineKind::kMemory;
   s.engine.unflushed_max = log_uniform(prng, 1, 500);
+  s.engine.announces_stalls = prng.chance(0.5);
   s.log_entries = log_uniform(prng, 10, 2'000);
+  if (prng.chance(0.2)) s.worker_buffer_bytes = kSmallBufferBytes;
 }
 
 void draw_clients(Prng& prng, Settings& s) {
   s.clients = prng.between(4, prng.chance(0.3) ? 64 : 12);
   s.operations = 500;
   s.keys = prng.between(1, 4);
-  s.value_bytes = prng.chance(0.2) ? 9'000 : 0;
+  s.value_bytes = prng.chance(0.1) ? kLargeValueBytes : 0;
   s.reads = 0.2 + 0.1 * static_cast<double>(prng.below(6));
   s.deletes = prng.chance(0.5) ? 0.1 : 0;
   s.through_leader = 0.25 * static_cast<double>(prng.below(4));
@@ -104,6 +128,9 @@ void draw_faults(Prng& prng, Settings& s) {
   for (uint32_t& weight : s.weights) {
     if (prng.chance(0.4)) weight = 1 + static_cast<uint32_t>(prng.below(4));
   }
+  // An older disk is noticed only while the other nodes run and remember
+  // (docs/adr/0010-state-rollback.md), so it has a schedule of its own.
+  s.weight(Fault::kOlderDisk) = 0;
 }
 
 /// Ranges divide in every seed.
@@ -122,7 +149,7 @@ void bias_to_ranges(Prng& prng, Settings& s) {
   s.operations = 100;
   s.range_clients = prng.between(4, 12);
   s.range_operations = 400;
-  only(s, {{Fault::kBreakConnections, 1}});
+  only(s, {{Fault::kBreakConnections, 1}, {Fault::kDuringSnapshot, 1}});
   switch (s.schedule) {
     case Schedule::kBirthCrash:
       s.engine.kind = MachineKind::kDisk;
@@ -150,6 +177,9 @@ void bias_to_ranges(Prng& prng, Settings& s) {
       s.reads = 0.7;
       s.range_keys = 10;
       break;
+    case Schedule::kMoves:
+      s.nodes = prng.between(4, 5);
+      break;
     default:
       break;
   }
@@ -166,8 +196,20 @@ void bias(Prng& prng, Settings& s) {
       s.through_leader = 0;
       only(s, {{Fault::kCutOneWay, 1}});
       break;
+    case Schedule::kCrashLoop:
+      // Many requests to few groups, whose quorum needs more than the leader and one member.
+      s.nodes = prng.between(4, 5);
+      s.groups = 2;
+      s.clients = prng.between(16, 64);
+      s.operations = 4'000;
+      s.value_bytes = 0;
+      s.chaos_elections = 15;
+      s.through_leader = 0;
+      only(s, {{Fault::kCutOneWay, 1}});
+      break;
     case Schedule::kPausedLeader:
-      s.leases = prng.chance(0.75);
+    case Schedule::kBrokenClocks:
+      s.leases = prng.chance(0.75) || s.schedule == Schedule::kBrokenClocks;
       s.groups = prng.between(2, 4);
       s.operations = 1'500;
       s.reads = 0.7;
@@ -180,12 +222,16 @@ void bias(Prng& prng, Settings& s) {
       only(s, {{Fault::kBreakConnections, 1}});
       break;
     case Schedule::kStalledEngine:
-      only(s, {{Fault::kStalledEngine, 6}, {Fault::kCrash, 1}, {Fault::kTransfer, 1}});
+      only(s, {{Fault::kStalledEngine, 6},
+               {Fault::kSlowEngine, 2},
+               {Fault::kCrash, 1},
+               {Fault::kTransfer, 1}});
       break;
     case Schedule::kReconfiguration:
       only(s, {{Fault::kAddMember, 4},
                {Fault::kRemoveMember, 4},
                {Fault::kCreateGroup, 1},
+               {Fault::kDeleteGroup, 1},
                {Fault::kCrash, 1},
                {Fault::kCutNode, 1},
                {Fault::kCutOneWay, 1}});
@@ -197,8 +243,8 @@ void bias(Prng& prng, Settings& s) {
       break;
     case Schedule::kLagging:
       s.log_entries = 10;
-      s.value_bytes = 9'000;
-      only(s, {{Fault::kCutNode, 3}, {Fault::kCrash, 3}, {Fault::kBreakConnections, 2}});
+      s.value_bytes = kLargeValueBytes;
+      only(s, {{Fault::kCutNode, 3}, {Fault::kCrash, 3}, {Fault::kDuringSnapshot, 6}});
       break;
     case Schedule::kCrashEveryWrite:
       s.faults = 40;
@@ -210,10 +256,40 @@ void bias(Prng& prng, Settings& s) {
                {Fault::kDiskError, 2},
                {Fault::kFullDisk, 2},
                {Fault::kLostDisk, 1},
-               {Fault::kOlderDisk, 1},
                {Fault::kFlippedBit, 1}});
       break;
+    case Schedule::kOlderDisk:
+      only(s, {{Fault::kOlderDisk, 4}, {Fault::kBreakConnections, 1}, {Fault::kTransfer, 1}});
+      break;
+    case Schedule::kOneSickNode:
+      // Few requests, so that some groups hibernate.
+      s.operations = 50;
+      only(s, {});
+      break;
+    case Schedule::kOverload:
+      s.clients = 64;
+      s.reads = 0.2;
+      s.value_bytes = kLargeValueBytes;
+      s.worker_buffer_bytes = kSmallBufferBytes;
+      only(s, {{Fault::kPartition, 2}, {Fault::kHungDisk, 1}, {Fault::kStalledEngine, 1}});
+      break;
   }
+}
+
+/// Most errors need a coincidence, not a large cluster. Many short runs with few nodes meet more
+/// coincidences in the same time than a few long ones, and their traces are easier to read.
+void make_small(Prng& prng, Settings& s) {
+  const uint64_t nodes_min =
+      s.schedule == Schedule::kMoves || s.schedule == Schedule::kCrashLoop ? 4 : 3;
+  s.nodes = std::min(s.nodes, prng.chance(0.8) ? nodes_min : 5);
+  s.groups = std::min(s.groups, prng.between(2, 3));
+  s.workers_max = prng.chance(0.7) ? 1 : 2;
+  if (prng.chance(0.7)) s.heartbeats_per_election = 5;
+  if (s.schedule != Schedule::kBehindSplits && s.schedule != Schedule::kPages) s.ranges_max = 7;
+  s.operations /= 5;
+  s.range_operations /= 5;
+  s.chaos_elections /= 3;
+  s.faults = (s.faults + 1) / 2;
 }
 
 }  // namespace
@@ -233,7 +309,8 @@ std::optional<Schedule> schedule_by_name(std::string_view name) {
 
 Schedule schedule_of_seed(uint64_t seed) {
   if (seed % 2 == 0) return Schedule::kSwarm;
-  return static_cast<Schedule>(1 + (seed / 2) % (kSchedules - 1));
+  constexpr auto kBiased = static_cast<uint64_t>(Schedule::kBrokenClocks) - 1;
+  return static_cast<Schedule>(1 + (seed / 2) % kBiased);
 }
 
 Settings Settings::of(uint64_t seed, Schedule schedule) {
@@ -248,9 +325,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule) {
   s.conditions = prng.chance(0.7) ? 0.5 : 0;
   bias(prng, s);
   divide(prng, s);
-  // An older disk is noticed only while the other nodes run and remember
-  // (docs/adr/0010-state-rollback.md). No seed can guarantee that together with other faults.
-  s.weight(Fault::kOlderDisk) = 0;
+  if (!prng.chance(kLargeRuns)) make_small(prng, s);
   return s;
 }
 

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "env/clock.h"
+#include "host/options.h"
 #include "sim_machine.h"
 
 namespace multiraft::sim {
@@ -40,14 +41,23 @@ enum class Fault : uint8_t {
   kFlippedBit,
   kSplit,
   kNewAddress,
+  kSlowEngine,
+  kFlippedOnWire,
+  kFlippedInMemory,
+  kDeleteGroup,
+  kRemoveNode,
+  kDrainNode,
+  kMoveReplica,
+  kDuringSnapshot,
 };
-inline constexpr size_t kFaults = 25;
+inline constexpr size_t kFaults = 33;
 std::string_view fault_name(Fault fault);
 
 /// Biased schedules find errors that uniformly random faults miss.
 enum class Schedule : uint8_t {
   kSwarm,            ///< A random subset of all faults at random rates.
   kQuickRestarts,    ///< Followers restart while forwarded requests wait.
+  kCrashLoop,        ///< A busy node crashes many times within one request timeout.
   kPausedLeader,     ///< Leaders stop or are cut off, with reads and leases open.
   kFigure8,          ///< A leader replicates to one member and is lost; the others elect.
   kAba,              ///< The log of one node writes slowly while leaders change.
@@ -57,7 +67,10 @@ enum class Schedule : uint8_t {
   kSwizzle,          ///< Nodes are cut off one by one and return in another order.
   kLagging,          ///< Short logs, and members that need snapshots.
   kCrashEveryWrite,  ///< Crashes at any operation of the disk.
-  kBadDisk,          ///< Disks are full, slow, failing, lost, old or damaged.
+  kBadDisk,          ///< Disks are full, slow, failing, lost or damaged.
+  kOlderDisk,        ///< A node comes back with an older copy of its disk.
+  kOverload,         ///< More writes wait than the workers have space for.
+  kOneSickNode,      ///< One node fails, and the others must keep accepting writes.
   // Ranges that divide.
   kSplitCrash,            ///< Power lost at operations of the disks around a split.
   kBirthCrash,            ///< Power lost between the durable split and the offspring's log.
@@ -73,12 +86,15 @@ enum class Schedule : uint8_t {
   kEntityTags,            ///< Conditional writes to keys that move from range to range.
   kRepeatedWrites,        ///< Writes are sent again after their keys have moved.
   kPages,                 ///< Scans go on while every range divides.
+  kMoves,                 ///< Moves are cancelled, and their targets fail at each step.
+  /// Clocks break the assumption of leases, so a stale read is expected. No seed chooses it.
+  kBrokenClocks,
 };
-inline constexpr size_t kSchedules = 26;
+inline constexpr size_t kSchedules = 32;
 std::string_view schedule_name(Schedule schedule);
 std::optional<Schedule> schedule_by_name(std::string_view name);
 inline constexpr bool is_about_ranges(Schedule schedule) {
-  return schedule >= Schedule::kSplitCrash;
+  return schedule >= Schedule::kSplitCrash && schedule <= Schedule::kMoves;
 }
 /// Half of the seeds use kSwarm. The others take the biased schedules in turn.
 Schedule schedule_of_seed(uint64_t seed);
@@ -90,12 +106,16 @@ struct Settings {
   // -- The cluster.
   uint64_t nodes = 3;
   uint64_t groups = 2;
-  uint32_t workers = 1;      ///< Decides the number of workers of each node: workers_of().
-  int64_t heartbeat_ns = 0;  ///< An election timeout is ten heartbeats.
+  uint32_t workers = 1;  ///< Decides the number of workers of each node: workers_of().
+  uint32_t workers_max = 3;
+  int64_t heartbeat_ns = 0;
+  int64_t heartbeats_per_election = 10;
   bool leases = false;
   bool uring = false;  ///< Write the log through the simulated io_uring.
   SimEngineOptions engine;
   uint64_t log_entries = 0;  ///< Longer logs are shortened.
+  /// For each worker's waiting writes, cached entries and queued messages.
+  uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
 
   // -- The clients.
   uint64_t clients = 4;
@@ -111,6 +131,7 @@ struct Settings {
   uint64_t range_clients = 4;
   uint64_t range_operations = 0;  ///< Approximate number for all clients together.
   uint64_t range_keys = 1;
+  uint64_t ranges_max = 14;      ///< Operators ask for no more; they would only cost time.
   uint64_t range_bytes_max = 0;  ///< Larger ranges are split automatically. 0: none are.
   double repeatable_writes = 0;  ///< Share of writes with an idempotency key.
 
@@ -119,10 +140,10 @@ struct Settings {
   uint64_t faults = 20;           ///< Number of faults.
   std::array<uint32_t, kFaults> weights{};
 
-  int64_t election_ns() const { return 10 * heartbeat_ns; }
+  int64_t election_ns() const { return heartbeats_per_election * heartbeat_ns; }
   int64_t request_timeout_ns() const { return 5 * election_ns(); }
   uint32_t workers_of(uint64_t node) const {
-    return 1 + (workers + static_cast<uint32_t>(node)) % 3;
+    return 1 + (workers + static_cast<uint32_t>(node)) % workers_max;
   }
   uint32_t& weight(Fault fault) { return weights[static_cast<size_t>(fault)]; }
 

@@ -265,6 +265,8 @@ Status SimEngine::commit(uint32_t worker) {
   return flushed;
 }
 
-Status SimEngine::keeps_up() const { return stalled_ ? stalled() : Status::ok(); }
+Status SimEngine::keeps_up() const {
+  return stalled_ && options_.announces_stalls ? stalled() : Status::ok();
+}
 
 }  // namespace multiraft::sim

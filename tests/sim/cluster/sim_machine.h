@@ -23,6 +23,8 @@ struct SimEngineOptions {
   MachineKind kind = MachineKind::kMemory;
   /// After this many applied commands an engine on disk flushes by itself.
   uint64_t unflushed_max = 9;
+  /// Whether keeps_up() reports a stall. If not, only commits show it, as when a disk is full.
+  bool announces_stalls = true;
   /// A flush has made replicas durable that splits have made. May be null.
   std::function<void()> born = {};
 };

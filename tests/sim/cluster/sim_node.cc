@@ -61,6 +61,10 @@ Status SimNode::compose() {
   options.id = settings_.id;
   options.state_dir = kStateDir;
   options.cluster = controller_options();
+  options.cluster.flush_engine = [this](Task done) {
+    engine_->request_flush();
+    done();
+  };
   options.host = host_options();
   MR_RETURN_IF_ERROR(node_->start(std::move(options)));
   sweeper_ = std::make_unique<upkeep::ExpirySweeper>(settings_.id, node_->host(), engine_->keys(),
@@ -133,6 +137,9 @@ host::HostOptions SimNode::host_options() {
   options.listen = {"", settings_.port};
   options.raft_address = env::Address{host_name(settings_.id), settings_.port}.to_string();
   options.workers = settings_.workers;
+  options.buffer_bytes = settings_.workers * settings_.worker_buffer_bytes;
+  options.worker_buffer_bytes_min = settings_.worker_buffer_bytes;
+  options.log_retention.bytes = 4 * settings_.worker_buffer_bytes;
   options.leases = settings_.leases;
   options.heartbeat_ns = settings_.heartbeat_ns;
   options.election_ns = settings_.election_ns;

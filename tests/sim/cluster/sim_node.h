@@ -28,6 +28,7 @@ struct NodeSettings {
   host::LogCutLimits compaction;
   uint16_t port = kRaftPort;
   uint32_t workers = 1;
+  uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
   uint64_t range_bytes_max = 0;  ///< Larger ranges are divided; 0: none is.
   bool leases = false;
   int64_t heartbeat_ns = 20 * env::kMillisecond;

@@ -132,8 +132,9 @@ void Watchers::process_ended(uint64_t node) {
   }
 }
 
-bool Watchers::caught_up(std::string& missing) const {
+bool Watchers::caught_up(const registry::RegistryView& registry, std::string& missing) const {
   for (const Client& client : clients_) {
+    if (!registry.group(client.group)) continue;  // It was deleted.
     const GroupModel* const model = machines_.agreement().model(client.group);
     if (model == nullptr || client.next == model->changes().size()) continue;
     missing = "a watcher of group " + to_string(client.group) + " has not been told of index " +

@@ -24,7 +24,7 @@ class Watchers {
   /// The process ended, and its connections with it.
   void process_ended(uint64_t node);
   /// True if every client has received all changes; otherwise `missing` names one that has not.
-  bool caught_up(std::string& missing) const;
+  bool caught_up(const registry::RegistryView& registry, std::string& missing) const;
 
  private:
   struct Client {

@@ -1,15 +1,15 @@
 #include "world.h"
 
-#include <map>
 #include <utility>
 
 #include "chaos.h"
 #include "clients.h"
-#include "kv/command.h"
+#include "node_judge.h"
 #include "operators.h"
 #include "range_clients.h"
 #include "range_judge.h"
 #include "watchers.h"
+#include "write_probe.h"
 
 namespace multiraft::sim {
 namespace {
@@ -23,20 +23,24 @@ class World {
   World(const Settings& settings, Trace trace)
       : settings_(settings),
         machines_(settings, std::move(trace)),
+        node_judge_(machines_),
+        wiretap_(machines_.network(), settings.seed,
+                 [this](const wire::GroupMessage& message) { node_judge_.sent(message); }),
         operators_(machines_, settings),
+        probe_(machines_, operators_),
         clients_(machines_, settings),
         range_clients_(machines_, settings),
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
-        chaos_(machines_, operators_, settings) {
+        chaos_(machines_, operators_, probe_, wiretap_, settings) {
+    machines_.on_process_start([this](uint64_t id) { node_judge_.process_started(id); });
     machines_.on_process_end([this](uint64_t id) {
+      node_judge_.process_ended(id);
       clients_.process_ended(id);
       range_clients_.process_ended(id);
       watchers_.process_ended(id);
       operators_.process_ended(id);
-      for (auto& [group, last] : last_writes_) {
-        if (last.node == id) last.under_way = false;
-      }
+      probe_.process_ended(id);
     });
   }
 
@@ -49,9 +53,15 @@ class World {
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge());
-    return {machines_.violation(), static_cast<double>(machines_.now().ns) / 1e9 - 1000,
-            clients_.answered() + range_clients_.answered(), machines_.digest()};
+    return {.violation = machines_.violation(),
+            .violation_step = machines_.violation_step(),
+            .steps = steps(),
+            .seconds = static_cast<double>(machines_.now().ns) / 1e9 - 1000,
+            .requests = clients_.answered() + range_clients_.answered(),
+            .trace_hash = machines_.trace_hash()};
   }
+
+  uint64_t steps() { return machines_.scheduler().steps(); }
 
  private:
   void disturb() {
@@ -70,6 +80,7 @@ class World {
     clients_.check_deadlines();
     range_clients_.check_deadlines();
     range_judge_.look();
+    node_judge_.look();
     machines_.later(settings_.election_ns(), [this] { watch_deadlines(); });
   }
 
@@ -77,35 +88,31 @@ class World {
     if (!machines_.violation().empty()) return;
     machines_.say(0, "the disturbances end");
     machines_.heal();
+    operators_.end_drains();
     const int64_t limit_ns = kRecoveryElections * settings_.election_ns();
     std::string missing = "nothing";
     const auto stuck = [&](const std::string& what) {
       operators_.describe_leaderless();
       machines_.violate("STUCK: " + what + ": " + missing);
     };
-    if (!machines_.wait(
-            [&] {
-              operators_.look();
-              return operators_.settled(missing);
-            },
-            limit_ns)) {
-      return stuck("the cluster does not settle");
-    }
+    if (!operators_.await_settled(limit_ns, missing)) return stuck("the cluster does not settle");
     clients_.end();
     range_clients_.end();
     missing = "a request is not answered";
     if (!machines_.wait([&] { return clients_.idle() && range_clients_.idle(); }, limit_ns))
       return stuck("clients wait");
-    if (!machines_.wait([&] { return all_written(missing); }, limit_ns)) {
+    if (!probe_.write_everywhere(limit_ns, missing)) {
       return stuck("a group takes no writes");
     }
-    if (!machines_.wait([&] { return clients_.all_expired(missing); }, limit_ns)) {
+    if (!machines_.wait([&] { return clients_.all_expired(*operators_.view(), missing); },
+                        limit_ns)) {
       return stuck("a key does not expire");
     }
     if (!machines_.wait([&] { return operators_.equal_everywhere(missing); }, limit_ns)) {
       return stuck("replicas do not come to the same end");
     }
-    if (!machines_.wait([&] { return watchers_.caught_up(missing); }, limit_ns)) {
+    if (!machines_.wait([&] { return watchers_.caught_up(*operators_.view(), missing); },
+                        limit_ns)) {
       return stuck("watchers are not told of everything");
     }
     const auto short_logs = [&] {
@@ -116,64 +123,38 @@ class World {
     if (!machines_.wait([&] { return range_judge_.indexes_agree(missing); }, limit_ns)) {
       return stuck("the registry does not come to know the ranges");
     }
-  }
-
-  /// Writes to every group once more. True if all writes succeed.
-  bool all_written(std::string& missing) {
-    bool all = true;
-    const auto registry = operators_.view();
-    for (const registry::GroupRecord* group : registry->groups()) {
-      if (group->id == registry::kRegistryGroup) continue;
-      LastWrite& last = last_writes_[group->id];
-      if (last.done) continue;
-      all = false;
-      missing = "group " + to_string(group->id) + ": " + last.answer;
-      if (!last.under_way) write_once(*group, last);
-    }
-    return all;
-  }
-
-  struct LastWrite {
-    bool under_way = false;
-    bool done = false;
-    uint64_t tries = 0;
-    uint64_t node = 0;  ///< The node that was asked last.
-    std::string answer = "no answer";
-  };
-
-  void write_once(const registry::GroupRecord& group, LastWrite& last) {
-    const registry::MemberRecord& member = group.members[last.tries++ % group.members.size()];
-    SimNode& node = machines_.node(member.replica.node().value);
-    if (!node.serves()) return;
-    last.under_way = true;
-    last.node = member.replica.node().value;
-    const std::string value = "last " + to_string(group.id) + "/" + std::to_string(last.tries);
-    // In a range a key of its own; "!" is less than what clients' keys go on with.
-    const std::string key = group.range ? group.range->start + "!" : "last";
-    node.host().write(group.id, kv::encode_put(key, value), node.host().executor(0),
-                      [&last](const host::WriteResult& result) {
-                        last.under_way = false;
-                        last.done = result.status.is_ok();
-                        last.answer = result.status.to_string();
-                      });
+    const auto empty_queues = [&] {
+      node_judge_.look();
+      return machines_.pass(0) && node_judge_.queues_are_empty(missing);
+    };
+    if (!machines_.wait(empty_queues, limit_ns)) return stuck("requests never end");
   }
 
   const Settings& settings_;
   Machines machines_;
+  NodeJudge node_judge_;
+  Wiretap wiretap_;
   Operators operators_;
+  WriteProbe probe_;
   Clients clients_;
   RangeClients range_clients_;
   RangeJudge range_judge_;
   Watchers watchers_;
   Chaos chaos_;
-  std::map<GroupId, LastWrite> last_writes_;
 };
+
+World* running_world = nullptr;
 
 }  // namespace
 
 RunResult run_seed(const Settings& settings, Trace trace) {
   World world(settings, std::move(trace));
-  return world.run();
+  running_world = &world;
+  RunResult result = world.run();
+  running_world = nullptr;
+  return result;
 }
+
+uint64_t current_step() { return running_world ? running_world->steps() : 0; }
 
 }  // namespace multiraft::sim

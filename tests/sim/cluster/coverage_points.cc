@@ -1,0 +1,86 @@
+#include "coverage_points.h"
+
+#include <cinttypes>
+#include <cstdio>
+#include <string>
+
+#include "base/coverage.h"
+
+namespace multiraft::sim {
+namespace {
+
+constexpr const char* kRequiredPoints[] = {
+    // Consensus.
+    "raft: a full window was lost",
+    "raft: append response of an earlier term ignored",
+    "raft: both halves of a joint quorum needed",
+    "raft: campaign refused over a promise",
+    "raft: campaign with an unapplied configuration change refused",
+    "raft: commit index learnt from a rejected vote",
+    "raft: lease refused",
+    "write of a deposed leader certainly lost",
+    "read round repeated",
+    "answer to an earlier process",
+    "hibernating group woken by a silent node",
+    // Snapshots.
+    "snapshot installed",
+    "snapshot stream resumed",
+    "snapshot stream: the receiver lost what it had taken",
+    "announced install completed at restart",
+    // Disks, engines and limits.
+    "log.torn_tail_cut",
+    "log.damage_below_mark",
+    "log.segment_rewritten",
+    "log.no_space_for_segment",
+    "leader stepped down over a stalled disk",
+    "applied write given up: the engine does not commit",
+    "entry failed its checksum on arrival",
+    "forwarded write failed its checksum",
+    "write refused: too many bytes wait in the worker",
+    "peer queue full",
+    "log cut because the worker keeps too much",
+    "sim: entries read back from the disk",
+    // Nodes that come and go.
+    "meta: a node says that it has moved",
+    "meta: wiped node registers again",
+    "meta: node asked and learnt that it was removed",
+    "meta: group deleted while a member is dead",
+    "older state directory refused",
+    "sim: node with an older disk rejoins",
+    "sim: machine gone for good",
+    "sim: all groups go on without one node",
+    // Ranges and their placement.
+    "sim: range divides",
+    "log of a replica that a split had made is started after a crash",
+    "split fills a replica that was waiting for a snapshot",
+    "split without a replica of the offspring",
+    "creation of a replica that a split is making",
+    "destruction waits for a split",
+    "cluster: a leader drops a reservation that was left",
+    "cluster: a leader reports a split that nobody has reported",
+    "request routed by a hint",
+    "sim: repeated write gets its first answer",
+    "placement: a replica moves",
+    "placement: a move is cancelled",
+    "registry: a cancelled operation gives a place back",
+};
+
+}  // namespace
+
+void print_coverage() {
+  for (const CoverageMark::Count& count : CoverageMark::all()) {
+    std::printf("%10" PRIu64 "  %s\n", count.hits, std::string(count.name).c_str());
+  }
+}
+
+bool reached_required_points() {
+  bool all = true;
+  for (const char* point : kRequiredPoints) {
+    if (CoverageMark::hits_of(point) > 0) continue;
+    std::printf("NOT REACHED: %s\n", point);
+    all = false;
+  }
+  return all;
+}
+
+}  // namespace multiraft::sim

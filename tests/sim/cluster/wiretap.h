@@ -1,0 +1,48 @@
+#pragma once
+// Listens to everything that the nodes send each other, and damages some of it on request.
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string_view>
+#include <utility>
+
+#include "base/prng.h"
+#include "env/sim/sim_network.h"
+#include "wire/messages.h"
+
+namespace multiraft::sim {
+
+class Wiretap {
+ public:
+  using OnMessage = std::function<void(const wire::GroupMessage&)>;
+
+  /// `on_message` sees each Raft message as it was sent, before any damage.
+  Wiretap(env::SimNetwork& network, uint64_t seed, OnMessage on_message);
+  ~Wiretap();
+
+  /// The network flips a bit in one of the next writes.
+  void flip_bit_on_the_wire() { ++wire_flips_; }
+  /// A bit of the next command flips in the memory of its sender, before the checksum of the frame
+  /// is computed (trap 38).
+  void flip_bit_in_memory() { ++memory_flips_; }
+  /// Calls `notice` once, when the next snapshot stream begins.
+  void at_next_snapshot(std::function<void(const wire::SnapshotHeader&)> notice) {
+    on_snapshot_ = std::move(notice);
+  }
+
+ private:
+  void listen(std::span<char> bytes);
+  void listen_to_batch(std::span<char> frame);
+  void damage_command(std::span<char> frame, std::string_view command);
+  void flip(std::span<char> bytes);
+
+  env::SimNetwork& network_;
+  Prng random_;
+  const OnMessage on_message_;
+  std::function<void(const wire::SnapshotHeader&)> on_snapshot_;
+  uint64_t wire_flips_ = 0;
+  uint64_t memory_flips_ = 0;
+};
+
+}  // namespace multiraft::sim
