@@ -8,7 +8,8 @@ import pathlib
 import re
 
 FIELDS = (
-    "rule", "source", "file", "within", "original", "broken", "with", "killed by", "equivalent"
+    "rule", "source", "file", "within", "original", "broken", "with", "killed by", "equivalent",
+    "planted",
 )
 REQUIRED = ("rule", "file", "original", "broken")
 HEADING = re.compile(r"## (.+)")
@@ -131,7 +132,7 @@ def find_places(mutants, root):
             findings.append(f"{where}: a second mutant of this name")
         names.add(mutant.name)
         missing = [field for field in REQUIRED if not mutant.fields.get(field)]
-        if not mutant.killed_by and not mutant.equivalent:
+        if not (mutant.killed_by or mutant.equivalent or mutant.planted):
             missing.append("killed by")
         if missing:
             findings.append(f"{where}: no '{missing[0]}'")
