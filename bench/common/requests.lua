@@ -1,5 +1,5 @@
 -- wrk script: writes or reads random keys of one of the two systems under comparison.
--- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|etcd|plain) OPERATION (put|get|fill) KEYS
+-- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|etcd|plain) OPERATION (put|get|fill|txn) KEYS
 -- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
 -- ports in the environment's PORTS, "9090,9091", in turn. For multiraft a list of groups per thread
 -- may follow, "1,4,5" "2,3"; the default is group 1.
@@ -25,6 +25,15 @@ local requests = {}
 local in_order = false
 local position = 0
 
+-- A transaction of 32 puts to neighbouring keys, which lie in one range.
+local function puts_below(key, value)
+  local puts = {}
+  for i = 1, 32 do
+    puts[i] = string.format('{"put":{"key":"%s/%02d","value":"%s"}}', key, i, value)
+  end
+  return '{"then":[' .. table.concat(puts, ",") .. "]}"
+end
+
 local function request_for(system, operation, group, key, value)
   local json = { ["Content-Type"] = "application/json" }
   if system == "etcd" then
@@ -35,7 +44,9 @@ local function request_for(system, operation, group, key, value)
     return wrk.format("POST", "/v3/kv/put", json, body)
   end
   if system == "keyspace" or system == "v1" then
-    local path = (system == "v1" and "/v1/groups/" .. group or "/v1") .. "/kv/" .. key
+    local base = system == "v1" and "/v1/groups/" .. group or "/v1"
+    if operation == "txn" then return wrk.format("POST", base .. "/txn", json, puts_below(key, value)) end
+    local path = base .. "/kv/" .. key
     if operation == "get" then return wrk.format("GET", path) end
     return wrk.format("PUT", path, {}, value)
   end
