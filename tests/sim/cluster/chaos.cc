@@ -290,7 +290,8 @@ void Chaos::put_old_disk() {
   const int64_t limit_ns = 100 * settings_.election_ns();
   machines_.heal();
   std::string missing;
-  if (operators_.await_settled(limit_ns, missing)) {
+  // Without a write since it was made, the copy would not be older in any way that matters.
+  if (probe_.write_everywhere(limit_ns, missing) && operators_.await_settled(limit_ns, missing)) {
     MR_COVERAGE("sim: older copy of a disk");
     machines_.crash(id, env::CrashMode::kKeepAll, elections(2));
     machines_.replace_disk(id, std::move(old_disk_.copy));
