@@ -122,7 +122,8 @@ Status SnapshotStore::open() {
   return remove_temporary_snapshots(fs_, directory_);
 }
 
-Status SnapshotStore::load_state(GroupId group, ReplicaId replica, StateMachine& state_machine) {
+Status SnapshotStore::load_state(GroupId group, ReplicaId replica, StateMachine& state_machine,
+                                 LogIndex ignored) {
   const std::string path = state_path(group, replica);
   auto exists = fs_.exists(path);
   if (!exists) return exists.status();
@@ -136,6 +137,10 @@ Status SnapshotStore::load_state(GroupId group, ReplicaId replica, StateMachine&
                                          to_string(header.group)};
   }
   const raft::Snapshot& position = header.snapshot;
+  if (ignored && position.index == ignored) {
+    MR_COVERAGE("saved state of an interrupted birth ignored");
+    return Status::ok();
+  }
   auto writer = state_machine.restore(position.index, position.term);
   if (!writer) return writer.status();
   MR_RETURN_IF_ERROR(copy_chunks(**file, **writer));

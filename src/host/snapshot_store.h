@@ -65,7 +65,9 @@ class SnapshotStore final : public transport::SnapshotReceiver {
 
   /// Loads the saved state into an in-memory state machine; ok if there is none. kCorruption if the
   /// file belongs to another replica. Blocks; at start only.
-  Status load_state(GroupId group, ReplicaId replica, StateMachine& state_machine);
+  /// A state that was saved at index `ignored` counts as absent.
+  Status load_state(GroupId group, ReplicaId replica, StateMachine& state_machine,
+                    LogIndex ignored = {});
   /// Durably deletes the saved states of all replicas that are not listed: a crash interrupted
   /// their removal. Spares groups for which `keeps` returns true. Blocks; at start only.
   Status retain(const std::vector<std::pair<GroupId, ReplicaId>>& replicas,

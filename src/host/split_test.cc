@@ -124,6 +124,22 @@ TEST_F(SplitTest, Write_ThatComesBeforeTheReplica_WaitsForIt) {
   EXPECT_EQ(s_.get(kFollower, "m", ReadMode::kLinearizable, kChild), "2");
 }
 
+TEST_F(SplitTest, EmptyReplica_PowerLostBetweenItsSavedStateAndItsLog_IsFilledAgain) {
+  ASSERT_TRUE(create_child(kFollower).is_ok());
+  s_.machine(kFollower).set_paused("snapshots", true);
+  split();
+  s_.pass(SimHosts::kHeartbeatNs);
+  s_.machine(kFollower).set_paused("log-0", true);
+  s_.machine(kFollower).set_paused("snapshots", false);
+  s_.pass(SimHosts::kHeartbeatNs);
+  s_.crash(kFollower, env::CrashMode::kKeepNone);
+  const uint64_t ignored = CoverageMark::hits_of("saved state of an interrupted birth ignored");
+  s_.start(kFollower);
+  EXPECT_GT(CoverageMark::hits_of("saved state of an interrupted birth ignored"), ignored);
+  s_.pass(3 * SimHosts::kElectionNs);
+  expect_whole();
+}
+
 TEST_F(SplitTest, Writes_ThatComeBeforeTheReplica_AreLimited) {
   s_.machine(kLeader).set_paused("snapshots", true);
   split();

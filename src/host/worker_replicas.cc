@@ -29,7 +29,14 @@ Status Worker::open_group(GroupId group) {
   log::GroupLog& group_log = *log_->group(group);
   LogIndex saved;
   if ((*state_machine)->in_memory()) {
-    MR_RETURN_IF_ERROR(node_.snapshots().load_state(group, group_log.replica(), **state_machine));
+    // A split that fills an empty replica saves the state before it starts the log. After a crash
+    // in between the replica is still empty, until the parent repeats the split or a snapshot
+    // arrives.
+    const auto announced = group_log.announced_install();
+    const bool is_empty =
+        !group_log.last_index() && !(announced && announced->index == kOffspringIndex);
+    MR_RETURN_IF_ERROR(node_.snapshots().load_state(group, group_log.replica(), **state_machine,
+                                                    is_empty ? kOffspringIndex : LogIndex()));
     saved = (*state_machine)->applied_index();
   }
   auto replica = Replica::start(*this, group_log, std::move(*state_machine), saved);
