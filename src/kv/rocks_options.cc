@@ -9,12 +9,8 @@
 #include <utility>
 
 #include "kv/rocks_engine.h"
+#include "kv/rocks_memtable.h"
 #include "kv/write_pressure.h"
-
-#if defined(__SANITIZE_THREAD__)
-// Debian's library is built without thread sanitizer, so its atomics look like data races.
-extern "C" const char* __tsan_default_suppressions() { return "race:librocksdb.so\n"; }
-#endif
 
 namespace multiraft::kv {
 namespace {
@@ -71,6 +67,7 @@ rocksdb::Options make_rocks_options(const RocksOptions& options,
   out.paranoid_checks = true;
   out.listeners.push_back(std::move(listener));
 
+  out.memtable_factory = make_memtable_factory();
   out.write_buffer_size = options.write_buffer_bytes;
   out.max_write_buffer_number = options.write_buffers_max;
   out.max_background_jobs = options.background_jobs_max;
