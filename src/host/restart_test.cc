@@ -14,6 +14,7 @@ constexpr uint64_t kSeeds = 12;
 HostOptions with_leases() {
   HostOptions options;
   options.leases = true;
+  options.hibernate = false;  // The lease of an idle group would run out.
   return options;
 }
 

@@ -204,6 +204,8 @@ class Core {
   bool is_absent(const Progress& member) const;
   bool is_idle(const LeaderRole& leader) const;
   bool agrees_to_hibernate(const LeaderRole& leader, const Progress& member) const;
+  /// True if the leader is idle, and its next heartbeats are the first that offer to hibernate.
+  bool begin_to_offer(LeaderRole& leader);
   /// Called at each tick. True if the leader hibernates now.
   bool try_to_hibernate(LeaderRole& leader);
   bool may_hibernate_with(const Message& heartbeat) const;

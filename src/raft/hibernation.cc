@@ -23,6 +23,12 @@ namespace {
 /// A follower that is awake calls for its leader each time it has missed this many heartbeats.
 constexpr uint32_t kMissedHeartbeatsPerCall = 3;
 
+/// A group goes back to its own heartbeats well before a node counts as silent. Otherwise followers
+/// would give up a leader that they have just heard, or sleep on when it steps down.
+bool pulses_are_fresh(const Config& config, ReplicaId member) {
+  return config.liveness->silent_ticks(member.node()) <= config.election_ticks / 2;
+}
+
 }  // namespace
 
 bool Core::node_is_live(ReplicaId member) const {
@@ -47,6 +53,10 @@ bool Core::is_idle(const LeaderRole& leader) const {
       !leader.reads.waiting.empty()) {
     return false;
   }
+  const VoteResult heard = quorum_vote(conf_, [&](ReplicaId voter) {
+    return voter == id() || pulses_are_fresh(config_, voter) ? 1 : -1;
+  });
+  if (heard != VoteResult::kWon) return false;
   return std::all_of(leader.progress.begin(), leader.progress.end(), [&](const Progress& member) {
     return is_absent(member) ||
            (member.match == last && member.state() == ProgressState::kReplicate);
@@ -58,18 +68,22 @@ bool Core::agrees_to_hibernate(const LeaderRole& leader, const Progress& member)
   return member.hibernation_round >= leader.hibernation_round && node_is_live(member.id);
 }
 
+/// There is no reason to wait: an offer costs no more than the message that it replaces, and waking
+/// costs nothing.
+bool Core::begin_to_offer(LeaderRole& leader) {
+  if (config_.liveness == nullptr || leader.hibernation_round != 0 || !is_idle(leader))
+    return false;
+  leader.hibernation_round = leader.reads.last_round + 1;
+  return true;
+}
+
 bool Core::try_to_hibernate(LeaderRole& leader) {
   if (config_.liveness == nullptr) return false;
   if (!is_idle(leader)) {
     wake();
     return false;
   }
-  if (leader.hibernation_round == 0) {
-    if (++leader.idle_ticks > config_.election_ticks / 2) {
-      leader.hibernation_round = leader.reads.last_round + 1;
-    }
-    return false;
-  }
+  if (begin_to_offer(leader)) return false;
   for (const Progress& member : leader.progress) {
     if (!agrees_to_hibernate(leader, member) && !is_absent(member)) return false;
   }
@@ -94,7 +108,7 @@ bool Core::may_hibernate_with(const Message& heartbeat) const {
   // Heartbeats and appends overtake each other: the offer must be about the log as it is now.
   return heartbeat.hibernate && config_.liveness != nullptr && electable_ &&
          heartbeat.commit == log_.last_index() && follower_role()->reads.empty() &&
-         node_is_live(heartbeat.from);
+         pulses_are_fresh(config_, heartbeat.from);
 }
 
 /// The leader may hibernate while this replica is awake, for example after a restart. A voter would
@@ -146,10 +160,7 @@ void Core::wake_for(const Message& message) {
 
 void Core::wake() {
   LeaderRole* leader = leading();
-  if (leader != nullptr) {
-    leader->idle_ticks = 0;
-    leader->hibernation_round = 0;
-  }
+  if (leader != nullptr) leader->hibernation_round = 0;
   if (!std::exchange(hibernates_, false)) return;
   // The timers go on as if the heartbeats of the nodes had been those of the group.
   if (leader == nullptr) {
@@ -157,12 +168,11 @@ void Core::wake() {
     election_elapsed_ = std::min(silent, config_.election_ticks);
     return;
   }
-  const uint32_t half = config_.election_ticks / 2;
   election_elapsed_ = 0;
   for (Progress& member : leader->progress) {
-    if (member.id == id() || config_.liveness->silent_ticks(member.id.node()) <= half) continue;
+    if (member.id == id() || pulses_are_fresh(config_, member.id)) continue;
     member.recent_active = false;
-    election_elapsed_ = half;
+    election_elapsed_ = config_.election_ticks / 2;
   }
 }
 

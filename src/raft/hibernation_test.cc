@@ -14,11 +14,12 @@ struct FakeLiveness final : NodeLiveness {
 /// Voters 1, 2 and 3, learner 4; 1 leads.
 class HibernationTest : public ::testing::Test {
  protected:
-  explicit HibernationTest(uint32_t promise_ms = 0)
+  explicit HibernationTest(uint32_t promise_ms = 0, bool announce_commits = true)
       : group_(conf_of({1, 2, 3}, {4}), [&](Config& config) {
           config.pre_vote = true;
           config.check_quorum = true;
           config.promise_ms = promise_ms;
+          config.announce_commits = announce_commits;
           config.liveness = &liveness_;
         }) {
     group_.elect(1);
@@ -134,11 +135,48 @@ TEST_F(HibernationTest, NodesWithoutPulses_NobodyHibernates_AndALeaderThatIsHear
   EXPECT_FALSE(group_[2]->give_up_silent_leader());
 }
 
+TEST_F(HibernationTest, LeaderThatMaySoonLoseItsQuorum_OffersNothing) {
+  liveness_.silent = 6;
+  group_.lose = [](const Message& message) {
+    EXPECT_FALSE(message.hibernate);
+    return false;
+  };
+  group_.tick(20);
+}
+
+TEST_F(HibernationTest, OfferOfANodeThatMaySoonBeSilent_IsRefused) {
+  const Message offer = intercept_offer();
+  liveness_.silent = 6;
+  ASSERT_TRUE(group_[2].receive(offer).is_ok());
+  liveness_.silent = 10;
+  EXPECT_FALSE(group_[2]->give_up_silent_leader());
+}
+
 TEST_F(HibernationTest, SilenceOfTheNode_CountsAsSilenceOfTheLeader) {
   fall_asleep();
   liveness_.silent = 10;
   EXPECT_TRUE(group_[2]->give_up_silent_leader());
   EXPECT_EQ(group_[2]->leader(), kNoReplica);
+}
+
+class HibernationAfterAWriteTest : public HibernationTest {
+ protected:
+  HibernationAfterAWriteTest() : HibernationTest(0, /*announce_commits=*/false) {}
+};
+
+TEST_F(HibernationAfterAWriteTest, LoneWrite_TakesTwoRoundsOfMessages) {
+  fall_asleep();
+  size_t messages = 0;
+  group_.lose = [&](const Message&) {
+    ++messages;
+    return false;
+  };
+  group_.propose(1, "x");
+  group_[1]->announce_commit();
+  group_.settle();
+  fall_asleep();
+  EXPECT_EQ(messages, 2u * 2 * 3);
+  EXPECT_EQ(group_[4]->applied_index(), group_[1]->last_index());
 }
 
 class HibernationWithLeasesTest : public HibernationTest {

@@ -116,6 +116,8 @@ void Core::broadcast_pending(LeaderRole& leader) {
 void Core::announce_commit() {
   LeaderRole* leader = leading();
   if (leader == nullptr) return;
+  // After a lone write, one round announces the commit and ends the heartbeats.
+  if (commit_is_news() && begin_to_offer(*leader)) return broadcast_heartbeats(*leader);
   for (Progress& member : leader->progress) {
     if (is_news(member)) send_append(member, true);
   }

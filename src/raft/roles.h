@@ -68,7 +68,6 @@ struct LeaderRole {
   bool timeout_now_sent = false;
   size_t uncommitted_bytes = 0;  ///< Payload bytes proposed in this term.
   ReadRounds reads;
-  uint32_t idle_ticks = 0;
   /// From this round on, heartbeats offer to hibernate. 0: they do not.
   uint64_t hibernation_round = 0;
 };
