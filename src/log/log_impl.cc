@@ -15,6 +15,8 @@ namespace {
 /// How long a lone commit index waits for other records, and how long the log must be idle before
 /// it records on disk that its last batch was synced.
 constexpr int64_t kIdleNs = 100 * env::kMillisecond;
+/// Entries stay in the cache for this long at least, and twice as long at most, unless it is full.
+constexpr int64_t kCachedNs = 3 * env::kSecond;
 /// Speed limit for verifying old segments.
 constexpr double kVerifyBytesPerSecond = 64.0 * limits::kMiB;
 
@@ -81,21 +83,31 @@ void LogImpl::drop_segments() {
   }
 }
 
-/// Removes the oldest entries of all groups from the cache, one segment after the other.
 void LogImpl::evict() {
   const uint64_t budget = options_.cache_bytes;
-  if (context_.cache_bytes <= budget) return;
-  const uint64_t target = budget - budget / 8;
+  if (context_.cache_bytes > budget) evict_before(pipeline_->written_end(), budget - budget / 8);
+  if (last_activity_ - aging_since_ >= kCachedNs) evict_old_entries();
+}
+
+/// After a few seconds an entry is applied, and only a member that lags still needs it. Without
+/// this the cache would fill and empty with each cut of the logs, and so would the process.
+void LogImpl::evict_old_entries() {
+  evict_before(aging_end_, options_.cache_bytes / 64);
+  aging_end_ = pipeline_->written_end();
+  aging_since_ = last_activity_;
+}
+
+/// Removes the oldest entries of all groups from the cache, one segment after the other.
+void LogImpl::evict_before(Location end, uint64_t bytes_to_keep) {
   SegmentTable& segments = context_.segments;
-  const Location written_end = pipeline_->written_end();
   evict_segment_ = std::max(evict_segment_, segments.first_id());
-  for (uint64_t id = evict_segment_; id <= written_end.segment; ++id) {
-    const Location end = std::min(written_end, Location{id + 1, 0});
+  for (uint64_t id = evict_segment_; id <= end.segment; ++id) {
+    const Location end_of_step = std::min(end, Location{id + 1, 0});
     for (GroupId group : segments.at(id).groups) {
-      if (context_.cache_bytes <= target) return;
-      if (GroupState* state = find_group(groups_, group)) state->evict_before(end);
+      if (context_.cache_bytes <= bytes_to_keep) return;
+      if (GroupState* state = find_group(groups_, group)) state->evict_before(end_of_step);
     }
-    if (id < written_end.segment) evict_segment_ = id + 1;
+    if (id < end.segment) evict_segment_ = id + 1;
   }
 }
 

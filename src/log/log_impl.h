@@ -87,6 +87,8 @@ class LogImpl final : public Log {
   void on_written();
   void drop_segments();
   void evict();
+  void evict_old_entries();
+  void evict_before(Location end, uint64_t bytes_to_keep);
   void arm_idle_timer();
   void on_idle();
   void verify_next();
@@ -113,6 +115,8 @@ class LogImpl final : public Log {
 
   std::deque<uint64_t> unverified_;  ///< Segments of which only the footer was read.
   uint64_t evict_segment_ = 0;       ///< No entry in an older segment is cached.
+  Location aging_end_;               ///< The end of the log at aging_since_.
+  env::MonotonicTime aging_since_;
   uint64_t segments_recycled_ = 0;
   LogStats opened_;  ///< Only the results of open(); the rest is 0.
   bool idle_timer_set_ = false;

@@ -42,6 +42,20 @@ TEST(Log_Cache, EntryThatIsMostOfItsBuffer_IsNotCopied) {
   EXPECT_GE(h.log().stats().cache_bytes, 10'000u);
 }
 
+TEST(Log_Cache, OldEntries_LeaveIt_LongBeforeItIsFull) {
+  LogHarness h;
+  h.options.cache_bytes = 256 << 10;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  for (uint64_t second = 1; second <= 60; ++second) {
+    h.append(1, second, 1, 1, 1'000);
+    h.settle();
+    EXPECT_LT(h.log().stats().cache_bytes, 10'000u);
+  }
+  EXPECT_TRUE(h.group(1).entries(LogIndex(58), LogIndex(61), SIZE_MAX)) << "these are cached";
+  EXPECT_EQ(h.check(), "");
+}
+
 TEST(Log_Cache, CountedBytes_AreThoseThatTheHeapLost) {
   const auto in_use = [] { return static_cast<double>(mallinfo2().uordblks); };
   if (in_use() == 0) GTEST_SKIP() << "a sanitizer's heap does not say how much is in use";

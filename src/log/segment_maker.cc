@@ -9,7 +9,7 @@ namespace {
 
 /// Writes and syncs zeros in pieces. A whole segment of unwritten pages at once would delay the
 /// syncs of the segment in use.
-constexpr uint64_t kZeroBytes = 4 * 1024 * 1024;
+constexpr uint64_t kZeroBytes = 512 * 1024;
 
 }  // namespace
 
