@@ -3,7 +3,8 @@
 //
 //     bench_library_node ID STATE_DIR WORKERS [JOIN_ADDRESS]
 //
-// Prints its address, then answers each line of the standard input with a line of JSON:
+// A STATE_DIR of "-" keeps the log in memory. Prints its address, then answers each line of the
+// standard input with a line of JSON:
 //
 //     create GROUPS                          makes nodes 1 to 3 the voters of groups 1 to GROUPS
 //     load GROUPS IN_FLIGHT BYTES SECONDS    runs this node's share of the load
@@ -142,7 +143,9 @@ void create_groups(NodeHost& host, uint64_t count) {
 
 int main(int argc, char** argv) {
   if (argc < 4) require({StatusCode::kInvalidArgument, "ID STATE_DIR WORKERS [JOIN_ADDRESS]"});
-  Options options{.id = NodeId(std::stoull(argv[1])), .state_dir = argv[2]};
+  Options options{.id = NodeId(std::stoull(argv[1]))};
+  options.log_in_memory = std::string_view(argv[2]) == "-";
+  if (!options.log_in_memory) options.state_dir = argv[2];
   options.state_machines = in_memory<Empty>();
   options.workers = static_cast<uint32_t>(std::stoul(argv[3]));
   if (argc > 4) options.join = {argv[4]};

@@ -20,7 +20,8 @@ struct Options {
   /// The directory where the node stores its logs. It is created if it does not exist, and only one
   /// process can use it at a time. It must survive a restart of the machine. Danger: never replace
   /// it by an older copy. The copy lacks promises that the node has made since; the other nodes
-  /// detect this, and the node must start over (StopReason::kStateRollback).
+  /// detect this, and the node must start over (StopReason::kStateRollback). Empty with
+  /// `log_in_memory`.
   std::string state_dir{};
   /// Creates the state machines of all groups: in_memory<T>(), key_value_engine(), or your own
   /// engine. Use the same kind on all nodes.
@@ -77,6 +78,10 @@ struct Options {
   /// Size of the log's files, at least 13 MiB. Each worker allocates a few of them at the start.
   /// Choose a lower value for small disks.
   uint64_t log_segment_bytes = 64ULL << 20;
+  /// Keeps the logs, and all else that `state_dir` would hold, in the memory of the process. For
+  /// tests, benchmarks and caches. Danger: a node that stops has lost its disk, and can return only
+  /// with `replace_lost_disk`. If most members of a group stop, acknowledged writes are lost.
+  bool log_in_memory = false;
   /// How many entries the log of a group keeps for members that lag behind. A member that needs
   /// older entries receives a snapshot instead.
   uint64_t log_keep_entries = 1'000;

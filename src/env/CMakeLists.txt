@@ -1,6 +1,8 @@
 mr_module(env
   PUBLIC blocking_pool.h clock.h direct_writer.h env.h event_history.h event_log.h executor.h file_system.h network.h
+         memory/memory_environment.h
   SOURCES address.cc blocking_pool.cc event_history.cc executor.cc file_system.cc
+          memory/memory_environment.cc memory/memory_file_system.cc
   DEPS mr_base)
 
 # The Linux implementation. Only reactor.cc knows epoll.
@@ -29,7 +31,7 @@ mr_test(env_sim_test
   DEPS mr_env_sim)
 
 mr_test(env_test
-  SOURCES address_test.cc blocking_pool_test.cc posix/line_writer_test.cc
+  SOURCES address_test.cc blocking_pool_test.cc memory/memory_environment_test.cc posix/line_writer_test.cc
           posix/posix_executor_test.cc posix/posix_file_system_test.cc posix/posix_network_test.cc
           posix/resolver_test.cc posix/uring_writer_test.cc
   DEPS mr_env_posix mr_env_sim)

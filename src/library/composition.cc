@@ -68,7 +68,10 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
 
 Status check(const Options& options) {
   if (!options.id || options.id.value > limits::kNodeIdMax) return wrong("id is 1 to 4294967294");
-  if (options.state_dir.empty()) return wrong("state_dir is missing");
+  if (options.state_dir.empty() && !options.log_in_memory) return wrong("state_dir is missing");
+  if (!options.state_dir.empty() && options.log_in_memory) {
+    return wrong("log_in_memory excludes state_dir: nothing would be stored there");
+  }
   if (!options.state_machines) return wrong("state_machines is missing");
   if (!options.initial_group) return wrong("initial_group is 1 or more");
   if (options.workers == 0) return wrong("workers is 1 or more");

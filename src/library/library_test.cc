@@ -139,6 +139,11 @@ class LibraryTest : public ::testing::Test {
   /// Starts three nodes that vote in the registry and in kGroup. Node 1 has applied the sum 5.
   void start_three() {
     for (const uint64_t id : {1, 2, 3}) start(id);
+    wait_for_three_voters();
+    propose(host(1), kGroup, "5");
+    EXPECT_TRUE(reads(1, 5));
+  }
+  void wait_for_three_voters() {
     for (const GroupId group : {GroupId(0), kGroup}) {
       EXPECT_TRUE(eventually([&] {
         const auto status = host(1).group_status(group);
@@ -146,8 +151,6 @@ class LibraryTest : public ::testing::Test {
                status->members == std::vector<GroupMember>{{NodeId(1)}, {NodeId(2)}, {NodeId(3)}};
       }));
     }
-    propose(host(1), kGroup, "5");
-    EXPECT_TRUE(reads(1, 5));
   }
   bool reads(uint64_t id, uint64_t expected, GroupId group = kGroup) {
     return eventually([&] {
@@ -311,6 +314,26 @@ TEST_F(LibraryTest, LostMajority_IsRecovered_AndALostDiskReplaced) {
   EXPECT_TRUE(reads(2, 6));
 }
 
+TEST_F(LibraryTest, LogInMemory_Replicates_AndANodeReturnsAsAfterALostDisk) {
+  const auto without_disk = [&](uint64_t id) {
+    Options given = options_with(id, &Options::log_in_memory);
+    given.state_dir.clear();
+    given.log_keep_entries = 1;
+    return given;
+  };
+  for (const uint64_t id : {1, 2, 3}) start(id, without_disk(id));
+  wait_for_three_voters();
+  propose(host(1), kGroup, "5");
+  ASSERT_TRUE(host(1).take_snapshot(kGroup));
+  stop(3);
+  propose(host(1), kGroup, "2");
+  Options returning = without_disk(3);
+  returning.replace_lost_disk = true;
+  start(3, std::move(returning));
+  EXPECT_TRUE(reads(3, 7));
+  EXPECT_FALSE(std::filesystem::exists("(memory)"));
+}
+
 TEST_F(LibraryTest, NewRegistry_IsRefusedWhileItWorks_ButANewClusterIsNot) {
   start_three();
   stop(1);
@@ -338,6 +361,7 @@ TEST_F(LibraryTest, OptionsThatMakeNoSense_AreRefused) {
   };
   EXPECT_EQ(code_of([](Options& o) { o.id = NodeId(0); }), StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of([](Options& o) { o.state_dir.clear(); }), StatusCode::kInvalidArgument);
+  EXPECT_EQ(code_of([](Options& o) { o.log_in_memory = true; }), StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of([](Options& o) { o.state_machines.reset(); }), StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of([](Options& o) { o.election_ms = 250; }), StatusCode::kInvalidArgument);
   EXPECT_EQ(code_of([](Options& o) { o.listen = "nonsense"; }), StatusCode::kInvalidArgument);

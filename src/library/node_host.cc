@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/sorted_ids.h"
+#include "env/memory/memory_environment.h"
 #include "env/posix/posix_env.h"
 #include "library/composition.h"
 #include "library/reports.h"
@@ -99,12 +100,17 @@ OperationStatus::State state_of(registry::OperationState state) {
   MR_UNREACHABLE("an operation state that does not exist");
 }
 
+std::unique_ptr<env::Environment> environment_for(const Options& options, env::EventLog& events) {
+  std::unique_ptr<env::Environment> real = env::make_posix_environment(&events);
+  return options.log_in_memory ? env::with_files_in_memory(std::move(real)) : std::move(real);
+}
+
 class EmbeddedNode final : public NodeHost {
  public:
   EmbeddedNode(Options options, Listener* listener)
       : options_(std::move(options)),
         reports_(listener != nullptr ? *listener : nobody_),
-        env_(env::make_posix_environment(&reports_)),
+        env_(environment_for(options_, reports_)),
         node_(*env_, reports_) {}
   ~EmbeddedNode() override { EmbeddedNode::stop(); }
 
@@ -166,6 +172,7 @@ class EmbeddedNode final : public NodeHost {
 
 Status EmbeddedNode::start() {
   MR_RETURN_IF_ERROR(check(options_));
+  if (options_.log_in_memory) options_.state_dir = "(memory)";  // Messages name it.
   MR_RETURN_IF_ERROR(node_.open(options_.id, options_.state_dir, options_.join.empty()));
   if (node_.facts().phase == state_dir::NodePhase::kRemoved) {
     return {StatusCode::kConflict, options_.state_dir +
