@@ -4,6 +4,7 @@
 #include "base/sorted_ids.h"
 #include "cluster/leader_fitness.h"
 #include "cluster/roll_call.h"
+#include "host/succession.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -32,16 +33,15 @@ struct Successor {
 Successor successor_of(const host::ReplicaStatus& status, const registry::RegistryView& view) {
   const raft::RaftStatus& raft = status.raft;
   Successor successor;
-  LogIndex best_match;
+  const raft::MemberProgress* best = nullptr;
   for (const raft::MemberProgress& member : raft.members) {
     if (member.id == raft.id || !contains(raft.conf_state.voters, member.id)) continue;
     if (!may_lead(view, member.id.node())) continue;
     successor.exists = true;
     if (!member.recent_active || member.match_index + kBehindMax < status.last_index) continue;
-    if (successor.best && member.match_index <= best_match) continue;
-    successor.best = member.id;
-    best_match = member.match_index;
+    if (host::is_better_successor(status.group, member, best)) best = &member;
   }
+  if (best != nullptr) successor.best = best->id;
   return successor;
 }
 

@@ -22,6 +22,7 @@ bool leads(const registry::RegistryView& view, const host::ReplicaStatus& status
 Step step_for(const registry::GroupRecord& record, const raft::RaftStatus& raft,
               LogIndex last_index, bool together, std::optional<std::vector<NodeId>> answered) {
   GroupFacts facts;
+  facts.group = record.id;
   facts.together = together;
   facts.answered = std::move(answered);
   facts.leader = raft.id;

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/sorted_ids.h"
+#include "host/succession.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -175,7 +176,7 @@ class Planner {
       if (id == facts_.leader || !wanted_voter(id) || !caught_up(id)) continue;
       if (contains(target(id), facts_.leader)) continue;
       const raft::MemberProgress* progress = progress_of(id);
-      if (!best || progress->match_index > best->match_index) best = progress;
+      if (host::is_better_successor(facts_.group, *progress, best)) best = progress;
     }
     return best ? best->id : raft::kNoReplica;
   }

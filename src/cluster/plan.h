@@ -43,6 +43,7 @@ struct Step {
 
 /// The state of a group as its leader sees it.
 struct GroupFacts {
+  GroupId group;
   ReplicaId leader;
   raft::ConfState conf;
   LogIndex last_index;

@@ -309,7 +309,7 @@ Step step_of(const World& w) {
       progress.push_back(p);
     }
   }
-  return next_step(w.wanted, GroupFacts{w.leader, w.conf, kLast, progress, {}});
+  return next_step(w.wanted, GroupFacts{GroupId(1), w.leader, w.conf, kLast, progress, {}});
 }
 
 World random_world(Prng& random) {

@@ -60,21 +60,13 @@ bool Replica::transfer_leadership_away() {
   if (core_->role() != raft::Role::kLeader) return idle();
   const raft::RaftStatus status = core_->status();
   if (status.transfer_target != raft::kNoReplica) return false;
-  ReplicaId best = raft::kNoReplica;
-  LogIndex best_match;
+  const raft::MemberProgress* best = nullptr;
   for (const raft::MemberProgress& member : status.members) {
     if (member.learner || member.id == replica() || !member.recent_active) continue;
-    // Among equals take the one that is first in the succession order, so that after a rolling
-    // restart not all groups are led by one node.
-    if (best == raft::kNoReplica || member.match_index > best_match ||
-        (member.match_index == best_match &&
-         succession_score(id(), member.id.node()) > succession_score(id(), best.node()))) {
-      best = member.id;
-      best_match = member.match_index;
-    }
+    if (is_better_successor(id(), member, best)) best = &member;
   }
-  if (best == raft::kNoReplica) return idle();
-  transfer_leadership(best);
+  if (best == nullptr) return idle();
+  transfer_leadership(best->id);
   return false;
 }
 

@@ -7,6 +7,7 @@
 #include <span>
 
 #include "multiraft/types.h"
+#include "raft/raft.h"
 
 namespace multiraft::host {
 
@@ -17,6 +18,15 @@ inline uint64_t succession_score(GroupId group, NodeId node) {
   x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ULL;
   x = (x ^ (x >> 27)) * 0x94d049bb133111ebULL;
   return x ^ (x >> 31);
+}
+
+/// Whom a leader prefers when it hands over: the member with the longer log, and among equals the
+/// first in the order, so that its groups do not all go to one node. `best` may be null.
+inline bool is_better_successor(GroupId group, const raft::MemberProgress& member,
+                                const raft::MemberProgress* best) {
+  if (best == nullptr) return true;
+  if (member.match_index != best->match_index) return member.match_index > best->match_index;
+  return succession_score(group, member.id.node()) > succession_score(group, best->id.node());
 }
 
 /// How many of `voters` come before `self`, not counting those on node `gone`.

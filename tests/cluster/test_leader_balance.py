@@ -38,6 +38,21 @@ def test_RestartedNode_GetsItsShareOfLeadersBack_AndADrainedOneNone(new_cluster)
     wait_for_shares(cluster, [6, 0, 6])
 
 
+def test_DrainWithoutTheBalancer_SpreadsTheGroupsOverTheOtherNodes(new_cluster):
+    cluster = new_cluster().start(3)
+    create_groups(cluster)
+    for group in GROUPS:
+        moved = cluster[1].ask("POST", f"/v1/groups/{group}/leader", {"id": 3})
+        assert moved.status == 200, moved
+    assert cluster[1].ask("POST", "/v1/nodes/3/drain").status in (200, 202)
+
+    def leaders():
+        return [cluster[1].leader_of(group) for group in GROUPS]
+
+    eventually(lambda: set(leaders()) <= {1, 2}, "the drained node leads nothing")
+    assert min(leaders().count(1), leaders().count(2)) >= 3, leaders()
+
+
 @needs_root
 def test_NodeWithAFullDisk_GetsNoLeaders_UntilThereIsRoom(new_cluster):
     cluster = new_cluster(flags=["-balance_leaders_s", "1"])
