@@ -1,5 +1,5 @@
 # mr_fuzz(NAME SOURCE DEPS...): one fuzz target, fuzz/FOLDER/SOURCE; its corpus is
-# fuzz/FOLDER/corpus/PART for NAME = FOLDER_PART. With the preset `fuzz` (clang) it becomes the
+# fuzz/FOLDER/corpus/PART for NAME = FOLDER_PART. With the preset `asan` (clang) it becomes the
 # libFuzzer program fuzz_NAME. With every other one it becomes part of fuzz_replay, which ctest runs
 # over all corpora.
 function(mr_fuzz name source)
@@ -7,6 +7,7 @@ function(mr_fuzz name source)
   string(REGEX REPLACE "^${folder}_" "" part ${name})
   if(MULTIRAFT_FUZZ)
     add_executable(fuzz_${name} ${source})
+    target_precompile_headers(fuzz_${name} REUSE_FROM mr_common_headers)
     target_link_libraries(fuzz_${name} PRIVATE mr_fuzz_support ${ARGN} mr_flags)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
     add_dependencies(fuzzers fuzz_${name})

@@ -14,13 +14,15 @@ mr_binary(multiraft_sim
           range_schedules.cc requests.cc schedules.cc settings.cc watchers.cc wiretap.cc world.cc
           write_probe.cc
   DEPS mr_sim_nodes mr_wire mr_linearizability absl::flat_hash_map)
-# A run allocates often, so it uses the allocator of the server. Sanitizers bring their own.
-if(NOT MULTIRAFT_ASAN AND NOT MULTIRAFT_TSAN)
-  target_link_libraries(multiraft_sim PRIVATE PkgConfig::JEMALLOC)
+# A run allocates often, so it uses the allocator of the server.
+target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
+set(seeds 200)
+if(MR_SANITIZED)
+  set(seeds 60) # Each schedule once.
 endif()
 # Two halves, so that they run at the same time; README.md has the long run.
-add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 200)
-add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 201 --seeds 200)
+add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds ${seeds})
+add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 201 --seeds ${seeds})
 set_tests_properties(multiraft_sim multiraft_sim_more PROPERTIES TIMEOUT 900)
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
 add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 100)
