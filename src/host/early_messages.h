@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/coverage.h"
+#include "base/limits.h"
 #include "env/clock.h"
 #include "multiraft/types.h"
 #include "wire/messages.h"
@@ -25,13 +27,19 @@ class EarlyMessages {
   };
   static constexpr size_t kMessagesMax = 256;
 
-  explicit EarlyMessages(int64_t kept_ns) : kept_ns_(kept_ns) {}
+  /// A worker with small buffers (`buffer_bytes`) keeps fewer messages.
+  EarlyMessages(int64_t kept_ns, uint64_t buffer_bytes)
+      : kept_ns_(kept_ns),
+        messages_max_(std::clamp<size_t>(buffer_bytes / (16 * limits::kKiB), 1, kMessagesMax)) {}
 
   void add(NodeId from, wire::GroupMessage message, env::MonotonicTime now) {
     // Messages with entries or a snapshot are large, and their senders repeat them.
     if (!message.message.entries.empty() || message.message.snapshot) return;
     forget_old(now);
-    if (kept_.size() == kMessagesMax) kept_.pop_front();
+    if (kept_.size() == messages_max_) {
+      MR_COVERAGE("early message dropped: too many are kept");
+      kept_.pop_front();
+    }
     kept_.push_back({now, {from, std::move(message)}});
   }
   /// Removes and returns the messages for this group, oldest first.
@@ -56,6 +64,7 @@ class EarlyMessages {
   }
 
   const int64_t kept_ns_;
+  const size_t messages_max_;
   std::deque<Kept> kept_;
 };
 

@@ -64,7 +64,7 @@ wire::GroupMessage message_for(GroupId group, Term term) {
 }
 
 TEST(EarlyMessages, AreKeptInOrderForAWhile) {
-  EarlyMessages early(100);
+  EarlyMessages early(100, 64 * limits::kMiB);
   early.add(NodeId(2), message_for(kGroup, Term(1)), env::MonotonicTime{0});
   early.add(NodeId(3), message_for(GroupId(8), Term(2)), env::MonotonicTime{50});
   early.add(NodeId(3), message_for(kGroup, Term(3)), env::MonotonicTime{50});
@@ -78,7 +78,7 @@ TEST(EarlyMessages, AreKeptInOrderForAWhile) {
 }
 
 TEST(EarlyMessages, BeyondTheLimit_TheOldestGo) {
-  EarlyMessages early(100);
+  EarlyMessages early(100, 64 * limits::kMiB);
   for (uint64_t i = 0; i <= EarlyMessages::kMessagesMax; ++i) {
     early.add(NodeId(2), message_for(kGroup, Term(i)), env::MonotonicTime{0});
   }

@@ -41,7 +41,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
                      [this](const Status& status) { fatal(status); }),
       campaigns_(3 * node.options().heartbeat_ns),
       schedule_(executor, node.env().clock(), {[this] { turn(); }, [this] { tick(); }}),
-      starting_(node.options().election_ns),
+      starting_(node.options()),
       mail_(node.options().workers),
       arrival_([this](const std::string& text) { warn(text); }),
       requests_(index, random_.next(),

@@ -311,7 +311,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   /// Replicas that do not take part in their groups yet.
   struct Starting {
-    explicit Starting(int64_t keep_messages_ns) : messages(keep_messages_ns) {}
+    explicit Starting(const HostOptions& options)
+        : messages(options.election_ns, options.worker_buffer_bytes()) {}
     std::map<GroupId, Newborn> newborns;
     std::map<GroupId, Takeover> takeovers;
     EarlyMessages messages;

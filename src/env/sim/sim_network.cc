@@ -440,6 +440,7 @@ void SimNetwork::send_datagram(const Place& from, const Address& to, std::string
   const Place place{to.host.empty() ? from.first : to.host, to.port};
   const Link link{from.first, place.first};
   if (cut_.contains(link) || loss_random_.chance(loss_)) return;
+  if (loss_ > 0 && loss_random_.chance(loss_)) send_datagram(from, to, bytes);
   const auto found = delays_.find(link);
   const SimDelay& delay = found == delays_.end() ? default_delay_ : found->second;
   const auto delay_ns = static_cast<int64_t>(loss_random_.between(

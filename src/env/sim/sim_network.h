@@ -36,7 +36,7 @@ struct SimDelay {
 ///   what was under way has arrived. Across a cut link it learns nothing until the link is mended.
 ///
 /// - Datagrams have the delays of their link and overtake each other. A cut link swallows them, and
-///   set_loss() says how many of the others are lost.
+///   set_loss() says how many of the others are lost, or arrive twice.
 ///
 /// Must outlive the environments that use its ports. Used on the scheduler's thread only.
 class SimNetwork {
@@ -59,7 +59,7 @@ class SimNetwork {
   /// Cuts or restores one direction.
   void set_cut(const std::string& from, const std::string& to, bool cut);
   void mend_all();
-  /// The part of datagrams that are lost, from 0 to 1.
+  /// The part of datagrams that are lost, from 0 to 1. The same part of the rest is sent again.
   void set_loss(double probability) { loss_ = probability; }
   /// Resets every connection between the two machines. Data that is under way is lost.
   void break_connections(const std::string& a, const std::string& b);

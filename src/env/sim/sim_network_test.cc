@@ -169,7 +169,7 @@ TEST_F(SimNetworkTest, ClosedStream_DropsItsCallbacks_AndEndsTheOther) {
   EXPECT_FALSE(a_.ended);
 }
 
-TEST_F(SimNetworkTest, Datagrams_ArriveOnceAndWhole_UnlessLostOrCut) {
+TEST_F(SimNetworkTest, Datagrams_ArriveOnceAndWhole_UnlessTheLinkIsLossyOrCut) {
   std::vector<std::string> received;
   auto to_b = b_.env.network().bind_datagrams(
       *b_.executor, {"", 9}, [&](const Address& from, std::string_view bytes) {
@@ -190,9 +190,10 @@ TEST_F(SimNetworkTest, Datagrams_ArriveOnceAndWhole_UnlessLostOrCut) {
   network_.mend_all();
   EXPECT_EQ(received.size(), 0U) << "a cut link keeps no datagrams";
   network_.set_loss(0.5);
-  const size_t arrived = send(1000);
-  EXPECT_GT(arrived, 400U);
-  EXPECT_LT(arrived, 600U);
+  std::map<size_t, int> arrivals;
+  for (int i = 0; i < 1000; ++i) ++arrivals[send(1)];
+  EXPECT_NEAR(arrivals[0], 500, 100);
+  EXPECT_GT(arrivals[2], 50);
   network_.set_loss(0);
   (*to_b)->close();
   EXPECT_EQ(send(1), 0U);

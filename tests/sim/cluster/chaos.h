@@ -48,6 +48,8 @@ class Chaos {
   void fail_one_node();
   bool leads_a_group(uint64_t id);
   void outrun_lease();
+  void delay_answers_to(uint64_t leader);
+  void change_members_twice();
 
   uint64_t any_node();
   /// The leader of some group, or else any node.

@@ -22,6 +22,9 @@ constexpr const char* kRequiredPoints[] = {
     "read round repeated",
     "answer to an earlier process",
     "hibernating group woken by a silent node",
+    "sim: answers to heartbeats arrive late and out of order",
+    "sim: partition while a node has not applied two changes",
+    "sim: quorum of a commit checked",
     // Snapshots.
     "snapshot installed",
     "snapshot stream resumed",
@@ -56,6 +59,7 @@ constexpr const char* kRequiredPoints[] = {
     "split without a replica of the offspring",
     "creation of a replica that a split is making",
     "destruction waits for a split",
+    "early message dropped: too many are kept",
     "cluster: a leader drops a reservation that was left",
     "cluster: a leader reports a split that nobody has reported",
     "request routed by a hint",

@@ -350,6 +350,7 @@ void Machines::wipe(uint64_t id) {
 void Machines::heal() {
   network_.mend_all();
   network_.set_delay({});
+  network_.set_loss(0);
   for (auto& [id, machine] : machines_) {
     env::SimEnvironment& machine_env = machine.node->environment();
     machine_env.set_clock_rate(1000);

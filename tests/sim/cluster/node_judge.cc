@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/limits.h"
 
 namespace multiraft::sim {
 
@@ -19,7 +20,7 @@ void NodeJudge::sent(const wire::GroupMessage& message) {
 
 void NodeJudge::process_ended(uint64_t node) {
   messages_.process_ended(NodeId(node));
-  processes_[node] = {processes_[node].number + 1, 0};
+  processes_[node] = {.number = processes_[node].number + 1};
 }
 
 void NodeJudge::look() {
@@ -45,15 +46,26 @@ void NodeJudge::judge_queues(uint64_t node, const host::HostStats& stats) {
   processes_[node].requests_waiting = stats.writes_waiting + stats.reads_waiting;
   if (stats.log.cache_misses > 0) MR_COVERAGE("sim: entries read back from the disk");
   const NodeSettings& settings = machines_.node(node).settings();
-  const uint64_t limit = settings.workers * settings.worker_buffer_bytes;
-  if (stats.write_bytes_waiting <= limit) return;
-  machines_.violate("INVARIANT 14: " + std::to_string(stats.write_bytes_waiting) +
-                    " bytes of writes wait in node " + std::to_string(node) + "; the limit is " +
-                    std::to_string(limit));
+  const auto at_most = [&](uint64_t per_worker, uint64_t held, const char* what) {
+    const uint64_t limit = settings.workers * per_worker;
+    if (held <= limit) return;
+    machines_.violate("INVARIANT 14: node " + std::to_string(node) + " holds " +
+                      std::to_string(held) + " " + what + "; the limit is " +
+                      std::to_string(limit));
+  };
+  at_most(settings.worker_buffer_bytes, stats.write_bytes_waiting, "bytes of waiting writes");
+  at_most(limits::kPendingWritesPerWorkerMax, stats.writes_waiting, "waiting writes");
+  at_most(limits::kWaitingReadsPerWorkerMax, stats.reads_waiting, "waiting reads");
+  processes_[node].cache_is_over_limit =
+      stats.log.cache_bytes > settings.workers * settings.worker_buffer_bytes;
 }
 
 bool NodeJudge::queues_are_empty(std::string& missing) const {
   for (const auto& [node, process] : processes_) {
+    if (process.cache_is_over_limit) {
+      missing = "INVARIANT 14: the logs of node " + std::to_string(node) + " cache too much";
+      return false;
+    }
     if (process.requests_waiting == 0) continue;
     missing = std::to_string(process.requests_waiting) + " wait in node " + std::to_string(node);
     return false;

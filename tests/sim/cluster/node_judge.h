@@ -22,13 +22,15 @@ class NodeJudge {
   void process_ended(uint64_t node);
   /// Asks all nodes. Their answers are checked when they arrive.
   void look();
-  /// True if no request waited in any node at the last look; otherwise `missing` says where.
+  /// True if at the last look no request waited in any node, and no cache of a log was over its
+  /// limit, as it may be while entries are not written. Otherwise `missing` says where.
   bool queues_are_empty(std::string& missing) const;
 
  private:
   struct Process {
     uint64_t number = 0;
     uint64_t requests_waiting = 0;
+    bool cache_is_over_limit = false;
   };
 
   void look_at(uint64_t node);

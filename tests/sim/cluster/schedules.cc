@@ -13,12 +13,14 @@ void Chaos::steer() {
       return restart_in_time();
     case Schedule::kCrashLoop:
       return crash_again_and_again();
-    case Schedule::kPausedLeader:
+    case Schedule::kReadPause:
       return pause_leader();
     case Schedule::kFigure8:
       return figure8();
     case Schedule::kAba:
       return write_slowly();
+    case Schedule::kReconfiguration:
+      return change_members_twice();
     case Schedule::kShrinking:
       return shrink();
     case Schedule::kSwizzle:
@@ -81,6 +83,7 @@ void Chaos::pause_leader() {
   GroupId group;
   const uint64_t leader = some_leader(group);
   machines_.set_favourite(leader);  // Clients stay with it when others have replaced it.
+  if (random_.chance(0.3)) delay_answers_to(leader);
   if (random_.chance(0.5)) {
     const int64_t ns = settings_.election_ns() + elections(3);
     machines_.freeze(leader, ns);
@@ -103,6 +106,42 @@ void Chaos::pause_leader() {
   }
   MR_COVERAGE("sim: leader stands still or is cut off");
   pass(elections(5));
+}
+
+/// Answers to heartbeats stay behind on old connections, and arrive after those of later rounds.
+void Chaos::delay_answers_to(uint64_t leader) {
+  env::SimNetwork& network = machines_.network();
+  const std::string to = SimNode::host_name(NodeId(leader));
+  const int64_t most = elections(3);
+  for (const uint64_t id : machines_.ids()) {
+    network.set_delay(SimNode::host_name(NodeId(id)), to, {most / 2, most});
+  }
+  pass(elections(0.4));
+  network.set_delay({});
+  for (const uint64_t id : machines_.ids()) {
+    if (id != leader) network.drop_connections(SimNode::host_name(NodeId(id)), to);
+  }
+  MR_COVERAGE("sim: answers to heartbeats arrive late and out of order");
+  pass(elections(0.3));
+}
+
+/// One node applies nothing while the members of a group change twice. Then a partition invites it
+/// to campaign with the configuration from before.
+void Chaos::change_members_twice() {
+  if (random_.chance(0.5)) return;  // Leaves time for the random changes of this schedule.
+  const GroupId group = any_group();
+  machines_.stall_engine(any_node(), 4 * settings_.election_ns() + elections(2));
+  for (int changes = 0; changes < 2; ++changes) {
+    const uint64_t id = any_node();
+    const auto registry = operators_.view();
+    const registry::GroupRecord* const record = registry->group(group);
+    const bool is_member = record != nullptr && record->member_on(NodeId(id));
+    is_member ? operators_.remove_member(group, id) : operators_.add_member(group, id);
+    if (!pass(elections(1))) return;
+  }
+  partition();
+  MR_COVERAGE("sim: partition while a node has not applied two changes");
+  pass(elections(3));
 }
 
 /// Figure 8 of the Raft paper: a leader replicates to one member, is lost, and returns later.

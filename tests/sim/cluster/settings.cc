@@ -38,13 +38,14 @@ constexpr std::array<std::string_view, kFaults> kFaultNames = {
     "node removed",
     "node drained",
     "replica moved",
-    "snapshot disturbed"};
+    "snapshot disturbed",
+    "datagrams lost and duplicated"};
 
 constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "swarm",
     "quick-restarts",
     "crash-loop",
-    "paused-leader",
+    "read-pause",
     "figure8",
     "aba",
     "stalled-engine",
@@ -154,6 +155,10 @@ void bias_to_ranges(Prng& prng, Settings& s) {
     case Schedule::kBirthCrash:
       s.engine.kind = MachineKind::kDisk;
       break;
+    case Schedule::kEarlyVotes:
+      // Such a worker keeps only a few messages for replicas that it does not have yet.
+      if (prng.chance(0.5)) s.worker_buffer_bytes = kSmallBufferBytes;
+      break;
     case Schedule::kBehindSplits:
     case Schedule::kSplitSnapshots:
       s.log_entries = prng.chance(0.6) ? 10 : 1'000;
@@ -207,7 +212,7 @@ void bias(Prng& prng, Settings& s) {
       s.through_leader = 0;
       only(s, {{Fault::kCutOneWay, 1}});
       break;
-    case Schedule::kPausedLeader:
+    case Schedule::kReadPause:
     case Schedule::kBrokenClocks:
       s.leases = prng.chance(0.75) || s.schedule == Schedule::kBrokenClocks;
       s.groups = prng.between(2, 4);

@@ -49,8 +49,9 @@ enum class Fault : uint8_t {
   kDrainNode,
   kMoveReplica,
   kDuringSnapshot,
+  kLostDatagrams,
 };
-inline constexpr size_t kFaults = 33;
+inline constexpr size_t kFaults = 34;
 std::string_view fault_name(Fault fault);
 
 /// Biased schedules find errors that uniformly random faults miss.
@@ -58,7 +59,7 @@ enum class Schedule : uint8_t {
   kSwarm,            ///< A random subset of all faults at random rates.
   kQuickRestarts,    ///< Followers restart while forwarded requests wait.
   kCrashLoop,        ///< A busy node crashes many times within one request timeout.
-  kPausedLeader,     ///< Leaders stop or are cut off, with reads and leases open.
+  kReadPause,        ///< Leaders stop or are cut off, with reads and leases open.
   kFigure8,          ///< A leader replicates to one member and is lost; the others elect.
   kAba,              ///< The log of one node writes slowly while leaders change.
   kStalledEngine,    ///< Engines accept nothing for a while.

@@ -127,7 +127,7 @@ class World {
       node_judge_.look();
       return machines_.pass(0) && node_judge_.queues_are_empty(missing);
     };
-    if (!machines_.wait(empty_queues, limit_ns)) return stuck("requests never end");
+    if (!machines_.wait(empty_queues, limit_ns)) return stuck("queues do not empty");
   }
 
   const Settings& settings_;
