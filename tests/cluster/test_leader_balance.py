@@ -23,12 +23,12 @@ def create_groups(cluster):
     for group in GROUPS[1:]:
         made = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": group, "IDs": [1, 2, 3]})
         assert made.status == 200, made
-    wait_for_shares(cluster, [4, 4, 4])
 
 
 def test_RestartedNode_GetsItsShareOfLeadersBack_AndADrainedOneNone(new_cluster):
     cluster = new_cluster(flags=["-balance_leaders_s", "1"]).start(3)
     create_groups(cluster)
+    wait_for_shares(cluster, [4, 4, 4])
     cluster[3].kill()
     for group in GROUPS:
         cluster[1].write(group, "k", "v")
@@ -41,9 +41,13 @@ def test_RestartedNode_GetsItsShareOfLeadersBack_AndADrainedOneNone(new_cluster)
 def test_DrainWithoutTheBalancer_SpreadsTheGroupsOverTheOtherNodes(new_cluster):
     cluster = new_cluster().start(3)
     create_groups(cluster)
-    for group in GROUPS:
-        moved = cluster[1].ask("POST", f"/v1/groups/{group}/leader", {"id": 3})
-        assert moved.status == 200, moved
+
+    def is_led_by_3(group):
+        if (leader := cluster[1].leader_of(group)) in (1, 2):
+            cluster[leader].request("POST", f"/v1/groups/{group}/leader", {"id": 3})
+        return leader == 3
+
+    eventually(lambda: all([is_led_by_3(group) for group in GROUPS]), "node 3 leads all groups")
     assert cluster[1].ask("POST", "/v1/nodes/3/drain").status in (200, 202)
 
     def leaders():
@@ -65,6 +69,7 @@ def test_NodeWithAFullDisk_GetsNoLeaders_UntilThereIsRoom(new_cluster):
         cluster.wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
         create_groups(cluster)
+        wait_for_shares(cluster, [4, 4, 4])
         filler = full.state_dir / "filler"
         with filler.open("wb") as file:
             os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(filler).free - (10 << 20))
