@@ -119,6 +119,14 @@ TEST_F(HibernationTest, LearnerThatRestarts_FindsItsLeader) {
   EXPECT_EQ(group_[4]->leader(), ReplicaId(1));
 }
 
+TEST_F(HibernationTest, LearnerOfALeaderThatHasSteppedDown_KnowsNoLeader) {
+  group_.isolate(2);
+  group_.isolate(3);
+  group_.propose(1, "x");
+  group_.tick(50);
+  EXPECT_EQ(group_[4]->leader(), kNoReplica);
+}
+
 TEST_F(HibernationTest, FollowersThatWakeAlone_HoldNoElection) {
   fall_asleep();
   group_[2]->wake();
