@@ -1,1 +1,1 @@
-mr_fuzz(state_dir_files files_fuzz.cc mr_state_dir)
+mr_fuzz(state_dir_files files_fuzz.cc mr_state_dir mr_cluster)

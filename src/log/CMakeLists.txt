@@ -21,9 +21,13 @@ mr_test(log_crash_test
 mr_test(log_bit_flip_test
   SOURCES log_bit_flip_test.cc
   DEPS mr_log_testing)
+set(model_cases 1000) # As in the source, whose default ctest overrides.
+if(MR_SANITIZED)
+  set(model_cases 50)
+endif()
 mr_test(log_model_test
   SOURCES log_model_test.cc
-  RC_PARAMS max_success=1000  # As in the source, whose default ctest overrides.
+  RC_PARAMS max_success=${model_cases}
   DEPS mr_log_testing rapidcheck)
 mr_test(log_posix_test
   SOURCES log_posix_test.cc
