@@ -18,7 +18,6 @@ RpcClient::RpcClient(std::shared_ptr<Context> context, env::Executor& executor,
       timer_(executor) {}
 
 void RpcClient::start(const Callee& callee, int64_t timeout_ns) {
-  self_ = shared_from_this();
   whom_ = (callee.node ? "node " + to_string(callee.node) + " at " : "the node at ") +
           callee.address.to_string();
   if (!context_->cluster() && request_.kind != wire::RequestKind::kJoin) {
@@ -30,8 +29,9 @@ void RpcClient::start(const Callee& callee, int64_t timeout_ns) {
     finish(Status(StatusCode::kTooLarge, "the request is larger than a frame"));
     return;
   }
-  timer_.set(context_->now() + timeout_ns, weak_from_this(), [this] {
-    fail({StatusCode::kUnavailable, "no answer in time"});
+  // The timer owns the call, so that an executor that ends before the answer frees it, too.
+  timer_.set(context_->now() + timeout_ns, weak_from_this(), [self = shared_from_this()] {
+    self->fail({StatusCode::kUnavailable, "no answer in time"});
   });
   connector_ =
       Connector::start(context_, executor_, callee.address,
@@ -80,7 +80,7 @@ void RpcClient::cancel() {
 
 void RpcClient::finish(Result<wire::Response> result) {
   if (!done_) return;
-  const std::shared_ptr<RpcClient> self = std::exchange(self_, nullptr);
+  const std::shared_ptr<RpcClient> self = shared_from_this();
   Done done = std::exchange(done_, nullptr);
   timer_.cancel();
   if (connector_) connector_->close();

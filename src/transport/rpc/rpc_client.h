@@ -39,7 +39,6 @@ class RpcClient final : public FrameReader::Handler,
   const wire::Request request_;
   Done done_;
   Timer timer_;
-  std::shared_ptr<RpcClient> self_;  ///< Keeps itself alive until done.
   std::shared_ptr<Connector> connector_;
   std::unique_ptr<env::Stream> stream_;
   std::unique_ptr<FrameReader> reader_;

@@ -15,6 +15,7 @@
 #include <sstream>
 
 #include "base/coverage.h"
+#include "base/testing/stride.h"
 #include "scenarios.h"
 
 namespace multiraft::sim {
@@ -93,7 +94,8 @@ class NodeCrash : public ::testing::TestWithParam<size_t> {
 
   /// Every n-th crash point, in one mode each, in turns.
   void crash_in_turns(uint64_t node, uint64_t operations) {
-    const uint64_t stride = (operations + kShortPoints - 1) / kShortPoints;
+    const uint64_t points = std::max<uint64_t>(2, kShortPoints / test_stride());
+    const uint64_t stride = (operations + points - 1) / points;
     for (uint64_t at = node % stride, turn = node; at < operations; at += stride, ++turn) {
       CrashPlan plan{node, at, env::kAllCrashModes[turn % 6], turn / 6 % 2 == 0, {}};
       if (turn % 4 == 0) plan.again = at % 16;
