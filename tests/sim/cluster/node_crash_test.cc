@@ -56,6 +56,7 @@ class CountPoints : public ::testing::Environment {
     if (tests.failed_test_count() != 0 || tests.test_to_run_count() != tests.total_test_count()) {
       return;
     }
+    if (test_stride() > 1 && !full()) return;  // Only a sample was asked for.
     // Most of them have to be there, and the rare ways have to have been gone.
     EXPECT_GE(g_points, full() ? 20'000u : 500u);
     EXPECT_GT(CoverageMark::hits_of("snapshot installed"), 0u);
