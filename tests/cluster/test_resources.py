@@ -141,6 +141,7 @@ def test_SmallMemory_RefusesWaitingWritesEarlier(new_cluster):
         eventually(lambda: 429 in list(pool.map(put, range(6))), "a write is refused")
 
 
+@pytest.mark.skipif("MULTIRAFT_SANITIZED" in os.environ, reason="sanitizers map terabytes")
 def test_NoThreadCanBeStarted_IsSaid_WithTheStatusForTryingAgain(tmp_path):
     def leave_no_room_for_stacks():
         resource.setrlimit(resource.RLIMIT_STACK, (2 << 30, 2 << 30))
