@@ -65,6 +65,13 @@ class Planner {
         std::count_if(ids.begin(), ids.end(), [&](ReplicaId id) { return live(id); }));
   }
 
+  /// A node has one replica of a group at a time, so this one cannot start before a voter has left.
+  bool waits_for_predecessor(ReplicaId replica) const {
+    return std::any_of(conf_.voters.begin(), conf_.voters.end(), [&](ReplicaId id) {
+      return !wanted_voter(id) && id.node() == replica.node();
+    });
+  }
+
   /// How many voters must remain if a live one leaves: all wanted ones that vote or are on their
   /// way; if these are dead, two.
   size_t voters_needed() const {
@@ -72,10 +79,7 @@ class Planner {
     size_t coming = 0;
     for (const registry::MemberRecord& m : wanted_) {
       if (!wanted_voter(m.replica)) continue;
-      const bool waits_for_predecessor = std::any_of(
-          conf_.voters.begin(), conf_.voters.end(),
-          [&](ReplicaId id) { return !wanted_voter(id) && id.node() == m.replica.node(); });
-      if (waits_for_predecessor) continue;
+      if (waits_for_predecessor(m.replica)) continue;
       ++wanted;
       if (contains(conf_.voters, m.replica) || live(m.replica)) ++coming;
     }
@@ -136,10 +140,11 @@ class Planner {
     }
     return nothing();
   }
-  /// True if a future voter cannot vote yet.
+  /// True if a future voter cannot vote yet, and waiting for it helps.
   bool awaits_voters() const {
     return std::any_of(wanted_.begin(), wanted_.end(), [&](const registry::MemberRecord& m) {
-      return wanted_voter(m.replica) && !contains(conf_.voters, m.replica) && !caught_up(m.replica);
+      return wanted_voter(m.replica) && !contains(conf_.voters, m.replica) &&
+             !caught_up(m.replica) && !waits_for_predecessor(m.replica);
     });
   }
 

@@ -1,5 +1,6 @@
 #include "cluster/plan.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 #include <rapidcheck/gtest.h>
@@ -57,6 +58,10 @@ class View {
     progress_.back().recent_active = live;
     return *this;
   }
+  View& together() {
+    facts_.together = true;
+    return *this;
+  }
   View& joint() {
     facts_.conf.voters_outgoing = facts_.conf.voters;
     return *this;
@@ -98,6 +103,17 @@ Step change(std::vector<raft::ConfChangeSingle> changes) {
 
 TEST(Plan, AsWanted_IsNothing) {
   EXPECT_EQ(View(1, {1, 2}, {3}).next({voter(1), voter(2), learner(3)}), Step{});
+}
+
+// A move was cancelled too late, and the next one goes to the node that the first had reached.
+TEST(Plan, VotersThatComeTogether_DoNotWaitForOneWhosePredecessorStillVotes) {
+  const ReplicaId second_on_4 = ReplicaId::make(NodeId(4), 9);
+  View view(1, {1, 2, 4}, {3});
+  view.member(second_on_4, false).together();
+  const Step step =
+      view.next({voter(1), leaving(2), newcomer(3), leaving(4), {second_on_4, true, false, false}});
+  EXPECT_THAT(step.changes,
+              ::testing::Contains(raft::ConfChangeSingle{raft::ConfChangeOp::kRemove, r(4)}));
 }
 
 TEST(Plan, NewMember_IsALearnerFirst) {  // trap 25
