@@ -150,6 +150,8 @@ bool make_command(uint8_t kind, RegistryCommand& command) {
   }
 }
 
+Status malformed_outcome() { return {StatusCode::kInternal, "malformed answer of the registry"}; }
+
 }  // namespace
 
 Status RegistryOutcome::status() const { return status_of(code, text); }
@@ -235,7 +237,7 @@ Result<RegistryOutcome> decode_outcome(const ApplyResult& result) {
     outcome.text = result.data.view();
     if (outcome.code != RegistryCode::kInProgress) return outcome;
     outcome.operation.value = in.u64();
-    if (in.failed()) return Status(StatusCode::kInternal, "malformed answer of the registry");
+    if (in.failed()) return malformed_outcome();
     outcome.text.erase(0, sizeof(uint64_t));
     return outcome;
   }
@@ -245,8 +247,9 @@ Result<RegistryOutcome> decode_outcome(const ApplyResult& result) {
     FieldDecoder io{in};
     io(outcome.operation);
     io(outcome.groups);
+    if (!outcome.operation && outcome.groups.empty()) return malformed_outcome();
   }
-  if (!in.complete()) return Status(StatusCode::kInternal, "malformed answer of the registry");
+  if (!in.complete()) return malformed_outcome();
   return outcome;
 }
 
