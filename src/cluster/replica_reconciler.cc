@@ -16,6 +16,12 @@ raft::Snapshot founders_log_start(const registry::GroupRecord& record) {
   return log_start;
 }
 
+/// True if the member is in the configuration of a range that a split has made, whether or not its
+/// node has a replica yet.
+bool may_be_of_split(const registry::GroupRecord& record, const registry::MemberRecord& member) {
+  return record.range && record.founders.empty() && member.confirmed;
+}
+
 std::string replica_text(GroupId group, ReplicaId replica) {
   return "group " + to_string(group) + ": replica " + std::to_string(replica.serial());
 }
@@ -59,7 +65,7 @@ bool ReplicaReconciler::up_to_date() const {
 /// received a later snapshot, an empty one is created and gets its state by a snapshot.
 bool ReplicaReconciler::awaits_birth(Local& local, const registry::GroupRecord& record) {
   const registry::MemberRecord* member = record.member(local.wanted);
-  if (!record.range || !record.founders.empty() || !member || !member->confirmed) {
+  if (!member || !may_be_of_split(record, *member)) {
     local.born_until.reset();
     return false;
   }
@@ -83,7 +89,7 @@ void ReplicaReconciler::born(GroupId group, ReplicaId replica, const registry::R
 }
 
 /// The oldest replica of this node that may be created here. One that is leaving is not created,
-/// unless it is a founder: the others may need its vote, even to remove it.
+/// unless it was a member from the start: the others may need its vote, even to remove it.
 ReplicaId ReplicaReconciler::choose(const registry::GroupRecord& record,
                                     const registry::RegistryView& view) const {
   // The node was registered again with another state directory, so the new replicas belong there
@@ -94,7 +100,7 @@ ReplicaId ReplicaReconciler::choose(const registry::GroupRecord& record,
   for (const registry::MemberRecord& m : record.members) {
     if (m.replica.node() != context_.self) continue;
     if (m.replica.serial() <= files_.facts().serial_floor) continue;
-    if (m.leaving && !record.is_founder(m.replica)) continue;
+    if (m.leaving && !record.is_founder(m.replica) && !may_be_of_split(record, m)) continue;
     if (!best || m.replica < best) best = m.replica;
   }
   return best;
