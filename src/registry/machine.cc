@@ -8,6 +8,66 @@
 #include "registry/codec.h"
 
 namespace multiraft::registry {
+namespace {
+
+/// A snapshot is finished on a thread of its own, while the worker goes on asking how far the state
+/// is. This lets one of them in at a time.
+class LockedMachine final : public StateMachine {
+ public:
+  explicit LockedMachine(RegistryEngine& engine) : machine_(engine) {}
+
+  Status check(std::string_view command) const override { return machine_.check(command); }
+  LogIndex durable_index() const override { return machine_.durable_index(); }
+  bool in_memory() const override { return machine_.in_memory(); }
+
+  Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
+               std::span<ApplyResult> results) override {
+    MutexLock lock(mutex_);
+    return machine_.apply(commands, last_index, last_term, results);
+  }
+  LogIndex applied_index() const override {
+    MutexLock lock(mutex_);
+    return machine_.applied_index();
+  }
+  Term applied_term() const override {
+    MutexLock lock(mutex_);
+    return machine_.applied_term();
+  }
+  Result<std::unique_ptr<SnapshotReader>> snapshot() override {
+    MutexLock lock(mutex_);
+    return machine_.snapshot();
+  }
+  Result<uint64_t> hash() override {
+    MutexLock lock(mutex_);
+    return machine_.hash();
+  }
+  Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
+    auto writer = machine_.restore(index, term);
+    if (!writer) return writer;
+    return std::unique_ptr<SnapshotWriter>(std::make_unique<Writer>(mutex_, std::move(*writer)));
+  }
+
+ private:
+  class Writer final : public SnapshotWriter {
+   public:
+    Writer(Mutex& mutex, std::unique_ptr<SnapshotWriter> inner)
+        : mutex_(mutex), inner_(std::move(inner)) {}
+    Status append(std::string_view chunk) override { return inner_->append(chunk); }
+    Status finish() override {
+      MutexLock lock(mutex_);
+      return inner_->finish();
+    }
+
+   private:
+    Mutex& mutex_;
+    const std::unique_ptr<SnapshotWriter> inner_;
+  };
+
+  mutable Mutex mutex_;
+  RegistryStateMachine machine_;
+};
+
+}  // namespace
 
 class RegistryStateMachine::Reader final : public SnapshotReader {
  public:
@@ -110,7 +170,7 @@ Result<std::unique_ptr<StateMachine>> RegistryEngine::open(GroupId group) {
   if (group != kRegistryGroup) {
     return Status(StatusCode::kInvalidArgument, "the registry is the state of group 0 only");
   }
-  return std::unique_ptr<StateMachine>(std::make_unique<RegistryStateMachine>(*this));
+  return std::unique_ptr<StateMachine>(std::make_unique<LockedMachine>(*this));
 }
 
 Status RegistryEngine::destroy(std::span<const GroupId>) {
