@@ -25,6 +25,15 @@ void round_trip(std::string_view payload) {
   if (wire::decode(payload, decoded)) expect_same(wire::encode(decoded), payload);
 }
 
+/// Later versions may add fields at the end of a handshake, which this one ignores.
+template <class Decoded>
+void handshake(std::string_view payload) {
+  Decoded decoded;
+  if (!wire::decode(payload, decoded)) return;
+  const std::string frame = wire::encode(decoded);
+  expect_same(frame, payload.substr(0, frame.size() - wire::kFrameHeaderBytes));
+}
+
 void chunk(std::string_view payload) {
   wire::SnapshotChunk decoded;
   if (!wire::decode(payload, decoded)) return;
@@ -62,10 +71,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (payload.size() > wire::payload_bytes_max(kind)) return 0;
   switch (kind) {
     case wire::FrameKind::kHello:
-      round_trip<wire::Hello>(payload);
+      handshake<wire::Hello>(payload);
       break;
     case wire::FrameKind::kHelloReply:
-      round_trip<wire::HelloReply>(payload);
+      handshake<wire::HelloReply>(payload);
       break;
     case wire::FrameKind::kBatch:
       batch(payload);
