@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/mutex.h"
 #include "env/posix/process.h"
 #include "kv/command.h"
 
@@ -20,11 +21,13 @@ log::WriterKind writer_kind(const std::string& name) {
   return log::WriterKind::kAuto;
 }
 
-/// Measures the CPU use of the process.
+/// Measures the CPU use of the process. Thread-safe: gossip asks from its own thread, and from the
+/// one that stops the node.
 class CpuLoad {
  public:
   /// The use since the last call; 1000 is one processor.
   uint64_t update(env::MonotonicTime now) {
+    MutexLock lock(mutex_);
     const env::ProcessUsage usage = env::process_usage();
     const int64_t used_ns = static_cast<int64_t>(usage.cpu_user_ns + usage.cpu_system_ns);
     const int64_t passed_ns = std::max<int64_t>(now - then_, 1);
@@ -39,9 +42,10 @@ class CpuLoad {
   }
 
  private:
-  env::MonotonicTime then_;
-  int64_t used_ns_ = 0;
-  uint64_t per_mille_ = 0;
+  Mutex mutex_;
+  env::MonotonicTime then_ MR_GUARDED_BY(mutex_);
+  int64_t used_ns_ MR_GUARDED_BY(mutex_) = 0;
+  uint64_t per_mille_ MR_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace
@@ -104,11 +108,11 @@ node::GossipOptions gossip_options(const ServerOptions& flags, uint64_t disk_tot
   options.swim.suspicion_max_ns = to_object_ns * 6 / 7;
   options.swim.suspicion_min_ns = to_object_ns * 3 / 7;
   options.facts = [&clock, disk_total_bytes, labels = flags.labels,
-                   load = CpuLoad()](nodes::NodeFacts& facts) mutable {
+                   load = std::make_shared<CpuLoad>()](nodes::NodeFacts& facts) {
     facts.version = MULTIRAFT_VERSION;
     facts.labels = labels;
     facts.disk_total_bytes = disk_total_bytes;
-    facts.cpu_per_mille = load.update(clock.now());
+    facts.cpu_per_mille = load->update(clock.now());
   };
   return options;
 }
