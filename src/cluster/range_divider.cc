@@ -76,7 +76,7 @@ void RangeDivider::on_leading(GroupId range) {
 void RangeDivider::on_registry(const registry::RegistryView& before,
                                const registry::RegistryView& after) {
   registry::RegistryView::for_each_change(before, after, [&](GroupId id) {
-    if (!is_range_group(id) || work_.contains(id)) return;
+    if (!is_range_group(id)) return;
     const registry::GroupRecord* group = after.group(id);
     const registry::GroupRecord* former = before.group(id);
     if (!group || group->range->offspring ||
@@ -237,7 +237,11 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
     MR_COVERAGE("cluster: a leader reports a split that nobody has reported");
     return unless_superseded([this, range, facts] { report(range, facts); });
   }
-  if (!work_.at(range).orders.empty()) return begin(range, facts);
+  if (Work& work = work_.at(range); !work.orders.empty()) {
+    // An order may end without using the reservation or replacing it.
+    if (record->range->offspring) work.look = true;
+    return begin(range, facts);
+  }
   if (record->range->offspring) {
     return unless_superseded([this, range, term = facts.term] { drop(range, term); });
   }
@@ -375,6 +379,12 @@ void RangeDivider::await_leader(GroupId range, GroupId offspring, env::Monotonic
       context_.guard_posted([this, range, offspring,
                              deadline](const Result<host::ReplicaStatus>& status) {
         if (status && status->raft.soft_state.leader != raft::kNoReplica) {
+          const int64_t took_ns =
+              kOrderNs + (context_.now() - work_.at(range).orders.front().deadline);
+          context_.log(raft::LogLevel::kInfo, "range " + to_string(range) + " was split in " +
+                                                  std::to_string(took_ns / env::kMillisecond) +
+                                                  " ms: range " + to_string(offspring) +
+                                                  " has a leader");
           return finish(range, Status::ok());
         }
         if (context_.now() >= deadline) {

@@ -69,6 +69,13 @@ class RangeDividerTest : public ::testing::Test {
       for (uint64_t id = 1; id <= 3; ++id) EXPECT_TRUE(cluster_.hosts(id, range.group.value));
     });
   }
+  /// The reservation of a former leader, which reaches the registry late.
+  void reserve_late() {
+    const registry::GroupRecord& record = *cluster_.view(1).group(kFirstRangeGroup);
+    registry::ReserveSplit late{kFirstRangeGroup, record.range->version, Term(1), {}, {}};
+    for (const registry::MemberRecord& m : record.members) late.voters.push_back(m.replica);
+    ASSERT_EQ(cluster_.propose(2, late).code, registry::RegistryCode::kOk);
+  }
   /// Group 0 hears no report of a split from this node.
   void silence(uint64_t node) {
     cluster_.takes_command = [node](NodeId from, const registry::RegistryCommand& command) {
@@ -189,12 +196,21 @@ TEST_F(RangeDividerTest, LeaderThatCannotReadItsRangeYet_LooksAgain) {
 }
 
 TEST_F(RangeDividerTest, ReservationThatNobodyUses_IsDropped) {
-  const registry::GroupRecord& record = *cluster_.view(1).group(kFirstRangeGroup);
-  registry::ReserveSplit late{kFirstRangeGroup, record.range->version, Term(1), {}, {}};
-  for (const registry::MemberRecord& member : record.members) late.voters.push_back(member.replica);
-  ASSERT_EQ(cluster_.propose(2, late).code, registry::RegistryCode::kOk);
+  reserve_late();
   EXPECT_TRUE(cluster_.run_until([&] { return reserved() == GroupId(); }));
   expect_confirmed();
+}
+
+// The order is served before the reservation is looked at, and it ends without using it.
+TEST_F(RangeDividerTest, ReservationBesideAnOrderThatNeedsNone_IsDropped) {
+  cluster_.range_reads = Status(StatusCode::kOverloaded, "too many reads wait");
+  const Answer answer = start_split(1, "");
+  reserve_late();
+  cluster_.run_for(env::kSecond);
+  ASSERT_NE(reserved(), GroupId());
+  cluster_.range_reads = Status::ok();
+  expect_confirmed();
+  EXPECT_TRUE(answer->has_value());
 }
 
 // Whatever the registry was made to believe: there are keys in it.
