@@ -57,6 +57,8 @@ bool owns_each(const RangeDescriptor& descriptor, const Items& items) {
 
 /// True if all keys of the command belong to the group, so that it has all its effects here.
 bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
+  // Even a command that touches no key leaves a row, if it is to be remembered.
+  if (!command.options.token.empty() && !descriptor.owns(key_of(command))) return false;
   switch (command.kind) {
     case CommandKind::kPut:
     case CommandKind::kDelete:

@@ -103,6 +103,15 @@ TEST_P(RangesTest, Command_WithAKeyOfAnotherRange_ChangesNothing) {
   EXPECT_FALSE((*machine_->get("c")).has_value());
 }
 
+// Such a command changes no key, but its record would lie among the rows of a neighbour.
+TEST_P(RangesTest, Command_ThatWouldBeRememberedOutsideTheRange_IsRefused) {
+  run({encode_claim("b", "d")});
+  Transaction empty;
+  empty.token = "one";
+  EXPECT_THAT(run({encode_transaction(empty), encode_delete_range("x", "c", "two")}),
+              ::testing::Each(ResultCode::kNotInRange));
+}
+
 TEST_P(RangesTest, Reads_OfWhatIsNotOwned_SaySo) {
   run({encode_claim("b", "d"), encode_put("c", "1")});
   EXPECT_EQ(code_of_get("a"), StatusCode::kConflict);

@@ -41,6 +41,21 @@ bool is_valid(const Record& record) {
   return false;
 }
 
+/// For a valid row: true if the key that it is about lies within the borders.
+bool is_within(const RangeDescriptor& descriptor, const Record& record) {
+  if (descriptor.kind == RangeDescriptor::Kind::kExplicit) return true;
+  switch (record.space) {
+    case Space::kData:
+      return descriptor.owns(record.key);
+    case Space::kIdempotency:
+      return record.key >= idempotency_bound(descriptor.start) &&
+             (descriptor.end.empty() || record.key < idempotency_bound(descriptor.end));
+    case Space::kExpiry:
+      return descriptor.owns(decode_expiry_row(record.key)->key);
+  }
+  return false;
+}
+
 Status corrupt(const std::string& what) {
   return {StatusCode::kCorruption, "key-value snapshot: " + what};
 }
@@ -150,6 +165,7 @@ Status SnapshotDecoder::record(ByteReader& in, Record& out) {
     return corrupt("a record of space " + std::to_string(space));
   }
   if (!is_valid(out)) return corrupt("a malformed record in space " + std::to_string(space));
+  if (!is_within(position_.descriptor, out)) return corrupt("a record outside the range's borders");
   // Initially the last key is empty, which is before all keys of records.
   if (out.space < last_space_ || (out.space == last_space_ && out.key <= last_key_)) {
     return corrupt("keys out of order");

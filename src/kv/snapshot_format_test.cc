@@ -9,6 +9,8 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "kv/idempotency.h"
+#include "kv/row_keys.h"
 #include "kv/stored_value.h"
 
 namespace multiraft::kv {
@@ -114,6 +116,24 @@ TEST(SnapshotFormat, Descriptor_OfARange_IsCarriedAndHashed) {
   ASSERT_TRUE(decoder.append(chunk, [](const Record&) { return Status::ok(); }));
   ASSERT_TRUE(decoder.finish());
   EXPECT_EQ(decoder.descriptor(), range);
+}
+
+TEST(SnapshotFormat, Rows_OutsideTheBorders_AreRefused) {
+  const auto code_of = [](Space space, const std::string& row, const std::string& value) {
+    std::string chunk;
+    SnapshotEncoder encoder({kIndex, kTerm, {RangeDescriptor::Kind::kRange, 0, 2, "b", "d"}});
+    encoder.begin(chunk);
+    encoder.record({space, row, stored(value, 1)}, chunk);
+    encoder.end(chunk);
+    return decode(chunk).code();
+  };
+  const std::string execution = encode_execution({WallTime(1), 1, {}});
+  for (const std::string key : {"a", "b", "cz", "d"}) {
+    const StatusCode wanted = key == "a" || key == "d" ? StatusCode::kCorruption : StatusCode::kOk;
+    EXPECT_EQ(code_of(Space::kData, key, "v"), wanted) << key;
+    EXPECT_EQ(code_of(Space::kIdempotency, idempotency_row(key, "t"), execution), wanted) << key;
+    EXPECT_EQ(code_of(Space::kExpiry, expiry_row(WallTime(1), key), ""), wanted) << key;
+  }
 }
 
 TEST(SnapshotFormat, OtherVersions_AreRefusedAsThat) {
