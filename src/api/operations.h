@@ -76,7 +76,7 @@ inline constexpr Operation kOperations[] = {
      "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm"},
     {Resource::kRanges, http::Method::kGet, "/v1/ranges",
      "Lists the ranges of the sharded keyspace", "200",
-     "key key_base64 start start_base64 limit page_token"},
+     "key key_base64 start start_base64 node limit page_token"},
     {Resource::kRange, http::Method::kGet, "/v1/ranges/{id}", "One range", "200 404"},
     {Resource::kRangeSplit, http::Method::kPost, "/v1/ranges/split",
      "Splits ranges at the given keys", "200"},

@@ -7,6 +7,7 @@
 #include "api/node_answers.h"
 #include "api/text.h"
 #include "api/transaction_body.h"
+#include "base/limits.h"
 #include "rest/key_bounds.h"
 #include "rest/listing.h"
 #include "rest/range_calls.h"
@@ -31,9 +32,11 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
         ranges_(std::move(ranges)),
         token_(std::move(token)) {}
 
-  /// Like next(), but also asks the leaders for their measurements.
-  void start_with_stats() {
+  /// Like next(), but also asks the leaders for their measurements. Leaves out the ranges without a
+  /// member on `node`, unless that is 0.
+  void start_with_stats(NodeId node) {
     with_stats_ = true;
+    only_on_ = node;
     next();
   }
   /// Like next(), for new ranges: gives this node a moment to hear from their leaders.
@@ -62,6 +65,11 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
     return true;
   }
   void describe(const service::GroupInfo& group) {
+    const auto is_there = [this](const service::MemberInfo& m) { return m.id == only_on_; };
+    if (only_on_ && std::ranges::none_of(group.members, is_there)) {
+      ++described_;
+      return next();
+    }
     if (!with_stats_ || !group.leader || silent_.contains(group.leader)) return add(group, nullptr);
     service_.range_stats(
         ranges_[described_].id, group.leader,
@@ -73,7 +81,7 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
         });
   }
   void add(const service::GroupInfo& group, const service::RangeStats* stats) {
-    if (described_ > 0) text_ += ',';
+    if (text_.back() != '[') text_ += ',';
     text_ += range_text(ranges_[described_++], group, stats);
     next();
   }
@@ -91,6 +99,7 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   std::string text_ = "{\"ranges\":[";
   size_t described_ = 0;
   bool with_stats_ = false;
+  NodeId only_on_;
   Forwarder* timer_ = nullptr;  ///< Null: leaders are not awaited.
   int pauses_ = 0;
   std::set<NodeId> silent_;  ///< A node that hangs delays the list only once.
@@ -220,9 +229,11 @@ void RestHandler::list_ranges(http::ExchangePtr exchange) {
   std::optional<std::string> key;
   std::optional<std::string> start;
   uint64_t limit = kPageDefault;
+  uint64_t node = 0;
   std::string wrong = query_.take_bytes("key", key);
   if (wrong.empty()) wrong = query_.take_bytes("start", start);
   if (wrong.empty()) wrong = query_.take_number("limit", 1, kPageMax, limit);
+  if (wrong.empty()) wrong = query_.take_number("node", 1, limits::kNodeIdMax, node);
   KeyBounds bounds;
   bounds.start = start.value_or("");
   if (const std::string* token = query_.find("page_token"); token != nullptr && wrong.empty()) {
@@ -243,7 +254,7 @@ void RestHandler::list_ranges(http::ExchangePtr exchange) {
     }
   }
   std::make_shared<RangeList>(service_, std::move(exchange), std::move(ranges), std::move(token))
-      ->start_with_stats();
+      ->start_with_stats(NodeId(node));
 }
 
 void RestHandler::show_range(http::ExchangePtr exchange, const api::Route& route) {

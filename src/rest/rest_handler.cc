@@ -198,6 +198,12 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const api::Route& route,
     case api::Resource::kKeyspaceTransaction:
       return transaction(std::move(exchange), route, head, body);
     case api::Resource::kKeyspaceBatch:
+      // A client that relied on the key would write twice when it repeats the batch.
+      if (head.idempotency_key) {
+        return refuse_with(*exchange,
+                           "a batch cannot have an Idempotency-Key, because its parts succeed or "
+                           "fail separately: use POST /v1/txn, or send it without the key");
+      }
       return batch(std::move(exchange), body);
     case api::Resource::kKeyspaceWatch:
       return keyspace_watch(std::move(exchange), head);

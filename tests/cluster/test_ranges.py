@@ -78,6 +78,8 @@ def test_NodeWithoutTheRange_ServesIt(five):
     body = {"ops": [{"put": {"key": "b/1", "value": "x"}}, {"get": {"key": "b/none"}}]}
     results = outside[0].request("POST", "/v1/batch", body).json()["results"]
     assert [result["status"] for result in results] == [204, 404]
+    once = outside[0].request("POST", "/v1/batch", body, headers={"Idempotency-Key": "k"})
+    assert once.status == 400 and "POST /v1/txn" in once.json()["detail"]
     body = {"compare": [{"key": "b/1", "value": "x"}], "then": [{"delete": {"key": "b/1"}}]}
     assert outside[1].request("POST", "/v1/txn", body).json()["succeeded"]
     assert outside[1].request("DELETE", "/v1/kv?prefix=from/").status == 204
@@ -92,6 +94,14 @@ def test_ClientThatAsksWhereKeysAre_IsToldTheLeader(five):
     outside = next(node for node in five if node.id not in nodes_of(found))
     redirect = outside.request("GET", "/v1/kv/a?redirect=1")
     assert redirect.status == 307 and redirect.headers["Location"].endswith("/v1/kv/a?redirect=1")
+
+
+def test_RangesOfOneNode_AreListed(five):
+    members = nodes_of(wait_range(five))
+    for node in five:
+        listed = five[1].request("GET", f"/v1/ranges?node={node.id}").json()["ranges"]
+        assert len(listed) == (node.id in members)
+    assert five[1].request("GET", "/v1/ranges?node=0").status == 400
 
 
 def test_LeaderKilledAgainAndAgain_HistoryThroughAllNodes_IsLinearizable(new_cluster):
