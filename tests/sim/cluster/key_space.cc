@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/command.h"
+#include "split_rows.h"
 
 namespace multiraft::sim {
 namespace {
@@ -65,6 +66,7 @@ std::string KeySpace::apply(GroupId id, const Command& command) {
     return wrong_;
   }
   const kv::RangeDescriptor before = range.machine->reader()->descriptor();
+  const Rows rows = rows_of(*range.machine);
   const Status applied = range.machine->apply_split(command, kNewborn, result);
   MR_ASSERT(applied.is_ok() && engine_->commit(0).is_ok());
   if (result.code != 0) {
@@ -72,7 +74,10 @@ std::string KeySpace::apply(GroupId id, const Command& command) {
     return wrong_;
   }
   MR_COVERAGE("sim: range divides");
-  return judge_split(command, before, id);
+  if (std::string wrong = judge_split(command, before, id); !wrong.empty()) return wrong;
+  const GroupId child = borders(id)->last_child;
+  return judge_halves(rows, borders(child)->start, rows_of(*range.machine),
+                      rows_of(*ranges_.at(child).machine));
 }
 
 /// Borders are computed here from the command alone, not by the state machine (invariant 25).

@@ -1,0 +1,26 @@
+#pragma once
+// Checks that a split gives every row to exactly one half (invariant 24 of docs/verification.md).
+// All replicas make the same mistake here, so comparing them with each other would not show it.
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/record.h"
+#include "multiraft/state_machine.h"
+
+namespace multiraft::sim {
+
+/// Values, remembered requests and times of expiry, as they are stored.
+using Rows = std::map<std::pair<kv::Space, std::string>, std::string>;
+
+/// All rows of a key-value machine.
+Rows rows_of(StateMachine& machine);
+
+/// Each row of `whole` must be in the half that has its key, unchanged, and nowhere else. Returns
+/// what is wrong, or an empty string.
+std::string judge_halves(const Rows& whole, std::string_view border, const Rows& lower,
+                         const Rows& upper);
+
+}  // namespace multiraft::sim
