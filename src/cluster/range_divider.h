@@ -43,8 +43,7 @@ class RangeDivider {
   void on_leading(GroupId range);
   /// Begins to compare, once in a while, what the registry says of the ranges that are led here.
   void start();
-  /// Looks at ranges that the registry has forgotten, or for which something is reserved that
-  /// nobody here is about to use.
+  /// Looks at ranges that the registry has forgotten, or for which something is reserved.
   void on_registry(const registry::RegistryView& before, const registry::RegistryView& after);
   /// Splits that were proposed here and have happened. Any thread.
   uint64_t splits() const { return splits_.value(); }

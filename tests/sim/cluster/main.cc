@@ -8,8 +8,10 @@
 #include <ctime>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "coverage_points.h"
+#include "multiraft/status.h"
 #include "world.h"
 
 /// Settings for jemalloc: the next seed needs the memory again, so it stays with the process.
@@ -30,31 +32,33 @@ struct Arguments {
   bool coverage = false;
   bool require_coverage = false;
   bool keep_going = false;
+  bool help = false;
 };
 
 /// This many seeds run twice. The same seed must give the same result.
 constexpr uint64_t kDeterminismSeeds = 3;
 
-int usage() {
-  std::fprintf(stderr,
+void print_usage(std::FILE* out) {
+  std::fprintf(out,
                "usage: multiraft_sim [--first S] [--seeds N | --minutes M] [--schedule NAME]\n"
                "                     [--coverage] [--require-coverage] [--keep-going]\n"
                "       multiraft_sim --replay SEED [--schedule NAME] [--trace]\n"
                "schedules:");
   for (size_t i = 0; i < kSchedules; ++i) {
-    std::fprintf(stderr, " %s", std::string(schedule_name(static_cast<Schedule>(i))).c_str());
+    std::fprintf(out, " %s", std::string(schedule_name(static_cast<Schedule>(i))).c_str());
   }
-  std::fprintf(stderr, "\n");
-  return 2;
+  std::fprintf(out, "\n");
 }
+
+Status wrong(std::string why) { return {StatusCode::kInvalidArgument, std::move(why)}; }
 
 std::optional<uint64_t> parse_number(const char* text) {
   char* end = nullptr;
   const uint64_t number = std::strtoull(text, &end, 10);
-  return *text != '\0' && *end == '\0' ? std::optional(number) : std::nullopt;
+  return *text >= '0' && *text <= '9' && *end == '\0' ? std::optional(number) : std::nullopt;
 }
 
-std::optional<Arguments> parse(int argc, char** argv) {
+Result<Arguments> parse(int argc, char** argv) {
   Arguments a;
   for (int i = 1; i < argc; ++i) {
     const std::string arg = argv[i];
@@ -66,25 +70,25 @@ std::optional<Arguments> parse(int argc, char** argv) {
       a.require_coverage = true;
     } else if (arg == "--keep-going") {
       a.keep_going = true;
-    } else if (i + 1 == argc) {
-      return std::nullopt;
+    } else if (arg == "--help") {
+      a.help = true;
     } else if (arg == "--schedule") {
-      a.schedule = schedule_by_name(argv[++i]);
-      if (!a.schedule) return std::nullopt;
+      a.schedule = schedule_by_name(++i < argc ? argv[i] : "");
+      if (!a.schedule) return wrong("--schedule needs the name of a schedule");
     } else {
-      const std::optional<uint64_t> number = parse_number(argv[++i]);
-      if (!number) return std::nullopt;
+      const std::optional<uint64_t> number = parse_number(++i < argc ? argv[i] : "");
       if (arg == "--seeds") {
-        a.seeds = *number;
+        a.seeds = number.value_or(0);
       } else if (arg == "--first") {
-        a.first = *number;
+        a.first = number.value_or(0);
       } else if (arg == "--minutes") {
         a.minutes = number;
       } else if (arg == "--replay") {
         a.replay = number;
       } else {
-        return std::nullopt;
+        return wrong("there is no option " + arg);
       }
+      if (!number) return wrong(arg + " needs a number");
     }
   }
   if (a.replay) {
@@ -165,6 +169,12 @@ int run(const Arguments& a) {
 
 int main(int argc, char** argv) {
   const auto arguments = multiraft::sim::parse(argc, argv);
-  if (!arguments) return multiraft::sim::usage();
-  return multiraft::sim::run(*arguments);
+  if (!arguments) {
+    std::fprintf(stderr, "multiraft_sim: %s\n", arguments.status().message().c_str());
+    multiraft::sim::print_usage(stderr);
+    return 2;
+  }
+  if (!arguments->help) return multiraft::sim::run(*arguments);
+  multiraft::sim::print_usage(stdout);
+  return 0;
 }
