@@ -209,6 +209,9 @@ std::string node_target(const Arguments& arguments) {
   return "/v1/nodes/" + client::percent_encode(arguments.text("NODE"));
 }
 Exit run_node_drain(Session& session, const Arguments& arguments) {
+  if (arguments.has("watch") && arguments.has("no-wait")) {
+    return session.refuse_usage("--watch and --no-wait exclude each other");
+  }
   return change(session, arguments, "POST", node_target(arguments) + "/drain");
 }
 Exit run_node_undrain(Session& session, const Arguments& arguments) {
@@ -310,7 +313,7 @@ std::vector<Command> change_commands() {
       {"node drain",
        "Drains a node: moves its leaderships away and keeps them away.",
        {kNode},
-       {kNoWait},
+       {{"watch", "", "show the progress until the node leads nothing; the default"}, kNoWait},
        run_node_drain},
       {"node undrain", "Ends the drain: the node may lead again.", {kNode}, {}, run_node_undrain},
       {"node remove",
