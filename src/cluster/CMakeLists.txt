@@ -1,7 +1,7 @@
 mr_module(cluster
   PUBLIC admin_operations.h change_requests.h controller.h group_recovery.h node_context.h
          node_files.h range_stats.h rebuild_plan.h recovery_plan.h replica_reports.h
-         leader_fitness.h range_stats_query.h
+         leader_fitness.h range_stats_query.h removal_check.h
          placement_board.h placement_commands.h placement_messages.h placement_options.h
   SOURCES admin_operations.cc change_requests.cc cluster_agent.cc controller.cc deletion_reporter.cc
           flush_hints.cc former_leader.cc group_recovery.cc rebuild_plan.cc recovery_plan.cc
@@ -9,7 +9,7 @@ mr_module(cluster
           messages.cc
           node_context.cc node_files.cc node_search.cc plan.cc quorum_check.cc range_divider.cc
           range_keeper.cc registration.cc registry_restore.cc registry_voters.cc
-          leader_fitness.cc range_stats_query.cc removal_watcher.cc
+          leader_fitness.cc range_stats_query.cc removal_check.cc removal_watcher.cc
           replica_reconciler.cc request_server.cc roll_call.cc rollback_guard.cc
           load_reporter.cc node_survey.cc placement_agent.cc placement_commands.cc
           placement_messages.cc placer.cc

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/removal_check.h"
 #include "service/group_metrics.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"
@@ -74,7 +75,26 @@ void NodeAdministration::change(Change change, const ChangeOptions& options,
 
 void NodeAdministration::start(registry::RegistryCommand command, const ChangeOptions& options,
                                Started done) {
-  context_.controller->change(std::move(command), options, executor_, std::move(done));
+  const auto* removal = std::get_if<RemoveNode>(&command);
+  if (!removal || options.force || context_.controller->view()->rules().empty()) {
+    return context_.controller->change(std::move(command), options, executor_, std::move(done));
+  }
+  auto check = [this, removal = *removal, options,
+                done = std::move(done)](const Result<PlacementStatus>& status) mutable {
+    const auto view = context_.controller->view();
+    const registry::NodeRecord* node = view->node(removal.node);
+    // Without the labels the removal begins, and waits if a rule is in its way.
+    const bool is_judged = status && node && node->state != registry::NodeState::kLeaving;
+    std::string why = is_judged ? cluster::why_rules_keep(*view, *status, removal.node) : "";
+    if (why.empty()) {
+      return context_.controller->change(std::move(removal), options, executor_, std::move(done));
+    }
+    cluster::ChangeResult result;
+    result.status = Status(StatusCode::kConflict, std::move(why));
+    result.reason = "rule_unsatisfiable";
+    done(std::move(result));
+  };
+  context_.controller->explain_placement({}, executor_, std::move(check));
 }
 
 void NodeAdministration::start(MoveReplica move, const ChangeOptions& options, Started done) {

@@ -45,6 +45,17 @@ def wait_layout(node, condition, what):
     eventually(reached, what, DEADLINE_S)
 
 
+def refusal_of_removal(node, removed):
+    """A removal is only judged when the labels of all nodes are known."""
+
+    def all_have_answered():
+        nodes = send(node, "GET", "/v1/placement")["nodes"]
+        return all(n["labels"] and "is silent" not in str(n["reasons"]) for n in nodes)
+
+    eventually(all_have_answered, "all nodes have reported their labels")
+    return send(node, "DELETE", f"/v1/nodes/{removed}", status=409)
+
+
 def all_on(*nodes):
     return lambda layout: all(found == set(nodes) for found in layout.values())
 
@@ -121,6 +132,8 @@ def test_Rules_AreFollowedExplainedAndKept(new_cluster):
         ({"from": 1, "to": 3}, 404, "no_such_member"),
     ]:
         assert send(one, "POST", f"{upper}/move", body, status)["code"] == code
+    kept = refusal_of_removal(one, 2)
+    assert kept["code"] == "rule_unsatisfiable" and "rule fast" in kept["detail"]
     ctl(one, "placement", "pause")
     ctl(one, "range", "move", upper.rpartition("/")[2], "2", "3", "--force")
     wait_layout(one, lambda layout: layout["m"] == {3}, "the replica has moved")
@@ -145,3 +158,22 @@ def test_Rules_AreFollowedExplainedAndKept(new_cluster):
     ctl(one, "placement", "resume")
     wait_layout(one, lambda layout: layout["m"] == {2}, "the replica is back")
     assert read(cluster[4], "/v1/kv/x") == b"v"
+
+
+def test_Removal_ThatWouldBreakTheIsolation_IsRefused(new_cluster):
+    cluster = new_cluster(flags=FAST)
+    one = cluster.add(1, flags=["-labels=zone=a"])
+    for number, zone in [(2, "b"), (3, "c"), (4, "b")]:
+        cluster.add(number, join=one, flags=[f"-labels=zone={zone}"])
+    for node in cluster:
+        node.start()
+    cluster.wait_ready()
+    ctl(one, "rule", "set", "default", "--isolation", "zone")
+    wait_layout(one, lambda layout: layout.get("") in ({1, 2, 3}, {1, 3, 4}), "all zones are used")
+    assert refusal_of_removal(one, 3)["code"] == "rule_unsatisfiable"
+
+    (only,) = send(one, "GET", "/v1/ranges")["ranges"]
+    (in_b,) = {member["id"] for member in only["members"]} - {1, 3}
+    ctl(one, "node", "drain", str(in_b), "--watch")
+    ctl(one, "node", "remove", str(in_b), "--yes")
+    wait_layout(one, all_on(*{1, 2, 3, 4} - {in_b}), "the other node of the zone has the range")
