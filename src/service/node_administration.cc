@@ -94,7 +94,9 @@ void NodeAdministration::start(registry::RegistryCommand command, const ChangeOp
     result.reason = "rule_unsatisfiable";
     done(std::move(result));
   };
-  context_.controller->explain_placement({}, executor_, std::move(check));
+  refresh_registry([this, check = std::move(check)]() mutable {
+    context_.controller->explain_placement({}, executor_, std::move(check));
+  });
 }
 
 void NodeAdministration::start(MoveReplica move, const ChangeOptions& options, Started done) {
