@@ -202,7 +202,8 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const api::Route& route,
       if (head.idempotency_key) {
         return refuse_with(*exchange,
                            "a batch cannot have an Idempotency-Key, because its parts succeed or "
-                           "fail separately: use POST /v1/txn, or send it without the key");
+                           "fail separately: send it without the key, or use POST /v1/txn if "
+                           "its keys are in one range");
       }
       return batch(std::move(exchange), body);
     case api::Resource::kKeyspaceWatch:
