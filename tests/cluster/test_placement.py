@@ -45,6 +45,15 @@ def wait_layout(node, condition, what):
     eventually(reached, what, DEADLINE_S)
 
 
+def labelled(new_cluster, *labels):
+    """A running cluster with one node for each text of labels."""
+    cluster = new_cluster(flags=FAST)
+    for number, text in enumerate(labels, 1):
+        cluster.add(number, join=cluster.nodes.get(1), flags=[f"-labels={text}"]).start()
+    cluster.wait_ready()
+    return cluster
+
+
 def refusal_of_removal(node, removed):
     """A removal is only judged when the labels of all nodes are known."""
 
@@ -103,13 +112,8 @@ def test_NodesJoinLeaveAndDie_UnderLoad_ReplicasFollow(new_cluster):
 
 
 def test_Rules_AreFollowedExplainedAndKept(new_cluster):
-    cluster = new_cluster(flags=FAST)
-    one = cluster.add(1, flags=["-labels=zone=a"])
-    for number, labels in [(2, "zone=a,disk=ssd"), (3, "zone=b"), (4, "zone=c")]:
-        cluster.add(number, join=one, flags=[f"-labels={labels}"])
-    for node in cluster:
-        node.start()
-    cluster.wait_ready()
+    cluster = labelled(new_cluster, "zone=a", "zone=a,disk=ssd", "zone=b", "zone=c")
+    one = cluster[1]
     send(one, "PUT", "/v1/kv/x", b"v", 204)
     ctl(one, "rule", "set", "fast", "--start", "m", "--voters", "1", "--constraints", "disk=ssd")
     wait_layout(
@@ -161,13 +165,7 @@ def test_Rules_AreFollowedExplainedAndKept(new_cluster):
 
 
 def test_Removal_ThatWouldBreakTheIsolation_IsRefused(new_cluster):
-    cluster = new_cluster(flags=FAST)
-    one = cluster.add(1, flags=["-labels=zone=a"])
-    for number, zone in [(2, "b"), (3, "c"), (4, "b")]:
-        cluster.add(number, join=one, flags=[f"-labels=zone={zone}"])
-    for node in cluster:
-        node.start()
-    cluster.wait_ready()
+    one = labelled(new_cluster, "zone=a", "zone=b", "zone=c", "zone=b")[1]
     ctl(one, "rule", "set", "default", "--isolation", "zone")
     wait_layout(one, lambda layout: layout.get("") in ({1, 2, 3}, {1, 3, 4}), "all zones are used")
     assert refusal_of_removal(one, 3)["code"] == "rule_unsatisfiable"
