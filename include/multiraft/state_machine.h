@@ -63,7 +63,8 @@ class SnapshotWriter {
   virtual ~SnapshotWriter() = default;
   virtual Status append(std::string_view chunk) = 0;
   /// Replaces the whole state atomically, also with respect to a crash; applied_index() is then the
-  /// snapshot's. If finish() is not called, the destructor discards everything received.
+  /// snapshot's. If finish() is not called, the destructor discards everything received. Runs on a
+  /// thread that may block: nothing is applied meanwhile, but the state may be read.
   virtual Status finish() = 0;
 };
 
@@ -108,6 +109,13 @@ class StateMachine {
     (void)command, (void)newborn, (void)result;
     return {StatusCode::kInternal, "this state machine cannot be split"};
   }
+  /// For a command that relies on something that was prepared on the node of every member: the
+  /// voters, ascending. It only enters the log while the group has these and no other members.
+  /// Empty for an ordinary command. Must not depend on the state.
+  virtual std::vector<ReplicaId> voters_assumed(std::string_view command) const {
+    (void)command;
+    return {};
+  }
   /// Disk reads that have to happen before commands can be applied.
   struct Prefetch {
     /// Runs on a thread that may block; null if everything needed is in memory. Nothing is applied
@@ -115,7 +123,8 @@ class StateMachine {
     /// gone, but not after the engine is.
     absl::AnyInvocable<void()> reads;
     /// How many commands, from the first on, can be applied afterwards without waiting for the
-    /// disk: at least one, and no more than can be looked up quickly.
+    /// disk: no more than can be looked up quickly. 0, without `reads`: the first one needs the
+    /// state of another group, which is not there yet. The host asks again after a moment.
     size_t commands = 0;
   };
   /// Called before apply() of these commands; there is at least one.

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "kv/range_merge.h"
 #include "kv/row_keys.h"
 #include "kv/snapshot_format.h"
 
@@ -57,6 +58,7 @@ bool owns_each(const RangeDescriptor& descriptor, const Items& items) {
 
 /// True if all keys of the command belong to the group, so that it has all its effects here.
 bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
+  if (descriptor.frozen) return false;
   // Even a command that touches no key leaves a row, if it is to be remembered.
   if (!command.options.token.empty() && !descriptor.owns(key_of(command))) return false;
   switch (command.kind) {
@@ -75,6 +77,10 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
     case CommandKind::kReport:
     case CommandKind::kClaim:
     case CommandKind::kSplit:
+    case CommandKind::kFreeze:
+    case CommandKind::kAbsorb:
+    case CommandKind::kCancelMerge:
+    case CommandKind::kThaw:
       return true;
   }
   MR_UNREACHABLE("command kind");
@@ -195,6 +201,10 @@ Result<Outcome> Runner::run() {
     case CommandKind::kCheckpoint:
     case CommandKind::kClaim:  // Changes no rows; see claim().
     case CommandKind::kSplit:  // See apply_split().
+    case CommandKind::kFreeze:
+    case CommandKind::kAbsorb:
+    case CommandKind::kCancelMerge:
+    case CommandKind::kThaw:
       return outcome;
   }
   MR_UNREACHABLE("command kind");
@@ -337,6 +347,11 @@ Status not_owned_status(GroupId group) {
           "the keys are not, or not all, those of range " + to_string(group)};
 }
 
+Status neighbour_missing(const MergeStep& step) {
+  return {StatusCode::kInternal, "range " + to_string(step.left) + " cannot absorb range " +
+                                     to_string(step.right) + ", which is not frozen on this node"};
+}
+
 bool fits(const SplitRange& split, const RangeDescriptor& descriptor) {
   return descriptor.kind == RangeDescriptor::Kind::kRange && descriptor.version == split.version &&
          descriptor.owns(split.key) && split.key != descriptor.start;
@@ -457,12 +472,15 @@ void Applier::drop_oldest(Revision at, RowStore& rows) {
 }
 
 /// If a command with this idempotency key was executed before: its answer, if it was the same one.
-Result<std::optional<ApplyResult>> Applier::recall(std::string_view token, uint64_t fingerprint,
+Result<std::optional<ApplyResult>> Applier::recall(const CommandView& command, uint64_t fingerprint,
                                                    RowStore& rows) {
   if (!executed_) MR_RETURN_IF_ERROR(load(rows));
-  const IdempotencyTable::Entry* entry = executed_->find(token);
+  const IdempotencyTable::Entry* entry = executed_->find(command.options.token);
   if (!entry) return std::optional<ApplyResult>();
-  const Result<std::string_view> row = rows.find(Space::kIdempotency, entry->row);
+  // Two ranges that have merged may both have known the token, for different keys.
+  Result<std::string_view> row =
+      rows.find(Space::kIdempotency, idempotency_row(key_of(command), command.options.token));
+  if (row && row->empty()) row = rows.find(Space::kIdempotency, entry->row);
   if (!row) return row.status();
   const std::optional<StoredValue> stored = decode_stored(*row);
   std::optional<Execution> former = stored ? decode_execution(stored->value) : std::nullopt;
@@ -478,7 +496,7 @@ Status Applier::apply_once(std::string_view payload, const CommandView& command,
   while (executed_->overdue(command.time)) drop_oldest(revision, rows);
   const std::string_view token = command.options.token;
   const uint64_t fingerprint = crc64(request_of(payload, command));
-  Result<std::optional<ApplyResult>> former = recall(token, fingerprint, rows);
+  Result<std::optional<ApplyResult>> former = recall(command, fingerprint, rows);
   if (!former) return former.status();
   if (*former) {
     result = std::move(**former);
@@ -497,6 +515,19 @@ Status Applier::apply_once(std::string_view payload, const CommandView& command,
   return Status::ok();
 }
 
+Result<ResultCode> Applier::merge(const CommandView& command, LogIndex index,
+                                  RangeDescriptor& descriptor, RowStore& rows) {
+  if (command.kind != CommandKind::kAbsorb) {
+    return apply_merge_step(command.kind, command.merge, index, descriptor);
+  }
+  if (!is_undecided(command.merge, descriptor)) return ResultCode::kStaleRange;
+  const Result<RangeDescriptor> right = rows.take_rows(command.merge);
+  if (!right) return right.status();
+  absorb(*right, index, descriptor);
+  forget();
+  return ResultCode::kApplied;
+}
+
 Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descriptor,
                       RowStore& rows, std::span<ApplyResult> results) {
   MR_ASSERT(commands.size() == results.size());
@@ -511,13 +542,20 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = {static_cast<uint64_t>(code), {}};
       continue;
     }
-    if (view.kind == CommandKind::kCheckpoint) checkpoint_ = command.index;
+    if (is_merge_step(command.data)) {
+      const Result<ResultCode> merged = merge(view, command.index, descriptor, rows);
+      if (!merged) return merged.status();
+      results[i] = {static_cast<uint64_t>(*merged), {}};
+      continue;
+    }
+    // The rows of a frozen range may be its neighbour's by now, on some nodes.
+    if (view.kind == CommandKind::kCheckpoint && !descriptor.frozen) checkpoint_ = command.index;
     if (bounded && !is_owned(view, descriptor)) {
       results[i] = {static_cast<uint64_t>(ResultCode::kNotInRange), {}};
       // The range may have divided after it executed the request, which is sent again.
       if (view.options.token.empty() || !descriptor.owns(key_of(view))) continue;
       Result<std::optional<ApplyResult>> former =
-          recall(view.options.token, crc64(request_of(command.data, view)), rows);
+          recall(view, crc64(request_of(command.data, view)), rows);
       if (!former) return former.status();
       if (*former) results[i] = std::move(**former);
       continue;

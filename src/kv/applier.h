@@ -32,6 +32,9 @@ class RowStore {
   /// Watchers cannot be told what the command at this revision has changed: for them history
   /// begins again behind it.
   virtual void forget_changes(Revision at) = 0;
+  /// Takes over the rows of the step's right range and returns its descriptor. It is an error if
+  /// that range is not frozen on this node: StateMachine::prefetch() waits for it.
+  virtual Result<RangeDescriptor> take_rows(const MergeStep& step) = 0;
   /// A replica has reported the hash of its state.
   virtual void note(const StateReport& report) = 0;
   /// Visits all committed rows of a space. Nothing may be written to it meanwhile.
@@ -65,8 +68,10 @@ class Applier {
  private:
   Status load(RowStore& rows);
   void drop_oldest(Revision at, RowStore& rows);
-  Result<std::optional<ApplyResult>> recall(std::string_view token, uint64_t fingerprint,
+  Result<std::optional<ApplyResult>> recall(const CommandView& command, uint64_t fingerprint,
                                             RowStore& rows);
+  Result<ResultCode> merge(const CommandView& command, LogIndex index, RangeDescriptor& descriptor,
+                           RowStore& rows);
   Status apply_once(std::string_view payload, const CommandView& command, Revision revision,
                     LogIndex index, RowStore& rows, ApplyResult& result);
 
@@ -76,6 +81,8 @@ class Applier {
 
 /// The error for a read of keys that belong, at least partly, to another range.
 Status not_owned_status(GroupId group);
+/// The error of RowStore::take_rows().
+Status neighbour_missing(const MergeStep& step);
 /// True if this split of the range is possible.
 bool fits(const SplitRange& split, const RangeDescriptor& descriptor);
 /// True if all keys of the transaction belong to the group.

@@ -5,6 +5,7 @@
 #include <span>
 #include <string_view>
 
+#include "kv/range_descriptor.h"
 #include "kv/types.h"
 #include "multiraft/types.h"
 
@@ -36,6 +37,12 @@ class ChangeFeed {
   /// A snapshot has replaced the state, so the changes up to `at` are not known here. Any thread,
   /// while nothing is applied to the group.
   virtual void replaced(GroupId group, Revision at) = 0;
+  /// The next two come before the commit that makes them visible; `after` as for committed().
+  /// `child` has got some of the group's keys, and its revisions follow `at`.
+  virtual void divided(GroupId /*group*/, Revision /*after*/, GroupId /*child*/, Revision /*at*/) {}
+  /// The keys of `other`, which `frozen` describes, belong to the group from the revision `at` on.
+  virtual void absorbed(GroupId /*group*/, Revision /*after*/, GroupId /*other*/,
+                        const RangeDescriptor& /*frozen*/, Revision /*at*/) {}
   /// The state machine of the group no longer exists.
   virtual void closed(GroupId group) = 0;
 };

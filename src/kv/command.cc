@@ -340,6 +340,26 @@ SharedBytes encode_load(const Load& load) {
   });
 }
 
+SharedBytes encode_merge_step(CommandKind kind, const MergeStep& step) {
+  MR_ASSERT(kind >= CommandKind::kFreeze && step.voters.empty() == (kind != CommandKind::kAbsorb));
+  const size_t size = 4 + 4 * 8 + 2 + step.voters.size() * sizeof(uint64_t);
+  return SharedBytes::make(size, [&](char* data) {
+    Writer out(data, static_cast<WireKind>(kind));
+    out.u16(0);
+    out.u64(step.left.value);
+    out.u64(step.right.value);
+    out.u64(step.left_version);
+    out.u64(step.right_version);
+    out.u16(step.voters.size());
+    for (const ReplicaId id : step.voters) out.u64(id.value);
+  });
+}
+
+bool is_merge_step(std::string_view payload) {
+  return payload.size() > 1 && payload[1] >= static_cast<char>(WireKind::kFreeze) &&
+         payload[1] <= static_cast<char>(WireKind::kThaw);
+}
+
 bool is_load(std::string_view payload) {
   return payload.size() > 1 && payload[1] == static_cast<char>(WireKind::kLoad);
 }
@@ -388,6 +408,10 @@ bool grows(std::string_view payload) {
     case WireKind::kReport:
     case WireKind::kClaim:
     case WireKind::kSplit:
+    case WireKind::kFreeze:
+    case WireKind::kAbsorb:
+    case WireKind::kCancelMerge:
+    case WireKind::kThaw:
       break;
   }
   return false;

@@ -36,6 +36,10 @@ enum class CommandKind : uint8_t {
   kClaim = 10,      ///< Sets the borders of a new range.
   kSplit = 11,      ///< Splits a range. See StateMachine::apply_split().
   kLoad = 12,       ///< Loads keys of a backup, with the revisions that they had.
+  kFreeze = 13,     ///< The next four are the steps of a merge (range_merge.h).
+  kAbsorb = 14,
+  kCancelMerge = 15,
+  kThaw = 16,
 };
 
 /// The codes in ApplyResult::code. Nodes exchange them, so the values must never change.
@@ -128,6 +132,18 @@ struct SplitRange {
   friend bool operator==(const SplitRange&, const SplitRange&) = default;
 };
 
+/// A step in the merge of two neighbours. Its kind says in whose log it is.
+struct MergeStep {
+  GroupId left;
+  GroupId right;
+  /// The versions that both had when the merge began. They tell it from all other merges.
+  uint64_t left_version = 0;
+  uint64_t right_version = 0;
+  /// For kAbsorb: the replicas of `left` whose nodes have the frozen range, ascending.
+  std::vector<ReplicaId> voters{};
+  friend bool operator==(const MergeStep&, const MergeStep&) = default;
+};
+
 /// A key of a backup, with what is stored for it (stored_value.h): value, revision and time.
 struct LoadedRow {
   std::string_view key;
@@ -156,6 +172,7 @@ struct CommandView {
   std::vector<ExpiringKey> expiring{};  ///< kExpire.
   StateReport report{};                 ///< kReport.
   SplitRange split{};                   ///< kSplit.
+  MergeStep merge{};                    ///< The steps of a merge.
   Load load{};                          ///< kLoad.
   WallTime time;                        ///< The leader's, if the command takes the time.
 };
@@ -194,10 +211,13 @@ SharedBytes encode_claim(std::string_view start, std::string_view end);
 /// it.
 SharedBytes encode_split(const SplitRange& split);
 SharedBytes encode_load(const Load& load);
+/// `kind` is one of the steps of a merge. kStaleRange if the range has another version by now.
+SharedBytes encode_merge_step(CommandKind kind, const MergeStep& step);
 
 /// True for a checkpoint: the host must not apply it together with later entries.
 bool is_checkpoint(std::string_view payload);
 bool is_split(std::string_view payload);
+bool is_merge_step(std::string_view payload);
 bool is_load(std::string_view payload);
 
 /// True if the leader appends the time when it proposes the command.

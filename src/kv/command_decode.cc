@@ -56,6 +56,7 @@ class Decoder {
   ResultCode claim();
   ResultCode split();
   ResultCode load();
+  ResultCode merge_step(CommandKind kind);
 
  private:
   void token() { out_.options.token = in_.bytes(token_bytes_); }
@@ -212,6 +213,20 @@ ResultCode Decoder::load() {
              : ResultCode::kBadCommand;
 }
 
+ResultCode Decoder::merge_step(CommandKind kind) {
+  out_.kind = kind;
+  MergeStep& step = out_.merge;
+  step = {GroupId(in_.u64()), GroupId(in_.u64()), in_.u64(), in_.u64()};
+  const size_t voters = in_.u16();
+  for (size_t i = 0; i < voters && !in_.failed(); ++i) step.voters.emplace_back(in_.u64());
+  const bool names_two = is_range_group(step.left) && is_range_group(step.right) &&
+                         step.left != step.right && step.left_version > 0 && step.right_version > 0;
+  return complete(false) && token_bytes_ == 0 && names_two &&
+                 (voters > 0) == (kind == CommandKind::kAbsorb)
+             ? ResultCode::kApplied
+             : ResultCode::kBadCommand;
+}
+
 }  // namespace
 
 ResultCode decode_command(std::string_view payload, CommandView& out) {
@@ -258,6 +273,11 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
     case WireKind::kLoad:
       out.load = {};
       return Decoder(payload, out).load();
+    case WireKind::kFreeze:
+    case WireKind::kAbsorb:
+    case WireKind::kCancelMerge:
+    case WireKind::kThaw:
+      return Decoder(payload, out).merge_step(static_cast<CommandKind>(kind));
   }
   MR_UNREACHABLE("command kind");
 }

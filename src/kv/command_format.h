@@ -29,8 +29,12 @@ enum class WireKind : uint8_t {
   kClaim = 10,
   kSplit = 11,
   kLoad = 12,
+  kFreeze = 13,
+  kAbsorb = 14,
+  kCancelMerge = 15,
+  kThaw = 16,
 };
-inline constexpr uint8_t kLastKind = 12;
+inline constexpr uint8_t kLastKind = 16;
 /// Commands of this kind and later ones need version 2 of the cluster.
 inline constexpr WireKind kFirstOfVersion2 = WireKind::kClaim;
 

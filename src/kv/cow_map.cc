@@ -201,6 +201,15 @@ const CowMap::Entry* CowMap::middle() const {
               ->second->entries.front();
 }
 
+void CowMap::append(const CowMap& frozen) {
+  for (const auto& [first, leaf] : frozen.index_) {
+    index_.emplace_hint(index_.end(), index_.empty() ? SharedBytes() : leaf->entries.front().key,
+                        leaf);
+    generation_ = std::max(generation_, leaf->generation + 1);  // So it counts as shared.
+  }
+  size_ += frozen.size_;
+}
+
 CowMap CowMap::freeze() {
   CowMap copy;
   copy.index_ = index_;

@@ -83,6 +83,8 @@ class CowMap {
 
   /// Removes the entries from this key on and returns them. Copies at most one leaf.
   CowMap split_off(std::string_view key);
+  /// Adds the entries of a frozen map, whose keys all come after those here. Copies no leaf.
+  void append(const CowMap& frozen);
   /// Approximate size of keys and values, from a sample of the leaves.
   uint64_t approximate_bytes() const;
   /// The first key of the middle leaf; null if there are fewer than two leaves.

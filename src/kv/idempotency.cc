@@ -1,6 +1,7 @@
 #include "kv/idempotency.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -31,8 +32,10 @@ std::optional<Execution> decode_execution(std::string_view value) {
 }
 
 IdempotencyTable::IdempotencyTable(std::vector<Entry> entries) {
-  std::sort(entries.begin(), entries.end(),
-            [](const Entry& a, const Entry& b) { return a.revision < b.revision; });
+  // After a merge, revisions and tokens can occur twice.
+  std::sort(entries.begin(), entries.end(), [](const Entry& a, const Entry& b) {
+    return std::tie(a.revision, a.row) < std::tie(b.revision, b.row);
+  });
   for (Entry& entry : entries) add(std::move(entry));
 }
 
@@ -44,7 +47,9 @@ const IdempotencyTable::Entry* IdempotencyTable::find(std::string_view token) co
 void IdempotencyTable::add(Entry entry) {
   answer_bytes_ += entry.answer_bytes;
   entries_.push_back(std::move(entry));
-  by_token_.insert_or_assign(entries_.back().token(), dropped_ + entries_.size() - 1);
+  // The key in the map must point into the entry that stays longest.
+  by_token_.erase(entries_.back().token());
+  by_token_.emplace(entries_.back().token(), dropped_ + entries_.size() - 1);
 }
 
 bool IdempotencyTable::overdue(WallTime now) const {
@@ -60,7 +65,7 @@ bool IdempotencyTable::displaced_by(size_t answer_bytes) const {
 void IdempotencyTable::drop_oldest() {
   MR_ASSERT(!entries_.empty());
   answer_bytes_ -= entries_.front().answer_bytes;
-  by_token_.erase(entries_.front().token());
+  if (find(oldest().token()) == &oldest()) by_token_.erase(oldest().token());
   entries_.pop_front();
   ++dropped_;
 }

@@ -53,9 +53,9 @@ class IdempotencyTable {
   IdempotencyTable(IdempotencyTable&&) = default;
   IdempotencyTable& operator=(IdempotencyTable&&) = default;
 
-  /// Null if the token is unknown.
+  /// The newest entry with this token; null if there is none.
   const Entry* find(std::string_view token) const;
-  /// The entry must be newer than all others, and its token unknown.
+  /// The entry must be newer than all others.
   void add(Entry entry);
   /// There must be at least one entry.
   const Entry& oldest() const { return entries_.front(); }

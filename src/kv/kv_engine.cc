@@ -1,5 +1,7 @@
 #include "kv/kv_engine.h"
 
+#include "kv/range_merge.h"
+
 namespace multiraft::kv {
 
 std::string prefix_end(std::string_view prefix) {
@@ -13,6 +15,10 @@ Result<std::unique_ptr<StateMachine>> KvEngine::open(GroupId group) {
   Result<std::unique_ptr<KvStateMachine>> machine = open_kv(group);
   if (!machine) return machine.status();
   return std::unique_ptr<StateMachine>(std::move(*machine));
+}
+
+std::vector<ReplicaId> KvStateMachine::voters_assumed(std::string_view command) const {
+  return kv::voters_assumed(command);
 }
 
 }  // namespace multiraft::kv

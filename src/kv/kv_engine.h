@@ -109,12 +109,15 @@ class KvReader {
   /// The best key for a split: about half of the bytes are before it, and it is as short as
   /// possible. nullopt if the range has fewer than two keys. Reads the disk.
   virtual Result<std::optional<std::string>> split_key() const = 0;
+  /// In how many places this node stores the rows: merges add places, a snapshot leaves one.
+  virtual size_t extents() const { return 1; }
 };
 
 /// The state of one group. Its snapshot readers and writers may outlive it, but not the engine.
 class KvStateMachine : public StateMachine {
  public:
   virtual std::shared_ptr<const KvReader> reader() const = 0;
+  std::vector<ReplicaId> voters_assumed(std::string_view command) const final;
 
   Result<std::optional<KvValue>> get(std::string_view key, ReadTier tier = ReadTier::kAny) const {
     return reader()->get(key, tier);

@@ -1,5 +1,4 @@
 #include <absl/container/flat_hash_map.h>
-#include <absl/container/flat_hash_set.h>
 
 #include <algorithm>
 #include <mutex>
@@ -10,6 +9,7 @@
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "kv/memory_state.h"
+#include "kv/range_merge.h"
 #include "kv/range_split.h"
 #include "kv/row_keys.h"
 #include "kv/snapshot_stream.h"
@@ -18,10 +18,18 @@
 namespace multiraft::kv {
 namespace {
 
+/// A copy of a range that is about to be absorbed.
+struct FrozenRange {
+  GroupId group;
+  RangeDescriptor descriptor;
+  RowMaps rows;
+};
+
 /// Accesses the maps of a state. Its mutex must be held.
 class MemoryRows final : public RowStore {
  public:
-  MemoryRows(MemoryState& state, CheckpointSink* sink) : state_(state), sink_(sink) {}
+  MemoryRows(MemoryState& state, CheckpointSink* sink, const std::optional<FrozenRange>& neighbour)
+      : state_(state), sink_(sink), neighbour_(neighbour) {}
 
   Result<std::string_view> find(Space space, std::string_view key) override {
     const CowMap::Entry* entry = state_.rows.of(space).find(key);
@@ -58,6 +66,11 @@ class MemoryRows final : public RowStore {
     state_.changes.clear();
     state_.changed_after = at;
   }
+  Result<RangeDescriptor> take_rows(const MergeStep& step) override {
+    if (!neighbour_ || !is_frozen_for(step, neighbour_->descriptor)) return neighbour_missing(step);
+    state_.rows.append(neighbour_->rows);
+    return neighbour_->descriptor;
+  }
   void note(const StateReport& report) override {
     if (sink_ != nullptr) sink_->on_report(state_.group, report);
   }
@@ -74,6 +87,7 @@ class MemoryRows final : public RowStore {
   }
   MemoryState& state_;
   CheckpointSink* const sink_;
+  const std::optional<FrozenRange>& neighbour_;
 };
 
 class MemoryWriter final : public SnapshotWriter {
@@ -142,6 +156,8 @@ class MemoryEngine final : public KvEngine {
   /// Call this before the first command since the last commit.
   void will_change(const std::shared_ptr<MemoryState>& state);
   void closed(GroupId group);
+  /// The right range of the step, if it is open and frozen.
+  std::optional<FrozenRange> frozen_range(const MergeStep& step);
   /// Keeps a state until open_kv() takes it.
   void add_offspring(std::shared_ptr<MemoryState> state) {
     const std::lock_guard lock(mutex_);
@@ -153,7 +169,7 @@ class MemoryEngine final : public KvEngine {
   const KvListeners listeners_;
   ExpirySchedule schedule_;
   std::mutex mutex_;
-  absl::flat_hash_set<GroupId> open_groups_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> open_groups_;
   /// States made by splits, until they are opened.
   absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> offspring_;
   /// Watched groups with uncommitted changes, by the thread that has applied them.
@@ -180,15 +196,7 @@ class MemoryStateMachine final : public KvStateMachine {
     return kv::offspring_of(command);
   }
   Status apply_split(const Command& command, ReplicaId newborn, ApplyResult& result) override;
-  /// Nothing has to be read. But a checkpoint must be the last command of its batch, and so must a
-  /// split, which is committed first.
-  Prefetch prefetch(std::span<const Command> commands) override {
-    const auto checkpoint = std::find_if(commands.begin(), commands.end(), [](const Command& c) {
-      return is_checkpoint(c.data) || is_split(c.data);
-    });
-    const auto before = static_cast<size_t>(checkpoint - commands.begin());
-    return {nullptr, std::min(before + 1, commands.size())};
-  }
+  Prefetch prefetch(std::span<const Command> commands) override;
 
   LogIndex applied_index() const override {
     const std::lock_guard lock(state_->mutex);
@@ -217,22 +225,63 @@ class MemoryStateMachine final : public KvStateMachine {
   std::shared_ptr<const KvReader> reader() const override { return state_; }
 
  private:
+  /// False if the command absorbs a range that is not frozen here.
+  bool find_neighbour(const Command& command);
+
   MemoryEngine& engine_;
   std::shared_ptr<MemoryState> state_;
   Applier applier_;
-  uint64_t restores_ = 0;  ///< The state's count when the applier was last loaded.
+  uint64_t restores_ = 0;                 ///< The state's count when the applier was last loaded.
+  std::optional<FrozenRange> neighbour_;  ///< For the next apply().
 };
+
+bool MemoryStateMachine::find_neighbour(const Command& command) {
+  const std::optional<MergeStep> step = absorb_of(command.data);
+  if (!step || !is_undecided(*step, state_->descriptor())) return true;
+  if (!neighbour_ || !is_frozen_for(*step, neighbour_->descriptor)) {
+    neighbour_ = engine_.frozen_range(*step);
+  }
+  return neighbour_.has_value();
+}
+
+/// Nothing has to be read. But a checkpoint must be the last command of its batch, and so must a
+/// split, which is committed first. A step of a merge is applied alone.
+StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> commands) {
+  if (is_merge_step(commands.front().data)) {
+    return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
+  }
+  size_t covered = 0;
+  while (covered < commands.size() && !is_merge_step(commands[covered].data)) {
+    const std::string_view command = commands[covered++].data;
+    if (is_checkpoint(command) || is_split(command)) break;
+  }
+  return {nullptr, covered};
+}
 
 Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
                                  Term last_term, std::span<ApplyResult> results) {
   if (engine_.listeners().changes != nullptr) engine_.will_change(state_);
+  if (!commands.empty()) (void)find_neighbour(commands.front());
+  const std::optional<FrozenRange> neighbour = std::exchange(neighbour_, std::nullopt);
   const std::lock_guard lock(state_->mutex);
   MR_ASSERT_MSG(last_index > state_->position.index, "applied twice");
   MR_ASSERT(commands.empty() || (commands.front().index > state_->position.index &&
                                  commands.back().index <= last_index));
   if (std::exchange(restores_, state_->restores) != state_->restores) applier_.forget();
-  MemoryRows rows(*state_, engine_.listeners().checkpoints);
-  MR_RETURN_IF_ERROR(applier_.apply(commands, state_->position.descriptor, rows, results));
+  MemoryRows rows(*state_, engine_.listeners().checkpoints, neighbour);
+  RangeDescriptor& descriptor = state_->position.descriptor;
+  const uint64_t version = descriptor.version;
+  MR_RETURN_IF_ERROR(applier_.apply(commands, descriptor, rows, results));
+  if (descriptor.version != version) {
+    // Keys that expire may have come with a merge, or have been left alone during one.
+    if (state_->rows.of(Space::kExpiry).size() > 0)
+      state_->schedule.expect(state_->group, WallTime(1));
+    if (neighbour && state_->watched && descriptor.contains(neighbour->descriptor.start)) {
+      engine_.listeners().changes->absorbed(state_->group, state_->changed_after, neighbour->group,
+                                            neighbour->descriptor,
+                                            descriptor.revision_at(commands.front().index));
+    }
+  }
   state_->position.index = last_index;
   state_->position.term = last_term;
   if (!commands.empty() && applier_.checkpoint() && engine_.listeners().checkpoints != nullptr) {
@@ -266,6 +315,10 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     child->rows = state_->rows.split_off(split.key);
     divide(split, descriptor);
     applier_.forget();
+    if (state_->watched) {
+      engine_.listeners().changes->divided(state_->group, state_->changed_after, split.child.group,
+                                           child->revision());
+    }
   }
   if (newborn) engine_.add_offspring(std::move(child));
   return Status::ok();
@@ -273,7 +326,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
 
 Result<std::unique_ptr<KvStateMachine>> MemoryEngine::open_kv(GroupId group) {
   const std::lock_guard lock(mutex_);
-  if (!open_groups_.insert(group).second) {
+  if (open_groups_.contains(group)) {
     return Status(StatusCode::kConflict, "group " + to_string(group) + " is open already");
   }
   std::shared_ptr<MemoryState> state;
@@ -285,9 +338,23 @@ Result<std::unique_ptr<KvStateMachine>> MemoryEngine::open_kv(GroupId group) {
   } else {
     state = std::make_shared<MemoryState>(group, schedule_);
   }
+  open_groups_[group] = state;
   std::unique_ptr<KvStateMachine> machine =
       std::make_unique<MemoryStateMachine>(*this, std::move(state));
   return machine;
+}
+
+std::optional<FrozenRange> MemoryEngine::frozen_range(const MergeStep& step) {
+  std::shared_ptr<MemoryState> state;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto found = open_groups_.find(step.right);
+    if (found == open_groups_.end()) return std::nullopt;
+    state = found->second;
+  }
+  const std::lock_guard lock(state->mutex);
+  if (!is_frozen_for(step, state->position.descriptor)) return std::nullopt;
+  return FrozenRange{step.right, state->position.descriptor, state->rows.freeze()};
 }
 
 void MemoryEngine::will_change(const std::shared_ptr<MemoryState>& state) {

@@ -82,6 +82,14 @@ RowMaps RowMaps::split_off(std::string_view key) {
   return right;
 }
 
+void RowMaps::append(const RowMaps& frozen) {
+  of(Space::kData).append(frozen.of(Space::kData));
+  of(Space::kIdempotency).append(frozen.of(Space::kIdempotency));
+  for (auto at = frozen.of(Space::kExpiry).begin(); !at.at_end(); at.advance()) {
+    of(Space::kExpiry).put(at->key, at->value);
+  }
+}
+
 Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) const {
   const std::lock_guard lock(mutex);
   if (closed) return closed_status();
@@ -141,8 +149,8 @@ Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_m
   schedule.begin_check(group);
   WallTime first;
   std::vector<ExpiredKey> keys;
-  for (auto at = rows.of(Space::kExpiry).begin(); !at.at_end() && keys.size() < keys_max;
-       at.advance()) {
+  for (auto at = rows.of(Space::kExpiry).begin();
+       !position.descriptor.frozen && !at.at_end() && keys.size() < keys_max; at.advance()) {
     const std::optional<ExpiryRow> row = decode_expiry_row(at->key.view());
     MR_ASSERT(row);
     if (!first) first = row->at;

@@ -27,6 +27,8 @@ class RowMaps {
   RowMaps freeze();
   /// Removes and returns the rows about this key and later ones.
   RowMaps split_off(std::string_view key);
+  /// Adds rows that are about later keys.
+  void append(const RowMaps& frozen);
 
  private:
   std::array<CowMap, 3> maps_;

@@ -2,6 +2,7 @@
 // Says which keys a group owns; part of the group's replicated state.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,14 @@
 #include "multiraft/types.h"
 
 namespace multiraft::kv {
+
+/// A range waits to be merged into its left neighbour (range_merge.h).
+struct Freeze {
+  GroupId into;
+  uint64_t into_version = 0;  ///< The entry that ends this version of `into` decides the merge.
+  Revision at;                ///< No row of the range has this revision or a later one.
+  friend bool operator==(const Freeze&, const Freeze&) = default;
+};
 
 struct RangeDescriptor {
   enum class Kind : uint8_t {
@@ -29,6 +38,8 @@ struct RangeDescriptor {
   std::string end{};    ///< Empty: the end of the keyspace.
   /// After a split: the group that got the keys from `end` on, with this version.
   GroupId last_child{};
+  /// A frozen range keeps its rows as they are, and answers for none of them.
+  std::optional<Freeze> frozen{};
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -38,21 +49,28 @@ struct RangeDescriptor {
   }
 
   Revision revision_at(LogIndex index) const { return Revision(base + index.value); }
-  bool owns(std::string_view key) const {
+  /// True if the key lies within the borders.
+  bool contains(std::string_view key) const {
     if (kind == Kind::kExplicit) return true;
     return version > 0 && key >= start && (end.empty() || key < end);
   }
+  /// True if the key may be read and written here.
+  bool owns(std::string_view key) const { return !frozen && contains(key); }
   /// True if it owns all keys in [first, behind). An empty `behind` is the end of the keyspace.
   bool owns(std::string_view first, std::string_view behind) const {
     if (kind == Kind::kExplicit) return true;
-    return version > 0 && first >= start && (end.empty() || (!behind.empty() && behind <= end));
+    return !frozen && version > 0 && first >= start &&
+           (end.empty() || (!behind.empty() && behind <= end));
   }
   friend bool operator==(const RangeDescriptor&, const RangeDescriptor&) = default;
 };
 
+/// Takes the place of the kind in the encoding of a frozen range.
+inline constexpr uint8_t kFrozenRangeTag = 2;
+
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
-  out.u8(static_cast<uint8_t>(descriptor.kind));
+  out.u8(descriptor.frozen ? kFrozenRangeTag : static_cast<uint8_t>(descriptor.kind));
   out.u64(descriptor.base);
   out.u64(descriptor.version);
   out.u16(static_cast<uint16_t>(descriptor.start.size()));
@@ -60,12 +78,16 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
   out.bytes(descriptor.start);
   out.bytes(descriptor.end);
   if (descriptor.kind == RangeDescriptor::Kind::kRange) out.u64(descriptor.last_child.value);
+  if (!descriptor.frozen) return;
+  out.u64(descriptor.frozen->into.value);
+  out.u64(descriptor.frozen->into_version);
+  out.u64(descriptor.frozen->at.value);
 }
 
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
-  const uint8_t kind = in.u8();
-  out.kind = static_cast<RangeDescriptor::Kind>(kind);
+  const uint8_t tag = in.u8();
+  out.kind = tag == 0 ? RangeDescriptor::Kind::kExplicit : RangeDescriptor::Kind::kRange;
   out.base = in.u64();
   out.version = in.u64();
   const size_t start_bytes = in.u16();
@@ -74,10 +96,12 @@ inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   out.end = in.bytes(end_bytes);
   out.last_child = {};
   if (out.kind == RangeDescriptor::Kind::kRange) out.last_child = GroupId(in.u64());
+  out.frozen.reset();
+  if (tag == kFrozenRangeTag) out.frozen = Freeze{GroupId(in.u64()), in.u64(), Revision(in.u64())};
   // The highest bit of a stored revision is used as a flag, so the base must not reach it.
-  return !in.failed() && kind <= static_cast<uint8_t>(RangeDescriptor::Kind::kRange) &&
-         out.base < uint64_t{1} << 62 && start_bytes <= limits::kKeyBytesMax &&
-         end_bytes <= limits::kKeyBytesMax && (out.end.empty() || out.start < out.end);
+  return !in.failed() && tag <= kFrozenRangeTag && out.base < uint64_t{1} << 62 &&
+         start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax &&
+         (out.end.empty() || out.start < out.end);
 }
 
 struct Transaction;

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "kv/range_merge.h"
 #include "kv/thread_tag.h"
 
 namespace multiraft::kv {
@@ -95,13 +96,21 @@ Status RocksEngine::find_tablets() {
   TabletId last;
   absl::flat_hash_set<TabletId> tablets;
   for (it->SeekToFirst(); it->Valid(); it->Next()) {
-    if (tablet_of(to_view(it->key())) || is_birth_key(to_view(it->key()))) break;
-    const std::optional<StatePosition> position = decode_position(to_view(it->value()));
+    if (follows_positions(to_view(it->key()))) break;
+    std::optional<StatePosition> position = decode_position(to_view(it->value()));
     if (!group_of_position(to_view(it->key())) || !position) {
       return {StatusCode::kCorruption, "a position in " + options_.directory + " is malformed"};
     }
     last = std::max(last, position->tablet);
-    if (!tablets.insert(position->tablet).second) shared_tablets_.join(position->tablet);
+    if (position->position.descriptor.frozen) {
+      Result<StatePosition> frozen = read_position(it->key().ToString(), rocksdb::ReadOptions());
+      if (!frozen) return frozen.status();
+      position = std::move(*frozen);
+    }
+    for (const StatePosition& extent : extents_of(*position)) {
+      last = std::max(last, extent.tablet);
+      if (!tablets.insert(extent.tablet).second) shared_tablets_.join(extent.tablet);
+    }
   }
   if (it->Valid() && !last) {
     return {
@@ -141,7 +150,7 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
     closed_groups_.erase(it);
   }
   auto state = std::make_shared<RocksState>(*this, group, *position, std::move(durability));
-  open_groups_.insert(group);
+  open_groups_[group] = state;
   // The first search will find out when the first key expires.
   if (position->expires) schedule_.expect(group, WallTime(1));
   return make_rocks_state_machine(std::move(state));
@@ -161,6 +170,17 @@ void RocksEngine::closed(const std::shared_ptr<RocksState>& state) {
   }
   // An installation sets `installing` before it reads `closed`; this does the reverse.
   if (state->installing || state->has_unflushed()) closed_groups_[state->group] = state;
+}
+
+std::optional<StatePosition> RocksEngine::frozen_range(const MergeStep& step) {
+  const std::lock_guard lock(mutex_);
+  const auto found = open_groups_.find(step.right);
+  if (found == open_groups_.end()) return std::nullopt;
+  const RocksState& state = *found->second;
+  const std::lock_guard state_lock(state.mutex);
+  const bool frozen = is_frozen_for(step, *state.committed_) &&
+                      is_frozen_for(step, state.applied.position.descriptor);
+  return frozen ? std::optional(state.applied) : std::nullopt;
 }
 
 bool RocksEngine::is_installing(GroupId group) {
@@ -309,10 +329,9 @@ void RocksEngine::tell_watchers(const RocksBatch& batch) {
   for (const RocksBatch::Segment& segment : batch.watched) {
     if (segment.state->closed) continue;
     changes.clear();
-    const TabletPrefix data(segment.state->tablet, Space::kData);
     for (size_t i = segment.begin; i < segment.end; ++i) {
       const PendingRows::Row row = batch.rows.row(i);
-      if (!row.key.starts_with(data.view())) continue;
+      if (row.key[kTabletPrefixBytes - 1] != static_cast<char>(Space::kData)) continue;
       const std::string_view key = row.key.substr(kTabletPrefixBytes);
       if (row.stored.empty()) {
         changes.push_back({row.removed_at, key, {}, true});
@@ -355,9 +374,22 @@ Result<StatePosition> RocksEngine::read_position(const std::string& key,
   if (read.IsIncomplete()) return Status(StatusCode::kUnavailable, "not in memory");
   MR_RETURN_IF_ERROR(from_rocks(read, "read the position of group " + to_string(*group)));
   std::optional<StatePosition> position = decode_position(bytes);
-  if (position) return std::move(*position);
-  return Status(StatusCode::kCorruption, "the position of group " + to_string(*group) + " in " +
-                                             options_.directory + " does not decode");
+  if (!position) {
+    return Status(StatusCode::kCorruption, "the position of group " + to_string(*group) + " in " +
+                                               options_.directory + " does not decode");
+  }
+  if (const RangeDescriptor& range = position->position.descriptor; range.frozen) {
+    const rocksdb::Status marked = db_->Get(options, absorbed_key(*group), &bytes);
+    if (!marked.IsNotFound()) MR_RETURN_IF_ERROR(read_status(marked, *group));
+    position->absorbed = marked.ok() && bytes == encode_absorbed(range);
+  }
+  return std::move(*position);
+}
+
+std::string encode_absorbed(const RangeDescriptor& frozen) {
+  std::string bytes;
+  ByteWriter(bytes).u64(frozen.version);
+  return bytes;
 }
 
 void RocksEngine::request_flush() {

@@ -53,6 +53,7 @@ class RocksState final : public KvReader {
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;
   Result<std::optional<std::string>> split_key() const override;
+  size_t extents() const override { return extent_count; }
 
   /// True if some writes of the group are not durable yet.
   bool has_unflushed();
@@ -84,7 +85,8 @@ class RocksState final : public KvReader {
   /// Odd while an installation moves the rows to another tablet, or a commit changes the owned
   /// keys. Then only the database itself knows where the state is (RocksView).
   std::atomic<uint64_t> moves = 0;
-  std::atomic<TabletId> tablet;
+  std::atomic<TabletId> tablet;  ///< Of the first extent.
+  std::atomic<size_t> extent_count = 1;
   /// The group is a range, so keys may belong to others.
   std::atomic<bool> bounded = false;
 
@@ -212,6 +214,8 @@ class RocksEngine final : public KvEngine {
   Status settle(RocksState& state);
   /// `key` is that of the position. The result has no tablet if the database has no position.
   Result<StatePosition> read_position(const std::string& key, const rocksdb::ReadOptions& options);
+  /// The right range of the step, if it is open and frozen. Never blocks.
+  std::optional<StatePosition> frozen_range(const MergeStep& step);
   /// A new, empty tablet.
   TabletId new_tablet() { return TabletId(next_tablet_.fetch_add(1, std::memory_order_relaxed)); }
   const KvListeners& listeners() const { return options_.listeners; }
@@ -254,7 +258,7 @@ class RocksEngine final : public KvEngine {
   std::atomic<uint64_t> batches_refused_{0};
 
   std::mutex mutex_;
-  absl::flat_hash_set<GroupId> open_groups_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> open_groups_;
   /// Closed before their last effects were durable, or even written.
   absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> closed_groups_;
   /// Their tombstones (deletion marks) are written but perhaps not durable.
@@ -271,10 +275,25 @@ std::unique_ptr<SnapshotWriter> make_rocks_writer(std::shared_ptr<RocksState> st
 std::unique_ptr<KvStateMachine> make_rocks_state_machine(std::shared_ptr<RocksState> state);
 /// The contents of the row birth_key().
 std::string encode_birth(const StateMachineEngine::Birth& birth);
-/// The key ranges to delete when the group is removed. `shared`: others use the tablet as well.
-std::vector<KeySpan> erasable_spans(const StatePosition& state, bool shared);
-/// Deletes the remaining rows afterwards. May read the disk.
-void leave_shared_tablet(RocksEngine& engine, const StatePosition& state);
+/// The key ranges to delete with a state of one extent. `shared`: others use the tablet as well.
+std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared);
+/// The rows of states that are removed or replaced.
+class Erasure {
+ public:
+  explicit Erasure(RocksEngine& engine) : engine_(engine) {}
+  void add(const StatePosition& state);
+  /// To be covered by range tombstones.
+  const std::vector<KeySpan>& spans() const { return spans_; }
+  /// Once these are written: deletes the remaining rows. May read the disk.
+  void leave_shared_tablets();
+
+ private:
+  RocksEngine& engine_;
+  std::vector<KeySpan> spans_;
+  std::vector<StatePosition> sharing_;  ///< Extents in tablets that others use as well.
+};
+/// The contents of the row absorbed_key() for this frozen range.
+std::string encode_absorbed(const RangeDescriptor& frozen);
 /// Deletes everything of the groups, durably.
 Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups);
 

@@ -5,10 +5,14 @@
 //                    |  range 1 | range 2 |
 //
 // A split leaves all rows in place, and both halves continue to use the same tablet. So a tablet
-// belongs to one group, or its rows are divided among ranges by their keys.
+// belongs to one group, or its rows are divided among ranges by their keys. A merge leaves them
+// in place too: the left range then has several extents, unless both had the same tablet.
 
 #include <absl/container/flat_hash_map.h>
+#include <rocksdb/db.h>
 
+#include <deque>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -28,8 +32,18 @@ struct KeySpan {
   std::string end;
 };
 
-/// The span with the group's rows of this space. For Space::kExpiry it also contains rows of other
-/// ranges in the tablet; see owns_row().
+/// One state for each extent, as if it were a range of its own. None if the range was absorbed.
+std::vector<StatePosition> extents_of(const StatePosition& state);
+/// The tablet in which this row of the group is stored.
+TabletId tablet_of_row(const StatePosition& state, Space space, std::string_view row);
+/// Gives `upper`, a copy of `lower`, the extents from `key` on, and `lower` those before it.
+/// Returns true if one extent was cut in two.
+bool divide_extents(std::string_view key, StatePosition& lower, StatePosition& upper);
+/// Adds the extents of the right neighbour. Returns true if two extents have become one.
+bool append_extents(const StatePosition& right, StatePosition& left);
+
+/// The span with the rows of this space, for a state with one extent. For Space::kExpiry it also
+/// contains rows of other ranges in the tablet; see owns_row().
 inline KeySpan span_of(const StatePosition& state, Space space) {
   const TabletPrefix begin(state.tablet, space);
   const TabletPrefix end(state.tablet, static_cast<uint8_t>(static_cast<uint8_t>(space) + 1));
@@ -48,18 +62,52 @@ inline KeySpan span_of(const StatePosition& state, Space space) {
 inline bool owns_row(const RangeDescriptor& descriptor, Space space, std::string_view row) {
   if (descriptor.kind != RangeDescriptor::Kind::kRange || space != Space::kExpiry) return true;
   const std::optional<ExpiryRow> expiring = decode_expiry_row(row);
-  return !expiring || descriptor.owns(expiring->key);  // Others report malformed rows.
+  return !expiring || descriptor.contains(expiring->key);  // Others report malformed rows.
 }
 
-/// Counts the tablets in which several groups have their rows. Thread-safe.
+/// The span with the keys of [start, end) that a state with one extent has; perhaps empty.
+KeySpan data_span(const StatePosition& extent, std::string_view start, std::string_view end);
+
+/// Walks over the rows of one space of a group, in the order of their keys, through all extents.
+class RowWalker {
+ public:
+  /// Starts at the first row that is not before `from`.
+  RowWalker(rocksdb::DB& db, rocksdb::ReadOptions options, const StatePosition& state, Space space,
+            std::string_view from = {});
+
+  /// False at the end, and after an error.
+  bool valid() const { return current_ != nullptr; }
+  /// Valid until next().
+  Record row() const;
+  void next();
+  const rocksdb::Status& status() const { return status_; }
+
+ private:
+  struct Source {
+    RangeDescriptor borders;
+    std::string end;
+    rocksdb::Slice upper_bound;  ///< Points into `end`.
+    std::unique_ptr<rocksdb::Iterator> rows;
+  };
+  /// Skips the rows of other ranges.
+  void settle(Source& source);
+  void choose();
+
+  const Space space_;
+  std::deque<Source> sources_;  ///< Elements never move.
+  Source* current_ = nullptr;
+  rocksdb::Status status_;
+};
+
+/// Counts the tablets in which several extents lie. Thread-safe.
 class SharedTablets {
  public:
-  /// Another group now has rows in this tablet.
+  /// Another extent now lies in this tablet.
   void join(TabletId tablet) {
     const MutexLock lock(mutex_);
     ++others_[tablet];
   }
-  /// One of its groups no longer has rows there.
+  /// One of its extents is gone.
   void leave(TabletId tablet) {
     const MutexLock lock(mutex_);
     const auto it = others_.find(tablet);
@@ -72,7 +120,7 @@ class SharedTablets {
 
  private:
   mutable Mutex mutex_;
-  /// Number of groups in a tablet, minus one.
+  /// Number of extents in a tablet, minus one.
   absl::flat_hash_map<TabletId, uint32_t> others_ MR_GUARDED_BY(mutex_);
 };
 

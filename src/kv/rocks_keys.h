@@ -3,6 +3,7 @@
 //
 //   0 u64 | 1 | group u64           -> StatePosition: where the group's rows are, how far they go
 //   0 u64 | 2 | group u64           -> a replica that a split has made, until its log is there
+//   0 u64 | 3 | group u64           -> a frozen range whose rows its neighbour has taken over
 //   tablet u64 | space | row's key  -> the row (record.h, stored_value.h)
 //
 // Numbers in keys are big-endian. A tablet is a number that only this node knows. Rows are not
@@ -14,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/bytes.h"
 #include "kv/record.h"
@@ -29,6 +31,7 @@ using TabletId = StrongCounter<struct TabletIdTag>;
 inline constexpr size_t kTabletPrefixBytes = 9;
 inline constexpr uint8_t kPositionSpace = 1;  ///< In tablet 0.
 inline constexpr uint8_t kBirthSpace = 2;     ///< In tablet 0.
+inline constexpr uint8_t kAbsorbedSpace = 3;  ///< In tablet 0.
 inline constexpr uint8_t kSpaceEnd = 0xff;    ///< After all spaces of a tablet.
 
 inline rocksdb::Slice to_slice(std::string_view v) { return {v.data(), v.size()}; }
@@ -61,7 +64,15 @@ inline std::string birth_key(GroupId group) {
   append_big_endian(group.value, key);
   return key;
 }
-/// Must come after all positions.
+inline std::string absorbed_key(GroupId group) {
+  std::string key(TabletPrefix(TabletId(), kAbsorbedSpace).view());
+  append_big_endian(group.value, key);
+  return key;
+}
+/// True for the rows of tablet 0 that come after all positions.
+inline bool follows_positions(std::string_view key) {
+  return key >= TabletPrefix(TabletId(), kBirthSpace).view();
+}
 inline bool is_birth_key(std::string_view key) {
   return key.starts_with(TabletPrefix(TabletId(), kBirthSpace).view());
 }
@@ -75,6 +86,13 @@ inline std::optional<GroupId> group_of_position(std::string_view key) {
 }
 inline TabletId tablet_of(std::string_view key) { return TabletId(read_big_endian(key.data())); }
 
+/// The rows about the keys from `start` on, up to the next extent, are in this tablet.
+struct Extent {
+  TabletId tablet;
+  std::string start;
+  friend bool operator==(const Extent&, const Extent&) = default;
+};
+
 /// What a node stores about the state of a group. `position` is replicated, the rest is
 /// local.
 struct StatePosition {
@@ -83,11 +101,15 @@ struct StatePosition {
   /// Contains the group's rows, and perhaps those of other ranges (rocks_extent.h). 0 if nothing
   /// was written yet.
   TabletId tablet;
+  /// After merges: where the rows of later keys are, ascending.
+  std::vector<Extent> further{};
+  /// The range is frozen, and its rows are its neighbour's. Stored apart, at absorbed_key(),
+  /// because it is written by that neighbour's worker.
+  bool absorbed = false;
 };
 
 inline constexpr uint8_t kPositionVersion = 2;
 
-/// Encodes a list of extents with one element, for ranges that may be merged in the future.
 inline std::string encode_position(const StatePosition& state) {
   std::string bytes;
   ByteWriter out(bytes);
@@ -96,10 +118,13 @@ inline std::string encode_position(const StatePosition& state) {
   out.u64(state.position.term.value);
   out.u8(state.expires ? 1 : 0);
   encode_descriptor(state.position.descriptor, bytes);
-  out.u16(1);
+  out.u16(static_cast<uint16_t>(1 + state.further.size()));
   out.u64(state.tablet.value);
-  out.u16(0);
-  out.u16(0);
+  out.sized({});
+  for (const Extent& extent : state.further) {
+    out.u64(extent.tablet.value);
+    out.sized(extent.start);
+  }
   return bytes;
 }
 /// Changes index and term in an encoded position. For most commits nothing else changes.
@@ -119,9 +144,16 @@ inline std::optional<StatePosition> decode_position(std::string_view bytes) {
   const bool descriptor = decode_descriptor(in, out.position.descriptor);
   const uint16_t extents = in.u16();
   out.tablet = TabletId(in.u64());
-  const uint32_t borders = in.u32();
-  if (!in.complete() || version != kPositionVersion || flags > 1 || !descriptor || extents != 1 ||
-      !out.tablet || borders != 0) {
+  if (!in.sized().empty()) in.fail();
+  for (size_t i = 1; i < extents && !in.failed(); ++i) {
+    Extent extent{TabletId(in.u64()), std::string(in.sized())};
+    const RangeDescriptor& range = out.position.descriptor;
+    const std::string& before = i == 1 ? range.start : out.further.back().start;
+    if (!extent.tablet || extent.start <= before || !range.contains(extent.start)) in.fail();
+    out.further.push_back(std::move(extent));
+  }
+  if (!in.complete() || version != kPositionVersion || flags > 1 || !descriptor || extents == 0 ||
+      !out.tablet) {
     return std::nullopt;
   }
   return out;

@@ -3,6 +3,7 @@
 
 #include <rocksdb/iterator.h>
 
+#include <algorithm>
 #include <array>
 #include <cstring>
 #include <utility>
@@ -88,6 +89,7 @@ void RocksState::set_applied(const StatePosition& position) {
   applied = position;
   stored_position = encode_position(position);
   tablet = position.tablet;
+  extent_count = 1 + position.further.size();
   committed_ = std::make_shared<const RangeDescriptor>(position.position.descriptor);
   bounded = committed_->kind == RangeDescriptor::Kind::kRange;
 }
@@ -102,6 +104,7 @@ void RocksState::end_reshape(bool done) {
     reshaped = false;
     const std::lock_guard lock(mutex);
     committed_ = std::make_shared<const RangeDescriptor>(applied.position.descriptor);
+    extent_count = 1 + applied.further.size();
   }
   ++moves;
 }
@@ -136,21 +139,69 @@ Result<std::optional<KvValue>> read_value(const RocksState& state, TabletId tabl
       KvValue{SharedBytes::copy_of(value->value), value->revision, value->expires_at});
 }
 
+/// Fills one page of a scan from the spans of successive extents.
+class SpanScanner {
+ public:
+  SpanScanner(const RocksState& state, const RocksView& view, const ScanRequest& request)
+      : state_(state), view_(view), request_(request), page_(request) {}
+
+  bool full() const { return full_; }
+  Status add(const KeySpan& span) {
+    if (span.begin >= span.end) return Status::ok();
+    const rocksdb::Slice lower_bound = to_slice(span.begin);
+    const rocksdb::Slice upper_bound = to_slice(span.end);
+    const bool cached = request_.tier == ReadTier::kCached;
+    rocksdb::ReadOptions options = view_.options(request_.tier);
+    if (cached) options.max_skippable_internal_keys = kDeletedKeysAtOnce;
+    options.iterate_lower_bound = &lower_bound;
+    options.iterate_upper_bound = &upper_bound;
+    const std::unique_ptr<rocksdb::Iterator> it(state_.engine.db().NewIterator(options));
+    request_.reverse ? it->SeekToLast() : it->Seek(lower_bound);
+    for (; it->Valid(); request_.reverse ? it->Prev() : it->Next()) {
+      if (request_.count_only) {
+        if (++counted_ <= kKeysCountedAtOnce || !cached) continue;
+        return {StatusCode::kUnavailable, "too many keys to count at once"};
+      }
+      const std::string_view key = to_view(it->key()).substr(kTabletPrefixBytes);
+      full_ = !page_.has_room_for(key);
+      if (full_) break;
+      const std::optional<StoredValue> value = decode_stored(to_view(it->value()));
+      if (!value) return damaged_value(state_.group);
+      page_.add(key, request_.keys_only ? SharedBytes() : SharedBytes::copy_of(value->value),
+                *value);
+    }
+    return read_status(it->status(), state_.group);
+  }
+  ScanPage take() {
+    ScanPage page = page_.take(view_.at().position.revision());
+    if (request_.count_only) page.count = counted_;
+    return page;
+  }
+
+ private:
+  const RocksState& state_;
+  const RocksView& view_;
+  const ScanRequest& request_;
+  PageBuilder page_;
+  uint64_t counted_ = 0;
+  bool full_ = false;
+};
+
 }  // namespace
 
 Result<std::optional<KvValue>> RocksState::get(std::string_view key, ReadTier tier) const {
   if (!valid_key(key)) return std::optional<KvValue>();
   const uint64_t moves_before = moves;
-  if (moves_before % 2 == 0) {
+  if (moves_before % 2 == 0 && extent_count == 1) {
     MR_RETURN_IF_ERROR(check_owner(key));
     Result<std::optional<KvValue>> value = read_value(*this, tablet, key, read_options(tier));
     if (moves == moves_before) return value;
   }
-  MR_COVERAGE("kv: read while another state takes the place");
+  if (extent_count == 1) MR_COVERAGE("kv: read while another state takes the place");
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(tier));
   if (!view.at().position.descriptor.owns(key)) return not_owned_status(group);
-  return read_value(*this, view.at().tablet, key, view.options(tier));
+  return read_value(*this, tablet_of_row(view.at(), Space::kData, key), key, view.options(tier));
 }
 
 Result<ScanPage> RocksState::scan(const ScanRequest& request) const {
@@ -159,63 +210,35 @@ Result<ScanPage> RocksState::scan(const ScanRequest& request) const {
   if (!view.at().position.descriptor.owns(request.start, request.end)) {
     return not_owned_status(group);
   }
-  const Revision revision = view.at().position.revision();
-  const TabletPrefix prefix(view.at().tablet, Space::kData);
-  const std::string lower = prefix.with(request.start);
-  const std::string upper =
-      request.end.empty() ? std::string(TabletPrefix(view.at().tablet, Space::kIdempotency).view())
-                          : prefix.with(request.end);
-  PageBuilder page(request);
-  if (lower >= upper) return page.take(revision);
-  const rocksdb::Slice lower_bound = to_slice(lower);
-  const rocksdb::Slice upper_bound = to_slice(upper);
-  const bool cached = request.tier == ReadTier::kCached;
-  rocksdb::ReadOptions options = view.options(request.tier);
-  if (cached) options.max_skippable_internal_keys = kDeletedKeysAtOnce;
-  options.iterate_lower_bound = &lower_bound;
-  options.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(engine.db().NewIterator(options));
-  uint64_t counted = 0;
-  if (request.reverse) {
-    it->SeekToLast();
-  } else {
-    it->Seek(lower_bound);
-  }
-  for (; it->Valid(); request.reverse ? it->Prev() : it->Next()) {
-    if (request.count_only) {
-      if (++counted <= kKeysCountedAtOnce || !cached) continue;
-      return Status(StatusCode::kUnavailable, "too many keys to count at once");
-    }
-    const std::string_view key = to_view(it->key()).substr(kTabletPrefixBytes);
-    if (!page.has_room_for(key)) break;
-    const std::optional<StoredValue> value = decode_stored(to_view(it->value()));
-    if (!value) return damaged_value(group);
-    page.add(key, request.keys_only ? SharedBytes() : SharedBytes::copy_of(value->value), *value);
+  std::vector<StatePosition> extents = extents_of(view.at());
+  if (request.reverse) std::reverse(extents.begin(), extents.end());
+  SpanScanner scanner(*this, view, request);
+  Status status;
+  for (size_t i = 0; i < extents.size() && status && !scanner.full(); ++i) {
+    status = scanner.add(data_span(extents[i], request.start, request.end));
   }
   if (closed) return closed_status();
-  MR_RETURN_IF_ERROR(read_status(it->status(), group));
-  ScanPage done = page.take(revision);
-  if (request.count_only) done.count = counted;
-  return done;
+  MR_RETURN_IF_ERROR(status);
+  return scanner.take();
 }
 
 Result<Outcome> RocksState::read(const Transaction& transaction, ReadTier tier) const {
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(tier));
   if (!owns_all(view.at().position.descriptor, transaction)) return not_owned_status(group);
-  const TabletPrefix prefix(view.at().tablet, Space::kData);
   rocksdb::PinnableSlice stored;
-  Result<Outcome> outcome = run_reads(transaction, view.at().position.revision(),
-                                      [&](std::string_view key) -> Result<std::string_view> {
-                                        stored.Reset();
-                                        rocksdb::DB& db = engine.db();
-                                        const rocksdb::Status read =
-                                            db.Get(view.options(tier), db.DefaultColumnFamily(),
-                                                   DataKey(prefix.view(), key).slice(), &stored);
-                                        if (read.IsNotFound()) return std::string_view();
-                                        MR_RETURN_IF_ERROR(read_status(read, group));
-                                        return to_view(stored);
-                                      });
+  Result<Outcome> outcome = run_reads(
+      transaction, view.at().position.revision(),
+      [&](std::string_view key) -> Result<std::string_view> {
+        stored.Reset();
+        const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
+        rocksdb::DB& db = engine.db();
+        const rocksdb::Status read = db.Get(view.options(tier), db.DefaultColumnFamily(),
+                                            DataKey(prefix.view(), key).slice(), &stored);
+        if (read.IsNotFound()) return std::string_view();
+        MR_RETURN_IF_ERROR(read_status(read, group));
+        return to_view(stored);
+      });
   if (closed) return closed_status();
   return outcome;
 }
@@ -225,24 +248,19 @@ Result<std::vector<ExpiredKey>> RocksState::expired(WallTime now, size_t keys_ma
   engine.schedule().begin_check(group);
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
-  const KeySpan span = span_of(view.at(), Space::kExpiry);
-  const rocksdb::Slice upper_bound = to_slice(span.end);
-  rocksdb::ReadOptions options = view.options(ReadTier::kAny);
-  options.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(engine.db().NewIterator(options));
+  RowWalker rows(engine.db(), view.options(ReadTier::kAny), view.at(), Space::kExpiry);
+  const bool frozen = view.at().position.descriptor.frozen.has_value();
   std::vector<ExpiredKey> keys;
   WallTime first;
-  for (it->Seek(to_slice(span.begin)); it->Valid() && keys.size() < keys_max; it->Next()) {
-    const std::optional<ExpiryRow> row =
-        decode_expiry_row(to_view(it->key()).substr(kTabletPrefixBytes));
+  for (; !frozen && rows.valid() && keys.size() < keys_max; rows.next()) {
+    const std::optional<ExpiryRow> row = decode_expiry_row(rows.row().key);
     if (!row) return damaged_value(group);
-    if (!view.at().position.descriptor.owns(row->key)) continue;
     if (!first) first = row->at;
     if (row->at > now) break;
     keys.push_back({row->at, std::string(row->key)});
   }
   if (closed) return closed_status();
-  MR_RETURN_IF_ERROR(read_status(it->status(), group));
+  MR_RETURN_IF_ERROR(read_status(rows.status(), group));
   engine.schedule().end_check(group, first);
   return keys;
 }

@@ -45,46 +45,55 @@ Status erase_expiry_rows(RocksEngine& engine, const StatePosition& state) {
 
 }  // namespace
 
-std::vector<KeySpan> erasable_spans(const StatePosition& state, bool shared) {
-  if (shared) return {span_of(state, Space::kData), span_of(state, Space::kIdempotency)};
+std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared) {
+  if (shared) return {span_of(extent, Space::kData), span_of(extent, Space::kIdempotency)};
   // Includes rows that other ranges have left there.
-  const TabletPrefix begin(state.tablet, uint8_t{0});
-  const TabletPrefix end(state.tablet, kSpaceEnd);
+  const TabletPrefix begin(extent.tablet, uint8_t{0});
+  const TabletPrefix end(extent.tablet, kSpaceEnd);
   return {{std::string(begin.view()), std::string(end.view())}};
 }
 
-void leave_shared_tablet(RocksEngine& engine, const StatePosition& state) {
-  MR_COVERAGE("kv: a range leaves the tablet that it shared");
-  if (state.expires) (void)erase_expiry_rows(engine, state);
-  engine.shared_tablets().leave(state.tablet);
+void Erasure::add(const StatePosition& state) {
+  for (StatePosition& extent : extents_of(state)) {
+    const bool shared = engine_.shared_tablets().contains(extent.tablet);
+    for (KeySpan& span : erasable_spans(extent, shared)) spans_.push_back(std::move(span));
+    if (shared) sharing_.push_back(std::move(extent));
+  }
+}
+
+void Erasure::leave_shared_tablets() {
+  for (const StatePosition& extent : sharing_) {
+    MR_COVERAGE("kv: a range leaves the tablet that it shared");
+    if (extent.expires) (void)erase_expiry_rows(engine_, extent);
+    engine_.shared_tablets().leave(extent.tablet);
+  }
 }
 
 // Uses range tombstones and a single flush, however many groups there are. An ingestion would block
 // the writes of all workers while the manifest is synced.
 Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups) {
   rocksdb::WriteBatch batch;
-  std::vector<KeySpan> spans;
-  std::vector<StatePosition> sharing;
+  Erasure erasure(engine);
   for (const GroupId group : groups) {
     const std::string key = position_key(group);
     const Result<StatePosition> position = engine.read_position(key, rocksdb::ReadOptions());
     if (!position) return position.status();
     // Without a tablet, an earlier attempt has written the tombstones but could not flush them.
     if (!position->tablet) continue;
-    const bool shared = engine.shared_tablets().contains(position->tablet);
-    if (shared) sharing.push_back(*position);
+    erasure.add(*position);
     rocksdb::Status buffered = batch.Delete(key);
     if (buffered.ok() && is_range_group(group)) buffered = batch.Delete(birth_key(group));
-    for (KeySpan& span : erasable_spans(*position, shared)) {
-      if (buffered.ok()) buffered = batch.DeleteRange(to_slice(span.begin), to_slice(span.end));
-      spans.push_back(std::move(span));
-    }
+    if (buffered.ok() && is_range_group(group)) buffered = batch.Delete(absorbed_key(group));
+    MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a removal"));
+  }
+  for (const KeySpan& span : erasure.spans()) {
+    const rocksdb::Status buffered = batch.DeleteRange(to_slice(span.begin), to_slice(span.end));
     MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a removal"));
   }
   MR_RETURN_IF_ERROR(write(engine, batch, "remove groups"));
-  for (const StatePosition& state : sharing) leave_shared_tablet(engine, state);
+  erasure.leave_shared_tablets();
   MR_RETURN_IF_ERROR(engine.flush());
-  for (const KeySpan& span : spans) engine.events().span_erased(engine.db(), span);
+  for (const KeySpan& span : erasure.spans()) engine.events().span_erased(engine.db(), span);
   return Status::ok();
 }
 

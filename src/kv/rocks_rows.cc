@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/coverage.h"
+#include "kv/range_merge.h"
 
 namespace multiraft::kv {
 namespace {
@@ -29,15 +30,16 @@ Result<std::string_view> find_committed(const RocksState& state, std::string_vie
   return to_view(found);
 }
 
-RocksRows::RocksRows(RocksState& state, RocksBatch& batch, RocksState::Rows& prefetched)
+RocksRows::RocksRows(RocksState& state, RocksBatch& batch, RocksState::Rows& prefetched,
+                     StatePosition& layout, const std::optional<StatePosition>& neighbour)
     : state_(state),
       batch_(batch),
       prefetched_(prefetched),
-      data_prefix_(state.tablet, Space::kData) {}
+      layout_(layout),
+      neighbour_(neighbour) {}
 
 Result<std::string_view> RocksRows::find(Space space, std::string_view key) {
-  const TabletPrefix prefix =
-      space == Space::kData ? data_prefix_ : TabletPrefix(state_.tablet, space);
+  const TabletPrefix prefix = prefix_of(space, key);
   if (!batch_.rows.empty()) {
     if (const auto pending = batch_.rows.find(prefix.view(), key)) return *pending;
   }
@@ -50,35 +52,31 @@ Result<std::string_view> RocksRows::find(Space space, std::string_view key) {
 
 void RocksRows::put(Space space, std::string_view key, const ValueHead& head,
                     std::string_view value) {
+  batch_.rows.put(prefix_of(space, key).view(), key, head.view(), value);
   if (space == Space::kData) {
-    batch_.rows.put(data_prefix_.view(), key, head.view(), value);
     state_.pending_bytes += key.size() + head.view().size() + value.size();
     if (!prefetched_.empty()) prefetched_.erase(key);
     return;
   }
-  batch_.rows.put(TabletPrefix(state_.tablet, space).view(), key, head.view(), value);
   if (space != Space::kExpiry) return;
   const WallTime at = decode_expiry_row(key)->at;
   if (!expires_first_ || at < expires_first_) expires_first_ = at;
 }
 
 void RocksRows::erase(Space space, std::string_view key, Revision at) {
-  batch_.rows.erase(TabletPrefix(state_.tablet, space).view(), key, at);
+  batch_.rows.erase(prefix_of(space, key).view(), key, at);
   if (space == Space::kData && !prefetched_.empty()) prefetched_.erase(key);
 }
 
-Result<std::vector<std::string>> RocksRows::keys_in(std::string_view start, std::string_view end,
-                                                    size_t keys_max) {
-  const std::string lower = data_prefix_.with(start);
-  const std::string upper =
-      end.empty() ? std::string(TabletPrefix(state_.tablet, Space::kIdempotency).view())
-                  : data_prefix_.with(end);
+Result<std::vector<std::string>> RocksRows::keys_in(const KeySpan& span, size_t keys_max) {
+  const auto& [lower, upper] = span;
+  const TabletPrefix prefix(tablet_of(lower), Space::kData);
   std::vector<std::string> keys;
   // Rows that this batch has written.
   for (size_t i = state_.first_pending_row; i < batch_.rows.size(); ++i) {
     const std::string_view key = batch_.rows.row(i).key;
     if (key < lower || key >= upper) continue;
-    const auto pending = batch_.rows.find(data_prefix_.view(), key.substr(kTabletPrefixBytes));
+    const auto pending = batch_.rows.find(prefix.view(), key.substr(kTabletPrefixBytes));
     if (pending && !pending->empty()) keys.emplace_back(key);
   }
   std::sort(keys.begin(), keys.end());
@@ -90,8 +88,8 @@ Result<std::vector<std::string>> RocksRows::keys_in(std::string_view start, std:
   const size_t pending_keys = keys.size();
   for (it->Seek(to_slice(lower)); it->Valid() && keys.size() <= keys_max; it->Next()) {
     const std::string_view key = to_view(it->key());
-    const bool touched = !batch_.rows.empty() &&
-                         batch_.rows.find(data_prefix_.view(), key.substr(kTabletPrefixBytes));
+    const bool touched =
+        !batch_.rows.empty() && batch_.rows.find(prefix.view(), key.substr(kTabletPrefixBytes));
     if (!touched) keys.emplace_back(key);
   }
   MR_RETURN_IF_ERROR(read_status(it->status(), state_.group));
@@ -101,13 +99,22 @@ Result<std::vector<std::string>> RocksRows::keys_in(std::string_view start, std:
 }
 
 Status RocksRows::erase_range(std::string_view start, std::string_view end, Revision at) {
+  for (const StatePosition& extent : extents_of(layout_)) {
+    const KeySpan span = data_span(extent, start, end);
+    if (span.begin < span.end) MR_RETURN_IF_ERROR(erase_span(span, at));
+  }
+  return Status::ok();
+}
+
+Status RocksRows::erase_span(const KeySpan& span, Revision at) {
+  const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
   const size_t keys_max = state_.watched ? kRangeChangesMax : kKeysRemovedSingly;
-  Result<std::vector<std::string>> keys = keys_in(start, end, keys_max);
+  Result<std::vector<std::string>> keys = keys_in(span, keys_max);
   if (!keys) return keys.status();
   prefetched_.clear();
   if (keys->size() <= kKeysRemovedSingly) {
     for (const std::string& key : *keys) {
-      batch_.rows.erase(data_prefix_.view(), std::string_view(key).substr(kTabletPrefixBytes), at);
+      batch_.rows.erase(prefix.view(), std::string_view(key).substr(kTabletPrefixBytes), at);
     }
     return Status::ok();
   }
@@ -116,11 +123,22 @@ Status RocksRows::erase_range(std::string_view start, std::string_view end, Revi
     keys->clear();
     forget_changes(at);
   }
-  const std::string upper =
-      end.empty() ? std::string(TabletPrefix(state_.tablet, Space::kIdempotency).view())
-                  : data_prefix_.with(end);
-  batch_.rows.erase_range(data_prefix_.with(start), upper, *keys, at);
+  batch_.rows.erase_range(span.begin, span.end, *keys, at);
   return Status::ok();
+}
+
+Result<RangeDescriptor> RocksRows::take_rows(const MergeStep& step) {
+  if (!neighbour_ || !is_frozen_for(step, neighbour_->position.descriptor)) {
+    return neighbour_missing(step);
+  }
+  const RangeDescriptor& frozen = neighbour_->position.descriptor;
+  // In the batch with this range's position, so that the rows always have exactly one owner.
+  const rocksdb::Status buffered =
+      batch_.rows.batch().Put(absorbed_key(step.right), encode_absorbed(frozen));
+  MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a merge"));
+  if (append_extents(*neighbour_, layout_))
+    state_.engine.shared_tablets().leave(neighbour_->tablet);
+  return frozen;
 }
 
 void RocksRows::note(const StateReport& report) {
@@ -134,19 +152,11 @@ Status RocksRows::for_each(Space space, const std::function<Status(const Record&
 
 Status for_each_row(const RocksState& state, Space space,
                     const std::function<Status(const Record&)>& take) {
-  StatePosition committed;
-  committed.tablet = state.tablet;
-  committed.position.descriptor = state.descriptor();
-  const KeySpan span = span_of(committed, space);
-  const rocksdb::Slice upper_bound = to_slice(span.end);
-  rocksdb::ReadOptions options;
-  options.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(state.engine.db().NewIterator(options));
-  for (it->Seek(to_slice(span.begin)); it->Valid(); it->Next()) {
-    MR_RETURN_IF_ERROR(
-        take({space, to_view(it->key()).substr(kTabletPrefixBytes), to_view(it->value())}));
-  }
-  return read_status(it->status(), state.group);
+  RocksView view(state);
+  MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+  RowWalker rows(state.engine.db(), view.options(ReadTier::kAny), view.at(), space);
+  for (; rows.valid(); rows.next()) MR_RETURN_IF_ERROR(take(rows.row()));
+  return read_status(rows.status(), state.group);
 }
 
 }  // namespace multiraft::kv

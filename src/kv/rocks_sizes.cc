@@ -3,6 +3,8 @@
 #include <rocksdb/iterator.h>
 
 #include <algorithm>
+#include <numeric>
+#include <vector>
 
 #include "kv/range_split.h"
 #include "kv/rocks_engine.h"
@@ -26,6 +28,17 @@ Result<uint64_t> bytes_between(rocksdb::DB& db, std::string_view begin, std::str
   return bytes;
 }
 
+Result<std::vector<uint64_t>> sizes_of(rocksdb::DB& db, const std::vector<StatePosition>& extents) {
+  std::vector<uint64_t> sizes;
+  for (const StatePosition& extent : extents) {
+    const KeySpan span = span_of(extent, Space::kData);
+    const Result<uint64_t> bytes = bytes_between(db, span.begin, span.end);
+    if (!bytes) return bytes.status();
+    sizes.push_back(*bytes);
+  }
+  return sizes;
+}
+
 /// The eight bytes of the key after the first `common` bytes, as a number.
 uint64_t digits(std::string_view key, size_t common) {
   uint64_t number = 0;
@@ -45,7 +58,7 @@ std::string between(std::string_view low, std::string_view high) {
   return key;
 }
 
-/// Searches the row before which about half of the bytes are stored.
+/// Searches the row before which about so many bytes are stored.
 class Bisection {
  public:
   Bisection(rocksdb::DB& db, const KeySpan& span)
@@ -56,7 +69,7 @@ class Bisection {
   }
 
   /// Empty if there is only one row.
-  Result<std::string> run() {
+  Result<std::string> run(uint64_t bytes_before) {
     it_->Seek(to_slice(span_.begin));
     if (!it_->Valid()) return done(std::string());
     const std::string first = it_->key().ToString();
@@ -67,8 +80,6 @@ class Bisection {
     if (!it_->Valid()) return done(std::move(low));
     // Both are existing rows, so the common beginning of all keys in between is known.
     std::string high = it_->key().ToString();
-    const Result<uint64_t> total = bytes_between(db_, span_.begin, span_.end);
-    if (!total) return total.status();
     for (int step = 0; step < kStepsMax && low < high; ++step) {
       const std::string middle = between(low, high);
       if (middle <= low) break;
@@ -77,7 +88,7 @@ class Bisection {
       std::string row = it_->key().ToString();
       const Result<uint64_t> before = bytes_between(db_, span_.begin, row);
       if (!before) return before.status();
-      if (*before <= *total / 2) {
+      if (*before <= bytes_before) {
         low = std::move(row);
         continue;
       }
@@ -108,11 +119,11 @@ class Bisection {
 Result<uint64_t> RocksState::approximate_bytes() const {
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
-  const KeySpan span = span_of(view.at(), Space::kData);
-  const Result<uint64_t> in_files = bytes_between(engine.db(), span.begin, span.end);
-  if (!in_files) return in_files.status();
+  const Result<std::vector<uint64_t>> sizes = sizes_of(engine.db(), extents_of(view.at()));
+  if (!sizes) return sizes.status();
   const std::lock_guard lock(mutex);
-  return *in_files + durability.bytes_after(engine.tracker().durable_epoch());
+  return std::accumulate(sizes->begin(), sizes->end(),
+                         durability.bytes_after(engine.tracker().durable_epoch()));
 }
 
 Result<std::optional<std::string>> RocksState::split_key() const {
@@ -120,11 +131,21 @@ Result<std::optional<std::string>> RocksState::split_key() const {
   MR_RETURN_IF_ERROR(engine.flush());
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
-  Result<std::string> row = Bisection(engine.db(), span_of(view.at(), Space::kData)).run();
+  const std::vector<StatePosition> extents = extents_of(view.at());
+  if (extents.empty()) return std::optional<std::string>();
+  const Result<std::vector<uint64_t>> sizes = sizes_of(engine.db(), extents);
+  if (!sizes) return sizes.status();
+  // The extent in which the middle lies.
+  uint64_t wanted = std::accumulate(sizes->begin(), sizes->end(), uint64_t{0}) / 2;
+  size_t middle = 0;
+  while (middle + 1 < extents.size() && (*sizes)[middle] <= wanted) wanted -= (*sizes)[middle++];
+  const Result<std::string> row =
+      Bisection(engine.db(), span_of(extents[middle], Space::kData)).run(wanted);
   if (closed) return closed_status();
   if (!row) return row.status();
-  if (row->empty()) return std::optional<std::string>();
-  return std::optional<std::string>(row->substr(kTabletPrefixBytes));
+  if (!row->empty()) return std::optional<std::string>(row->substr(kTabletPrefixBytes));
+  if (extents.size() == 1) return std::optional<std::string>();
+  return std::optional(extents[std::max<size_t>(middle, 1)].position.descriptor.start);
 }
 
 }  // namespace multiraft::kv

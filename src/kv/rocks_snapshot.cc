@@ -20,11 +20,9 @@ namespace {
 class RocksCursor final : public RecordCursor {
  public:
   RocksCursor(RocksEngine& engine, const StatePosition& state, const rocksdb::Snapshot* snapshot)
-      : engine_(engine), state_(state), snapshot_(snapshot) {
-    enter(Space::kData);
-  }
+      : engine_(engine), state_(state), snapshot_(snapshot) {}
   ~RocksCursor() override {
-    iterator_.reset();
+    rows_.reset();
     engine_.db().ReleaseSnapshot(snapshot_);
   }
   RocksCursor(const RocksCursor&) = delete;
@@ -32,22 +30,17 @@ class RocksCursor final : public RecordCursor {
 
   Result<bool> next(Record& out) override {
     while (!ended_) {
-      if (iterator_ == nullptr) {
-        resume();
-      } else {
-        iterator_->Next();
-      }
-      if (!iterator_->Valid()) {
-        const Status status = from_rocks(iterator_->status(), "read a group's state");
-        iterator_.reset();
+      rows_ ? rows_->next() : resume();
+      if (!rows_->valid()) {
+        const Status status = from_rocks(rows_->status(), "read a group's state");
+        rows_.reset();
+        from_.clear();
         ended_ = !status || space_ == Space::kExpiry;
         MR_RETURN_IF_ERROR(status);
-        if (!ended_) enter(static_cast<Space>(static_cast<uint8_t>(space_) + 1));
+        if (!ended_) space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
         continue;
       }
-      out = {space_, to_view(iterator_->key()).substr(kTabletPrefixBytes),
-             to_view(iterator_->value())};
-      if (!owns_row(state_.position.descriptor, space_, out.key)) continue;
+      out = rows_->row();
       if (decode_stored(out.stored)) return true;
       return Status(StatusCode::kCorruption, "a value of a group's state does not decode");
     }
@@ -56,35 +49,24 @@ class RocksCursor final : public RecordCursor {
 
   // An iterator prevents memtables and table files from being freed; a snapshot does not.
   void pause() override {
-    if (iterator_ != nullptr && iterator_->Valid()) {
-      span_.begin = iterator_->key().ToString();
-      span_.begin.push_back('\0');  // The next possible key.
-    }
-    iterator_.reset();
+    if (rows_) from_ = std::string(rows_->row().key) + '\0';  // The next possible key.
+    rows_.reset();
   }
 
  private:
-  void enter(Space space) {
-    space_ = space;
-    span_ = span_of(state_, space);
-    upper_bound_ = to_slice(span_.end);
-  }
   void resume() {
     rocksdb::ReadOptions options;
     options.snapshot = snapshot_;
     options.fill_cache = false;  // Reading everything must not evict hot data.
-    options.iterate_upper_bound = &upper_bound_;
-    iterator_.reset(engine_.db().NewIterator(options));
-    iterator_->Seek(to_slice(span_.begin));
+    rows_.emplace(engine_.db(), options, state_, space_, from_);
   }
 
   RocksEngine& engine_;
   const StatePosition state_;
   Space space_ = Space::kData;
-  KeySpan span_;  ///< The rest of the current space.
-  rocksdb::Slice upper_bound_;
+  std::string from_;  ///< Where to go on in the current space.
   const rocksdb::Snapshot* snapshot_;
-  std::unique_ptr<rocksdb::Iterator> iterator_;
+  std::optional<RowWalker> rows_;
   bool ended_ = false;
 };
 
@@ -213,19 +195,28 @@ Status RocksWriter::finish() {
   const InstallingFlag installing(state_->installing);
   if (state_->closed) return closed_status();
   MR_RETURN_IF_ERROR(engine.settle(*state_));
-  const StatePosition position{{index_, term_, decoder_.descriptor()}, expires_, tablet_};
-  StatePosition old;
-  {
-    const std::lock_guard lock(state_->mutex);
-    old = state_->applied;
+  Result<StatePosition> old = engine.read_position(state_->position_key, rocksdb::ReadOptions());
+  if (!old) return old.status();
+  StatePosition position{{index_, term_, decoder_.descriptor()}, expires_, tablet_};
+  // While a range is frozen its rows do not change. They stay where they are, because its
+  // neighbour may take them over at any moment.
+  const bool keeps_rows = position.position.descriptor.frozen &&
+                          position.position.descriptor == old->position.descriptor;
+  Erasure erasure(engine);
+  if (keeps_rows) {
+    MR_COVERAGE("kv: a snapshot of a frozen range leaves its rows alone");
+    old->position = position.position;
+    position = std::move(*old);
+  } else if (old->tablet) {
+    erasure.add(*old);
   }
-  const bool shared = engine.shared_tablets().contains(old.tablet);
-  const std::vector<KeySpan> old_spans = erasable_spans(old, shared);
   const bool in_memtable = state_->has_unflushed();
+  Replacement no_rows(engine);
   // From now on readers ask the database where the state is.
   ++state_->moves;
   const Status installed =
-      replacement_.install(state_->position_key, encode_position(position), old_spans, in_memtable);
+      (keeps_rows ? no_rows : replacement_)
+          .install(state_->position_key, encode_position(position), erasure.spans(), in_memtable);
   if (installed) {
     const std::lock_guard lock(state_->mutex);
     state_->set_applied(position);
@@ -234,8 +225,8 @@ Status RocksWriter::finish() {
   }
   ++state_->moves;
   MR_RETURN_IF_ERROR(installed);
-  if (shared) leave_shared_tablet(engine, old);
-  for (const KeySpan& span : old_spans) engine.events().span_erased(engine.db(), span);
+  erasure.leave_shared_tablets();
+  for (const KeySpan& span : erasure.spans()) engine.events().span_erased(engine.db(), span);
   engine.schedule().forget(state_->group);
   if (expires_) engine.schedule().expect(state_->group, WallTime(1));
   if (ChangeFeed* feed = engine.listeners().changes) {

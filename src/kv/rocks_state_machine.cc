@@ -8,6 +8,7 @@
 #include "base/coverage.h"
 #include "base/task.h"
 #include "kv/command.h"
+#include "kv/range_merge.h"
 #include "kv/range_split.h"
 #include "kv/rocks_engine.h"
 #include "kv/rocks_rows.h"
@@ -26,7 +27,7 @@ constexpr size_t kStoredBytesKept = 4 * limits::kKiB;
 /// The data that commands will need, as far as that is known before they are applied.
 struct Wanted {
   RocksState::Rows known;
-  std::vector<std::string> cold;
+  std::vector<std::pair<TabletPrefix, std::string>> cold;
   std::vector<std::pair<std::string, std::string>> ranges;  ///< To be deleted.
   bool executed = false;                                    ///< The table of idempotency keys.
 
@@ -71,6 +72,10 @@ void for_each_key(const CommandView& command, const Want& want) {
     case CommandKind::kReport:
     case CommandKind::kClaim:
     case CommandKind::kSplit:
+    case CommandKind::kFreeze:
+    case CommandKind::kAbsorb:
+    case CommandKind::kCancelMerge:
+    case CommandKind::kThaw:
       return;
   }
 }
@@ -82,9 +87,7 @@ void keep(std::string_view key, std::string_view stored, RocksState::Rows& rows)
 class RocksStateMachine final : public KvStateMachine {
  public:
   explicit RocksStateMachine(std::shared_ptr<RocksState> state)
-      : state_(std::move(state)),
-        engine_(state_->engine),
-        descriptor_(state_->applied.position.descriptor) {}
+      : state_(std::move(state)), engine_(state_->engine), layout_(state_->applied) {}
   ~RocksStateMachine() override { engine_.closed(state_); }
 
   Status check(std::string_view command) const override { return check_known(command); }
@@ -114,6 +117,9 @@ class RocksStateMachine final : public KvStateMachine {
   Result<std::unique_ptr<SnapshotReader>> snapshot() override {
     RocksView view(*state_);
     MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+    if (view.at().absorbed) {
+      return Status(StatusCode::kUnavailable, "the range was merged into its neighbour");
+    }
     return make_snapshot_reader(view.at().position,
                                 make_rocks_cursor(engine_, view.at(), view.take()));
   }
@@ -131,6 +137,8 @@ class RocksStateMachine final : public KvStateMachine {
   void begin_pending(const RocksBatch& batch);
   /// The state was replaced since the last apply().
   void look_again();
+  /// False if the command absorbs a range that is not frozen here.
+  bool find_neighbour(const Command& command);
   Status write_offspring(const StatePosition& child, const StateMachineEngine::Birth& birth,
                          RocksBatch& batch);
   static Status drop_offspring(const StatePosition& child, RocksBatch& batch);
@@ -139,9 +147,11 @@ class RocksStateMachine final : public KvStateMachine {
   std::shared_ptr<RocksState> state_;
   RocksEngine& engine_;
   Applier applier_;
-  RangeDescriptor descriptor_;   ///< With uncommitted effects.
-  uint64_t moves_ = 0;           ///< The state's count when the applier was last loaded.
-  RocksState::Rows prefetched_;  ///< For the current apply().
+  StatePosition layout_;  ///< Descriptor and extents, with uncommitted effects.
+  RangeDescriptor& descriptor_ = layout_.position.descriptor;
+  std::optional<StatePosition> neighbour_;  ///< For the next apply().
+  uint64_t moves_ = 0;                      ///< The state's count when the applier was last loaded.
+  RocksState::Rows prefetched_;             ///< For the current apply().
 };
 
 /// The batch contains nothing of this state yet.
@@ -156,7 +166,16 @@ void RocksStateMachine::begin_pending(const RocksBatch& batch) {
 void RocksStateMachine::look_again() {
   applier_.forget();
   const std::lock_guard lock(state_->mutex);
-  descriptor_ = state_->applied.position.descriptor;
+  layout_ = state_->applied;
+}
+
+bool RocksStateMachine::find_neighbour(const Command& command) {
+  const std::optional<MergeStep> step = absorb_of(command.data);
+  if (!step || !is_undecided(*step, descriptor_)) return true;
+  if (!neighbour_ || !is_frozen_for(*step, neighbour_->position.descriptor)) {
+    neighbour_ = engine_.frozen_range(*step);
+  }
+  return neighbour_.has_value();
 }
 
 Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
@@ -183,7 +202,10 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   if (!pending) begin_pending(batch);
 
   const size_t first_row = batch.rows.size();
-  RocksRows rows(*state_, batch, prefetched_);
+  const Revision after = descriptor_.revision_at(before);
+  if (!commands.empty()) (void)find_neighbour(commands.front());
+  const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
+  RocksRows rows(*state_, batch, prefetched_, layout_, neighbour);
   batch.failure = applier_.apply(commands, descriptor_, rows, results);
   if (batch.failure.code() == StatusCode::kOverloaded) {
     // A refused batch would be tried again forever, but this one is incomplete.
@@ -200,8 +222,13 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     const Revision now = descriptor_.revision_at(last_index);
     batch.watched.push_back({state_, first_row, first_row, now, now});
   } else if (state_->watched) {
-    batch.watched.push_back({state_, first_row, batch.rows.size(), descriptor_.revision_at(before),
-                             descriptor_.revision_at(last_index)});
+    batch.watched.push_back(
+        {state_, first_row, batch.rows.size(), after, descriptor_.revision_at(last_index)});
+  }
+  if (neighbour && state_->watched && descriptor_.contains(neighbour->position.descriptor.start)) {
+    engine_.listeners().changes->absorbed(
+        state_->group, after, absorb_of(commands.front().data)->right,
+        neighbour->position.descriptor, descriptor_.revision_at(commands.front().index));
   }
 
   const std::lock_guard lock(state_->mutex);
@@ -212,7 +239,11 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
       descriptor_.version != before_it.version || descriptor_.base != before_it.base;
   if (reshaped) {
     state_->applied.position.descriptor = descriptor_;
+    state_->applied.further = layout_.further;
+    state_->applied.expires |= layout_.expires;
     state_->reshaped = true;
+    // Keys that expire may have come with a merge, or have been left alone during one.
+    if (state_->applied.expires) state_->expires_first = WallTime(1);
   }
   if (reshaped || (rows.expires_first() && !state_->applied.expires)) {
     state_->applied.expires = state_->applied.expires || bool(rows.expires_first());
@@ -247,6 +278,12 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
     MR_RETURN_IF_ERROR(batch.failure);
     child.position = {kOffspringIndex, kOffspringTerm,
                       offspring_descriptor(descriptor_, split, command.index)};
+    const bool cuts = divide_extents(split.key, layout_, child);
+    if (cuts && newborn) engine_.shared_tablets().join(child.tablet);
+    if (ChangeFeed* feed = engine_.listeners().changes; feed && feed->wants(state_->group)) {
+      feed->divided(state_->group, layout_.position.revision(), split.child.group,
+                    child.position.revision());
+    }
     batch.failure = newborn ? write_offspring(child, {newborn, split.child}, batch)
                             : drop_offspring(child, batch);
     divide(split, descriptor_);
@@ -262,38 +299,45 @@ Status RocksStateMachine::write_offspring(const StatePosition& child,
   rocksdb::WriteBatch& writes = batch.rows.batch();
   rocksdb::Status buffered = writes.Put(position_key(group), encode_position(child));
   if (buffered.ok()) buffered = writes.Put(birth_key(group), encode_birth(birth));
-  engine_.shared_tablets().join(child.tablet);
   return from_rocks(buffered, "buffer a split");
 }
 
 /// This node has no replica that would use them.
 Status RocksStateMachine::drop_offspring(const StatePosition& child, RocksBatch& batch) {
   MR_COVERAGE("kv: a split drops the part that leaves");
-  for (const KeySpan& span : erasable_spans(child, /*shared=*/true)) {
-    const rocksdb::Status buffered =
-        batch.rows.batch().DeleteRange(to_slice(span.begin), to_slice(span.end));
-    MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a split"));
+  for (const StatePosition& extent : extents_of(child)) {
+    for (const KeySpan& span : erasable_spans(extent, /*shared=*/true)) {
+      const rocksdb::Status buffered =
+          batch.rows.batch().DeleteRange(to_slice(span.begin), to_slice(span.end));
+      MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a split"));
+    }
   }
   return Status::ok();
 }
 
 void RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
   rocksdb::PinnableSlice found;
-  const Result<std::string_view> stored = find_committed(
-      *state_, TabletPrefix(state_->tablet, Space::kData).view(), key, ReadTier::kCached, found);
+  const TabletPrefix prefix(tablet_of_row(layout_, Space::kData, key), Space::kData);
+  const Result<std::string_view> stored =
+      find_committed(*state_, prefix.view(), key, ReadTier::kCached, found);
   if (stored) {
     keep(key, *stored, wanted.known);
   } else if (stored.status().code() == StatusCode::kUnavailable) {
-    wanted.cold.emplace_back(key);
+    wanted.cold.emplace_back(prefix, key);
   }
 }
 
 StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> commands) {
+  if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
+  // A step of a merge is applied alone: it changes which rows the other commands see.
+  if (is_merge_step(commands.front().data)) {
+    return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
+  }
   Wanted wanted;
   absl::flat_hash_set<std::string_view> asked;  // Including values too large to keep.
   CommandView view;
   size_t covered = 0;
-  while (covered < commands.size() && !wanted.enough()) {
+  while (covered < commands.size() && !wanted.enough() && !is_merge_step(commands[covered].data)) {
     if (decode_command(commands[covered++].data, view) != ResultCode::kApplied) continue;
     for_each_key(view, [&](std::string_view key) {
       if (asked.insert(key).second) want(key, wanted);
@@ -313,9 +357,8 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   }
   Task reads = [state = state_, at, wanted = std::move(wanted)]() mutable {
     // Errors are ignored here: apply() meets and reports them again.
-    const TabletPrefix prefix(state->tablet, Space::kData);
     rocksdb::PinnableSlice found;
-    for (const std::string& key : wanted.cold) {
+    for (const auto& [prefix, key] : wanted.cold) {
       const Result<std::string_view> stored =
           find_committed(*state, prefix.view(), key, ReadTier::kAny, found);
       if (stored) keep(key, *stored, wanted.known);

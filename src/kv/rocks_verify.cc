@@ -42,7 +42,7 @@ Result<std::vector<StoredPosition>> verify_rocks(const std::string& directory, b
   read.fill_cache = false;
   const std::unique_ptr<rocksdb::Iterator> at(db->NewIterator(read));
   for (at->SeekToFirst(); at->Valid() && !tablet_of(to_view(at->key())); at->Next()) {
-    if (is_birth_key(to_view(at->key()))) break;
+    if (follows_positions(to_view(at->key()))) break;
     const std::optional<GroupId> group = group_of_position(to_view(at->key()));
     const std::optional<StatePosition> stored = decode_position(to_view(at->value()));
     if (!group || !stored) {

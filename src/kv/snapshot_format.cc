@@ -46,12 +46,12 @@ bool is_within(const RangeDescriptor& descriptor, const Record& record) {
   if (descriptor.kind == RangeDescriptor::Kind::kExplicit) return true;
   switch (record.space) {
     case Space::kData:
-      return descriptor.owns(record.key);
+      return descriptor.contains(record.key);
     case Space::kIdempotency:
       return record.key >= idempotency_bound(descriptor.start) &&
              (descriptor.end.empty() || record.key < idempotency_bound(descriptor.end));
     case Space::kExpiry:
-      return descriptor.owns(decode_expiry_row(record.key)->key);
+      return descriptor.contains(decode_expiry_row(record.key)->key);
   }
   return false;
 }
