@@ -39,7 +39,7 @@ Task ApplyQueue::prepare(StateMachine& state_machine) {
   StateMachine::Prefetch prefetch;
   if (!commands_.empty()) {
     prefetch = state_machine.prefetch(commands_);
-    MR_ASSERT(prefetch.commands > 0 && prefetch.commands <= commands_.size());
+    MR_ASSERT((prefetch.commands > 0 || !prefetch.reads) && prefetch.commands <= commands_.size());
     if (prefetch.commands < commands_.size()) entries = commands_at_[prefetch.commands];
   }
   (prefetch.reads ? reading_ : ready_) = entries;

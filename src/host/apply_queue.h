@@ -31,7 +31,8 @@ class ApplyQueue {
 
   /// Finds out how many of the next entries can be applied without waiting for the disk, unless
   /// that is known. Returns a task that reads what is missing, to be followed by read_done(), or
-  /// null if nothing is missing. Not to be called while the queue is empty or a read is under way.
+  /// null if there is nothing to read; then ready() is 0 only if the state machine waits for
+  /// another group. Not to be called while the queue is empty or a read is under way.
   Task prepare(StateMachine& state_machine);
   bool reading() const { return reading_ > 0; }
   void read_done() { ready_ = std::exchange(reading_, 0); }

@@ -29,6 +29,10 @@ class LogCutter {
   /// member needs any more.
   void trim_if_idle(const raft::Raft& core);
 
+  /// The state up to here survives a crash without the log.
+  LogIndex durable_index() const;
+  void make_state_durable(LogIndex applied);
+
   LogTail tail() const;
   /// The configurations from the start of the log on.
   ConfHistory& configurations() { return configurations_; }
@@ -36,12 +40,10 @@ class LogCutter {
   const StateSaver& saver() const { return saver_; }
 
  private:
-  LogIndex durable_index() const;
   /// Entries after this index are needed by members that receive, or just received, a snapshot.
   LogIndex snapshot_floor(const raft::Raft& core);
   /// The last entry that all other members have, as far as this replica knows.
   LogIndex had_by_others(const raft::Raft& core) const;
-  void make_state_durable(LogIndex applied);
   void cut_through(LogIndex index);
 
   ReplicaContext& services_;

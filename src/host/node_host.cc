@@ -53,6 +53,8 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
               Callback<void(Result<ReplicaStatus>)> done) override;
   void compact(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
                Callback<void(Result<LogIndex>)> done) override;
+  void persist(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
+               Callback<void(Status)> done) override;
   void unapplied_entries(GroupId group, env::Executor& reply_on,
                          Callback<void(Result<std::vector<raft::Entry>>)> done) override;
   void list(env::Executor& reply_on, Callback<void(std::vector<ReplicaStatus>)> done) override;
@@ -410,6 +412,14 @@ void NodeHostImpl::status(GroupId group, env::Executor& reply_on,
                           Callback<void(Result<ReplicaStatus>)> done) {
   on_owner(group, [group, &reply_on, done = std::move(done)](Worker& worker) mutable {
     reply(reply_on, std::move(done), worker.status(group));
+  });
+}
+
+void NodeHostImpl::persist(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
+                           Callback<void(Status)> done) {
+  on_owner(group, [this, group, timeout_ns, &reply_on,
+                   done = std::move(done)](Worker& worker) mutable {
+    worker.persist(group, {}, env_.clock().now() + timeout_ns, reply_to(reply_on, std::move(done)));
   });
 }
 

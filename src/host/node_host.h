@@ -87,10 +87,10 @@ class NodeHost {
   /// kConflict: another change is under way; kUnknownOutcome: leadership was lost.
   virtual void change_membership(GroupId group, Term term, raft::ConfChange change,
                                  env::Executor& reply_on, Callback<void(Status)> done) = 0;
-  /// Proposes a command that splits the group, if this replica leads in `term`; no configuration
-  /// change may overlap with it. `done` as for write(). kNotLeader; kConflict: a configuration
-  /// change or another split is not applied yet, or the new group would have members on other nodes
-  /// than this one. After either error the command was certainly not applied.
+  /// Proposes a command that splits or merges the group, if this replica leads in `term`; no
+  /// configuration change may overlap with it. `done` as for write(). kNotLeader; kConflict: a
+  /// configuration change or another split is not applied yet, or the group has other members than
+  /// the command assumes. After either error the command was certainly not applied.
   virtual void propose_admin(GroupId group, Term term, SharedBytes command, env::Executor& reply_on,
                              Callback<void(WriteResult)> done) = 0;
   /// Commits an entry without a command; ok once it is applied here. Afterwards a quorum of the
@@ -107,6 +107,10 @@ class NodeHost {
   /// kUnavailable: it took too long, or a member that receives a snapshot needs the log.
   virtual void compact(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
                        Callback<void(Result<LogIndex>)> done) = 0;
+  /// The same without deleting any log: `done` comes when everything that the replica here has
+  /// applied by now is durable in its state.
+  virtual void persist(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
+                       Callback<void(Status)> done) = 0;
   /// The log entries of this replica after its applied index, committed or not. kNotFound if there
   /// is no replica.
   virtual void unapplied_entries(GroupId group, env::Executor& reply_on,

@@ -100,6 +100,8 @@ class Replica {
   void cut_log();
   void cut_for_space();
   void trim_if_idle();
+  /// True if the state is durable up to this index. Otherwise asks for that.
+  bool persist(LogIndex through);
   /// A snapshot stream ended. Only the newest one to each member counts.
   void snapshot_sent(ReplicaId to, uint64_t stream, const Status& status);
   /// Saving the state ended. `ok` is false if there was no space: the last saved state stays, and
@@ -226,6 +228,7 @@ class Replica {
   void restart_from_disk_when_durable();
   void abort_install(const raft::Snapshot& snapshot, const Status& why);
 
+  void postpone_apply();
   void apply_entries(std::span<const raft::Entry> entries);
   bool stalled() const;
   bool stall_lasts() const;
@@ -291,6 +294,7 @@ class Replica {
   AppendTracker appends_;
 
   ApplyQueue to_apply_;
+  bool apply_postponed_ = false;  ///< The next command waits for the state of another group.
   struct Batch {
     std::vector<Command> commands;
     std::vector<ApplyResult> results;

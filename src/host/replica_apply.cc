@@ -14,13 +14,35 @@ namespace multiraft::host {
 bool Replica::begin_apply() {
   if (to_apply_.empty() || to_apply_.reading()) return false;
   Task reads = to_apply_.prepare(*state_machine_);
-  if (!reads) return true;
+  if (!reads) {
+    if (to_apply_.ready() == 0) postpone_apply();
+    return to_apply_.ready() > 0;
+  }
   MR_COVERAGE("application waits for keys that are read in");
   services_.run_blocking(*this, std::move(reads), [](Replica& self) {
     if (!self.to_apply_.reading()) return;  // It started over.
     self.to_apply_.read_done();
     self.services_.activate(self);
   });
+  return false;
+}
+
+void Replica::postpone_apply() {
+  MR_COVERAGE("application waits for the state of another group");
+  if (std::exchange(apply_postponed_, true)) return;
+  services_.run_later(id(), replica(), services_.options().heartbeat_ns / 4, [](Replica& self) {
+    self.apply_postponed_ = false;
+    self.services_.activate(self);
+  });
+}
+
+bool Replica::persist(LogIndex through) {
+  if (log_cutter_.durable_index() >= through) return true;
+  if (!state_machine_->in_memory()) {
+    services_.options().engine(id()).request_flush();
+  } else if (may_cut()) {
+    log_cutter_.make_state_durable(state_machine_->applied_index());
+  }
   return false;
 }
 

@@ -86,7 +86,11 @@ void Replica::propose_admin(Term term, PendingWrite write) {
   }
   if (stalled()) return refuse(stall_status());
   const std::optional<Offspring> offspring = state_machine_->offspring_of(write.command.view());
-  if (offspring && !is_beside(*offspring)) {
+  const std::vector<ReplicaId> voters = state_machine_->voters_assumed(write.command.view());
+  const raft::ConfState& conf = core_->conf_state();
+  const bool as_assumed = voters.empty() || (conf.voters == voters && conf.learners.empty() &&
+                                             conf.voters_outgoing.empty());
+  if (!as_assumed || (offspring && !is_beside(*offspring))) {
     return refuse({StatusCode::kConflict, "the members of the group have changed"});
   }
   const auto position = core_->propose_between_changes(payload_of(write));

@@ -72,6 +72,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   /// `through`: 0 at the first call, then the index that was applied at that call.
   void compact(GroupId group, LogIndex through, env::MonotonicTime deadline,
                Callback<void(Result<LogIndex>)> done);
+  void persist(GroupId group, LogIndex through, env::MonotonicTime deadline,
+               Callback<void(Status)> done);
   void list(std::vector<ReplicaStatus>& out) const;
   /// Transfers leaderships away. Returns how many replicas still lead or have work in progress.
   size_t transfer_leadership_away();

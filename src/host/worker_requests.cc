@@ -10,6 +10,8 @@ namespace {
 
 /// How often compact() checks whether the state is durable.
 constexpr int64_t kCompactAgainNs = 20 * env::kMillisecond;
+/// A flush takes some ms, and clients of a frozen range wait for it.
+constexpr int64_t kPersistAgainNs = 2 * env::kMillisecond;
 
 Status no_replica(StatusCode code) { return {code, "this node has no replica of the group"}; }
 
@@ -135,6 +137,22 @@ void Worker::compact(GroupId group, LogIndex through, env::MonotonicTime deadlin
   executor_.run_at(now() + kCompactAgainNs, [this, watch = lifetime_.watch(), group, through,
                                              deadline, done = std::move(done)]() mutable {
     if (!watch.ended()) return compact(group, through, deadline, std::move(done));
+    done(Status(StatusCode::kCancelled, "this node is shutting down"));
+  });
+}
+
+void Worker::persist(GroupId group, LogIndex through, env::MonotonicTime deadline,
+                     Callback<void(Status)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) return done(no_replica(StatusCode::kNotFound));
+  if (!through) through = replica->state_machine().applied_index();
+  if (replica->persist(through)) return done(Status::ok());
+  if (now() >= deadline) {
+    return done(Status(StatusCode::kUnavailable, "the state could not be stored durably in time"));
+  }
+  executor_.run_at(now() + kPersistAgainNs, [this, watch = lifetime_.watch(), group, through,
+                                             deadline, done = std::move(done)]() mutable {
+    if (!watch.ended()) return persist(group, through, deadline, std::move(done));
     done(Status(StatusCode::kCancelled, "this node is shutting down"));
   });
 }

@@ -82,6 +82,9 @@ class FakeHost final : public host::NodeHost {
   void compact(GroupId, int64_t, env::Executor&, Callback<void(Result<LogIndex>)>) override {
     MR_UNREACHABLE("not used by meta");
   }
+  void persist(GroupId, int64_t, env::Executor& reply_on, Callback<void(Status)> done) override {
+    reply_on.post([done = std::move(done)]() mutable { done(Status::ok()); });
+  }
   void unapplied_entries(GroupId, env::Executor& reply_on,
                          Callback<void(Result<std::vector<raft::Entry>>)> done) override {
     reply_on.post([done = std::move(done)]() mutable { done(std::vector<raft::Entry>()); });
