@@ -8,6 +8,7 @@
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "registry/rules.h"
 
 namespace multiraft::registry {
 namespace {
@@ -29,6 +30,8 @@ constexpr uint8_t kNodeStaysFlag = 8;  ///< From version 4 on.
 // Flags of a group that say which parts follow (since version 4).
 constexpr uint8_t kRangeFlag = 1;
 constexpr uint8_t kTakeoverFlag = 2;
+constexpr uint8_t kMergeFlag = 4;
+constexpr uint8_t kStickyFlag = 8;
 
 void encode(const NodeRecord& node, uint32_t version, ByteWriter& out) {
   out.u64(node.id.value);
@@ -55,8 +58,11 @@ void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
   out.u32(static_cast<uint32_t>(group.founders.size()));
   for (ReplicaId founder : group.founders) out.u64(founder.value);
   if (version < 4) return;
-  out.u8(
-      static_cast<uint8_t>((group.range ? kRangeFlag : 0) | (group.takeover ? kTakeoverFlag : 0)));
+  const bool merges = group.range && group.range->merge;
+  const bool is_sticky = group.range && group.range->sticky_until_ms > 0;
+  out.u8(static_cast<uint8_t>((group.range ? kRangeFlag : 0) |
+                              (group.takeover ? kTakeoverFlag : 0) | (merges ? kMergeFlag : 0) |
+                              (is_sticky ? kStickyFlag : 0)));
   if (group.takeover) {
     out.u64(group.takeover->from.value);
     out.u64(group.takeover->to.value);
@@ -67,6 +73,12 @@ void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
   out.sized(group.range->end);
   out.u64(group.range->offspring.value);
   out.u64(group.range->offspring_term.value);
+  if (merges) {
+    out.u64(group.range->merge->left.value);
+    out.u64(group.range->merge->right.value);
+    FieldEncoder{out}(group.range->merge->phase);
+  }
+  if (is_sticky) out.u64(group.range->sticky_until_ms);
 }
 
 bool decode(ByteReader& in, uint32_t version, NodeRecord& node) {
@@ -96,7 +108,7 @@ uint32_t decode_count(ByteReader& in, size_t bytes_each) {
 
 bool decode_kind(ByteReader& in, GroupRecord& group) {
   const uint8_t flags = in.u8();
-  if (flags > (kRangeFlag | kTakeoverFlag)) in.fail();
+  if (flags >= (flags & kRangeFlag ? 2 * kStickyFlag : kMergeFlag)) in.fail();
   if (flags & kTakeoverFlag) {
     const Takeover takeover{ReplicaId(in.u64()), ReplicaId(in.u64())};
     // The one that takes over is a member, on the node of the one that it replaces.
@@ -110,6 +122,14 @@ bool decode_kind(ByteReader& in, GroupRecord& group) {
   range.end = in.sized();
   range.offspring.value = in.u64();
   range.offspring_term.value = in.u64();
+  if (flags & kMergeFlag) {
+    range.merge = MergeRecord{GroupId(in.u64()), GroupId(in.u64())};
+    FieldDecoder{in}(range.merge->phase);
+  }
+  if (flags & kStickyFlag) {
+    range.sticky_until_ms = in.u64();
+    if (range.sticky_until_ms == 0) in.fail();
+  }
   return !in.failed() && range.start.size() <= limits::kKeyBytesMax &&
          range.end.size() <= limits::kKeyBytesMax &&
          (range.end.empty() || range.start < range.end) && is_range_group(group.id);
@@ -143,6 +163,7 @@ bool ranges_fit(const RegistryView& view) {
     const GroupId id = group.range->offspring;
     const GroupRecord* offspring = view.group(id);
     if (id) fit = fit && offspring && offspring->is_reserved() && !group.is_reserved();
+    if (group.range->merge) fit = fit && has_whole_merge(view, group);
   });
   return fit && records == view.ranges().size() && view.ranges().is_disjoint();
 }

@@ -132,11 +132,40 @@ struct CommandFields {
     io(c.changes);
     io(c.now_ms);
   }
+  void operator()(MergeRanges& c) {
+    io(c.left);
+    io(c.right);
+    io(c.left_version);
+    io(c.right_version);
+    io(c.now_ms);
+  }
+  void operator()(MergeDecided& c) {
+    io(c.left);
+    io(c.version);
+    io(c.absorbed);
+    io(c.why);
+  }
+  void operator()(RangeThawed& c) {
+    io(c.right);
+    io(c.version);
+  }
+  void operator()(ResumeMerge& c) {
+    io(c.left);
+    io(c.right);
+    io(c.left_version);
+    io(c.right_version);
+  }
+  void operator()(KeepBorders& c) {
+    io(c.keys);
+    io(c.seconds);
+    io(c.now_ms);
+  }
 };
 
 /// For each command, by its number minus 1.
 constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNeeded = {
-    1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2};
+    1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2,
+    2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2};
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>
@@ -166,6 +195,7 @@ Status status_of(RegistryCode code, const std::string& text) {
       return {StatusCode::kNotFound, text};
     case RegistryCode::kConflict:
     case RegistryCode::kInProgress:
+    case RegistryCode::kMerging:
       return {StatusCode::kConflict, text};
     case RegistryCode::kExhausted:
       // Not kOverloaded, because a retry does not help until something else has changed.

@@ -278,7 +278,8 @@ void fields(Io& io, T& group) {
 }
 
 /// Corrects a registry that was made again and misses the last changes of the lost one: adds
-/// groups, and gives ranges the borders that they have. kStaleDecision if two ranges would overlap.
+/// groups, and gives ranges the borders that they have. A range whose keys all belong to one of
+/// a higher version was merged into it, and goes. kStaleDecision if two ranges would overlap.
 struct LearnGroups {
   std::vector<KnownGroup> groups;
   friend bool operator==(const LearnGroups&, const LearnGroups&) = default;
@@ -314,6 +315,51 @@ struct PlaceReplicas {
 /// The members that are not leaving, sorted by node.
 std::vector<MemberPlace> places_of(const GroupRecord& group);
 
+/// Starts the operation that merges a range with its right neighbour, which first moves to the
+/// same nodes. kStaleDecision if `right` is given and the two are not, or no longer, as named.
+struct MergeRanges {
+  GroupId left;
+  GroupId right = {};  ///< 0: whichever it is, at whatever versions.
+  uint64_t left_version = 0;
+  uint64_t right_version = 0;
+  uint64_t now_ms = 0;
+  friend bool operator==(const MergeRanges&, const MergeRanges&) = default;
+};
+
+/// The left range's log has decided the merge that began at `version`. From that range's leader.
+struct MergeDecided {
+  GroupId left;
+  uint64_t version = 0;
+  bool absorbed = false;
+  std::string why = {};  ///< Why it was cancelled, for the operation.
+  friend bool operator==(const MergeDecided&, const MergeDecided&) = default;
+};
+
+/// The right range of the cancelled merge that began at `version` serves its keys again.
+struct RangeThawed {
+  GroupId right;
+  uint64_t version = 0;
+  friend bool operator==(const RangeThawed&, const RangeThawed&) = default;
+};
+
+/// A range is frozen for a merge that a registry from an older state does not know: the merge is
+/// recorded again, so that it gets decided. The versions are those with which it began.
+struct ResumeMerge {
+  GroupId left;
+  GroupId right;
+  uint64_t left_version = 0;
+  uint64_t right_version = 0;
+  friend bool operator==(const ResumeMerge&, const ResumeMerge&) = default;
+};
+
+/// Keeps placement from removing the borders at these keys for a while. Other keys are ignored.
+struct KeepBorders {
+  std::vector<std::string> keys;
+  uint32_t seconds = 0;
+  uint64_t now_ms = 0;
+  friend bool operator==(const KeepBorders&, const KeepBorders&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using RegistryCommand =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -321,7 +367,8 @@ using RegistryCommand =
                  RaiseClusterVersion, RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed,
                  ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
-                 DeleteRule, PausePlacement, PlaceReplicas>;
+                 DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
+                 ResumeMerge, KeepBorders>;
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {
@@ -332,8 +379,9 @@ enum class RegistryCode : uint64_t {
   kExhausted = 4,      ///< A limit of base/limits.h was reached.
   kStaleDecision = 5,  ///< Based on an outdated state of the registry.
   kInProgress = 6,     ///< Contradicts the operation in the outcome.
+  kMerging = 7,        ///< The range is being merged.
 };
-constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kInProgress; }
+constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kMerging; }
 
 /// The result for one group of CreateGroups.
 struct NewGroupOutcome {

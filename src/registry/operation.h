@@ -38,8 +38,14 @@ void fields(Io& io, T& member) {
   io(member.place);
 }
 
-enum class OperationKind : uint8_t { kChangeMembers, kDeleteGroup, kRemoveNode, kDrainNode };
-constexpr OperationKind last_of(OperationKind) { return OperationKind::kDrainNode; }
+enum class OperationKind : uint8_t {
+  kChangeMembers,
+  kDeleteGroup,
+  kRemoveNode,
+  kDrainNode,
+  kMergeRanges
+};
+constexpr OperationKind last_of(OperationKind) { return OperationKind::kMergeRanges; }
 
 enum class OperationState : uint8_t { kRunning, kDone, kFailed, kCancelled };
 constexpr OperationState last_of(OperationState) { return OperationState::kCancelled; }

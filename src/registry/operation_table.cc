@@ -70,7 +70,11 @@ const OperationRecord* OperationTable::of_group(OperationKind kind, GroupId grou
 bool OperationTable::brings_voters_together(GroupId group) const {
   if (running_ == 0) return false;
   return find_running(*records_, [&](const OperationRecord& record) {
-           if (record.kind != OperationKind::kChangeMembers || record.group != group) return false;
+           const bool moves_it =
+               record.kind == OperationKind::kMergeRanges
+                   ? !record.left.empty() && record.left.front().group == group
+                   : record.kind == OperationKind::kChangeMembers && record.group == group;
+           if (!moves_it) return false;
            size_t coming = 0;
            size_t going = 0;
            for (const OperationTarget& target : record.left) {

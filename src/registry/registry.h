@@ -61,6 +61,20 @@ class Registry {
   RegistryOutcome run(const ReserveSplit& command);
   RegistryOutcome run(const SplitDone& command);
   RegistryOutcome run(const DropReservation& command);
+  // -- registry_merges.cc
+  RegistryOutcome run(const MergeRanges& command);
+  RegistryOutcome run(const MergeDecided& command);
+  RegistryOutcome run(const RangeThawed& command);
+  RegistryOutcome run(const ResumeMerge& command);
+  RegistryOutcome run(const KeepBorders& command);
+  RegistryOutcome judge_merge(const GroupRecord& left, const GroupRecord& right) const;
+  /// Changes both records. nullopt: the merge has ended.
+  void set_merge_phase(MergeRecord merge, std::optional<MergeRecord::Phase> phase);
+  /// Also ends its operation.
+  void end_merge(const MergeRecord& merge, OperationState state, std::string why);
+  void follow_merge(OperationRecord operation);
+  /// After records were replaced: ends the merges of which only a part is left.
+  void drop_broken_merges();
   // -- registry_placement.cc
   RegistryOutcome run(const PutRule& command);
   RegistryOutcome run(const DeleteRule& command);

@@ -13,19 +13,6 @@
 namespace multiraft::registry {
 namespace {
 
-enum class Progress : uint8_t { kOpen, kReached, kImpossible };
-
-Progress progress_of(const GroupRecord& group, const OperationTarget& target) {
-  const MemberRecord* member = group.member_on(target.node);
-  if (target.wanted == Place::kNone) {
-    if (!has_replica_on(group, target.node)) return Progress::kReached;
-    // A node leaves group 0 automatically, after its other groups.
-    return member && group.id != kRegistryGroup ? Progress::kImpossible : Progress::kOpen;
-  }
-  if (place_of(group, target.node) != target.wanted) return Progress::kImpossible;
-  return member->confirmed ? Progress::kReached : Progress::kOpen;
-}
-
 const OperationTarget& target_about(const OperationRecord& operation, GroupId group, NodeId node) {
   return *std::find_if(operation.left.begin(), operation.left.end(), [&](const OperationTarget& t) {
     return t.group == group && t.node == node;
@@ -35,15 +22,6 @@ const OperationTarget& target_about(const OperationRecord& operation, GroupId gr
 /// The sort order of OperationRecord::left.
 bool by_place(const OperationTarget& a, const OperationTarget& b) {
   return std::pair(a.group, a.node) < std::pair(b.group, b.node);
-}
-
-RegistryOutcome in_progress(const OperationRecord& other) {
-  RegistryOutcome outcome =
-      refuse(RegistryCode::kInProgress,
-             "operation " + to_string(other.id) +
-                 " is changing the same thing: wait until it has ended, or cancel it");
-  outcome.operation = other.id;
-  return outcome;
 }
 
 RegistryOutcome last_voter(GroupId group) {
@@ -176,6 +154,7 @@ RegistryOutcome Registry::change_members(const ChangeMembers& c, bool hands_over
   }
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);
+  if (found->range && found->range->is_locked()) return merging(c.group);
   if (c.members.empty()) return invalid("the request names no member");
   std::vector<MemberPlace> places = c.members;
   if (c.whole) {
@@ -352,6 +331,13 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
         "the group is already deleted: only its data on the disks is still being removed");
   }
   if (operation.kind == OperationKind::kDrainNode) return run(DrainNode{operation.node, false, 0});
+  std::optional<MergeRecord> merge;
+  if (const GroupRecord* left = view_->group(operation.group);
+      operation.kind == OperationKind::kMergeRanges && left && left->range) {
+    if (left->range->is_locked())
+      return conflict("it is too late to cancel: the merge ends within seconds");
+    merge = left->range->merge;
+  }
   if (!serials_left(operation.left.size())) return serials_used_up();
   for (const OperationTarget& target : operation.left) {
     const GroupRecord* group = view_->group(target.group);
@@ -389,6 +375,7 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
     MR_COVERAGE("registry: a cancelled operation gives a place back");
     give_place(target.group, target.node, target.before, true);
   }
+  if (merge) set_merge_phase(*merge, std::nullopt);
   end(operation, OperationState::kCancelled, {});
   return as_operation(operation.id, true);
 }
@@ -427,6 +414,7 @@ void Registry::follow(const OperationRecord& operation, std::optional<GroupId> c
     }
     return;
   }
+  if (operation.kind == OperationKind::kMergeRanges) return follow_merge(operation);
   if (operation.kind == OperationKind::kDeleteGroup) {
     const size_t left = view_->remaining_count(operation.group);
     if (left == 0) return end(operation, OperationState::kDone, {});

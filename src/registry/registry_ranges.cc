@@ -69,6 +69,7 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
   if (!found || !found->range || found->is_reserved()) return no_such_range(c.range);
   if (found->takeover) return being_recovered();
   const RangeRecord& range = *found->range;
+  if (range.is_locked()) return stale("the range is being merged");
   if (range.version != c.version) return stale("the borders of the range have changed");
   if (range.offspring && c.term < range.offspring_term) {
     return stale("a later leader of the range has reserved a group");
@@ -99,7 +100,9 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
       find_member(offspring, replica)->confirmed = true;
     }
   }
-  GroupRecord parent = *found;
+  if (range.merge)
+    end_merge(*range.merge, OperationState::kFailed, "one of the ranges is being split");
+  GroupRecord parent = *view_->group(c.range);
   if (parent.range->offspring) edit().erase_group(parent.range->offspring);
   parent.range->offspring = offspring.id;
   parent.range->offspring_term = c.term;
@@ -125,6 +128,7 @@ RegistryOutcome Registry::run(const SplitDone& c) {
   GroupRecord offspring = *reserved;
   offspring.range = RangeRecord{c.key, parent.range->end, c.version};
   parent.range = RangeRecord{parent.range->start, c.key, c.version};
+  parent.range->sticky_until_ms = found->range->sticky_until_ms;
   replace_lost_members(offspring);
   // In this order no key ever belongs to two ranges.
   edit().put_group(std::move(parent));

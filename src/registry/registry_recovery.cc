@@ -8,6 +8,20 @@
 #include "registry/rules.h"
 
 namespace multiraft::registry {
+namespace {
+
+/// The ranges with lower versions that lie wholly within `wide`.
+std::vector<GroupId> swallowed_by(const RangeRecord& wide, const RangeMap& ranges) {
+  std::vector<GroupId> swallowed;
+  for (const RangeEntry* next = ranges.find_from(wide.start);
+       next && (wide.end.empty() || (!next->end.empty() && next->end <= wide.end));
+       next = next->end.empty() ? nullptr : ranges.find_from(next->end)) {
+    if (next->start >= wide.start && next->version < wide.version) swallowed.push_back(next->group);
+  }
+  return swallowed;
+}
+
+}  // namespace
 
 RegistryOutcome Registry::run(const RecoverGroups& c) {
   if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
@@ -96,6 +110,11 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
   }
   // All of the former borders go before the first new one comes: they may have changed places.
   for (const GroupRecord& record : records) next->erase_group(record.id);
+  for (const GroupRecord& record : records) {
+    if (!record.range) continue;
+    for (const GroupId merged : swallowed_by(*record.range, next->ranges()))
+      next->erase_group(merged);
+  }
   size_t ranges = next->ranges().size();
   for (GroupRecord& record : records) {
     ranges += record.range ? 1 : 0;
@@ -106,6 +125,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
   }
   view_ = std::move(next);
   shared_ = false;
+  drop_broken_merges();
   for (const GroupId id : new_ranges) {
     GroupRecord range = *view_->group(id);
     replace_lost_members(range);
@@ -142,6 +162,7 @@ void Registry::become_cluster(const RestoreRegistry& c) {
       recover(id, survivor->replica);
     }
   }
+  drop_broken_merges();
 }
 
 }  // namespace multiraft::registry

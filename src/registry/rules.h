@@ -8,6 +8,7 @@
 
 #include "registry/command.h"
 #include "registry/types.h"
+#include "registry/view.h"
 
 namespace multiraft::registry {
 
@@ -142,6 +143,46 @@ inline RegistryOutcome too_many_deletions() {
 inline bool same_node(const MemberPlace& a, const MemberPlace& b) { return a.node == b.node; }
 inline bool before_in_node_order(const MemberPlace& a, const MemberPlace& b) {
   return a.node < b.node;
+}
+
+enum class Progress : uint8_t { kOpen, kReached, kImpossible };
+
+inline Progress progress_of(const GroupRecord& group, const OperationTarget& target) {
+  const MemberRecord* member = group.member_on(target.node);
+  if (target.wanted == Place::kNone) {
+    if (!has_replica_on(group, target.node)) return Progress::kReached;
+    // A node leaves group 0 automatically, after its other groups.
+    return member && group.id != kRegistryGroup ? Progress::kImpossible : Progress::kOpen;
+  }
+  if (place_of(group, target.node) != target.wanted) return Progress::kImpossible;
+  return member->confirmed ? Progress::kReached : Progress::kOpen;
+}
+
+inline RegistryOutcome in_progress(const OperationRecord& other) {
+  RegistryOutcome outcome =
+      refuse(RegistryCode::kInProgress,
+             "operation " + to_string(other.id) +
+                 " is changing the same thing: wait until it has ended, or cancel it");
+  outcome.operation = other.id;
+  return outcome;
+}
+
+inline RegistryOutcome merging(GroupId range) {
+  return refuse(RegistryCode::kMerging, "range " + to_string(range) +
+                                            " is being merged with a neighbour: try again in a "
+                                            "few seconds");
+}
+
+/// True if the range's merge is that of two neighbours which both have it. Commands rely on that.
+inline bool has_whole_merge(const RegistryView& view, const GroupRecord& range) {
+  const MergeRecord& merge = *range.range->merge;
+  const GroupRecord* left = view.group(merge.left);
+  const GroupRecord* right = view.group(merge.right);
+  const auto has_it = [&](const GroupRecord* group) {
+    return group && group->range && !group->is_reserved() && group->range->merge == merge;
+  };
+  return (range.id == merge.left || range.id == merge.right) && has_it(left) && has_it(right) &&
+         !left->range->end.empty() && left->range->end == right->range->start;
 }
 
 }  // namespace multiraft::registry

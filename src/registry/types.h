@@ -47,6 +47,21 @@ struct MemberRecord {
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
 
+/// Two neighbours are about to become one range (docs/adr/0034-merges.md). Both records have it,
+/// and keep the versions with which the merge began until it has ended.
+struct MergeRecord {
+  enum class Phase : uint8_t {
+    kAligning,   ///< The right range moves to the nodes of the left one.
+    kDeciding,   ///< The right range freezes, and the left one absorbs it or cancels.
+    kCancelled,  ///< The left range has cancelled; the right one has yet to thaw.
+  };
+  GroupId left;
+  GroupId right;
+  Phase phase = Phase::kAligning;
+  friend bool operator==(const MergeRecord&, const MergeRecord&) = default;
+};
+constexpr MergeRecord::Phase last_of(MergeRecord::Phase) { return MergeRecord::Phase::kCancelled; }
+
 /// The part of the sharded keyspace that belongs to a range: the keys in [start, end). The range's
 /// own replicated state is authoritative; this record helps others to find it.
 struct RangeRecord {
@@ -58,6 +73,12 @@ struct RangeRecord {
   /// The group that the range's current leader has reserved for its next split.
   GroupId offspring = {};
   Term offspring_term = {};
+  std::optional<MergeRecord> merge = {};
+  /// Until this time, in ms since 1970, placement does not remove the border at `start`.
+  uint64_t sticky_until_ms = 0;
+
+  /// True while a merge keeps the range from splitting and from moving.
+  bool is_locked() const { return merge && merge->phase != MergeRecord::Phase::kAligning; }
   friend bool operator==(const RangeRecord&, const RangeRecord&) = default;
 };
 

@@ -1,0 +1,256 @@
+// Commands for merges of ranges (docs/adr/0034-merges.md). The registry keeps other changes away
+// from the two ranges and hears how their merge has ended. Their own logs decide it.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/range_groups.h"
+#include "registry/registry.h"
+#include "registry/rules.h"
+
+namespace multiraft::registry {
+namespace {
+
+using Phase = MergeRecord::Phase;
+
+const GroupRecord* live_range(const RegistryView& view, GroupId id) {
+  const GroupRecord* group = view.group(id);
+  return group && group->range && !group->is_reserved() ? group : nullptr;
+}
+
+const GroupRecord* right_neighbour(const RegistryView& view, const GroupRecord& range) {
+  const RangeEntry* next =
+      range.range->end.empty() ? nullptr : view.ranges().find(range.range->end);
+  return next ? view.group(next->group) : nullptr;
+}
+
+bool has_only_settled_voters(const GroupRecord& range) {
+  return !range.takeover && std::ranges::all_of(range.members, [](const MemberRecord& member) {
+    return member.voter && member.confirmed && !member.leaving;
+  });
+}
+
+/// What has to change so that `right` has the nodes of `left`.
+std::vector<OperationTarget> moves_beside(const GroupRecord& left, const GroupRecord& right) {
+  std::vector<OperationTarget> moves;
+  for (const MemberPlace& wanted : places_of(left)) {
+    if (right.member_on(wanted.node)) continue;
+    moves.push_back({right.id, wanted.node, Place::kVoter, Place::kNone});
+  }
+  for (const MemberPlace& present : places_of(right)) {
+    if (left.member_on(present.node)) continue;
+    moves.push_back({right.id, present.node, Place::kNone, Place::kVoter});
+  }
+  return moves;
+}
+
+std::string range_text(const GroupRecord& range) { return "range " + to_string(range.id); }
+
+}  // namespace
+
+RegistryOutcome Registry::judge_merge(const GroupRecord& left, const GroupRecord& right) const {
+  for (const GroupRecord* range : {&left, &right}) {
+    if (range->range->merge) return merging(range->id);
+    if (range->range->offspring) {
+      return refuse(RegistryCode::kStaleDecision, range_text(*range) + " is being split");
+    }
+    if (const auto* move = view_->operations().of_group(OperationKind::kChangeMembers, range->id)) {
+      return in_progress(*move);
+    }
+    if (!has_only_settled_voters(*range)) {
+      return conflict(range_text(*range) +
+                      " has learners, or members that are joining or leaving: only ranges with "
+                      "nothing but voters are merged");
+    }
+  }
+  if (!view_->rule_set().border_within(left.range->start, right.range->end).empty()) {
+    return conflict("different placement rules apply to the keys of the two ranges");
+  }
+  if (view_->operations().running(OperationKind::kMergeRanges) >= OperationTable::kChangesMax) {
+    return too_many_changes();
+  }
+  return nothing_to_do();
+}
+
+RegistryOutcome Registry::run(const MergeRanges& c) {
+  const GroupRecord* left = live_range(*view_, c.left);
+  if (!left) return not_found("there is no range " + to_string(c.left));
+  const GroupRecord* right = right_neighbour(*view_, *left);
+  if (c.right && (!right || right->id != c.right || left->range->version != c.left_version ||
+                  right->range->version != c.right_version)) {
+    return refuse(RegistryCode::kStaleDecision, "the borders of the ranges have changed");
+  }
+  if (!right) {
+    return conflict(range_text(*left) + " has no right neighbour: name the lower of two ranges");
+  }
+  if (const auto* same = view_->operations().of_group(OperationKind::kMergeRanges, c.left)) {
+    return as_operation(same->id, false);
+  }
+  if (RegistryOutcome wrong = judge_merge(*left, *right); wrong.code != RegistryCode::kOk) {
+    return wrong;
+  }
+  const MergeRecord merge{left->id, right->id};
+  OperationRecord operation;
+  operation.kind = OperationKind::kMergeRanges;
+  operation.group = merge.left;
+  operation.started_ms = c.now_ms;
+  operation.left = moves_beside(*left, *right);
+  if (!operation.left.empty()) {
+    MR_COVERAGE("registry: a range moves to the nodes of its neighbour");
+    RegistryOutcome wrong = judge_places(*right, places_of(*left), true);
+    if (wrong.code != RegistryCode::kOk) return wrong;
+  }
+  for (const OperationTarget& target : operation.left) {
+    give_place(target.group, target.node, target.wanted, true);
+  }
+  operation.steps_total = operation.steps_left = 1;
+  set_merge_phase(merge, Phase::kAligning);
+  return as_operation(begin(std::move(operation)), true);
+}
+
+void Registry::follow_merge(OperationRecord operation) {
+  const GroupRecord* left = live_range(*view_, operation.group);
+  if (!left || !left->range->merge) {
+    return end(std::move(operation), OperationState::kFailed,
+               "the registry was repaired meanwhile");
+  }
+  if (left->range->is_locked()) return;
+  const MergeRecord merge = *left->range->merge;
+  const GroupRecord& right = *view_->group(merge.right);
+  if (places_of(*left) != places_of(right) || !has_only_settled_voters(*left) || right.takeover) {
+    return end_merge(merge, OperationState::kFailed, "the members of the ranges have changed");
+  }
+  const size_t reached = std::erase_if(operation.left, [&](const OperationTarget& target) {
+    return progress_of(right, target) == Progress::kReached;
+  });
+  const bool aligned = operation.left.empty() && has_only_settled_voters(right);
+  if (reached > 0) {
+    operation.steps_left = static_cast<uint32_t>(std::max<size_t>(operation.left.size(), 1));
+    edit().operations_.put(std::move(operation));
+  }
+  if (aligned) set_merge_phase(merge, Phase::kDeciding);
+}
+
+RegistryOutcome Registry::run(const MergeDecided& c) {
+  const GroupRecord* found = live_range(*view_, c.left);
+  if (!found || found->range->version != c.version || !found->range->merge ||
+      found->range->merge->left != c.left || found->range->merge->phase != Phase::kDeciding) {
+    return nothing_to_do();  // Already reported.
+  }
+  if (found->takeover) return refuse(RegistryCode::kStaleDecision, "the range is being recovered");
+  const MergeRecord merge = *found->range->merge;
+  if (!c.absorbed) {
+    set_merge_phase(merge, Phase::kCancelled);
+    if (const auto* running = view_->operations().of_group(OperationKind::kMergeRanges, c.left)) {
+      OperationRecord next = *running;
+      next.detail = c.why;
+      edit().operations_.put(std::move(next));
+    }
+    return done();
+  }
+  end_merge(merge, OperationState::kDone, {});
+  GroupRecord left = *view_->group(merge.left);
+  const GroupRecord right = *view_->group(merge.right);
+  left.range->end = right.range->end;
+  left.range->version = merged_version(c.version, right.range->version);
+  // In this order no key ever belongs to two ranges.
+  edit().erase_group(right.id);
+  edit().put_group(std::move(left));
+  for (const MemberRecord& member : right.members) {
+    if (is_leaving(member.replica.node())) finish_departure(member.replica.node());
+  }
+  return done();
+}
+
+RegistryOutcome Registry::run(const RangeThawed& c) {
+  const GroupRecord* found = live_range(*view_, c.right);
+  if (!found || found->range->version != c.version || !found->range->merge ||
+      found->range->merge->right != c.right || found->range->merge->phase != Phase::kCancelled) {
+    return nothing_to_do();  // Already reported.
+  }
+  const MergeRecord merge = *found->range->merge;
+  const auto* operation = view_->operations().of_group(OperationKind::kMergeRanges, merge.left);
+  end_merge(merge, OperationState::kFailed, operation ? operation->detail : std::string());
+  GroupRecord left = *view_->group(merge.left);
+  GroupRecord right = *view_->group(merge.right);
+  left.range->version = cancelled_version(left.range->version);
+  right.range->version = thawed_version(right.range->version);
+  edit().put_group(std::move(left));
+  edit().put_group(std::move(right));
+  return done();
+}
+
+RegistryOutcome Registry::run(const ResumeMerge& c) {
+  const GroupRecord* found_left = live_range(*view_, c.left);
+  const GroupRecord* found_right = live_range(*view_, c.right);
+  // Either leader may have corrected its own record already.
+  const auto is_as_named = [](const GroupRecord* range, uint64_t before, uint64_t after) {
+    return range && !range->range->is_locked() && !range->range->offspring && before > 0 &&
+           (range->range->version == before || range->range->version == after);
+  };
+  if (!is_as_named(found_left, c.left_version, cancelled_version(c.left_version)) ||
+      !is_as_named(found_right, c.right_version, frozen_version(c.right_version)) ||
+      right_neighbour(*view_, *found_left) != found_right) {
+    return refuse(RegistryCode::kStaleDecision, "the borders of the ranges have changed");
+  }
+  for (const auto& [id, version] :
+       {std::pair(c.left, c.left_version), std::pair(c.right, c.right_version)}) {
+    if (const std::optional<MergeRecord> other = view_->group(id)->range->merge) {
+      end_merge(*other, OperationState::kFailed, "an earlier merge has not ended");
+    }
+    GroupRecord range = *view_->group(id);
+    range.range->version = version;
+    edit().put_group(std::move(range));
+  }
+  set_merge_phase({c.left, c.right}, Phase::kDeciding);
+  return done();
+}
+
+RegistryOutcome Registry::run(const KeepBorders& c) {
+  const uint64_t until_ms = c.now_ms + uint64_t{1'000} * c.seconds;
+  bool changed = false;
+  for (const std::string& key : c.keys) {
+    const RangeEntry* entry = view_->ranges().find(key);
+    if (!entry || entry->start != key) continue;
+    GroupRecord range = *view_->group(entry->group);
+    range.range->sticky_until_ms = until_ms;
+    edit().put_group(std::move(range));
+    changed = true;
+  }
+  return changed ? done() : nothing_to_do();
+}
+
+void Registry::set_merge_phase(MergeRecord merge, std::optional<Phase> phase) {
+  for (const GroupId id : {merge.left, merge.right}) {
+    GroupRecord range = *view_->group(id);
+    range.range->merge.reset();
+    if (phase) range.range->merge = MergeRecord{merge.left, merge.right, *phase};
+    edit().put_group(std::move(range));
+  }
+}
+
+void Registry::end_merge(const MergeRecord& merge, OperationState state, std::string why) {
+  const MergeRecord ended = merge;  // It may lie in a record that is replaced.
+  if (const auto* running = view_->operations().of_group(OperationKind::kMergeRanges, ended.left)) {
+    end(OperationRecord(*running), state, std::move(why));
+  }
+  set_merge_phase(ended, std::nullopt);
+}
+
+void Registry::drop_broken_merges() {
+  std::vector<GroupRecord> broken;
+  view_->for_each_group([&](const GroupRecord& group) {
+    if (!group.range || !group.range->merge) return;
+    const bool is_led_on =
+        group.range->is_locked() ||
+        view_->operations().of_group(OperationKind::kMergeRanges, group.range->merge->left);
+    if (!is_led_on || !has_whole_merge(*view_, group)) broken.push_back(group);
+  });
+  for (GroupRecord& range : broken) {
+    range.range->merge.reset();
+    edit().put_group(std::move(range));
+  }
+}
+
+}  // namespace multiraft::registry

@@ -1,0 +1,167 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/range_groups.h"
+#include "registry/codec.h"
+#include "registry/testing/commands.h"
+
+namespace multiraft::registry {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using Phase = MergeRecord::Phase;
+
+constexpr GroupId kLeft = kFirstRangeGroup;
+
+/// Four nodes; the first three have two ranges, both at version 2, with a border at "m".
+class RegistryMerges : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    apply_(testing::bootstrap());
+    for (uint64_t node = 2; node <= 4; ++node) apply_(testing::join(node));
+    apply_(EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
+    apply_.settle_all();
+    reserve(kLeft);
+    right_ = range(kLeft).offspring;
+    apply_(SplitDone{kLeft, right_, "m", 2});
+  }
+  /// Whatever a test has done, the state survives a snapshot.
+  void TearDown() override {
+    std::string bytes;
+    RegistryWriter(apply_.registry.share()).next(SIZE_MAX, bytes);
+    const Result<RegistryView> read = RegistryReader::read(bytes);
+    ASSERT_TRUE(read.is_ok()) << read.status().to_string();
+    for (const GroupRecord* group : apply_.view().groups())
+      EXPECT_EQ(*read->group(group->id), *group);
+  }
+  const RangeRecord& range(GroupId id) { return *apply_.group(id.value).range; }
+  const OperationRecord& operation(OperationId id) { return *apply_.view().operations().find(id); }
+  RegistryOutcome reserve(GroupId id) {
+    ReserveSplit command{id, range(id).version, Term(1), {}, {}};
+    for (const MemberRecord& member : apply_.group(id.value).members) {
+      if (!member.leaving) command.voters.push_back(member.replica);
+    }
+    return apply_(command);
+  }
+  RegistryOutcome move(GroupId id, uint64_t from, uint64_t to) {
+    return apply_(PlaceReplicas{id,
+                                places_of(apply_.group(id.value)),
+                                {{NodeId(from), Place::kNone}, {NodeId(to), Place::kVoter}}});
+  }
+  void finish_moves() {
+    apply_.settle_all();
+    apply_.confirm_all();
+  }
+  KnownGroup known(GroupId id, uint64_t version, std::string start, std::string end) {
+    return {id, {apply_.replica(id.value, 1)}, {}, version, std::move(start), std::move(end)};
+  }
+
+  testing::Applied apply_;
+  GroupId right_;
+};
+
+TEST_F(RegistryMerges, Absorbed_LeavesOneRangeOfAHigherVersion) {
+  const ReplicaId frozen = apply_.replica(right_.value, 1);
+  const OperationId id = apply_(MergeRanges{kLeft}).operation;
+  EXPECT_EQ(apply_(MergeRanges{kLeft}).operation, id);
+  apply_(MergeDecided{kLeft, 2, true});
+  EXPECT_EQ(*apply_.view().ranges().find("z"), (RangeEntry{"", "", kLeft, 4}));
+  EXPECT_EQ(apply_.view().ranges().size(), 1u);
+  EXPECT_TRUE(apply_.view().is_removed(right_, frozen));
+  EXPECT_EQ(operation(id).state, OperationState::kDone);
+  EXPECT_FALSE(range(kLeft).merge);
+}
+
+TEST_F(RegistryMerges, WhileItIsDecided_NeitherRangeSplitsOrMoves) {
+  const OperationId id = apply_(MergeRanges{kLeft}).operation;
+  for (const GroupId each : {kLeft, right_}) {
+    EXPECT_EQ(reserve(each).code, RegistryCode::kStaleDecision);
+    EXPECT_EQ(move(each, 1, 4).code, RegistryCode::kMerging);
+  }
+  EXPECT_THAT(apply_(CancelOperation{id}).text, HasSubstr("too late"));
+}
+
+TEST_F(RegistryMerges, Cancelled_EndsOnlyAfterTheThaw) {
+  const OperationId id = apply_(MergeRanges{kLeft}).operation;
+  EXPECT_FALSE(apply_(RangeThawed{right_, 2}).changed);
+  apply_(MergeDecided{kLeft, 2, false, "node 3 is silent"});
+  EXPECT_FALSE(apply_(MergeDecided{kLeft, 2, true}).changed);
+  EXPECT_TRUE(range(kLeft).is_locked());
+  apply_(RangeThawed{right_, 2});
+  EXPECT_EQ(operation(id).state, OperationState::kFailed);
+  EXPECT_EQ(operation(id).detail, "node 3 is silent");
+  EXPECT_EQ(range(kLeft), (RangeRecord{"", "m", 3}));
+  EXPECT_EQ(range(right_), (RangeRecord{"m", "", 4}));
+  apply_(MergeRanges{kLeft});
+  EXPECT_FALSE(apply_(MergeDecided{kLeft, 2, true}).changed) << "a report of the earlier merge";
+}
+
+TEST_F(RegistryMerges, RangesThatCannotMerge_AreRefused) {
+  EXPECT_EQ(apply_(MergeRanges{GroupId(1)}).code, RegistryCode::kNotFound);
+  EXPECT_THAT(apply_(MergeRanges{right_}).text, HasSubstr("no right neighbour"));
+  EXPECT_EQ(apply_(MergeRanges{kLeft, right_, 2, 1}).code, RegistryCode::kStaleDecision);
+  reserve(right_);
+  EXPECT_THAT(apply_(MergeRanges{kLeft}).text, HasSubstr("being split"));
+  apply_(DropReservation{right_, Term(1)});
+  move(right_, 1, 4);
+  EXPECT_EQ(apply_(MergeRanges{kLeft}).code, RegistryCode::kInProgress);
+  finish_moves();
+  placement::Rule rule;
+  rule.id = "upper";
+  rule.start = "m";
+  rule.priority = 5;
+  ASSERT_EQ(apply_(PutRule{rule}).code, RegistryCode::kOk);
+  EXPECT_THAT(apply_(MergeRanges{kLeft}).text, HasSubstr("rules"));
+}
+
+TEST_F(RegistryMerges, RightRangeElsewhere_MovesFirst) {
+  move(right_, 1, 4);
+  finish_moves();
+  apply_(MergeRanges{kLeft});
+  EXPECT_EQ(range(kLeft).merge->phase, Phase::kAligning);
+  EXPECT_THAT(apply_.voters(right_.value), ::testing::UnorderedElementsAre(1, 2, 3));
+  EXPECT_TRUE(apply_.view().operations().brings_voters_together(right_));
+  finish_moves();
+  EXPECT_EQ(range(right_).merge->phase, Phase::kDeciding);
+}
+
+TEST_F(RegistryMerges, WhileTheRightRangeMoves_AnythingElseComesFirst) {
+  move(right_, 1, 4);
+  finish_moves();
+  OperationId id = apply_(MergeRanges{kLeft}).operation;
+  apply_(CancelOperation{id});
+  finish_moves();
+  EXPECT_THAT(apply_.voters(right_.value), ElementsAre(2, 3, 4));
+  EXPECT_FALSE(range(right_).merge);
+  id = apply_(MergeRanges{kLeft}).operation;
+  EXPECT_EQ(reserve(kLeft).code, RegistryCode::kOk);
+  EXPECT_EQ(operation(id).state, OperationState::kFailed);
+  EXPECT_FALSE(range(right_).merge);
+}
+
+TEST_F(RegistryMerges, OlderRegistry_LearnsOfAMergeThatHasHappened) {
+  apply_(MergeRanges{kLeft});
+  ASSERT_EQ(apply_(LearnGroups{{known(kLeft, 4, "", "")}}).code, RegistryCode::kOk);
+  EXPECT_EQ(apply_.view().group(right_), nullptr);
+  EXPECT_EQ(apply_.view().operations().running(), 0u);
+}
+
+TEST_F(RegistryMerges, OlderRegistry_ResumesTheMergeOfAFrozenRange) {
+  apply_(LearnGroups{{known(right_, 3, "m", "")}});
+  EXPECT_EQ(apply_(ResumeMerge{kLeft, right_, 7, 2}).code, RegistryCode::kStaleDecision);
+  ASSERT_EQ(apply_(ResumeMerge{kLeft, right_, 2, 2}).code, RegistryCode::kOk);
+  apply_(MergeDecided{kLeft, 2, true});
+  EXPECT_EQ(range(kLeft), (RangeRecord{"", "", 4}));
+}
+
+TEST_F(RegistryMerges, StickyBorder_StaysWithItsKey) {
+  apply_(KeepBorders{{"m", "q"}, 60, 5'000});
+  reserve(right_);
+  apply_(SplitDone{right_, range(right_).offspring, "t", 3});
+  EXPECT_EQ(range(right_).sticky_until_ms, 65'000u);
+  EXPECT_EQ(range(apply_.view().ranges().find("t")->group).sticky_until_ms, 0u);
+}
+
+}  // namespace
+}  // namespace multiraft::registry
