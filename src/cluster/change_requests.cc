@@ -20,6 +20,11 @@ std::vector<NodeId> all_nodes(const registry::RegistryView& view) {
   return nodes;
 }
 
+std::string_view reason_of(registry::RegistryCode code) {
+  if (code == registry::RegistryCode::kMerging) return "merging";
+  return code == registry::RegistryCode::kInProgress ? "change_in_progress" : "";
+}
+
 /// True if the command removes something from `node`, which has now left the cluster. Its copy of
 /// the registry may not show the end of the operation.
 bool removes(const registry::RegistryCommand& command, NodeId node) {
@@ -71,6 +76,10 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
     return;
   } else if (auto* move = std::get_if<registry::PlaceReplicas>(&request->command)) {
     move->now_ms = now_ms;
+  } else if (auto* merge = std::get_if<registry::MergeRanges>(&request->command)) {
+    merge->now_ms = now_ms;
+  } else if (auto* borders = std::get_if<registry::KeepBorders>(&request->command)) {
+    borders->now_ms = now_ms;
   } else if (auto* deletion = std::get_if<registry::DeleteGroup>(&request->command)) {
     deletion->now_ms = now_ms;
   } else if (auto* drain = std::get_if<registry::DrainNode>(&request->command)) {
@@ -120,8 +129,7 @@ void ChangeRequests::answered(const RequestPtr& request,
   if (!outcome) return refuse(request, outcome.status());
   request->result.operation = outcome->operation;
   if (Status status = outcome->status(); !status) {
-    const bool in_progress = outcome->code == registry::RegistryCode::kInProgress;
-    return refuse(request, std::move(status), in_progress ? "change_in_progress" : "");
+    return refuse(request, std::move(status), reason_of(outcome->code));
   }
   for (const registry::NewGroupOutcome& group : outcome->groups) {
     request->result.groups.push_back({group, false});

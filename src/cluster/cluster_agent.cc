@@ -42,7 +42,8 @@ Controller::ClusterAgent::ClusterAgent(
       keeper_(context_, options.registry_voter_patience_ns),
       ranges_(context_, options.has_keyspace),
       flush_hints_(context_, options.flush_engine),
-      divider_(context_, flush_hints_),
+      merger_(context_, flush_hints_, replicas_),
+      divider_(context_, flush_hints_, merger_),
       placement_(context_, options.placement, range_stats, placement_board, divider_),
       deletions_(context_, files_, replicas_),
       drain_(context_),
@@ -61,7 +62,7 @@ Controller::ClusterAgent::ClusterAgent(
           [this] { follow_new_registry(); }),
       notices_(context_),
       requests_(context_, addresses_, search_, leader_hints_, departure_, range_stats, placement_,
-                flush_hints_, options.raft_address),
+                flush_hints_, merger_, options.raft_address),
       rollback_guard_(context_, addresses_, files_.facts().boot_count,
                       [this](const Status& why) { listener_.on_state_rollback(why); }) {
   for (const auto& [group, replica] : found_.replicas) {

@@ -24,6 +24,7 @@
 #include "cluster/placement_agent.h"
 #include "cluster/range_divider.h"
 #include "cluster/range_keeper.h"
+#include "cluster/range_merger.h"
 #include "cluster/registration.h"
 #include "cluster/registry_restore.h"
 #include "cluster/removal_watcher.h"
@@ -104,6 +105,7 @@ class Controller::ClusterAgent {
   MembershipReconciler keeper_;
   RangeKeeper ranges_;
   FlushHints flush_hints_;
+  RangeMerger merger_;
   RangeDivider divider_;
   PlacementAgent placement_;
   DeletionReporter deletions_;

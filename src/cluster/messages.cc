@@ -88,6 +88,13 @@ struct AdminFields {
   }
   void operator()(PlacementQuery& m) { io(m.range); }
   void operator()(FlushHint&) {}
+  void operator()(MergeReadyQuery& m) {
+    io(m.member);
+    io(m.left);
+    io(m.right);
+    io(m.left_version);
+    io(m.right_version);
+  }
 };
 
 template <size_t I = 0>

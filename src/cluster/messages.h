@@ -110,10 +110,20 @@ struct RangeStatsQuery {
 struct FlushHint {
   friend bool operator==(const FlushHint&, const FlushHint&) = default;
 };
+/// -> nothing, or why not. "Can your replica `member` of the left range absorb the right one?" The
+/// versions are those with which the merge began.
+struct MergeReadyQuery {
+  ReplicaId member;
+  GroupId left;
+  GroupId right;
+  uint64_t left_version = 0;
+  uint64_t right_version = 0;
+  friend bool operator==(const MergeReadyQuery&, const MergeReadyQuery&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
-                 TransferOrder, BorderOrder, PlacementQuery, FlushHint>;
+                 TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

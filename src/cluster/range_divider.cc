@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "cluster/former_leader.h"
+#include "cluster/local_range.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 
@@ -42,8 +43,9 @@ bool is_index_wrong(const registry::RegistryView& view, GroupId range,
   const registry::GroupRecord* record = view.group(range);
   if (record && record->range && !record->is_reserved()) {
     const registry::RangeRecord& known = *record->range;
-    const bool expected = truth.version == known.version + 1 && truth.last_child == known.offspring;
-    return truth.version > known.version && !expected;
+    const bool expected = truth.version == known.version + 1 && known.offspring &&
+                          truth.last_child == known.offspring;
+    return truth.version > known.version && !expected && !known.is_locked();
   }
   // Keys are never taken from another range: only its own leader knows that it has lost them.
   const registry::RangeEntry* next = view.ranges().find_from(truth.start);
@@ -79,8 +81,9 @@ void RangeDivider::on_registry(const registry::RegistryView& before,
     if (!is_range_group(id)) return;
     const registry::GroupRecord* group = after.group(id);
     const registry::GroupRecord* former = before.group(id);
-    if (!group || group->range->offspring ||
-        (former && former->range->version > group->range->version)) {
+    if (!group || group->range->offspring || group->range->is_locked() ||
+        (former &&
+         (former->range->version > group->range->version || former->range->is_locked()))) {
       on_leading(id);
     }
   });
@@ -102,17 +105,14 @@ void RangeDivider::look_at_all() {
 }
 
 void RangeDivider::glance(GroupId range) {
-  context_.host.read(range, host::ReadMode::kLocal, [this, range](const host::ReadPermit& permit) {
-    if (!permit.status) return;
-    const auto& state = static_cast<const kv::KvStateMachine&>(*permit.state_machine);
-    context_.executor.post(
-        context_.guard([this, range, version = state.reader()->descriptor().version] {
-          const std::shared_ptr<const registry::RegistryView> view = context_.view();
-          const registry::GroupRecord* record = view->group(range);
-          const bool agrees = record && record->range && record->range->version == version &&
-                              !record->range->offspring;
-          if (!agrees) on_leading(range);
-        }));
+  read_local_range(context_, range, [this, range](const Result<LocalRange>& local) {
+    if (!local) return;
+    const std::shared_ptr<const registry::RegistryView> view = context_.view();
+    const registry::GroupRecord* record = view->group(range);
+    const bool agrees = record && record->range && !record->range->offspring &&
+                        record->range->version == local->descriptor.version &&
+                        !local->descriptor.frozen;
+    if (!agrees) on_leading(range);
   });
 }
 
@@ -125,6 +125,7 @@ void RangeDivider::next(GroupId range) {
   expire_orders(work);
   if (work.orders.empty() && !work.look) {
     work_.erase(range);
+    merger_.forget(range);
     return;
   }
   // Set again if another look is requested while this one is in progress.
@@ -219,6 +220,10 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   if (facts.descriptor.version == 0) return look_again(range, context_.timing.heartbeat_ns);
   if (is_superseded(*view, range, facts.leader, facts.members)) {
     return look_again(range, context_.timing.heartbeat_ns);
+  }
+  if (const std::optional<MergeDuty> duty = merge_duty(*view, range, facts.descriptor)) {
+    return merger_.step(*duty, facts,
+                        [this, range](int64_t after_ns) { look_again(range, after_ns); });
   }
   if (is_index_wrong(*view, range, facts.descriptor)) return correct(range, facts);
   // Its parent's leader has yet to report it, or this node's registry is behind.

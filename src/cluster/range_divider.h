@@ -14,6 +14,8 @@
 //
 // A registry that was restored from an older state may lack whole splits. Then each leader corrects
 // the record of its own range: first the parent gives up keys, then its offspring fill the gap.
+//
+// While a range takes part in a merge, each look at it goes to RangeMerger, and splits wait.
 
 #include <absl/container/flat_hash_map.h>
 
@@ -25,15 +27,16 @@
 #include "base/counter.h"
 #include "cluster/flush_hints.h"
 #include "cluster/node_context.h"
-#include "kv/range_descriptor.h"
+#include "cluster/range_facts.h"
+#include "cluster/range_merger.h"
 
 namespace multiraft::cluster {
 
 /// On the controller's executor.
 class RangeDivider {
  public:
-  RangeDivider(NodeContext& context, FlushHints& flush_hints)
-      : context_(context), flush_hints_(flush_hints) {}
+  RangeDivider(NodeContext& context, FlushHints& flush_hints, RangeMerger& merger)
+      : context_(context), flush_hints_(flush_hints), merger_(merger) {}
 
   /// Done once both halves have leaders; at once where the range begins with the key already.
   /// kNotLeader: another node leads the range; kConflict: the key is another range's by now;
@@ -43,19 +46,14 @@ class RangeDivider {
   void on_leading(GroupId range);
   /// Begins to compare, once in a while, what the registry says of the ranges that are led here.
   void start();
-  /// Looks at ranges that the registry has forgotten, or for which something is reserved.
+  /// Looks at ranges that the registry has forgotten, or for which something is reserved, or that
+  /// take part in a merge.
   void on_registry(const registry::RegistryView& before, const registry::RegistryView& after);
   /// Splits that were proposed here and have happened. Any thread.
   uint64_t splits() const { return splits_.value(); }
 
  private:
-  /// What a range's leader knows for sure in its term.
-  struct Facts {
-    Term term;
-    ReplicaId leader;
-    raft::ConfState members;
-    kv::RangeDescriptor descriptor;
-  };
+  using Facts = RangeFacts;
   struct Order {
     std::string key;
     env::MonotonicTime deadline;  ///< Until it has been proposed.
@@ -94,6 +92,7 @@ class RangeDivider {
 
   NodeContext& context_;
   FlushHints& flush_hints_;
+  RangeMerger& merger_;
   absl::flat_hash_map<GroupId, Work> work_;
   Counter splits_;
 };

@@ -5,6 +5,8 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "cluster/local_range.h"
+#include "cluster/merge_rules.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -51,6 +53,12 @@ ReplicaId ReplicaReconciler::hosted(GroupId group) const {
 bool ReplicaReconciler::holds(GroupId group, ReplicaId replica) const {
   const auto found = local_.find(group);
   return found != local_.end() && (found->second.busy || found->second.hosted == replica);
+}
+
+bool ReplicaReconciler::stays(GroupId group, ReplicaId replica) const {
+  const auto found = local_.find(group);
+  return replica && found != local_.end() && found->second.hosted == replica &&
+         !found->second.doomed && !found->second.inspected;
 }
 
 bool ReplicaReconciler::up_to_date() const {
@@ -136,26 +144,86 @@ void ReplicaReconciler::update(GroupId group, const registry::RegistryView& view
     }
   }
   set_wanted(group, local, wanted);
-  if (local.hosted && !local.doomed) {
-    // The claim of another node only counts if the registry here has at least assigned this serial
-    // number. Then it also lists all older replicas that have to be created here.
-    const bool told =
-        local.told_removed == local.hosted && local.hosted.serial() < view.next_serial();
-    local.doomed = told || view.is_removed(group, local.hosted);
-    if (local.doomed && !record && is_range_group(group)) {
-      // Ranges do not end. What has left the registry is a split that was not to come, and has no
-      // replicas: this one holds keys, and somebody was wrong.
+  if (!local.doomed && is_removed(group, local, view)) {
+    if (!is_range_group(group)) {
+      doom(group, local);
+    } else if (!std::exchange(local.inspected, true)) {
+      inspect(group);
+    }
+  }
+  if (!local.hosted && !local.wanted && !local.busy) local_.erase(group);
+}
+
+bool ReplicaReconciler::is_removed(GroupId group, const Local& local,
+                                   const registry::RegistryView& view) const {
+  // The claim of another node only counts if the registry here has at least assigned this serial
+  // number. Then it also lists all older replicas that have to be created here.
+  const bool told =
+      local.told_removed == local.hosted && local.hosted.serial() < view.next_serial();
+  return local.hosted && (told || view.is_removed(group, local.hosted));
+}
+
+void ReplicaReconciler::doom(GroupId group, Local& local) {
+  local.doomed = true;
+  doomed_.emplace(local.hosted.serial(), group);
+}
+
+void ReplicaReconciler::inspect(GroupId range) {
+  read_local_range(context_, range, [this, range](const Result<LocalRange>& state) {
+    const registry::RegistryView& view = *context_.followed;
+    const bool is_empty = !state && state.status().code() == StatusCode::kNotFound;
+    if (!view.group(range) && !is_empty &&
+        !(state && is_superseded(view.ranges(), state->descriptor))) {
+      // A range ends only by a merge. What else leaves the registry is a split that was not to
+      // come, and has no replicas: this one holds keys, and somebody was wrong.
       MR_COVERAGE("meta: a range that the registry does not know is kept");
-      local.doomed = false;
+      Local& local = local_.at(range);
       if (!std::exchange(local.unknown, true)) {
-        context_.log(raft::LogLevel::kError, replica_text(group, local.hosted) +
+        context_.log(raft::LogLevel::kError, replica_text(range, local.hosted) +
                                                  " is of a range that the registry does not have: "
                                                  "it is kept");
       }
+      return inspected(range, false);
     }
-    if (local.doomed) doomed_.emplace(local.hosted.serial(), group);
+    if (state && state->descriptor.frozen) return inspect_frozen(range, *state->descriptor.frozen);
+    inspected(range, true);
+  });
+}
+
+void ReplicaReconciler::inspect_frozen(GroupId range, const kv::Freeze& frozen) {
+  if (!hosted(frozen.into)) return inspected(range, true);
+  read_local_range(context_, frozen.into, [this, range, frozen](const Result<LocalRange>& left) {
+    // A replica without a state was no member when the merge was decided: its first snapshot is
+    // from after that. One that is being destroyed is not found either, but may survive a crash.
+    const auto local = local_.find(frozen.into);
+    const bool is_going = local != local_.end() && local->second.doomed &&
+                          (local->second.busy || local->second.failed);
+    if (!left && left.status().code() == StatusCode::kNotFound && !is_going)
+      return inspected(range, true);
+    if (!left || may_absorb(left->descriptor, frozen)) {
+      MR_COVERAGE("meta: a merged range stays until its neighbour here has absorbed it");
+      return inspected(range, false);
+    }
+    context_.host.persist(frozen.into, context_.timing.election_ns, context_.executor,
+                          context_.guard_posted([this, range](const Status& durable) {
+                            inspected(range, durable.is_ok());
+                          }));
+  });
+}
+
+void ReplicaReconciler::inspected(GroupId range, bool may_go) {
+  Local& local = local_.at(range);
+  if (may_go && is_removed(range, local, *context_.followed)) {
+    local.inspected = false;
+    doom(range, local);
+    return advance();
   }
-  if (!local.hosted && !local.wanted && !local.busy) local_.erase(group);
+  const int64_t pause_ns =
+      local.unknown ? context_.timing.election_ns : context_.timing.heartbeat_ns;
+  context_.after(pause_ns, [this, range] {
+    local_.at(range).inspected = false;
+    update(range, *context_.followed);
+  });
 }
 
 void ReplicaReconciler::removed(GroupId group, ReplicaId replica,

@@ -12,6 +12,7 @@
 
 #include "cluster/node_context.h"
 #include "cluster/node_files.h"
+#include "kv/range_descriptor.h"
 
 namespace multiraft::cluster {
 
@@ -43,6 +44,8 @@ class ReplicaReconciler {
   ReplicaId hosted(GroupId group) const;
   /// True if that replica exists here, or one of its group is being created or destroyed.
   bool holds(GroupId group, ReplicaId replica) const;
+  /// True if that replica exists here and nothing has begun to destroy it.
+  bool stays(GroupId group, ReplicaId replica) const;
   /// The lowest serial number still to be created here; the largest number if there is none.
   uint32_t oldest_wanted() const { return wanted_.empty() ? UINT32_MAX : wanted_.begin()->first; }
   /// True if nothing is left to be created.
@@ -54,9 +57,10 @@ class ReplicaReconciler {
     ReplicaId wanted;  ///< To be created, if necessary after the hosted one is destroyed.
     ReplicaId told_removed;
     bool doomed = false;
-    bool busy = false;     ///< Being created or destroyed.
-    bool failed = false;   ///< The last attempt failed; tried again after a while.
-    bool unknown = false;  ///< The registry lacks its range, which was reported.
+    bool busy = false;       ///< Being created or destroyed.
+    bool failed = false;     ///< The last attempt failed; tried again after a while.
+    bool inspected = false;  ///< It was removed, and inspect() is finding out whether it may go.
+    bool unknown = false;    ///< The registry lacks its range, which was reported.
     /// A split is expected to create the replica: do not create it before this time.
     std::optional<env::MonotonicTime> born_until = {};
   };
@@ -68,6 +72,12 @@ class ReplicaReconciler {
   /// Replaces the replica of a recovered group by one that continues with its state.
   void take_over(GroupId group, Local& local);
   void created(GroupId group, ReplicaId replica, const Status& status);
+  bool is_removed(GroupId group, const Local& local, const registry::RegistryView& view) const;
+  void doom(GroupId group, Local& local);
+  /// A removed replica of a range stays while this node needs its rows.
+  void inspect(GroupId range);
+  void inspect_frozen(GroupId range, const kv::Freeze& frozen);
+  void inspected(GroupId range, bool may_go);
   void destroy_doomed();
   void destroy(GroupId group);
 

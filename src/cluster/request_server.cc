@@ -56,6 +56,10 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     respond(StatusCode::kOk, encode(*stats));
   } else if (std::get_if<FlushHint>(&request)) {
     flush_hints_.flush([respond = std::move(respond)]() mutable { respond(StatusCode::kOk, {}); });
+  } else if (const auto* merge = std::get_if<MergeReadyQuery>(&request)) {
+    merger_.get_ready(*merge, [respond = std::move(respond)](const Status& ready) mutable {
+      respond(ready.code(), text_bytes(ready.message()));
+    });
   } else if (std::get_if<IdentityProbe>(&request)) {
     respond(StatusCode::kOk, encode(context_.uuid));
   } else if (std::get_if<RegistryQuery>(&request)) {

@@ -9,6 +9,7 @@
 #include "cluster/node_context.h"
 #include "cluster/node_search.h"
 #include "cluster/placement_agent.h"
+#include "cluster/range_merger.h"
 #include "cluster/removal_watcher.h"
 #include "cluster/replica_reconciler.h"
 
@@ -23,7 +24,7 @@ class RequestServer {
   RequestServer(NodeContext& context, const AddressPublisher& addresses, const NodeSearch& search,
                 LeaderHints& leader_hints, RemovalWatcher& removal,
                 const RangeStatsTable& range_stats, PlacementAgent& placement,
-                FlushHints& flush_hints, std::string raft_address)
+                FlushHints& flush_hints, RangeMerger& merger, std::string raft_address)
       : context_(context),
         addresses_(addresses),
         search_(search),
@@ -32,6 +33,7 @@ class RequestServer {
         range_stats_(range_stats),
         placement_(placement),
         flush_hints_(flush_hints),
+        merger_(merger),
         raft_address_(std::move(raft_address)),
         join_server_(context) {}
 
@@ -49,6 +51,7 @@ class RequestServer {
   const RangeStatsTable& range_stats_;
   PlacementAgent& placement_;
   FlushHints& flush_hints_;
+  RangeMerger& merger_;
   const std::string raft_address_;
   JoinServer join_server_;
 };
