@@ -60,28 +60,42 @@ Result<Archive> Saver::run() {
 }
 
 Status Saver::save_ranges() {
+  std::vector<std::string> starts;  // Of the ranges that are saved.
   std::string key;
   int attempts = 0;
-  for (size_t n = 1;;) {
+  for (;;) {
     const Result<GroupId> range = range_of(key);
     if (!range) return range.status();
     StateReader reader;
-    const std::string name = "range-" + std::to_string(n);
-    const auto saved = save(*range, name, reader);
+    const auto saved = save(*range, "range-" + std::to_string(starts.size() + 1), reader);
     if (!saved) return saved.status();
     // The range may have divided between the question and the copy. A border never moves over a key
     // without the version growing, so that it is found sooner or later.
-    const bool has_key = *saved && (*saved)->descriptor.owns(key);
-    if (!has_key) {
-      if (*saved) archive_.files.pop_back();
+    if (!*saved || !(*saved)->descriptor.owns(key)) {
+      if (*saved) MR_RETURN_IF_ERROR(drop_last_file());
       if (++attempts < kAttempts) continue;
       return {StatusCode::kUnavailable, "no range is found that holds the next key"};
     }
     attempts = 0;
-    ++n;
-    key = (*saved)->descriptor.end;
+    const kv::RangeDescriptor& borders = (*saved)->descriptor;
+    if (borders.start < key) {
+      // A merge has removed the border. The files must not overlap, so those keys are saved again.
+      MR_RETURN_IF_ERROR(drop_last_file());
+      for (; !starts.empty() && key > borders.start; starts.pop_back()) {
+        MR_RETURN_IF_ERROR(drop_last_file());
+        key = starts.back();
+      }
+      continue;
+    }
+    starts.push_back(std::exchange(key, borders.end));
     if (key.empty()) return Status::ok();
   }
+}
+
+Status Saver::drop_last_file() {
+  const std::string path = directory_ + "/" + archive_.files.back().name;
+  archive_.files.pop_back();
+  return env_.file_system().remove(path);
 }
 
 Result<GroupId> Saver::range_of(std::string_view key) {

@@ -23,7 +23,7 @@ using Progress = std::function<void(const std::string&)>;
 ///
 /// The registry comes first and names the groups; those that are made meanwhile are not saved. The
 /// ranges are found by their keys, each behind the last one that was saved, so that no key is
-/// missing however they divide meanwhile.
+/// missing however they divide and merge meanwhile.
 class Saver {
  public:
   /// All outlive it. `client` takes no other calls meanwhile.
@@ -41,6 +41,7 @@ class Saver {
   Result<std::optional<StateSummary>> save(GroupId group, const std::string& name,
                                            StateReader& reader);
   Status save_ranges();
+  Status drop_last_file();
   Result<GroupId> range_of(std::string_view key);
   void report(const std::string& name, uint64_t bytes);
 

@@ -33,7 +33,9 @@ using registry::CreateGroups;
 using registry::DeleteGroup;
 using registry::DeleteRule;
 using registry::DrainNode;
+using registry::KeepBorders;
 using registry::MemberPlace;
+using registry::MergeRanges;
 using registry::NewGroup;
 using registry::OperationId;
 using registry::OperationKind;
@@ -46,8 +48,9 @@ using registry::RegistryCode;
 using registry::RemoveNode;
 using registry::status_of;
 
-using Change = std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode,
-                            CancelOperation, PutRule, DeleteRule, PausePlacement, MoveReplica>;
+using Change =
+    std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
+                 PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>;
 
 struct ChangeAnswer {
   OperationId operation;  ///< 0: there was nothing to do.

@@ -24,6 +24,8 @@ GroupId group_of(const Change& change) {
       [](const auto& c) {
         if constexpr (requires { c.group; }) {
           return c.group;
+        } else if constexpr (requires { c.left; }) {
+          return c.left;
         } else {
           return GroupId();
         }
@@ -34,6 +36,17 @@ GroupId group_of(const Change& change) {
 bool has_replica_on(const registry::RegistryView& view, GroupId id, NodeId node) {
   const registry::GroupRecord* group = view.group(id);
   return group && group->member_on(node);
+}
+
+/// The keys of a frozen range may have been written in its neighbour since.
+Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
+                                                      const host::ReadPermit& permit) {
+  if (!permit.status) return permit.status;
+  if (is_range_group(group) &&
+      static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader()->descriptor().frozen) {
+    return Status(StatusCode::kUnavailable, "the range is being merged: try again");
+  }
+  return permit.state_machine->snapshot();
 }
 
 std::string_view not_found_reason(const Change& change) {
@@ -276,9 +289,7 @@ void NodeAdministration::backup(GroupId group, Task wake,
   }
   auto read = [this, group, place = backups_, wake = std::move(wake),
                done = std::move(done)](const host::ReadPermit& permit) mutable {
-    Result<std::unique_ptr<SnapshotReader>> reader =
-        permit.status ? permit.state_machine->snapshot()
-                      : Result<std::unique_ptr<SnapshotReader>>(permit.status);
+    Result<std::unique_ptr<SnapshotReader>> reader = current_state(group, permit);
     on(executor_, [this, group, place = std::move(place), wake = std::move(wake),
                    done = std::move(done), reader = std::move(reader), term = permit.term,
                    leader = permit.leader]() mutable {

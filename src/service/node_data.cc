@@ -106,8 +106,10 @@ void NodeService::learn_borders(GroupId range, int more, Error error, Callback<v
           error.detail +=
               "; range " + to_string(range) + " is at version " + std::to_string(borders.version);
           ranges_.learn({range, borders.version, std::move(borders.start), std::move(borders.end)});
-          if (more == 0 || !borders.last_child) return done(std::move(error));
-          learn_borders(borders.last_child, more - 1, std::move(error), std::move(done));
+          const GroupId heir = borders.frozen ? borders.frozen->into : borders.last_child;
+          if (borders.frozen) error.detail += " and being merged";
+          if (more == 0 || !heir) return done(std::move(error));
+          learn_borders(heir, more - 1, std::move(error), std::move(done));
         });
       });
 }
@@ -146,8 +148,8 @@ void NodeService::write(GroupId group, SharedBytes command,
               is_range_group(group) ? revision : std::max(position.index, revision);
           done({WriteAnswer{std::move(*outcome)}, {position.term, reached, position.leader}});
         } else if (result.status.code() == StatusCode::kNotFound) {
-          finder_.find(group, [done = std::move(done)](Error error) mutable {
-            done(failure<WriteAnswer>(std::move(error)));
+          finder_.find(group, [group, done = std::move(done)](Error error) mutable {
+            done(failure<WriteAnswer>(for_keys_of(group, std::move(error))));
           });
         } else {
           done(failure<WriteAnswer>(service::to_error(result.status), position));
@@ -222,8 +224,8 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
       done(failure<T>(std::move(error), position));
       return;
     }
-    finder_.find(group, [done = std::move(done)](Error error) mutable {
-      done(failure<T>(std::move(error)));
+    finder_.find(group, [group, done = std::move(done)](Error error) mutable {
+      done(failure<T>(for_keys_of(group, std::move(error))));
     });
   });
 }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/coverage.h"
 #include "base/range_groups.h"
 #include "service/node_service.h"
 #include "service/replies.h"
@@ -10,7 +11,8 @@ namespace multiraft::service {
 namespace {
 
 /// The range from which this one was split; 0 if there is none. Ids grow with each split, and all
-/// ranges between a parent and its offspring are newer than both.
+/// ranges between a parent and its offspring are newer than both. After merges this is only a
+/// guess, which the range has to confirm.
 GroupId parent_of(const registry::RangeMap& ranges, GroupId range, std::string_view start) {
   while (!start.empty()) {
     const registry::RangeEntry* before = ranges.find_below(start);
@@ -19,6 +21,27 @@ GroupId parent_of(const registry::RangeMap& ranges, GroupId range, std::string_v
     start = before->start;
   }
   return {};
+}
+
+/// The feed that has the first changes that the request asks for; null if none has all of them.
+/// After a merge that is the feed of the range that had the keys, and the watch ends with it.
+std::shared_ptr<GroupFeed> feed_for(std::shared_ptr<GroupFeed> feed, WatchRequest& request) {
+  if (request.split_to) {
+    request.split_at = feed->birth_of(request.split_to);
+    if (!request.split_at || *request.split_at <= *request.from) return nullptr;
+  }
+  const std::string end = request.keys_end();
+  while (feed && request.from) {
+    const std::optional<GroupFeed::Annex> annex =
+        feed->annex_after(*request.from, request.key, end);
+    if (!annex) break;
+    MR_COVERAGE("service: watch reads the changes from before a merge");
+    const bool within =
+        request.key >= annex->start && (annex->end.empty() || (!end.empty() && end <= annex->end));
+    feed = within ? annex->feed : nullptr;
+    request.split_at = annex->at;
+  }
+  return feed;
 }
 
 }  // namespace
@@ -38,8 +61,8 @@ void NodeService::watch(GroupId group, WatchRequest request, Task wake, WatchDon
           if (status.code() != StatusCode::kNotFound) {
             return done(failure<WatchAnswer>(service::to_error(status)));
           }
-          finder_.find(group, [done = std::move(done)](Error error) mutable {
-            done(failure<WatchAnswer>(std::move(error)));
+          finder_.find(group, [group, done = std::move(done)](Error error) mutable {
+            done(failure<WatchAnswer>(for_keys_of(group, std::move(error))));
           });
         });
       });
@@ -54,17 +77,22 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
   if (is_range_group(group)) {
     // A parent has all earlier changes of the keys only once it has applied the split.
-    const bool fits = request.split_at ? range.version > 0 && !range.owns(request.key)
+    const bool fits = request.split_at ? range.version > 0 && !range.contains(request.key)
                                        : range.owns(request.key, request.keys_end());
     if (!fits) {
       return on(executor_,
                 [done = std::move(done)]() mutable { done(failure<WatchAnswer>(range_moved())); });
     }
+    const std::shared_ptr<GroupFeed> own = feed;
+    feed = feed_for(own, request);
+    // Too high if the range has absorbed another one since; its parent knows better.
     const kv::Revision born = range.revision_at(kOffspringIndex);
-    if (request.from && *request.from < born && !feed->history().find(*request.from)) {
+    if (feed == own && request.from && *request.from < born &&
+        !feed->history().find(*request.from)) {
       const auto view = context_.controller->view();
       if (const GroupId parent = parent_of(view->ranges(), group, range.start)) {
         request.split_at = born;
+        request.split_to = group;
         return watch(parent, std::move(request), std::move(wake), std::move(done));
       }
     }
@@ -75,6 +103,7 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
   const Position position{permit.term, LogIndex(revision.value), permit.leader.node()};
   on(executor_, [this, position, request = std::move(request), feed = std::move(feed),
                  wake = std::move(wake), done = std::move(done)]() mutable {
+    if (!feed) return done({WatchAnswer(), position});
     WatchAnswer started{Watch::start(std::move(feed), std::move(request), executor_,
                                      *context_.clock, std::move(wake))};
     done({std::move(started), position});

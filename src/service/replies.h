@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/range_groups.h"
 #include "env/executor.h"
 #include "service/service.h"
 
@@ -20,6 +21,12 @@ inline Error range_moved() {
   Error error{StatusCode::kUnavailable, "the range no longer holds these keys: try again", {}};
   error.reason = kRangeMoved;
   return error;
+}
+
+/// The error for a request about keys of a group that is not here. A range may be merged into
+/// another just after a request has found it in the index.
+inline Error for_keys_of(GroupId group, Error error) {
+  return is_range_group(group) && error.code == StatusCode::kNoSuchGroup ? range_moved() : error;
 }
 
 /// Runs `task` on `executor`, or at once if this is its thread.

@@ -24,9 +24,10 @@ struct WatchRequest {
   /// If set, the keys are those in [key, end). Empty: the end of the keyspace.
   std::optional<std::string> end = {};
   bool confirm = false;  ///< Each batch of changes comes with a sign of life.
-  /// The keys have left the group by a split at this revision. The watch delivers their earlier
-  /// changes, reports this revision as its progress, and ends.
+  /// The keys have left the group by a split or a merge at this revision. The watch delivers their
+  /// earlier changes, reports this revision as its progress, and ends.
   std::optional<kv::Revision> split_at = {};
+  GroupId split_to = {};  ///< After a split: the range that has got them.
 
   /// The first key after the watched ones; empty if there is none.
   std::string keys_end() const;

@@ -6,6 +6,51 @@
 #include "base/coverage.h"
 
 namespace multiraft::service {
+namespace {
+
+/// Watchers need these for the moment in which they go from one range to the other.
+constexpr size_t kAnnexesMax = 8;
+constexpr size_t kChildrenMax = 1'024;
+
+}  // namespace
+
+void GroupFeed::add_annex(Annex annex) {
+  const MutexLock lock(mutex_);
+  annexes_.push_back(std::move(annex));
+  if (annexes_.size() <= kAnnexesMax) return;
+  // The two oldest become one, whose earlier changes nobody has.
+  annexes_[1] = {std::min(annexes_[0].start, annexes_[1].start), {}, annexes_[1].at, nullptr};
+  annexes_.erase(annexes_.begin());
+}
+
+std::optional<GroupFeed::Annex> GroupFeed::annex_after(kv::Revision from, std::string_view start,
+                                                       std::string_view end) {
+  const MutexLock lock(mutex_);
+  for (auto annex = annexes_.rbegin(); annex != annexes_.rend() && annex->at > from; ++annex) {
+    if ((end.empty() || annex->start < end) && (annex->end.empty() || start < annex->end))
+      return *annex;
+  }
+  return std::nullopt;
+}
+
+void GroupFeed::release_annexes() {
+  const MutexLock lock(mutex_);
+  for (Annex& annex : annexes_) annex.feed.reset();
+}
+
+void GroupFeed::add_child(GroupId child, kv::Revision born) {
+  const MutexLock lock(mutex_);
+  if (children_.size() == kChildrenMax) children_.erase(children_.begin());
+  children_.emplace_back(child, born);
+}
+
+std::optional<kv::Revision> GroupFeed::birth_of(GroupId child) {
+  const MutexLock lock(mutex_);
+  for (const auto& [each, born] : children_) {
+    if (each == child) return born;
+  }
+  return std::nullopt;
+}
 
 void GroupFeed::add(env::Executor& executor, ChangeListener& listener) {
   const MutexLock lock(mutex_);
@@ -96,6 +141,18 @@ void WatchFeed::replaced(GroupId group, kv::Revision at) {
   if (!feed) return;
   feed->history().restart(at);
   feed->notify();
+}
+
+void WatchFeed::divided(GroupId group, kv::Revision after, GroupId child, kv::Revision at) {
+  open(group, after)->add_child(child, at);
+}
+
+void WatchFeed::absorbed(GroupId group, kv::Revision after, GroupId other,
+                         const kv::RangeDescriptor& frozen, kv::Revision at) {
+  std::shared_ptr<GroupFeed> former = find(other);
+  if (former && former->history().end().applied < frozen.frozen->at) former.reset();
+  if (former) former->release_annexes();
+  open(group, after)->add_annex({frozen.start, frozen.end, at, std::move(former)});
 }
 
 void WatchFeed::closed(GroupId group) {

@@ -8,7 +8,11 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <span>
+#include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -43,6 +47,22 @@ class GroupFeed {
   /// Notifies all listeners. Very cheap if there are none.
   void notify();
 
+  /// The keys in [start, end) came by a merge at the revision `at`.
+  struct Annex {
+    std::string start;
+    std::string end;
+    kv::Revision at;
+    std::shared_ptr<GroupFeed> feed;  ///< Has their earlier changes; null if nobody has.
+  };
+  void add_annex(Annex annex);
+  /// The last merge after `from` that has brought any of the keys in [start, end).
+  std::optional<Annex> annex_after(kv::Revision from, std::string_view start, std::string_view end);
+  /// Lets go of the feeds of all annexes, so that they form no chains.
+  void release_annexes();
+  void add_child(GroupId child, kv::Revision born);
+  /// The revision at which it began, if this is one of the last ranges that were split off.
+  std::optional<kv::Revision> birth_of(GroupId child);
+
  private:
   /// The listeners on one executor. Used on its thread, except for `woken`.
   struct Audience {
@@ -59,6 +79,8 @@ class GroupFeed {
   std::atomic<size_t> listeners_{0};
   Mutex mutex_;
   std::vector<std::shared_ptr<Audience>> audiences_ MR_GUARDED_BY(mutex_);
+  std::vector<Annex> annexes_ MR_GUARDED_BY(mutex_);  ///< The oldest first, as are the children.
+  std::vector<std::pair<GroupId, kv::Revision>> children_ MR_GUARDED_BY(mutex_);
 };
 
 /// The feeds of all groups of a node. Thread-safe; must outlive the engines.
@@ -72,6 +94,9 @@ class WatchFeed final : public kv::ChangeFeed {
   void committed(GroupId group, kv::Revision after, kv::Revision through,
                  std::span<const kv::Change> changes) override;
   void replaced(GroupId group, kv::Revision at) override;
+  void divided(GroupId group, kv::Revision after, GroupId child, kv::Revision at) override;
+  void absorbed(GroupId group, kv::Revision after, GroupId other, const kv::RangeDescriptor& frozen,
+                kv::Revision at) override;
   void closed(GroupId group) override;
 
   /// Must be called on the thread of the group's worker, with the state at `applied`.
