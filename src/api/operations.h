@@ -82,6 +82,8 @@ inline constexpr Operation kOperations[] = {
      "Splits ranges at the given keys", "200"},
     {Resource::kRangeLookup, http::Method::kPost, "/v1/ranges/lookup",
      "Finds the ranges of the given keys, with the addresses of their nodes", "200"},
+    {Resource::kRangeMerge, http::Method::kPost, "/v1/ranges/{id}/merge",
+     "Merges a range with its right neighbour", "200 202 404 409", "wait"},
     {Resource::kRangeMove, http::Method::kPost, "/v1/ranges/{id}/move",
      "Moves a replica of a range to another node", "200 202 404 409", "wait force"},
     {Resource::kPlacement, http::Method::kGet, "/v1/placement", "What placement does, and why",

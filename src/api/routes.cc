@@ -89,10 +89,13 @@ Route keyspace_route(std::string_view path) {
     route.name = area.rest;
   } else if (area.first == "ranges") {
     const Segment range = take_segment(area.rest);
-    if (range.more && range.rest != "move") return none("there is no such path below a range");
+    if (range.more && range.rest != "move" && range.rest != "merge")
+      return none("there is no such path below a range");
     if (!take_group(range.first, route))
       return none("a range is named by its number; GET /v1/ranges lists the ranges");
-    route.resource = range.more ? Resource::kRangeMove : Resource::kRange;
+    route.resource = Resource::kRange;
+    if (range.more)
+      route.resource = range.rest == "move" ? Resource::kRangeMove : Resource::kRangeMerge;
   }
   return route;
 }
@@ -293,6 +296,7 @@ RouteClass class_of(Resource resource) {
     case Resource::kMember:
     case Resource::kNewGroup:
     case Resource::kRangeSplit:
+    case Resource::kRangeMerge:
     case Resource::kRangeMove:
     case Resource::kPlacement:
     case Resource::kRules:

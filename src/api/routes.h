@@ -43,6 +43,7 @@ enum class Resource : uint8_t {
   kRanges,               ///< /v1/ranges
   kRange,                ///< /v1/ranges/{id}
   kRangeLookup,          ///< /v1/ranges/lookup
+  kRangeMerge,           ///< /v1/ranges/{id}/merge
   kRangeMove,            ///< /v1/ranges/{id}/move
   kPlacement,            ///< /v1/placement
   kRules,                ///< /v1/placement/rules

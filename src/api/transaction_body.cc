@@ -231,15 +231,27 @@ std::string parse_batch_body(std::string_view text, TransactionBody& out) {
   });
 }
 
-std::string parse_keys_body(std::string_view text, std::vector<std::string>& keys) {
+std::string parse_keys_body(std::string_view text, std::vector<std::string>& keys,
+                            uint32_t* sticky_seconds) {
   keys.clear();
   json::value document;
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
   if (!document.is_object()) return "the body is not a JSON object";
   for (const auto& field : document.get_object()) {
+    if (sticky_seconds != nullptr && field.key() == "sticky_seconds") {
+      const int64_t* seconds = field.value().if_int64();
+      if (seconds == nullptr || *seconds < 0 || *seconds > UINT32_MAX) {
+        return "\"sticky_seconds\" must be a whole number from 0 to " + std::to_string(UINT32_MAX);
+      }
+      *sticky_seconds = static_cast<uint32_t>(*seconds);
+      continue;
+    }
     const bool encoded = field.key() == "keys_base64";
-    if (!encoded && field.key() != "keys")
-      return "the body has an unknown field: only \"keys\" is allowed";
+    if (!encoded && field.key() != "keys") {
+      return sticky_seconds
+                 ? "the body has an unknown field: only \"keys\" and \"sticky_seconds\" are allowed"
+                 : "the body has an unknown field: only \"keys\" is allowed";
+    }
     if (!field.value().is_array()) return "\"keys\" is not a list";
     for (const json::value& key : field.value().get_array()) {
       std::optional<std::string> bytes;

@@ -20,8 +20,10 @@ struct TransactionBody {
 /// are errors. kv::check_limits() checks the limits of a transaction.
 std::string parse_transaction_body(std::string_view text, TransactionBody& out);
 
-/// {"keys":["a","m"]}; keys that are not UTF-8 are in "keys_base64". Returns the same.
-std::string parse_keys_body(std::string_view text, std::vector<std::string>& keys);
+/// {"keys":["a","m"]}; keys that are not UTF-8 are in "keys_base64". Returns the same. The
+/// field "sticky_seconds" is only allowed if there is a place for it.
+std::string parse_keys_body(std::string_view text, std::vector<std::string>& keys,
+                            uint32_t* sticky_seconds = nullptr);
 
 /// {"ops":[O...]}: appends them to `transaction.then`, in order. Returns the same.
 std::string parse_batch_body(std::string_view text, TransactionBody& out);

@@ -251,6 +251,11 @@ Exit run_range_move(Session& session, const Arguments& arguments) {
                 json::object{{"from", *from}, {"to", *to}});
 }
 
+Exit run_range_merge(Session& session, const Arguments& arguments) {
+  return change(session, arguments, "POST",
+                "/v1/ranges/" + client::percent_encode(arguments.text("RANGE")) + "/merge");
+}
+
 std::string operation_target(const Arguments& arguments) {
   return "/v1/operations/" + client::percent_encode(arguments.text("ID"));
 }
@@ -336,6 +341,11 @@ std::vector<Command> change_commands() {
        {kOperation},
        {},
        run_operation_cancel},
+      {"range merge",
+       "Merges a range with the one that holds the next keys.",
+       {{"RANGE", "the number of the lower range"}},
+       {kNoWait},
+       run_range_merge},
       {"range move",
        "Moves a replica of a range to another node.",
        {{"RANGE", "the number of the range"},

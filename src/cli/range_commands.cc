@@ -125,7 +125,13 @@ Exit run_range_split(Session& session, const Arguments& arguments) {
   request.content_type = "application/json";
   std::string key;
   absl::Base64Escape(arguments.text("KEY"), &key);
-  request.body = json::serialize(json::object{{"keys_base64", json::array{key}}});
+  json::object body{{"keys_base64", json::array{key}}};
+  if (arguments.has("sticky")) {
+    const auto seconds = parse_number(arguments.text("sticky"));
+    if (!seconds) return session.refuse_usage("--sticky takes a number of seconds");
+    body["sticky_seconds"] = *seconds;
+  }
+  request.body = json::serialize(body);
   const Answer answer = session.call(std::move(request));
   if (!answer) return answer.exit;
   json::value document = answer.json();
@@ -153,7 +159,7 @@ std::vector<Command> range_commands() {
       {"range split",
        "Splits a range and waits until both parts have leaders.",
        {{"KEY", "the first key of the upper part"}},
-       {},
+       {{"sticky", "SECONDS", "keep the parts from being merged automatically for so long"}},
        run_range_split},
   };
 }

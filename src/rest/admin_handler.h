@@ -52,6 +52,7 @@ class AdminHandler {
             std::string_view body);
   void move_replica(http::ExchangePtr exchange, const api::Route& route, const api::Query& query,
                     std::string_view body);
+  void merge_ranges(http::ExchangePtr exchange, const api::Route& route, const api::Query& query);
   /// Answers with `object`, the JSON of a range, and adds what placement says about the range.
   void explain_range(http::ExchangePtr exchange, GroupId range, std::string object);
 

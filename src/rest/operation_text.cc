@@ -22,6 +22,8 @@ const char* name_of(service::OperationKind kind) {
       return "remove_node";
     case service::OperationKind::kDrainNode:
       return "drain_node";
+    case service::OperationKind::kMergeRanges:
+      return "merge_ranges";
   }
   return "";
 }
@@ -44,6 +46,10 @@ const char* name_of(service::OperationState state) {
 std::string waits_for(const service::OperationRecord& operation) {
   if (operation.kind == service::OperationKind::kDrainNode)
     return "leaderships are being moved away";
+  if (operation.kind == service::OperationKind::kMergeRanges && operation.left.empty()) {
+    return operation.detail.empty() ? "the nodes are getting ready to merge the ranges"
+                                    : "the merge is being undone: " + operation.detail;
+  }
   if (operation.left.empty()) {
     return std::to_string(operation.steps_left) +
            " nodes still have to remove the data from their disks";

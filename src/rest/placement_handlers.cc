@@ -4,6 +4,7 @@
 
 #include "api/placement_json.h"
 #include "rest/admin_handler.h"
+#include "rest/listing.h"
 #include "rest/request_state.h"
 
 namespace multiraft::rest {
@@ -91,6 +92,23 @@ void AdminHandler::move_replica(http::ExchangePtr exchange, const api::Route& ro
   change(std::move(exchange), query, move,
          [this, range = route.group](http::ExchangePtr moved, const service::ChangeAnswer&) {
            answer_members(std::move(moved), range);
+         });
+}
+
+void AdminHandler::merge_ranges(http::ExchangePtr exchange, const api::Route& route,
+                                const api::Query& query) {
+  change(std::move(exchange), query, service::MergeRanges{route.group},
+         [this, id = route.group](http::ExchangePtr merged, const service::ChangeAnswer&) {
+           service_.group_info(id, [this, id, merged = std::move(merged)](
+                                       const service::Reply<service::GroupInfo>& reply) {
+             if (merged->is_abandoned()) return;
+             // It may be a part of its left neighbour already.
+             const std::optional<service::KeyRange> range = service_.ranges().get(id);
+             if (!range) return answer_json(*merged, "{}");
+             answer_json(
+                 *merged,
+                 range_text(*range, reply.is_ok() ? reply.value() : service::GroupInfo(), nullptr));
+           });
          });
 }
 

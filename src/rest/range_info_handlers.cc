@@ -117,8 +117,11 @@ std::optional<service::KeyRange> indexed_range(const service::Service& service,
 class SplitRun : public std::enable_shared_from_this<SplitRun> {
  public:
   SplitRun(const RangeCallContext& context, http::ExchangePtr exchange,
-           std::vector<std::string> keys)
-      : context_(context), exchange_(std::move(exchange)), keys_(std::move(keys)) {}
+           std::vector<std::string> keys, uint32_t sticky_seconds)
+      : context_(context),
+        exchange_(std::move(exchange)),
+        keys_(std::move(keys)),
+        sticky_seconds_(sticky_seconds) {}
 
   void next() {
     if (exchange_->is_abandoned()) return;
@@ -192,6 +195,19 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
                                {}};
     refuse(api::status_problem(error, error.leader, true));
   }
+  void keep_borders() {
+    context_.service.administration().change(
+        service::KeepBorders{keys_, std::exchange(sticky_seconds_, 0)}, {},
+        [self = shared_from_this()](const service::Reply<service::ChangeAnswer>& reply) {
+          if (reply.is_ok() || self->exchange_->is_abandoned()) return self->next();
+          self->refuse(api::status_problem({StatusCode::kUnknownOutcome,
+                                            "the ranges were split, but their borders may not be "
+                                            "sticky; the request can be repeated: " +
+                                                reply.error().detail,
+                                            {}},
+                                           NodeId(), true));
+        });
+  }
   /// Answers with the ranges that begin with the given keys.
   void answer() {
     std::vector<service::KeyRange> ranges;
@@ -200,6 +216,7 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
       if (!range || range->start != key) return await_index();
       ranges.push_back(std::move(*range));
     }
+    if (sticky_seconds_ > 0) return keep_borders();
     std::make_shared<RangeList>(context_.service, std::move(exchange_), std::move(ranges),
                                 std::string())
         ->start_awaiting_leaders(context_.forwarder);
@@ -208,6 +225,7 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
   const RangeCallContext context_;
   http::ExchangePtr exchange_;
   const std::vector<std::string> keys_;
+  uint32_t sticky_seconds_;  ///< 0 once that is done.
   size_t done_ = 0;
   int attempts_ = 0;
 };
@@ -216,13 +234,14 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
 
 void RestHandler::split_ranges(http::ExchangePtr exchange, std::string_view body) {
   std::vector<std::string> keys;
-  if (std::string wrong = api::parse_keys_body(body, keys); !wrong.empty()) {
+  uint32_t sticky_seconds = 0;
+  if (std::string wrong = api::parse_keys_body(body, keys, &sticky_seconds); !wrong.empty()) {
     return refuse_with(*exchange, std::move(wrong));
   }
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   const RangeCallContext context{service_, forwarder_, state_of(*exchange).forward != nullptr};
-  std::make_shared<SplitRun>(context, std::move(exchange), std::move(keys))->next();
+  std::make_shared<SplitRun>(context, std::move(exchange), std::move(keys), sticky_seconds)->next();
 }
 
 void RestHandler::list_ranges(http::ExchangePtr exchange) {

@@ -216,6 +216,8 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const api::Route& route,
       return show_range(std::move(exchange), route);
     case api::Resource::kRangeLookup:
       return look_up_ranges(std::move(exchange), body);
+    case api::Resource::kRangeMerge:
+      return admin_.merge_ranges(std::move(exchange), route, query_);
     case api::Resource::kRangeMove:
       return admin_.move_replica(std::move(exchange), route, query_, body);
     case api::Resource::kPlacement:

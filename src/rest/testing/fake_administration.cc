@@ -40,6 +40,10 @@ std::string text_of(const service::CancelOperation& c) {
 std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }
 std::string text_of(const service::DeleteRule& c) { return "delete rule " + c.id; }
 std::string text_of(const service::PausePlacement& c) { return c.paused ? "pause" : "resume"; }
+std::string text_of(const service::MergeRanges& c) { return "merge " + to_string(c.left); }
+std::string text_of(const service::KeepBorders& c) {
+  return "keep " + std::to_string(c.keys.size()) + " borders for " + std::to_string(c.seconds);
+}
 std::string text_of(const service::MoveReplica& c) {
   return "move " + to_string(c.group) + " " + to_string(c.from) + ">" + to_string(c.to);
 }
