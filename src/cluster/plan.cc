@@ -128,6 +128,11 @@ class Planner {
   }
 
   Step confirm() {
+    // The successor is reported first. Otherwise a cancellation between the two reports would
+    // remove it, although its predecessor is gone.
+    if (Step step = facts_.together ? settle() : nothing(); step.kind != StepKind::kNothing) {
+      return step;
+    }
     for (const registry::MemberRecord& m : wanted_) {
       if ((m.leaving || m.confirmed) && !in_conf(m.replica))
         return {StepKind::kConfirmRemoved, m.replica, {}};

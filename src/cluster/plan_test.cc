@@ -116,6 +116,13 @@ TEST(Plan, VotersThatComeTogether_DoNotWaitForOneWhosePredecessorStillVotes) {
               ::testing::Contains(raft::ConfChangeSingle{raft::ConfChangeOp::kRemove, r(4)}));
 }
 
+TEST(Plan, AfterTheJointChangeOfAMove_SuccessorIsReportedBeforeTheRemoval) {
+  EXPECT_EQ(View(1, {1, 2, 4}).together().next({voter(1), voter(2), leaving(3), newcomer(4)}),
+            (Step{StepKind::kSettle, r(4), {}}));
+  EXPECT_EQ(View(1, {1, 2, 4}).together().next({voter(1), voter(2), leaving(3), voter(4)}),
+            (Step{StepKind::kConfirmRemoved, r(3), {}}));
+}
+
 TEST(Plan, NewMember_IsALearnerFirst) {  // trap 25
   EXPECT_EQ(View(1, {1}).next({voter(1), newcomer(2)}), (Step{StepKind::kAddLearner, r(2), {}}));
 }
