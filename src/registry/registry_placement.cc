@@ -30,6 +30,16 @@ bool is_on_all_staying_nodes(const RegistryView& view, const GroupRecord& range)
   return votes;
 }
 
+/// The offspring of a range that was split during a move has a learner too many. That learner does
+/// not make up for a voter that leaves, so placement has to put the range in order first.
+bool has_surplus_learner(const RegistryView& view, const GroupRecord& range) {
+  const placement::Rule& rule = view.rule_set().governing(range.range->start, range.range->end);
+  const std::vector<MemberPlace> places = places_of(range);
+  const auto learners =
+      static_cast<size_t>(std::ranges::count(places, Place::kLearner, &MemberPlace::place));
+  return learners > rule.learners && places.size() > rule.voters + rule.learners;
+}
+
 }  // namespace
 
 std::vector<MemberPlace> places_of(const GroupRecord& group) {
@@ -95,7 +105,8 @@ void Registry::shrink_ranges(std::optional<GroupId> changed) {
     for (const GroupId id : changed ? std::vector{*changed} : view_->groups_of(node.id)) {
       const GroupRecord* group = view_->group(id);
       if (!group || !group->range || group->is_reserved()) continue;
-      if (is_on_all_staying_nodes(*view_, *group)) give_place(id, node.id, Place::kNone, false);
+      if (!is_on_all_staying_nodes(*view_, *group) || has_surplus_learner(*view_, *group)) continue;
+      give_place(id, node.id, Place::kNone, false);
     }
   }
 }

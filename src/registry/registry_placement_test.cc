@@ -77,6 +77,13 @@ TEST_F(RegistryPlacement, LastSpareNodeIsRemovedToo_RangeShrinks) {
   EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2));
 }
 
+TEST_F(RegistryPlacement, SpareNodeHasOnlyASurplusLearner_RemovedNodeKeepsItsVote) {
+  apply_(place({{NodeId(4), Place::kLearner}}));
+  apply_.settle_all();
+  remove_node(3);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));
+}
+
 TEST_F(RegistryPlacement, CancelledRemoval_LeavesMovesAlone) {
   const OperationId removal = remove_node(3);
   const OperationId move = move_from_3_to_4();
