@@ -11,8 +11,8 @@ mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc coverage_points.cc histories.cc machines.cc main.cc message_judge.cc
           node_judge.cc operators.cc range_clients.cc range_judge.cc range_orders.cc
-          range_schedules.cc requests.cc schedules.cc settings.cc watchers.cc wiretap.cc world.cc
-          write_probe.cc
+          range_schedules.cc replica_moves.cc requests.cc schedules.cc settings.cc voter_judge.cc
+          watchers.cc wiretap.cc world.cc write_probe.cc
   DEPS mr_sim_nodes mr_wire mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})

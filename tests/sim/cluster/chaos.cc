@@ -35,6 +35,7 @@ Chaos::Chaos(Machines& machines, Operators& operators, WriteProbe& probe, Wireta
       settings_(settings),
       ranges_(machines, operators, settings),
       range_schedules_(machines, operators, ranges_, settings),
+      moves_(machines, operators, ranges_, wiretap, settings),
       random_(settings.seed ^ 0xc4a05),
       total_weight_(std::accumulate(settings.weights.begin(), settings.weights.end(), 0U)) {}
 
@@ -42,6 +43,7 @@ void Chaos::run() {
   const int64_t length = static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns();
   const env::MonotonicTime end = machines_.now() + length;
   const int64_t between = length / static_cast<int64_t>(settings_.faults);
+  if (settings_.schedule == Schedule::kSwarm && settings_.nodes > 3) moves_.begin();
   while (machines_.now() < end && machines_.violation().empty()) {
     operators_.look();
     if (old_disk_.copy && machines_.now() >= old_disk_.due) put_old_disk();
@@ -51,6 +53,7 @@ void Chaos::run() {
     pass(static_cast<int64_t>(random_.below(static_cast<uint64_t>(2 * between))));
   }
   over_ = true;
+  moves_.end();
   wiretap_.at_next_snapshot(nullptr);
 }
 

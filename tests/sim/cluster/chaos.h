@@ -6,6 +6,7 @@
 
 #include "operators.h"
 #include "range_schedules.h"
+#include "replica_moves.h"
 #include "wiretap.h"
 #include "write_probe.h"
 
@@ -66,6 +67,7 @@ class Chaos {
   const Settings& settings_;
   RangeOrders ranges_;
   RangeSchedules range_schedules_;
+  ReplicaMoves moves_;
   Prng random_;
   const uint64_t total_weight_;
   bool over_ = false;

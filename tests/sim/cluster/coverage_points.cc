@@ -67,6 +67,18 @@ constexpr const char* kRequiredPoints[] = {
     "placement: a replica moves",
     "placement: a move is cancelled",
     "registry: a cancelled operation gives a place back",
+    "sim: change of a range's voters checked",
+    "sim: seed with a completed move",
+    "sim: seed with a completed repair",
+    "sim: seed with a completed drain",
+    "sim: cancellation races the joint change",
+    "sim: target dies when its move is requested",
+    "sim: target dies when it becomes a learner",
+    "sim: target dies when it has caught up",
+    "sim: target dies when the joint change begins",
+    "sim: target dies when the joint change ends",
+    "sim: target of a move has a full disk",
+    "sim: move waits while group 0 has no quorum",
 };
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/coverage.h"
+#include "base/range_groups.h"
 
 namespace multiraft::sim {
 namespace {
@@ -122,6 +123,7 @@ void Operators::remove_member(GroupId group, uint64_t id) {
 }
 
 void Operators::ask_to_remove(GroupId group, uint64_t id) {
+  has_shrunk_a_range_ |= is_range_group(group);
   ask("remove node " + std::to_string(id) + " from group " + to_string(group),
       [&](SimNode& node, Callback<void(Status)> done) {
         node.controller().remove_member(group, NodeId(id), executor_, std::move(done));

@@ -53,6 +53,9 @@ class Operators {
   /// voters and no change is in progress. If true, no further changes are started.
   bool can_lose_disk(uint64_t node);
 
+  /// True if a replica of some range was to be removed without a successor.
+  bool has_shrunk_a_range() const { return has_shrunk_a_range_; }
+
   /// The newest registry state that any node has.
   std::shared_ptr<const registry::RegistryView> view();
   /// True if each group has the members that the registry wants, all up to date, and one leader
@@ -96,6 +99,7 @@ class Operators {
   std::map<uint64_t, uint64_t> open_questions_;  ///< Request id -> node that was asked.
   std::set<GroupId> may_be_deleted_;
   bool members_fixed_ = false;
+  bool has_shrunk_a_range_ = false;
   uint64_t given_up_ = 0;
   bool ends_drains_ = false;
   env::MonotonicTime repeated_at_;

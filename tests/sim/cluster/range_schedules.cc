@@ -43,8 +43,6 @@ void RangeSchedules::steer() {
       return move_keys();
     case Schedule::kPages:
       return divide_everything();
-    case Schedule::kMoves:
-      return disturb_move();
     default:
       return;
   }
@@ -222,26 +220,6 @@ void RangeSchedules::change_members() {
     machines_.crash(leader, env::CrashMode::kKeepAll, elections(2));
   }
   MR_COVERAGE("sim: split and members change back to back");
-  pass(elections(4));
-}
-
-/// A move takes milliseconds if nothing disturbs it, so the fault comes soon.
-void RangeSchedules::disturb_move() {
-  const GroupId range = orders_.any_range();
-  const uint64_t target = machines_.ids()[random_.below(machines_.ids().size())];
-  operators_.move_replica(range, target);
-  if (!pass(elections(random_.chance(0.5) ? 0.02 : 0.5))) return;
-  const uint64_t fault = random_.below(4);
-  if (fault == 0) {
-    machines_.crash(target, env::kAllCrashModes[random_.below(6)], elections(8));
-  } else if (fault == 1) {
-    machines_.fill_disk(target, 0, elections(5));
-  } else if (fault == 2) {
-    // Group 0 loses its majority, or at least its leader.
-    machines_.cut_off(machines_.leader(registry::kRegistryGroup), elections(5));
-    machines_.cut_off(machines_.ids()[random_.below(3)], elections(5));
-  }
-  if (random_.chance(0.5)) operators_.cancel_change(range);
   pass(elections(4));
 }
 

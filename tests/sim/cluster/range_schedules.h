@@ -27,7 +27,6 @@ class RangeSchedules {
   void move_parent();
   void mix_snapshots();
   void change_members();
-  void disturb_move();
   void abandon_reservation();
   void pause_parent();
   void move_keys();

@@ -27,6 +27,8 @@ void Chaos::steer() {
       return swizzle();
     case Schedule::kOneSickNode:
       return fail_one_node();
+    case Schedule::kMoves:
+      return moves_.disturb_a_move();
     case Schedule::kBrokenClocks:
       return outrun_lease();
     default:

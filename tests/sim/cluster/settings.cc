@@ -78,6 +78,8 @@ constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
 
 /// The share of seeds with up to 7 nodes, 200 groups and 30 election timeouts of faults.
 constexpr double kLargeRuns = 0.015;
+/// The share of seeds with random faults that have at least four nodes, whatever else is drawn.
+constexpr double kSpareNode = 0.6;
 constexpr uint64_t kLargeValueBytes = 9'000;
 /// Half of it, the limit for one group, has space for a transaction with three large values.
 constexpr uint64_t kSmallBufferBytes = 64 * limits::kKiB;
@@ -331,6 +333,10 @@ Settings Settings::of(uint64_t seed, Schedule schedule) {
   bias(prng, s);
   divide(prng, s);
   if (!prng.chance(kLargeRuns)) make_small(prng, s);
+  // Replicas can only move if there is a spare node. Such a run costs a third more.
+  if (schedule == Schedule::kSwarm && prng.chance(kSpareNode)) {
+    s.nodes = std::max<uint64_t>(s.nodes, 4);
+  }
   return s;
 }
 

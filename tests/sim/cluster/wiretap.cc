@@ -18,6 +18,18 @@ std::string_view view_of(std::span<char> bytes) { return {bytes.data(), bytes.si
 
 }  // namespace
 
+std::optional<ProposedChange> proposed_change(const wire::GroupMessage& sent) {
+  const raft::Message& append = sent.message;
+  if (append.type != raft::MessageType::kApp) return std::nullopt;
+  for (const raft::Entry& entry : append.entries) {
+    if (entry.type == raft::EntryType::kNormal) continue;
+    if (entry.term != append.term || entry.index <= append.commit) continue;
+    Result<raft::ConfChange> change = raft::decode_conf_change(entry.type, entry.data.view());
+    if (change) return {{sent.group, append.from, entry.term, entry.index, std::move(*change)}};
+  }
+  return std::nullopt;
+}
+
 Wiretap::Wiretap(env::SimNetwork& network, uint64_t seed, OnMessage on_message)
     : network_(network), random_(seed ^ 0x7a9), on_message_(std::move(on_message)) {
   network_.set_tap([this](const std::string&, std::span<char> bytes) { listen(bytes); });
@@ -55,6 +67,7 @@ void Wiretap::listen_to_batch(std::span<char> frame) {
     MR_ASSERT_MSG(item != Item::kMalformed, "a node sends only what others can read");
     if (item == Item::kMessage) {
       on_message_(records.message());
+      if (on_match_ && matches_(records.message())) std::exchange(on_match_, nullptr)();
       const std::vector<raft::Entry>& entries = records.message().message.entries;
       if (!entries.empty()) damage_command(frame, entries.back().data.view());
     } else if (item == Item::kRequest && records.request().kind == wire::RequestKind::kPropose) {

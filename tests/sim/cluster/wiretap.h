@@ -3,15 +3,28 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <utility>
 
 #include "base/prng.h"
 #include "env/sim/sim_network.h"
+#include "raft/conf_change.h"
 #include "wire/messages.h"
 
 namespace multiraft::sim {
+
+struct ProposedChange {
+  GroupId group;
+  ReplicaId leader;
+  Term term;
+  LogIndex index;
+  raft::ConfChange change;
+};
+/// The change of the configuration in this message, if its sender has proposed it in this term and
+/// has not committed it yet.
+std::optional<ProposedChange> proposed_change(const wire::GroupMessage& sent);
 
 class Wiretap {
  public:
@@ -30,6 +43,12 @@ class Wiretap {
   void at_next_snapshot(std::function<void(const wire::SnapshotHeader&)> notice) {
     on_snapshot_ = std::move(notice);
   }
+  /// Calls `notice` once, when the next Raft message is sent that `matches`. Null: never.
+  void at_next_message(std::function<bool(const wire::GroupMessage&)> matches,
+                       std::function<void()> notice) {
+    matches_ = std::move(matches);
+    on_match_ = std::move(notice);
+  }
 
  private:
   void listen(std::span<char> bytes);
@@ -41,6 +60,8 @@ class Wiretap {
   Prng random_;
   const OnMessage on_message_;
   std::function<void(const wire::SnapshotHeader&)> on_snapshot_;
+  std::function<bool(const wire::GroupMessage&)> matches_;
+  std::function<void()> on_match_;
   uint64_t wire_flips_ = 0;
   uint64_t memory_flips_ = 0;
 };

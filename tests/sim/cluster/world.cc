@@ -8,6 +8,7 @@
 #include "operators.h"
 #include "range_clients.h"
 #include "range_judge.h"
+#include "voter_judge.h"
 #include "watchers.h"
 #include "write_probe.h"
 
@@ -25,8 +26,12 @@ class World {
         machines_(settings, std::move(trace)),
         node_judge_(machines_),
         wiretap_(machines_.network(), settings.seed,
-                 [this](const wire::GroupMessage& message) { node_judge_.sent(message); }),
+                 [this](const wire::GroupMessage& message) {
+                   node_judge_.sent(message);
+                   voter_judge_.sent(message);
+                 }),
         operators_(machines_, settings),
+        voter_judge_(machines_, operators_),
         probe_(machines_, operators_),
         clients_(machines_, settings),
         range_clients_(machines_, settings),
@@ -50,6 +55,7 @@ class World {
     } else {
       disturb();
       recover();
+      voter_judge_.look();
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge());
@@ -81,6 +87,7 @@ class World {
     range_clients_.check_deadlines();
     range_judge_.look();
     node_judge_.look();
+    voter_judge_.look();
     machines_.later(settings_.election_ns(), [this] { watch_deadlines(); });
   }
 
@@ -135,6 +142,7 @@ class World {
   NodeJudge node_judge_;
   Wiretap wiretap_;
   Operators operators_;
+  VoterJudge voter_judge_;
   WriteProbe probe_;
   Clients clients_;
   RangeClients range_clients_;

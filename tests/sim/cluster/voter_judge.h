@@ -1,0 +1,56 @@
+#pragma once
+// Checks invariant 31 on every change of a range's voters, when its leader proposes it.
+// docs/verification.md says what exactly is promised. Also counts the seeds in which a move, a
+// repair and a drain were completed.
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "operators.h"
+#include "wiretap.h"
+
+namespace multiraft::sim {
+
+/// Anything that is wrong is a violation at once.
+class VoterJudge {
+ public:
+  VoterJudge(Machines& machines, Operators& operators);
+  ~VoterJudge();
+
+  void sent(const wire::GroupMessage& message);
+  /// Looks for moves that the registry shows as complete.
+  void look();
+
+ private:
+  enum class Cause : uint8_t { kMove, kRepair, kDrain };
+  /// A change that replaces one voter by another.
+  struct Replacement {
+    GroupId range;
+    ReplicaId from;
+    ReplicaId to;
+    Cause cause = Cause::kMove;
+  };
+
+  void ask_leader(const ProposedChange& proposal);
+  void judge(const ProposedChange& proposal, const raft::ConfState& before);
+  std::string judge_newcomers(const ProposedChange& proposal,
+                              const std::vector<ReplicaId>& newcomers) const;
+  bool may_shrink(const registry::GroupRecord& range, const std::vector<ReplicaId>& leavers) const;
+  Cause cause_of(const registry::RegistryView& view, NodeId from) const;
+  void count(Cause cause);
+
+  Machines& machines_;
+  Operators& operators_;
+  env::SimExecutor executor_;
+  std::map<GroupId, std::pair<Term, LogIndex>> last_proposals_;
+  std::map<ReplicaId, Term> acknowledged_in_;  ///< The last term in which it accepted entries.
+  std::map<GroupId, size_t> voters_found_;     ///< When the current change of members began.
+  bool lacked_nodes_ = false;  ///< At some time fewer than three nodes were to stay.
+  std::vector<Replacement> under_way_;
+  std::set<Cause> completed_;
+};
+
+}  // namespace multiraft::sim
