@@ -28,6 +28,14 @@ RegistryOutcome last_voter(GroupId group) {
   return conflict("that would take the last voter from " + group_text(group));
 }
 
+/// True if a voter on this node could only start when an earlier replica has left the node.
+bool waits_for_predecessor(const GroupRecord& group, NodeId node) {
+  const MemberRecord* member = group.member_on(node);
+  if (member ? member->confirmed : member_to_call_back(group, node) != nullptr) return false;
+  return std::any_of(group.members.begin(), group.members.end(),
+                     [&](const MemberRecord& m) { return m.replica.node() == node && m.leaving; });
+}
+
 /// Chooses new nodes for replicas that lose their node: always the one with the fewest replicas.
 class Successors {
  public:
@@ -104,6 +112,7 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
   size_t newcomers = 0;
   size_t voters = 0;            // That should exist.
   size_t confirmed_voters = 0;  // Voters that are able to vote already.
+  size_t waiting_voters = 0;    // Voters that wait for a predecessor on their node.
   bool takes_a_vote = false;
   for (const MemberPlace& wanted : places) {
     const MemberRecord* member = group.member_on(wanted.node);
@@ -123,6 +132,7 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
     if (wanted.place == Place::kVoter) {
       ++voters;
       confirmed_voters += votes ? 1 : 0;
+      waiting_voters += waits_for_predecessor(group, wanted.node) ? 1 : 0;
     } else {
       takes_a_vote |= votes;
     }
@@ -134,11 +144,17 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
     if (named || member.leaving || !member.voter) continue;
     ++voters;
     confirmed_voters += member.confirmed ? 1 : 0;
+    waiting_voters += waits_for_predecessor(group, member.replica.node()) ? 1 : 0;
   }
   if (voters == 0) return last_voter(group.id);
   // When all members are replaced, the new voters take over. Otherwise members that have never
   // voted must not be the only ones left.
   if (!whole && takes_a_vote && confirmed_voters == 0) return last_voter(group.id);
+  // A predecessor could become the last voter, which never leaves.
+  if (whole && waiting_voters == voters) {
+    return conflict("every new voter of " + group_text(group.id) +
+                    " would wait for an earlier replica to leave its node; try again later");
+  }
   if (newcomers > 0 && group.members.size() + newcomers > limits::kGroupMembersMax) {
     return exhausted(group_text(group.id) + " would have more than " +
                      std::to_string(limits::kGroupMembersMax) + " members, the limit");

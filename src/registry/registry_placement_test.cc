@@ -99,6 +99,16 @@ TEST_F(RegistryPlacement, MoveAndLaterRemovalAreBothCancelled_TheNodeKeepsItsRep
   EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));
 }
 
+TEST_F(RegistryPlacement, OnlyVoterMovesToWhereACancelledReplicaStillIs_IsRefusedUntilThatIsGone) {
+  apply_(place({{NodeId(1), Place::kNone}, {NodeId(2), Place::kNone}}));
+  apply_.confirm_all();
+  apply_(CancelOperation{move_from_3_to_4()});
+  const std::vector<MemberPlace> again = {{NodeId(3), Place::kNone}, {NodeId(4), Place::kVoter}};
+  EXPECT_EQ(apply_(place(again)).code, RegistryCode::kConflict);
+  apply_.confirm_all();
+  EXPECT_TRUE(apply_(place(again)).changed);
+}
+
 TEST_F(RegistryPlacement, OnlyVoterHasMoved_CancelIsRefused) {
   apply_(place({{NodeId(1), Place::kNone}, {NodeId(2), Place::kNone}}));
   apply_.confirm_all();
