@@ -255,6 +255,9 @@ class CountedRow final : public RowStore {
   void erase(Space, std::string_view, Revision) override { stored.clear(); }
   Status erase_range(std::string_view, std::string_view, Revision) override { return Status::ok(); }
   void forget_changes(Revision) override {}
+  Result<RangeDescriptor> take_rows(const MergeStep& step) override {
+    return neighbour_missing(step);
+  }
   void note(const StateReport&) override {}
   Status for_each(Space, const std::function<Status(const Record&)>&) override {
     return Status::ok();

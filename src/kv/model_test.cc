@@ -155,6 +155,10 @@ class Reference {
       case CommandKind::kClaim:
       case CommandKind::kSplit:
       case CommandKind::kLoad:
+      case CommandKind::kFreeze:
+      case CommandKind::kAbsorb:
+      case CommandKind::kCancelMerge:
+      case CommandKind::kThaw:
         return outcome(ResultCode::kApplied);
     }
     return {};

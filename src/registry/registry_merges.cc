@@ -64,6 +64,10 @@ RegistryOutcome Registry::judge_merge(const GroupRecord& left, const GroupRecord
                       "nothing but voters are merged");
     }
   }
+  if (left.members.size() < right.members.size()) {
+    return conflict(range_text(left) +
+                    " has fewer voters than its neighbour, whose keys would be less safe there");
+  }
   if (!view_->rule_set().border_within(left.range->start, right.range->end).empty()) {
     return conflict("different placement rules apply to the keys of the two ranges");
   }

@@ -77,8 +77,8 @@ class MergeNode {
     here_.engine.reset();
     disk->cut_unsynced(keep_seed);
     start();
-    if (right_is_gone_) ASSERT_TRUE(here_.engine->destroy(kRight).is_ok());
-    if (left_is_gone_) ASSERT_TRUE(here_.engine->destroy(kLeft).is_ok());
+    ASSERT_TRUE(!right_is_gone_ || here_.engine->destroy(kRight).is_ok());
+    ASSERT_TRUE(!left_is_gone_ || here_.engine->destroy(kLeft).is_ok());
     if (!right_is_gone_) here_.right = help::open_group(*here_.engine, kRight.value);
     if (left_is_gone_) return;
     here_.left = help::open_group(*here_.engine, kLeft.value);

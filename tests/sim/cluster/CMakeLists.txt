@@ -9,7 +9,8 @@ mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS
 mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 
 mr_binary(multiraft_sim
-  SOURCES chaos.cc clients.cc coverage_points.cc histories.cc machines.cc main.cc message_judge.cc
+  SOURCES chaos.cc clients.cc coverage_points.cc histories.cc key_watchers.cc machines.cc main.cc
+          merge_schedules.cc message_judge.cc
           node_judge.cc operators.cc range_clients.cc range_judge.cc range_orders.cc
           range_schedules.cc replica_moves.cc requests.cc schedules.cc settings.cc voter_judge.cc
           watchers.cc wiretap.cc world.cc write_probe.cc
@@ -23,7 +24,8 @@ endif()
 # Two halves, so that they run at the same time; README.md has the long run.
 add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds ${seeds})
 add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 201 --seeds ${seeds})
-set_tests_properties(multiraft_sim multiraft_sim_more PROPERTIES TIMEOUT 900)
+add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds ${seeds})
+set_tests_properties(multiraft_sim multiraft_sim_more multiraft_sim_merges PROPERTIES TIMEOUT 900)
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
 add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 100)
 set_tests_properties(multiraft_sim_broken_clocks PROPERTIES

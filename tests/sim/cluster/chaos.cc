@@ -36,6 +36,7 @@ Chaos::Chaos(Machines& machines, Operators& operators, WriteProbe& probe, Wireta
       ranges_(machines, operators, settings),
       range_schedules_(machines, operators, ranges_, settings),
       moves_(machines, operators, ranges_, wiretap, settings),
+      merges_(machines, operators, ranges_, wiretap, settings),
       random_(settings.seed ^ 0xc4a05),
       total_weight_(std::accumulate(settings.weights.begin(), settings.weights.end(), 0U)) {}
 
@@ -43,16 +44,26 @@ void Chaos::run() {
   const int64_t length = static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns();
   const env::MonotonicTime end = machines_.now() + length;
   const int64_t between = length / static_cast<int64_t>(settings_.faults);
-  if (settings_.schedule == Schedule::kSwarm && settings_.nodes > 3) moves_.begin();
+  // These two rely on all other nodes being well, so nodes only die and leave afterwards.
+  const bool moves_later =
+      settings_.schedule == Schedule::kOlderDisk || settings_.schedule == Schedule::kOneSickNode;
+  if (!moves_later) moves_.begin();
+  merges_.begin();
   while (machines_.now() < end && machines_.violation().empty()) {
     operators_.look();
     if (old_disk_.copy && machines_.now() >= old_disk_.due) put_old_disk();
     steer();
     range_schedules_.steer();
+    merges_.steer();
     if (total_weight_ > 0) inject(draw());
     pass(static_cast<int64_t>(random_.below(static_cast<uint64_t>(2 * between))));
   }
   over_ = true;
+  merges_.end();
+  if (moves_later) {
+    moves_.begin();
+    pass(length);
+  }
   moves_.end();
   wiretap_.at_next_snapshot(nullptr);
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "merge_schedules.h"
 #include "operators.h"
 #include "range_schedules.h"
 #include "replica_moves.h"
@@ -68,6 +69,7 @@ class Chaos {
   RangeOrders ranges_;
   RangeSchedules range_schedules_;
   ReplicaMoves moves_;
+  MergeSchedules merges_;
   Prng random_;
   const uint64_t total_weight_;
   bool over_ = false;

@@ -2,6 +2,7 @@
 
 #include <cinttypes>
 #include <cstdio>
+#include <span>
 #include <string>
 
 #include "base/coverage.h"
@@ -81,6 +82,23 @@ constexpr const char* kRequiredPoints[] = {
     "sim: move waits while group 0 has no quorum",
 };
 
+/// For runs with --merge, in place of the others.
+constexpr const char* kRequiredPointsOfMerges[] = {
+    "sim: ranges merge",
+    "sim: frozen range thaws",
+    "sim: leaders or messages of a merge are lost",
+    "sim: cancellation races an absorb",
+    "sim: node goes down after it was ready to merge",
+    "sim: node is slow to absorb",
+    "sim: merge follows a split at once",
+    "sim: power lost around a merge",
+    "cluster: a merge is cancelled",
+    "cluster: a range does not freeze without all its members",
+    "meta: a merged range stays until its neighbour here has absorbed it",
+    "registry: a range moves to the nodes of its neighbour",
+    "service: watch reads the changes from before a merge",
+};
+
 }  // namespace
 
 void print_coverage() {
@@ -89,9 +107,10 @@ void print_coverage() {
   }
 }
 
-bool reached_required_points() {
+bool reached_required_points(bool merges) {
+  using Points = std::span<const char* const>;
   bool all = true;
-  for (const char* point : kRequiredPoints) {
+  for (const char* point : merges ? Points(kRequiredPointsOfMerges) : Points(kRequiredPoints)) {
     if (CoverageMark::hits_of(point) > 0) continue;
     std::printf("NOT REACHED: %s\n", point);
     all = false;

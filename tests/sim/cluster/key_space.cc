@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/command.h"
+#include "kv/range_merge.h"
 #include "split_rows.h"
 
 namespace multiraft::sim {
@@ -45,6 +46,9 @@ std::string KeySpace::note_borders(GroupId id, Range& range, LogIndex since) {
   if (!range.borders.empty() && range.borders.back().descriptor.version >= now.version) {
     return "BACK: range " + to_string(id) + " became " + text_of(now);
   }
+  if (range.absorbed) return "TWO OWNERS: range " + to_string(id) + " thaws after it was absorbed";
+  if (!range.borders.empty() && range.borders.back().descriptor.frozen)
+    MR_COVERAGE("sim: frozen range thaws");
   range.borders.push_back({since, now});
   if (now.version == 0) return "";
   owners_[now.start] = id;
@@ -57,6 +61,8 @@ std::string KeySpace::apply(GroupId id, const Command& command) {
     if (std::string wrong = open(id, LogIndex()); !wrong.empty()) return wrong;
   }
   Range& range = ranges_.at(id);
+  const std::optional<kv::MergeStep> step = kv::absorb_of(command.data);
+  if (step && borders(id)->version == step->left_version) return absorb(command, *step);
   ApplyResult result;
   if (!kv::is_split(command.data)) {
     const Status applied =
@@ -105,6 +111,32 @@ std::string KeySpace::judge_split(const Command& command, const kv::RangeDescrip
   return judge_cover();
 }
 
+std::string KeySpace::absorb(const Command& command, const kv::MergeStep& step) {
+  Range& left = ranges_.at(step.left);
+  Range& right = ranges_.at(step.right);
+  const kv::RangeDescriptor lower = *borders(step.left);
+  const kv::RangeDescriptor upper = *borders(step.right);
+  if (!upper.frozen || upper.frozen->into != step.left || lower.end != upper.start) {
+    return "TWO OWNERS: " + text_of(lower) + " absorbs " + text_of(upper) +
+           ", which is not frozen for it";
+  }
+  MR_COVERAGE("sim: ranges merge");
+  const Rows lower_rows = rows_of(*left.machine);
+  ApplyResult result;
+  const Status applied =
+      left.machine->apply({&command, 1}, command.index, command.term, {&result, 1});
+  MR_ASSERT(applied.is_ok() && engine_->commit(0).is_ok());
+  right.absorbed = true;
+  owners_.erase(upper.start);
+  std::string wrong = note_borders(step.left, left, command.index);
+  if (wrong.empty() && borders(step.left)->version <= upper.version) {
+    wrong = "BACK: " + text_of(upper) + " becomes a part of " + text_of(*borders(step.left));
+  }
+  if (wrong.empty()) wrong = judge_cover();
+  if (!wrong.empty()) return wrong;
+  return judge_halves(rows_of(*left.machine), upper.start, lower_rows, rows_of(*right.machine));
+}
+
 /// Every key has one owner (invariant 16).
 std::string KeySpace::judge_cover() const {
   std::string next;
@@ -129,6 +161,9 @@ const kv::RangeDescriptor* KeySpace::borders(GroupId range) const {
 /// A key's writes have growing revisions, whichever range has it (invariant 27).
 void KeySpace::committed(GroupId group, kv::Revision, kv::Revision,
                          std::span<const kv::Change> changes) {
+  if (!changes.empty() && borders(group)->frozen && wrong_.empty()) {
+    wrong_ = "INVARIANT 26: range " + to_string(group) + " is written while it is frozen";
+  }
   for (const kv::Change& change : changes) {
     Versions& versions = keys_[std::string(change.key)];
     if (!versions.empty() && change.revision <= versions.back().revision && wrong_.empty()) {
@@ -196,7 +231,8 @@ bool KeySpace::is_current(const registry::RangeMap& ranges) const {
   bool same = ranges.size() == owners_.size();
   ranges.for_each([&](const registry::RangeEntry& entry) {
     const kv::RangeDescriptor* const now = borders(entry.group);
-    same = same && now != nullptr && now->version == entry.version && now->start == entry.start;
+    same = same && now != nullptr && now->version == entry.version && now->start == entry.start &&
+           !now->frozen;
   });
   return same;
 }
@@ -207,6 +243,14 @@ const KeySpace::Versions& KeySpace::versions(const std::string& key) const {
   static const Versions none;
   const auto found = keys_.find(key);
   return found == keys_.end() ? none : found->second;
+}
+
+std::optional<kv::Revision> KeySpace::next_change(const std::string& key,
+                                                  kv::Revision after) const {
+  for (const Version& version : versions(key)) {
+    if (version.revision > after) return version.revision;
+  }
+  return std::nullopt;
 }
 
 const KeySpace::Version* KeySpace::held(const Versions& versions, kv::Revision revision) {

@@ -57,6 +57,9 @@ class KeySpace final : kv::ChangeFeed {
                            const std::optional<std::string>& value) const;
   bool is_applied(const std::string& value) const { return values_.contains(value); }
 
+  /// The revision of the key's first change after this one.
+  std::optional<kv::Revision> next_change(const std::string& key, kv::Revision after) const;
+
   size_t count() const { return owners_.size(); }
   /// The current borders of the range and their version.
   const kv::RangeDescriptor* borders(GroupId range) const;
@@ -69,6 +72,7 @@ class KeySpace final : kv::ChangeFeed {
   struct Range {
     std::unique_ptr<kv::KvStateMachine> machine;
     std::vector<Borders> borders;  ///< The last ones are those of now.
+    bool absorbed = false;
   };
   struct Version {
     kv::Revision revision;
@@ -80,6 +84,7 @@ class KeySpace final : kv::ChangeFeed {
   std::string note_borders(GroupId id, Range& range, LogIndex since);
   std::string judge_split(const Command& command, const kv::RangeDescriptor& before,
                           GroupId parent);
+  std::string absorb(const Command& command, const kv::MergeStep& step);
   std::string judge_cover() const;
   const Versions& versions(const std::string& key) const;
   /// The last one that a state at `revision` has; null: none.

@@ -28,6 +28,7 @@ struct Arguments {
   std::optional<uint64_t> minutes;
   std::optional<uint64_t> replay;
   std::optional<Schedule> schedule;
+  bool merges = false;
   bool trace = false;
   bool coverage = false;
   bool require_coverage = false;
@@ -41,8 +42,8 @@ constexpr uint64_t kDeterminismSeeds = 3;
 void print_usage(std::FILE* out) {
   std::fprintf(out,
                "usage: multiraft_sim [--first S] [--seeds N | --minutes M] [--schedule NAME]\n"
-               "                     [--coverage] [--require-coverage] [--keep-going]\n"
-               "       multiraft_sim --replay SEED [--schedule NAME] [--trace]\n"
+               "                     [--merge] [--coverage] [--require-coverage] [--keep-going]\n"
+               "       multiraft_sim --replay SEED [--schedule NAME] [--merge] [--trace]\n"
                "schedules:");
   for (size_t i = 0; i < kSchedules; ++i) {
     std::fprintf(out, " %s", std::string(schedule_name(static_cast<Schedule>(i))).c_str());
@@ -64,6 +65,8 @@ Result<Arguments> parse(int argc, char** argv) {
     const std::string arg = argv[i];
     if (arg == "--trace") {
       a.trace = true;
+    } else if (arg == "--merge") {
+      a.merges = true;
     } else if (arg == "--coverage") {
       a.coverage = true;
     } else if (arg == "--require-coverage") {
@@ -101,11 +104,13 @@ Result<Arguments> parse(int argc, char** argv) {
 // The seed that runs now. A failed assertion prints it.
 uint64_t current_seed = 0;
 Schedule current_schedule = Schedule::kSwarm;
+bool current_merges = false;
 
 void print_failure(uint64_t step, const std::string& what) {
   std::printf("FAILED seed %" PRIu64 ", step %" PRIu64 ": %s\n", current_seed, step, what.c_str());
-  std::printf("  replay: multiraft_sim --replay %" PRIu64 " --schedule %s --trace\n", current_seed,
-              std::string(schedule_name(current_schedule)).c_str());
+  std::printf("  replay: multiraft_sim --replay %" PRIu64 " --schedule %s%s --trace\n",
+              current_seed, std::string(schedule_name(current_schedule)).c_str(),
+              current_merges ? " --merge" : "");
   std::fflush(stdout);
 }
 
@@ -117,10 +122,11 @@ extern "C" void on_crash(int signal) {
 
 RunResult run_one(uint64_t seed, const Arguments& a) {
   current_seed = seed;
-  current_schedule = a.schedule.value_or(schedule_of_seed(seed));
+  current_schedule = a.schedule.value_or(schedule_of_seed(seed, a.merges));
+  current_merges = a.merges;
   Trace trace;
   if (a.trace) trace = [](const std::string& line) { std::printf("%s\n", line.c_str()); };
-  return run_seed(Settings::of(seed, current_schedule), std::move(trace));
+  return run_seed(Settings::of(seed, current_schedule, a.merges), std::move(trace));
 }
 
 int run(const Arguments& a) {
@@ -157,7 +163,7 @@ int run(const Arguments& a) {
   // CPU time, so that other work on the machine does not count.
   const double seconds = static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC;
   if (a.coverage) print_coverage();
-  const bool covered = !a.require_coverage || reached_required_points();
+  const bool covered = !a.require_coverage || reached_required_points(a.merges);
   std::printf("%" PRIu64 " seeds, %" PRIu64 " steps, %" PRIu64
               " requests, %.0f simulated seconds, %" PRIu64 " violations, %.1f s of CPU\n",
               seeds, steps, requests, simulated, failures, seconds);

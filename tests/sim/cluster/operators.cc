@@ -171,6 +171,11 @@ void Operators::move_replica(GroupId range, uint64_t to) {
           range, places, {{from, registry::Place::kNone}, {NodeId(to), registry::Place::kVoter}}});
 }
 
+void Operators::merge(GroupId left) {
+  if (left)
+    change("merge range " + to_string(left) + " with its neighbour", registry::MergeRanges{left});
+}
+
 void Operators::cancel_change(GroupId group) {
   const auto registry = view();
   const registry::OperationRecord* const running =
@@ -338,6 +343,10 @@ bool Operators::settled(const registry::GroupRecord& group, std::string& missing
   missing = "group " + to_string(group.id);
   if (group.is_reserved()) {
     missing += " is still reserved for a split";
+    return false;
+  }
+  if (group.range && group.range->merge) {
+    missing += " is still being merged";
     return false;
   }
   std::vector<ReplicaId> voters;

@@ -43,6 +43,8 @@ class Operators {
   void end_drains() { ends_drains_ = true; }
   /// Moves a random replica of the range to a node that has none.
   void move_replica(GroupId range, uint64_t to);
+  /// Merges the range with its right neighbour.
+  void merge(GroupId left);
   /// Cancels the change of the group's members, if one is running.
   void cancel_change(GroupId group);
   /// Removes the node from all groups, if they work without it, and switches its machine off for

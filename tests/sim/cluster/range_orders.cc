@@ -1,5 +1,7 @@
 #include "range_orders.h"
 
+#include <vector>
+
 #include "base/coverage.h"
 
 namespace multiraft::sim {
@@ -28,6 +30,18 @@ GroupId RangeOrders::range_of(const std::string& key) {
 
 GroupId RangeOrders::any_range() {
   return range_of("k" + std::to_string(random_.below(settings_.range_keys)));
+}
+
+uint64_t RangeOrders::follower_of(GroupId range) {
+  const auto view = operators_.view();
+  const registry::GroupRecord* const record = view->group(range);
+  if (!record) return 0;
+  std::vector<uint64_t> followers;
+  for (const registry::MemberRecord& member : record->members) {
+    const uint64_t id = member.replica.node().value;
+    if (id != machines_.leader(range) && machines_.node(id).serves()) followers.push_back(id);
+  }
+  return followers.empty() ? 0 : followers[random_.below(followers.size())];
 }
 
 void RangeOrders::split(const std::string& key) {

@@ -24,6 +24,8 @@ class RangeOrders {
   GroupId range_of(const std::string& key);
   /// The range of some key that clients use.
   GroupId any_range();
+  /// A member of the range that does not lead it; 0: there is none.
+  uint64_t follower_of(GroupId range);
   /// Who led it last; 0: nobody yet.
   uint64_t leader_of(const std::string& key) { return machines_.leader(range_of(key)); }
 

@@ -62,18 +62,6 @@ std::string RangeSchedules::any_border() {
          (random_.chance(0.3) ? "m" : "");
 }
 
-uint64_t RangeSchedules::follower_of(GroupId range) {
-  const auto view = operators_.view();
-  const registry::GroupRecord* const record = view->group(range);
-  if (!record) return 0;
-  std::vector<uint64_t> followers;
-  for (const registry::MemberRecord& member : record->members) {
-    const uint64_t id = member.replica.node().value;
-    if (id != machines_.leader(range) && machines_.node(id).serves()) followers.push_back(id);
-  }
-  return followers.empty() ? 0 : followers[random_.below(followers.size())];
-}
-
 int64_t RangeSchedules::elections(double most) {
   const double part = static_cast<double>(1 + random_.below(1000)) / 1000;
   return static_cast<int64_t>(most * part * static_cast<double>(settings_.election_ns()));
@@ -97,7 +85,7 @@ void RangeSchedules::crash_around_split() {
 
 void RangeSchedules::crash_at_birth() {
   const std::string key = any_border();
-  const uint64_t only = random_.chance(0.5) ? follower_of(orders_.range_of(key)) : 0;
+  const uint64_t only = random_.chance(0.5) ? orders_.follower_of(orders_.range_of(key)) : 0;
   for (const uint64_t id : machines_.ids()) {
     if (only == 0 || id == only) machines_.crash_at_birth(id, random_.below(6));
   }
@@ -109,7 +97,7 @@ void RangeSchedules::crash_at_birth() {
 
 /// Its engine takes nothing, so that it does not apply the splits; meanwhile their offspring elect.
 void RangeSchedules::split_without_a_member() {
-  const uint64_t late = follower_of(orders_.range_of("k"));
+  const uint64_t late = orders_.follower_of(orders_.range_of("k"));
   if (late != 0) {
     machines_.stall_engine(late, elections(4));
     MR_COVERAGE("sim: offspring elect while a member has not applied the split");
@@ -122,7 +110,7 @@ void RangeSchedules::split_without_a_member() {
 }
 
 void RangeSchedules::fall_behind() {
-  const uint64_t late = follower_of(orders_.range_of("k"));
+  const uint64_t late = orders_.follower_of(orders_.range_of("k"));
   if (late == 0) {
     pass(elections(2));
     return;
@@ -142,7 +130,7 @@ void RangeSchedules::fall_behind() {
 }
 
 void RangeSchedules::mix_snapshots() {
-  const uint64_t late = follower_of(orders_.range_of("k"));
+  const uint64_t late = orders_.follower_of(orders_.range_of("k"));
   if (late == 0) {
     pass(elections(2));
     return;
@@ -164,7 +152,7 @@ void RangeSchedules::remove_offspring() {
   const std::string key = next_border();
   if (!orders_.split_and_wait(key, 5 * settings_.election_ns())) return;
   const GroupId offspring = orders_.range_of(key);
-  const uint64_t id = follower_of(offspring);
+  const uint64_t id = orders_.follower_of(offspring);
   if (id == 0) return;
   operators_.remove_member(offspring, id);
   if (!pass(elections(3))) return;
@@ -175,7 +163,7 @@ void RangeSchedules::remove_offspring() {
 
 void RangeSchedules::replace_offspring() {
   const std::string key = next_border();
-  const uint64_t id = follower_of(orders_.range_of(key));
+  const uint64_t id = orders_.follower_of(orders_.range_of(key));
   if (id == 0) return;
   machines_.stall_engine(id, 3 * settings_.election_ns() + elections(3));
   if (!orders_.split_and_wait(key, 4 * settings_.election_ns())) return;
@@ -190,7 +178,7 @@ void RangeSchedules::replace_offspring() {
 void RangeSchedules::move_parent() {
   const std::string key = next_border();
   const GroupId parent = orders_.range_of(key);
-  const uint64_t id = follower_of(parent);
+  const uint64_t id = orders_.follower_of(parent);
   orders_.split(key);
   if (id == 0 || !pass(elections(0.5))) return;
   operators_.remove_member(parent, id);

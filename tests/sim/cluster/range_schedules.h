@@ -35,8 +35,6 @@ class RangeSchedules {
   /// A border that cuts off all keys once more.
   std::string next_border();
   std::string any_border();
-  /// A member of the range that does not lead it; 0: there is none.
-  uint64_t follower_of(GroupId range);
   int64_t elections(double most);
   bool pass(int64_t ns) { return machines_.pass(ns); }
 

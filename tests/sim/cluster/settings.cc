@@ -73,13 +73,18 @@ constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "repeated-writes",
     "pages",
     "moves",
+    "merge-pages",
+    "merge-leaders",
+    "merge-cancelled",
+    "merge-snapshot",
+    "merge-slow",
+    "merge-after-split",
+    "merge-crash",
     "broken-clocks",
 };
 
 /// The share of seeds with up to 7 nodes, 200 groups and 30 election timeouts of faults.
 constexpr double kLargeRuns = 0.015;
-/// The share of seeds with random faults that have at least four nodes, whatever else is drawn.
-constexpr double kSpareNode = 0.6;
 constexpr uint64_t kLargeValueBytes = 9'000;
 /// Half of it, the limit for one group, has space for a transaction with three large values.
 constexpr uint64_t kSmallBufferBytes = 64 * limits::kKiB;
@@ -183,6 +188,16 @@ void bias_to_ranges(Prng& prng, Settings& s) {
     case Schedule::kPages:
       s.reads = 0.7;
       s.range_keys = 10;
+      break;
+    case Schedule::kMergePages:
+      s.conditions = 0.7;
+      s.repeatable_writes = 0.5;
+      s.range_keys = prng.between(2, 6);
+      break;
+    case Schedule::kMergeSnapshot:
+      s.log_entries = 10;
+      s.reads = 0.2;
+      s.range_operations = 800;
       break;
     case Schedule::kMoves:
       s.nodes = prng.between(4, 5);
@@ -314,17 +329,22 @@ std::optional<Schedule> schedule_by_name(std::string_view name) {
   return std::nullopt;
 }
 
-Schedule schedule_of_seed(uint64_t seed) {
+Schedule schedule_of_seed(uint64_t seed, bool merges) {
+  constexpr auto kFirstOfMerges = static_cast<uint64_t>(Schedule::kMergePages);
+  constexpr auto kAboutMerges = static_cast<uint64_t>(Schedule::kBrokenClocks) - kFirstOfMerges;
+  if (merges && seed % 2 == 1)
+    return static_cast<Schedule>(kFirstOfMerges + seed / 2 % kAboutMerges);
+  if (merges) seed /= 2;
   if (seed % 2 == 0) return Schedule::kSwarm;
-  constexpr auto kBiased = static_cast<uint64_t>(Schedule::kBrokenClocks) - 1;
-  return static_cast<Schedule>(1 + (seed / 2) % kBiased);
+  return static_cast<Schedule>(1 + (seed / 2) % (kFirstOfMerges - 1));
 }
 
-Settings Settings::of(uint64_t seed, Schedule schedule) {
+Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   Prng prng(seed * 0x9e3779b97f4a7c15ULL + static_cast<uint64_t>(schedule));
   Settings s;
   s.seed = seed;
   s.schedule = schedule;
+  s.merges = merges || is_about_merges(schedule);
   draw_cluster(prng, s);
   draw_clients(prng, s);
   draw_ranges(prng, s);
@@ -333,10 +353,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule) {
   bias(prng, s);
   divide(prng, s);
   if (!prng.chance(kLargeRuns)) make_small(prng, s);
-  // Replicas can only move if there is a spare node. Such a run costs a third more.
-  if (schedule == Schedule::kSwarm && prng.chance(kSpareNode)) {
-    s.nodes = std::max<uint64_t>(s.nodes, 4);
-  }
+  s.nodes = std::max<uint64_t>(s.nodes, 4);  // Replicas can only move if there is a spare node.
   return s;
 }
 

@@ -88,17 +88,29 @@ enum class Schedule : uint8_t {
   kRepeatedWrites,        ///< Writes are sent again after their keys have moved.
   kPages,                 ///< Scans go on while every range divides.
   kMoves,                 ///< Moves are cancelled, and their targets fail at each step.
+  // Ranges that merge.
+  kMergePages,       ///< Scans and conditional writes go on while every range splits and merges.
+  kMergeLeaders,     ///< Leaders change and messages are lost at each step.
+  kMergeCancelled,   ///< The cancellation races the absorb.
+  kMergeSnapshot,    ///< A node goes down after it was ready, and returns by a snapshot.
+  kMergeSlow,        ///< A node is slow to absorb, and then may lose its replica.
+  kMergeAfterSplit,  ///< The right range has an offspring that is not born yet.
+  kMergeCrash,       ///< Power lost at operations of the disks around a merge.
   /// Clocks break the assumption of leases, so a stale read is expected. No seed chooses it.
   kBrokenClocks,
 };
-inline constexpr size_t kSchedules = 32;
+inline constexpr size_t kSchedules = 39;
 std::string_view schedule_name(Schedule schedule);
 std::optional<Schedule> schedule_by_name(std::string_view name);
 inline constexpr bool is_about_ranges(Schedule schedule) {
-  return schedule >= Schedule::kSplitCrash && schedule <= Schedule::kMoves;
+  return schedule >= Schedule::kSplitCrash && schedule <= Schedule::kMergeCrash;
 }
-/// Half of the seeds use kSwarm. The others take the biased schedules in turn.
-Schedule schedule_of_seed(uint64_t seed);
+inline constexpr bool is_about_merges(Schedule schedule) {
+  return schedule >= Schedule::kMergePages && schedule <= Schedule::kMergeCrash;
+}
+/// Half of the seeds use kSwarm. The others take the biased schedules in turn. With
+/// `merges`, half of both take those about merges instead.
+Schedule schedule_of_seed(uint64_t seed, bool merges);
 
 struct Settings {
   uint64_t seed = 0;
@@ -134,6 +146,7 @@ struct Settings {
   uint64_t range_keys = 1;
   uint64_t ranges_max = 14;      ///< Operators ask for no more; they would only cost time.
   uint64_t range_bytes_max = 0;  ///< Larger ranges are split automatically. 0: none are.
+  bool merges = false;           ///< Operators and placement merge ranges.
   double repeatable_writes = 0;  ///< Share of writes with an idempotency key.
 
   // -- The faults.
@@ -148,7 +161,7 @@ struct Settings {
   }
   uint32_t& weight(Fault fault) { return weights[static_cast<size_t>(fault)]; }
 
-  static Settings of(uint64_t seed, Schedule schedule);
+  static Settings of(uint64_t seed, Schedule schedule, bool merges);
 };
 
 }  // namespace multiraft::sim

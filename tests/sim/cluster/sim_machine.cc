@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/task.h"
 #include "kv/command.h"
+#include "kv/range_merge.h"
 
 namespace multiraft::sim {
 namespace {
@@ -43,6 +44,14 @@ class DiskWriter final : public SnapshotWriter {
   SimJournal::Change state_;
 };
 
+Status add_chunks(SnapshotReader& reader, SimJournal::Change& change) {
+  for (std::string chunk;;) {
+    MR_RETURN_IF_ERROR(reader.next(limits::kMiB, chunk));
+    if (chunk.empty()) return Status::ok();
+    change.entries.push_back({change.index, change.term, chunk});
+  }
+}
+
 /// The first state of the offspring of a split, as a change for the journal. It is computed in a
 /// separate engine from `parent`, the state before the split, because an empty replica of the
 /// offspring may be open in the real one.
@@ -69,11 +78,8 @@ Result<SimJournal::Change> state_of_offspring(SnapshotReader& parent, GroupId gr
   ByteWriter(head).u64(newborn.value);
   SimJournal::Change change{SimJournal::Change::Kind::kBorn, kOffspringIndex, kOffspringTerm, {}};
   change.entries.push_back({kOffspringIndex, kOffspringTerm, head.append(split.data)});
-  for (;;) {
-    MR_RETURN_IF_ERROR((*reader)->next(limits::kMiB, chunk));
-    if (chunk.empty()) return change;
-    change.entries.push_back({kOffspringIndex, kOffspringTerm, chunk});
-  }
+  MR_RETURN_IF_ERROR(add_chunks(**reader, change));
+  return change;
 }
 
 }  // namespace
@@ -89,6 +95,10 @@ class SimMachine final : public kv::KvStateMachine {
   Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
                std::span<ApplyResult> results) override {
     for (const Command& command : commands) engine_.watch_(group_, command);
+    if (!in_memory() && !commands.empty() && kv::absorb_of(commands.front().data)) {
+      MR_RETURN_IF_ERROR(memory_->apply(commands, last_index, last_term, results));
+      return journal_whole_state();
+    }
     if (!in_memory()) {
       SimJournal::Change change{SimJournal::Change::Kind::kCommands, last_index, last_term, {}};
       for (const Command& c : commands) {
@@ -104,6 +114,7 @@ class SimMachine final : public kv::KvStateMachine {
     Task reads = !in_memory() && draw % 4 == 0 ? Task([] {}) : nullptr;
     // The real machine knows which commands must be applied separately.
     const size_t most = memory_->prefetch(commands).commands;
+    if (most == 0) return {};
     return {std::move(reads), draw % 3 == 0 ? 1 : most};
   }
   std::optional<Offspring> offspring_of(std::string_view command) const override {
@@ -171,6 +182,15 @@ class SimMachine final : public kv::KvStateMachine {
   }
 
  private:
+  /// After an absorb, which cannot be replayed once the other range is gone.
+  Status journal_whole_state() {
+    const auto reader = memory_->snapshot();
+    if (!reader) return reader.status();
+    SimJournal::Change state{SimJournal::Change::Kind::kState, applied_index(), applied_term(), {}};
+    MR_RETURN_IF_ERROR(add_chunks(**reader, state));
+    engine_.journal_->add(group_, std::move(state));
+    return Status::ok();
+  }
   Status replay_state(const SimJournal::Change& change, size_t first_chunk) {
     auto writer = memory_->restore(change.index, change.term);
     if (!writer) return writer.status();

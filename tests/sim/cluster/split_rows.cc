@@ -33,7 +33,7 @@ Rows rows_of(StateMachine& machine) {
 
 std::string judge_halves(const Rows& whole, std::string_view border, const Rows& lower,
                          const Rows& upper) {
-  const std::string start = "INVARIANT 24: the split at \"" + std::string(border) + "\" ";
+  const std::string start = "INVARIANT 24: the split or merge at \"" + std::string(border) + "\" ";
   for (const auto& [row, stored] : whole) {
     const Rows& half = belongs_above(border, row.first, row.second) ? upper : lower;
     const auto found = half.find(row);

@@ -4,6 +4,7 @@
 
 #include "chaos.h"
 #include "clients.h"
+#include "key_watchers.h"
 #include "node_judge.h"
 #include "operators.h"
 #include "range_clients.h"
@@ -37,6 +38,7 @@ class World {
         range_clients_(machines_, settings),
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
+        key_watchers_(machines_, settings),
         chaos_(machines_, operators_, probe_, wiretap_, settings) {
     machines_.on_process_start([this](uint64_t id) { node_judge_.process_started(id); });
     machines_.on_process_end([this](uint64_t id) {
@@ -78,6 +80,7 @@ class World {
     range_clients_.begin(
         static_cast<int64_t>(settings_.range_clients * length / settings_.range_operations));
     watchers_.begin(operators_.groups());
+    if (settings_.merges) key_watchers_.begin();
     watch_deadlines();
     chaos_.run();
   }
@@ -105,6 +108,7 @@ class World {
     if (!operators_.await_settled(limit_ns, missing)) return stuck("the cluster does not settle");
     clients_.end();
     range_clients_.end();
+    key_watchers_.end();
     missing = "a request is not answered";
     if (!machines_.wait([&] { return clients_.idle() && range_clients_.idle(); }, limit_ns))
       return stuck("clients wait");
@@ -148,6 +152,7 @@ class World {
   RangeClients range_clients_;
   RangeJudge range_judge_;
   Watchers watchers_;
+  KeyWatchers key_watchers_;
   Chaos chaos_;
 };
 
