@@ -92,11 +92,10 @@ std::string take_field(std::string_view name, const json::value& value,
   return kUnknownField;
 }
 
-std::string take_field(std::string_view name, const json::value& value,
-                       std::optional<bool>& paused) {
-  if (name != "paused") return kUnknownField;
+std::string take_field(std::string_view name, const json::value& value, PlacementChange& change) {
+  if (name != "paused" && name != "force") return kUnknownField;
   if (!value.is_bool()) return "must be true or false";
-  paused = value.get_bool();
+  (name == "paused" ? change.paused : change.force) = value.get_bool();
   return {};
 }
 
@@ -147,12 +146,13 @@ std::string parse_rule_body(std::string_view id, std::string_view text, placemen
   return valid ? std::string() : valid.message();
 }
 
-std::string parse_pause_body(std::string_view text, bool& paused) {
-  std::optional<bool> given;
-  if (std::string wrong = parse_object(text, given); !wrong.empty()) return wrong;
-  if (!given) return "the field \"paused\" is missing";
-  paused = *given;
-  return {};
+std::string parse_placement_body(std::string_view text, PlacementChange& change) {
+  change = {};
+  if (std::string wrong = parse_object(text, change); !wrong.empty()) return wrong;
+  if (change.paused.has_value() == change.force.has_value()) {
+    return "the body needs either the field \"paused\" or the field \"force\"";
+  }
+  return change.force.value_or(true) ? "" : "\"force\" can only be true; a pause stops repairs";
 }
 
 std::string parse_move_body(std::string_view text, service::MoveReplica& move) {
@@ -197,6 +197,7 @@ std::string placement_text(const service::PlacementStatus& status) {
   const placement::Summary& summary = status.summary;
   return json::serialize(json::object{{"enabled", status.enabled},
                                       {"paused", status.paused},
+                                      {"forced", summary.forced},
                                       {"waiting", summary.waiting},
                                       {"moves", summary.moves},
                                       {"imbalance", summary.imbalance},

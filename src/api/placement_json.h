@@ -1,6 +1,7 @@
 #pragma once
 // The JSON of placement (docs/api.md). Parsers return what is wrong, or an empty string.
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -11,8 +12,12 @@ namespace multiraft::api {
 /// `id` is from the path; the body may repeat it. Fields that are left out have the values of the
 /// built-in default rule.
 std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule);
-/// {"paused":true}
-std::string parse_pause_body(std::string_view text, bool& paused);
+/// The body of PUT /v1/placement: either {"paused":true}, {"paused":false} or {"force":true}.
+struct PlacementChange {
+  std::optional<bool> paused;
+  std::optional<bool> force;
+};
+std::string parse_placement_body(std::string_view text, PlacementChange& change);
 /// {"from":1,"to":4}
 std::string parse_move_body(std::string_view text, service::MoveReplica& move);
 

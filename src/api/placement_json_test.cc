@@ -14,18 +14,28 @@ TEST(PlacementJson, Rule_ComesBackEqual) {
   EXPECT_EQ(parsed, rule);
 }
 
+TEST(PlacementJson, PauseAndForce_AreSeparateRequests) {
+  PlacementChange change;
+  EXPECT_EQ(parse_placement_body(R"({"paused":false})", change), "");
+  EXPECT_EQ(change.paused, false);
+  EXPECT_EQ(parse_placement_body(R"({"force":true})", change), "");
+  EXPECT_EQ(change.force, true);
+  EXPECT_FALSE(change.paused.has_value());
+}
+
 TEST(PlacementJson, WrongBodies_AreRefused) {
   for (const char* body :
        {"", "[]", R"({"voters":0})", R"({"voters":-1})", R"({"voter":3})", R"({"id":"other"})",
         R"({"constraints":["ssd"]})", R"({"spread":"zone"})", R"({"start":"b","end":"a"})",
         R"({"start":"a","start_base64":"YQ"})", R"({"end_base64":"?"})", R"({"paused":1})",
-        R"({"from":1})", R"({"from":1,"to":1})"}) {
+        R"({"force":false})", R"({"force":true,"paused":false})", R"({"from":1})",
+        R"({"from":1,"to":1})"}) {
     placement::Rule rule;
     service::MoveReplica move;
-    bool paused = false;
+    PlacementChange change;
     EXPECT_NE(parse_rule_body("r", body, rule), "") << body;
     EXPECT_NE(parse_move_body(body, move), "") << body;
-    EXPECT_NE(parse_pause_body(body, paused), "") << body;
+    EXPECT_NE(parse_placement_body(body, change), "") << body;
   }
 }
 

@@ -16,21 +16,25 @@ namespace {
 
 namespace json = boost::json;
 
-Exit put(Session& session, std::string target, const json::object& body) {
+client::Request put_request(std::string target, const json::object& body) {
   client::Request request;
   request.method = "PUT";
   request.target = std::move(target);
   request.content_type = "application/json";
   request.body = json::serialize(body);
-  return session.call(std::move(request)).exit;
+  return request;
 }
 
-Exit run_status(Session& session, const Arguments&) {
-  const Answer answer = session.get("/v1/placement");
+Exit put(Session& session, std::string target, const json::object& body) {
+  return session.call(put_request(std::move(target), body)).exit;
+}
+
+Exit show_status(Session& session, const Answer& answer) {
   if (!answer) return answer.exit;
   const json::value status = answer.json();
   session.show_card({{"enabled", "enabled"},
                      {"paused", "paused"},
+                     {"forced", "forced"},
                      {"waiting", "waiting"},
                      {"moves", "moves"},
                      {"imbalance", "imbalance"},
@@ -53,6 +57,13 @@ Exit run_status(Session& session, const Arguments&) {
   return Exit::kOk;
 }
 
+Exit run_status(Session& session, const Arguments&) {
+  return show_status(session, session.get("/v1/placement"));
+}
+Exit run_force(Session& session, const Arguments&) {
+  return show_status(session,
+                     session.call(put_request("/v1/placement", json::object{{"force", true}})));
+}
 Exit run_pause(Session& session, const Arguments&) {
   return put(session, "/v1/placement", json::object{{"paused", true}});
 }
@@ -126,6 +137,11 @@ std::vector<Command> placement_commands() {
       {"placement status", "Shows how ranges are distributed, and why.", {}, {}, run_status},
       {"placement pause", "Stops all automatic moves, including repairs.", {}, {}, run_pause},
       {"placement resume", "Ends the pause.", {}, {}, run_resume},
+      {"placement force",
+       "Repairs although more than a third of the nodes are silent.",
+       {},
+       {},
+       run_force},
       {"rule list", "Lists the placement rules in order of precedence.", {}, {}, run_rule_list},
       {"rule set",
        "Adds a placement rule, or replaces it completely.",

@@ -181,6 +181,16 @@ void Controller::split_range(GroupId range, std::string key, env::Executor& repl
 
 void Controller::explain_placement(GroupId range, env::Executor& reply_on,
                                    Callback<void(Result<PlacementStatus>)> done) {
+  ask_placer(PlacementQuery{range}, reply_on, std::move(done));
+}
+
+void Controller::force_placement(env::Executor& reply_on,
+                                 Callback<void(Result<PlacementStatus>)> done) {
+  ask_placer(ForceOrder{}, reply_on, std::move(done));
+}
+
+void Controller::ask_placer(std::variant<PlacementQuery, ForceOrder> request,
+                            env::Executor& reply_on, Callback<void(Result<PlacementStatus>)> done) {
   auto reply = [&reply_on, done = std::move(done)](Result<PlacementStatus> status) mutable {
     reply_on.post([done = std::move(done), status = std::move(status)]() mutable {
       done(std::move(status));
@@ -191,8 +201,9 @@ void Controller::explain_placement(GroupId range, env::Executor& reply_on,
     return reply(Status(StatusCode::kUnavailable, "this node is starting or shutting down"));
   }
   work->context().executor.post(
-      work->context().guard([work, range, reply = std::move(reply)]() mutable {
-        work->placement().explain(range, std::move(reply));
+      work->context().guard([work, request, reply = std::move(reply)]() mutable {
+        std::visit([&](const auto& each) { work->placement().ask_placer(each, std::move(reply)); },
+                   request);
       }));
 }
 

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/mutex.h"
@@ -151,6 +152,9 @@ class Controller final : public host::HostListener {
   /// kUnavailable: there is no such leader, or no sharded keyspace.
   void explain_placement(GroupId range, env::Executor& reply_on,
                          Callback<void(Result<PlacementStatus>)> done);
+  /// The same, after telling that leader to repair although more than a third of the nodes are
+  /// silent (placement::Planner::force()). A later leader does not know of it.
+  void force_placement(env::Executor& reply_on, Callback<void(Result<PlacementStatus>)> done);
   PlacementStats placement_stats() const { return placement_board_.read(); }
   /// True if the replica was destroyed on this node, or was on an earlier disk of it. Any thread,
   /// also before attach().
@@ -177,6 +181,9 @@ class Controller final : public host::HostListener {
 
  private:
   class ClusterAgent;
+
+  void ask_placer(std::variant<PlacementQuery, ForceOrder> request, env::Executor& reply_on,
+                  Callback<void(Result<PlacementStatus>)> done);
 
   std::vector<std::pair<GroupId, raft::SoftState>> take_leadership();
 

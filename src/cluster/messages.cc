@@ -95,6 +95,7 @@ struct AdminFields {
     io(m.left_version);
     io(m.right_version);
   }
+  void operator()(ForceOrder&) {}
 };
 
 template <size_t I = 0>

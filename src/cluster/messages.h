@@ -120,10 +120,10 @@ struct MergeReadyQuery {
   uint64_t right_version = 0;
   friend bool operator==(const MergeReadyQuery&, const MergeReadyQuery&) = default;
 };
-using AdminRequest =
-    std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
-                 LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
-                 TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery>;
+using AdminRequest = std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe,
+                                  MembersQuery, LeaderHint, RegistryQuery, ReplicasQuery,
+                                  RangeStatsQuery, LoadQuery, TransferOrder, BorderOrder,
+                                  PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

@@ -36,6 +36,7 @@ std::vector<AdminRequest> admin_requests() {
           BorderOrder{GroupId(5), "m"},
           PlacementQuery{GroupId(5)},
           FlushHint{},
+          ForceOrder{},
           ReplicasQuery{GroupId(5)}};
 }
 
@@ -233,12 +234,13 @@ TEST(Messages, NodeLoad_HasTheDocumentedBytes) {
 }
 
 TEST(Messages, PlacementStatus_HasTheDocumentedBytes) {
-  PlacementStatus status{true, false, {"w", 2, 0.5, 3, 4, 5, {"u"}}, {}, "r", {"f"}, {}, 6};
+  PlacementStatus status{true, false, {"w", 2, 0.5, 3, 4, 5, {"u"}, true}, {}, "r", {"f"}, {}, 6};
   EXPECT_EQ(hex(encode(status)),
             "0101000100000077"
             "0000000000000040000000000000e03f"
             "0300000000000000040000000000000005000000"
             "010000000100000075"
+            "01"
             "00000000"
             "010000007201000000010000006600000000"
             "0600000000000000");

@@ -18,6 +18,7 @@ Result<SharedBytes> empty_answer(const Status& status) {
 }
 
 Status unavailable(std::string why) { return {StatusCode::kUnavailable, std::move(why)}; }
+Status no_placer() { return unavailable("it no longer leads, or there are no ranges yet"); }
 
 }  // namespace
 
@@ -69,8 +70,12 @@ void PlacementAgent::serve(const AdminRequest& request, Reply reply) {
         split->range, split->key,
         [reply = std::move(reply)](const Status& status) mutable { reply(empty_answer(status)); });
   } else if (const auto* question = std::get_if<PlacementQuery>(&request)) {
-    if (!placer_) return reply(unavailable("it no longer leads, or there are no ranges yet"));
+    if (!placer_) return reply(no_placer());
     reply(encode(placer_->status(question->range)));
+  } else if (std::holds_alternative<ForceOrder>(request)) {
+    if (!placer_) return reply(no_placer());
+    placer_->force();
+    reply(encode(placer_->status({})));
   } else {
     reply(Status(StatusCode::kInvalidArgument, "this request is not about placement"));
   }
@@ -96,15 +101,15 @@ Status PlacementAgent::hand_over(const host::ReplicaStatus& status, NodeId to) {
   return unavailable("node " + to_string(to) + " has no voter that has caught up");
 }
 
-void PlacementAgent::explain(GroupId range, Callback<void(Result<PlacementStatus>)> done) {
+void PlacementAgent::ask_placer(const AdminRequest& request,
+                                Callback<void(Result<PlacementStatus>)> done) {
   const NodeId leader = context_.registry_state.leader.node();
   if (!leader)
     return done(unavailable("group 0 has no leader, which would decide about placement"));
-  ask(leader, PlacementQuery{range},
-      [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
-        if (answer) return done(decode_placement_status(*answer));
-        done(unavailable("no report from the leader of group 0: " + answer.status().message()));
-      });
+  ask(leader, request, [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+    if (answer) return done(decode_placement_status(*answer));
+    done(unavailable("no report from the leader of group 0: " + answer.status().message()));
+  });
 }
 
 }  // namespace multiraft::cluster

@@ -29,8 +29,8 @@ class PlacementAgent {
   void on_leading(GroupId group);
   /// Answers the requests of placement_messages.h.
   void serve(const AdminRequest& request, Reply reply);
-  /// See Controller::explain_placement().
-  void explain(GroupId range, Callback<void(Result<PlacementStatus>)> done);
+  /// Sends a PlacementQuery or a ForceOrder to the leader of group 0.
+  void ask_placer(const AdminRequest& request, Callback<void(Result<PlacementStatus>)> done);
 
  private:
   void ask(NodeId node, const AdminRequest& request, Reply reply);

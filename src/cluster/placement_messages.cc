@@ -101,6 +101,7 @@ void fields(Io& io, M& m) {
   io(m.summary.unmet_ranges);
   io(m.summary.moves);
   io(m.summary.unmet);
+  io(m.summary.forced);
   io(m.nodes);
   io(m.rule);
   io(m.faults);

@@ -37,6 +37,10 @@ struct PlacementQuery {
   GroupId range;  ///< The range to explain; 0: none.
   friend bool operator==(const PlacementQuery&, const PlacementQuery&) = default;
 };
+/// -> PlacementStatus. Asks the leader of group 0 to repair although many nodes are silent.
+struct ForceOrder {
+  friend bool operator==(const ForceOrder&, const ForceOrder&) = default;
+};
 
 /// A range as its leader sees it.
 struct LedRange {

@@ -111,6 +111,15 @@ void Placer::plan() {
   board_.set_summary(planner_.summary());
 }
 
+void Placer::force() {
+  planner_.force();
+  const placement::Summary summary = planner_.summary();
+  if (!summary.forced) return;
+  board_.set_summary(summary);
+  context_.log(raft::LogLevel::kWarn, "placement: repair is forced although many nodes are silent");
+  plan_soon();
+}
+
 /// Replicas on a node whose labels are not known yet would seem to break their rules.
 bool Placer::awaits_labels() const {
   return std::any_of(view_->nodes().begin(), view_->nodes().end(), [&](const auto& node) {

@@ -30,6 +30,8 @@ class Placer {
   void on_registry();
   /// `range` is the one to explain; 0: none.
   PlacementStatus status(GroupId range) const;
+  /// See placement::Planner::force().
+  void force();
 
  private:
   void start_round();

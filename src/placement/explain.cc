@@ -105,6 +105,7 @@ RangeReport Planner::State::explain_range(RangeIndex index) {
 Summary Planner::State::summary() const {
   Summary summary;
   summary.waiting = waiting_;
+  summary.forced = overview_.has_many_silent() && overview_.given_up == overview_.silent;
   std::vector<uint64_t> data;
   std::vector<uint64_t> load;
   for (const NodeState& node : model_.nodes()) {

@@ -83,15 +83,26 @@ void Planner::State::check(RangeIndex index) {
 
 std::string Planner::State::why_waiting() const {
   if (options_.paused) return "placement is paused";
-  if (3 * overview_.silent > overview_.nodes && !options_.force) {
+  if (overview_.has_many_silent() && overview_.given_up < overview_.silent) {
     return std::to_string(overview_.silent) + " of " + std::to_string(overview_.nodes) +
-           " nodes are silent: that may be the network";
+           " nodes are silent, so nothing is repaired: that may be the network. If the nodes are "
+           "lost, run `multiraftctl placement force`";
   }
   if (10 * overview_.without_facts > overview_.nodes && model_.now_ms() - started_ms_ < kFactsMs) {
     return "nodes that have not reported their disks yet: " +
            std::to_string(overview_.without_facts);
   }
   return {};
+}
+
+void Planner::State::force() {
+  if (!overview_.has_many_silent()) return;
+  for (NodeIndex i = 0; i < model_.nodes().size(); ++i) {
+    NodeState& node = model_.node(i);
+    node.history.is_given_up = node.standing.is_silent;
+  }
+  overview_.given_up = overview_.silent;
+  waiting_ = why_waiting();
 }
 
 std::vector<Action> Planner::State::plan(uint64_t now_ms) {
@@ -220,6 +231,7 @@ void Planner::erase_range(GroupId id) { state_->erase_range(id); }
 void Planner::put_load(GroupId id, const Load& load) { state_->put_load(id, load); }
 std::vector<Action> Planner::plan(uint64_t now_ms) { return state_->plan(now_ms); }
 void Planner::refused(GroupId id) { state_->refused(id); }
+void Planner::force() { state_->force(); }
 Summary Planner::summary() const { return state_->summary(); }
 std::vector<Mergeable> Planner::mergeable(size_t max) { return state_->mergeable(max); }
 

@@ -44,6 +44,7 @@ struct Summary {
   uint64_t unmet_ranges = 0;       ///< Those of them that break a requirement of the rule.
   uint32_t moves = 0;              ///< Replicas that are being moved.
   std::vector<std::string> unmet;  ///< "rule fast: needs 3 nodes with disk=ssd, there are 2".
+  bool forced = false;  ///< Many nodes are silent, and Planner::force() has accepted that.
 };
 
 /// Two neighbouring ranges that are small and idle enough to be merged.
@@ -88,6 +89,9 @@ class Planner {
   std::vector<Action> plan(uint64_t now_ms);
   /// Call this if the last action for this range could not begin or was dropped.
   void refused(GroupId id);
+  /// If planning is held because more than a third of the nodes are silent, it continues. This
+  /// covers only the nodes that were silent at the last plan(), and each only until it responds.
+  void force();
 
   /// The situation at the last plan(). nullopt if the node or range is not known.
   std::optional<NodeReport> explain(NodeId id) const;

@@ -25,6 +25,7 @@ class Planner::State {
   void put_load(GroupId id, const Load& load);
   std::vector<Action> plan(uint64_t now_ms);
   void refused(GroupId id) { check_later(model_.revert(id)); }
+  void force();
 
   NodeReport explain_node(NodeIndex index) const;
   RangeReport explain_range(RangeIndex index);

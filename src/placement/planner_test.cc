@@ -53,17 +53,46 @@ TEST(Repair, ManySilentNodes_StopEverythingUnlessForced) {
   cluster.add_node(5);
   cluster.pass(10 * kMinuteMs);
   EXPECT_THAT(cluster.plan(), IsEmpty());
-  EXPECT_EQ(cluster.planner().summary().waiting,
-            "2 of 5 nodes are silent: that may be the network");
-  cluster.planner().set_options({.force = true});
+  EXPECT_THAT(cluster.planner().summary().waiting, HasSubstr("2 of 5 nodes are silent"));
+  EXPECT_THAT(cluster.planner().summary().waiting, HasSubstr("placement force"));
+  EXPECT_FALSE(cluster.planner().summary().forced);
+  cluster.planner().force();
+  EXPECT_TRUE(cluster.planner().summary().forced);
   EXPECT_THAT(briefly(cluster.plan()), ElementsAre("move_replica 3>5 dead_node"));
 }
 
+TEST(Repair, Force_CoversOnlyTheCurrentSilences) {
+  SmallCluster cluster = four_nodes();
+  cluster.add_node(5);
+  const auto is_held = [&] {
+    cluster.plan();
+    return !cluster.planner().summary().waiting.empty();
+  };
+  cluster.silence(4);
+  cluster.silence(5);
+  EXPECT_TRUE(is_held());
+  cluster.planner().force();
+  EXPECT_FALSE(is_held());
+
+  cluster.silence(3);
+  EXPECT_TRUE(is_held()) << "one more node is silent";
+  cluster.change_node(3, [](Node& node) { node.silent_since_ms = 0; });
+  EXPECT_FALSE(is_held());
+
+  cluster.change_node(4, [](Node& node) { node.silent_since_ms = 0; });
+  EXPECT_FALSE(is_held());
+  EXPECT_FALSE(cluster.planner().summary().forced);
+  cluster.silence(4);
+  EXPECT_TRUE(is_held()) << "this is a new silence";
+}
+
 TEST(Repair, WithoutAMajority_NothingIsTried) {
-  SmallCluster cluster = four_nodes({.force = true});
+  SmallCluster cluster = four_nodes();
   cluster.silence(2);
   cluster.silence(3);
   cluster.pass(10 * kMinuteMs);
+  cluster.plan();
+  cluster.planner().force();
   EXPECT_THAT(cluster.plan(), IsEmpty());
   EXPECT_THAT(cluster.planner().explain(range_id(0))->faults,
               ElementsAre("2 replicas are missing or dead", "most of its voters are silent"));

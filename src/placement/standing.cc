@@ -62,6 +62,7 @@ void remember(NodeState& node, const Options& options, uint64_t slow_us, uint64_
   if (is_silent && !history.was_silent) ++history.silences;
   if (!is_silent && history.was_silent) history.returned_ms = now_ms;
   history.was_silent = is_silent;
+  if (!is_silent) history.is_given_up = false;
   if (is_dead(node.facts, options, now_ms)) history.has_died = true;
 
   if (node.facts.sync_us_p99 <= slow_us) {
@@ -179,6 +180,7 @@ Overview assess(Model& model, const Options& options, std::vector<uint32_t>& cha
     if (node.facts.leaving) continue;
     ++overview.nodes;
     if (standing.is_silent) ++overview.silent;
+    if (node.history.is_given_up) ++overview.given_up;
     if (!standing.is_silent && node.facts.disk_total_bytes == 0) ++overview.without_facts;
   }
   relieve_slow_nodes(model, overview.nodes);

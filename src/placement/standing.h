@@ -51,6 +51,7 @@ class RecentMinimum {
 /// What a node did earlier, as far as it affects what it may receive.
 struct NodeHistory {
   bool was_silent = false;
+  bool is_given_up = false;  ///< An operator has confirmed that its current silence is real.
   uint32_t silences = 0;     ///< Recent ones; they make its probation longer.
   bool has_died = false;     ///< In one of them its replicas were replaced.
   uint64_t returned_ms = 0;  ///< When it last came back.
@@ -67,9 +68,13 @@ struct NodeHistory {
 struct Overview {
   uint32_t nodes = 0;  ///< Without those that are leaving.
   uint32_t silent = 0;
+  uint32_t given_up = 0;  ///< Those of the silent nodes that an operator has given up.
   uint32_t without_facts = 0;
   double load_mean = 0;       ///< Per node that may lead.
   uint64_t replicas_max = 0;  ///< The most on a single node.
+
+  /// Then the network is a more probable cause than the nodes.
+  bool has_many_silent() const { return 3 * silent > nodes; }
 };
 
 /// Judges all nodes by the current information. `changed` receives those whose presence changed.

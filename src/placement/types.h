@@ -118,8 +118,6 @@ struct Options {
   bool paused = false;  ///< Plans nothing.
   /// Only adds missing replicas and empties nodes that leave the cluster.
   bool essentials_only = false;
-  /// Plans even if more than a third of the nodes are silent.
-  bool force = false;
   /// Also replace replicas of explicit groups on dead nodes, and balance their leaders. Otherwise
   /// explicit groups only count as load of their nodes.
   bool explicit_groups = false;

@@ -19,23 +19,28 @@ void answer_json(http::Exchange& exchange, const std::string& text) {
 
 void AdminHandler::placement_status(http::ExchangePtr exchange, const api::Query& query,
                                     std::string_view body) {
+  api::PlacementChange wanted;
   if (exchange->method == http::Method::kPut) {
-    service::PausePlacement pause;
-    if (std::string wrong = api::parse_pause_body(body, pause.paused); !wrong.empty()) {
+    if (std::string wrong = api::parse_placement_body(body, wanted); !wrong.empty()) {
       return refuse(*exchange, std::move(wrong));
     }
+  }
+  if (wanted.paused.has_value()) {
+    const service::PausePlacement pause{*wanted.paused};
     return change(std::move(exchange), query, pause,
                   [pause](http::ExchangePtr changed, const service::ChangeAnswer&) {
                     answer_json(*changed,
                                 pause.paused ? "{\"paused\":true}" : "{\"paused\":false}");
                   });
   }
-  admin_.explain_placement({}, [this, exchange = std::move(exchange)](
-                                   const service::Reply<service::PlacementStatus>& reply) {
+  auto answer = [this, exchange = std::move(exchange)](
+                    const service::Reply<service::PlacementStatus>& reply) {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) return fail(*exchange, reply.error());
     answer_json(*exchange, api::placement_text(reply.value()));
-  });
+  };
+  if (wanted.force.has_value()) return admin_.force_placement(std::move(answer));
+  admin_.explain_placement({}, std::move(answer));
 }
 
 void AdminHandler::list_rules(http::ExchangePtr exchange) {

@@ -105,6 +105,8 @@ class Administration {
 
   /// What placement does and why, also with `range` unless that is 0.
   virtual void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) = 0;
+  /// Lets placement repair although more than a third of the nodes are silent.
+  virtual void force_placement(Callback<void(Reply<PlacementStatus>)> done) = 0;
   /// All placement rules in order of precedence; as up to date as list_operations().
   virtual void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) = 0;
 

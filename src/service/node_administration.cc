@@ -57,6 +57,13 @@ std::string_view not_found_reason(const Change& change) {
   return of_node ? "no_such_node" : "";
 }
 
+auto replying_to(Callback<void(Reply<PlacementStatus>)> done) {
+  return [done = std::move(done)](Result<PlacementStatus> status) mutable {
+    if (!status) return done(failure<PlacementStatus>(service::to_error(status.status())));
+    done({std::move(*status), {}});
+  };
+}
+
 }  // namespace
 
 Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId group,
@@ -171,11 +178,11 @@ void NodeAdministration::operation(OperationId id, int64_t wait_ns,
 
 void NodeAdministration::explain_placement(GroupId range,
                                            Callback<void(Reply<PlacementStatus>)> done) {
-  context_.controller->explain_placement(
-      range, executor_, [done = std::move(done)](Result<PlacementStatus> status) mutable {
-        if (!status) return done(failure<PlacementStatus>(service::to_error(status.status())));
-        done({std::move(*status), {}});
-      });
+  context_.controller->explain_placement(range, executor_, replying_to(std::move(done)));
+}
+
+void NodeAdministration::force_placement(Callback<void(Reply<PlacementStatus>)> done) {
+  context_.controller->force_placement(executor_, replying_to(std::move(done)));
 }
 
 void NodeAdministration::list_rules(Callback<void(const std::vector<placement::Rule>&)> done) {

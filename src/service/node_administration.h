@@ -21,6 +21,7 @@ class NodeAdministration final : public Administration {
   void operation(OperationId id, int64_t wait_ns,
                  Callback<void(Reply<OperationPage>)> done) override;
   void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
+  void force_placement(Callback<void(Reply<PlacementStatus>)> done) override;
   void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override;
   void health(Callback<void(const Health&)> done) override;
   std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const override;

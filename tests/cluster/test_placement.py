@@ -175,3 +175,32 @@ def test_Removal_ThatWouldBreakTheIsolation_IsRefused(new_cluster):
     ctl(one, "node", "drain", str(in_b), "--watch")
     ctl(one, "node", "remove", str(in_b), "--yes")
     wait_layout(one, all_on(*{1, 2, 3, 4} - {in_b}), "the other node of the zone has the range")
+
+
+def test_ManySilentNodes_HoldTheRepair_UntilItIsForced(new_cluster):
+    cluster = new_cluster(flags=[*FAST, "-dead_after_s=2"]).start(5)
+    assert not send(cluster[1], "PUT", "/v1/placement", {"force": True})["forced"]
+    (only,) = send(cluster[1], "GET", "/v1/ranges")["ranges"]
+    members = {member["id"] for member in only["members"]}
+    others = set(cluster.nodes) - members
+    lost = {max(members), max(others)}
+    staying = set(cluster.nodes) - lost
+    node = cluster[min(staying)]
+    # During the pause both nodes become silent, however far apart the kills are.
+    ctl(node, "placement", "pause")
+    for number in lost:
+        cluster[number].kill()
+
+    def dead_nodes():
+        nodes = send(node, "GET", "/v1/placement")["nodes"]
+        return {n["id"] for n in nodes if "its replicas are replaced" in str(n["reasons"])}
+
+    eventually(lambda: dead_nodes() == lost, "both nodes count as dead", DEADLINE_S)
+    ctl(node, "placement", "resume")
+    eventually(
+        lambda: "placement force" in send(node, "GET", "/v1/placement")["waiting"],
+        "the status says what to do",
+    )
+    wait_layout(node, all_on(*members), "nothing has moved")
+    assert json.loads(ctl(node, "placement", "force", "-o", "json"))["forced"]
+    wait_layout(node, all_on(*staying), "the range is repaired")

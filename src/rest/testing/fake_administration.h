@@ -25,6 +25,9 @@ class FakeAdministration final : public service::Administration {
                          Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     done({service::PlacementStatus(), {}});
   }
+  void force_placement(Callback<void(service::Reply<service::PlacementStatus>)> done) override {
+    explain_placement({}, std::move(done));
+  }
   void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override {
     done(placement::RuleSet().all());
   }
