@@ -190,6 +190,7 @@ std::string placement_text(const service::PlacementStatus& status) {
                                  {"data_bytes", node.data_bytes},
                                  {"free_bytes", node.free_bytes},
                                  {"load", node.load},
+                                 {"cpu_percent", node.cpu_percent},
                                  {"incoming", node.incoming},
                                  {"outgoing", node.outgoing},
                                  {"reasons", to_array(node.reasons)}});

@@ -50,6 +50,7 @@ Exit show_status(Session& session, const Answer& answer) {
                      {"DATA", "data_bytes"},
                      {"FREE", "free_bytes"},
                      {"LOAD", "load"},
+                     {"CPU%", "cpu_percent"},
                      {"IN", "incoming"},
                      {"OUT", "outgoing"},
                      {"REASONS", "reasons"}},

@@ -215,7 +215,7 @@ TEST(Messages, AdminBytes_AreTheDocumentedOnes) {
 }
 
 TEST(Messages, NodeLoad_HasTheDocumentedBytes) {
-  NodeLoad load{{1, 2}, "a=b", 3, 4, 5, 6, true, false, true, {}, GroupId(12)};
+  NodeLoad load{{1, 2}, "a=b", 3, 4, 5, 6, true, false, true, {}, GroupId(12), 13};
   load.ranges = {{GroupId(7), true, 8, 9, 10, {NodeId(11)}}};
   EXPECT_EQ(hex(encode(load)),
             "01"
@@ -226,9 +226,13 @@ TEST(Messages, NodeLoad_HasTheDocumentedBytes) {
             "01000000070000000000000001"
             "080000000000000009000000000000000a00000000000000"
             "010000000b00000000000000"
-            "0c00000000000000");
+            "0c00000000000000"
+            "0d000000");
   EXPECT_EQ(hex(encode(*decode_node_load(encode(load)))), hex(encode(load)));
   expect_exact(encode(load), decode_node_load);
+  load.cpu_percent = 101;
+  EXPECT_FALSE(decode_node_load(encode(load)));
+  load.cpu_percent = 100;
   load.labels = "no value";
   EXPECT_FALSE(decode_node_load(encode(load)));
 }

@@ -54,6 +54,7 @@ void NodeSurvey::answered(NodeId id, Entry& entry, const NodeLoad& load) {
   facts.disk_free_bytes = load.disk_free_bytes;
   facts.store_bytes = load.store_bytes;
   facts.sync_us_p99 = load.sync_us_p99;
+  facts.cpu_percent = load.cpu_percent;
   facts.stalled = load.stalled;
   facts.disk_low = load.disk_low;
   facts.draining = load.stopping;

@@ -44,7 +44,7 @@ bool is_plausible(const NodeLoad& load) {
       if (number > kMeasurementMax) return false;
     }
   }
-  return static_cast<bool>(placement::Labels::parse(load.labels));
+  return load.cpu_percent <= 100 && placement::Labels::parse(load.labels);
 }
 
 }  // namespace
@@ -72,6 +72,7 @@ void fields(Io& io, M& m) {
   io(m.stopping);
   io(m.ranges);
   io(m.next);
+  io(m.cpu_percent);
 }
 
 template <class Io, placement::Fields<PlacedNode> M>
@@ -88,6 +89,7 @@ void fields(Io& io, M& m) {
   io(m.report.reasons);
   io(m.labels);
   io(m.answers);
+  io(m.report.cpu_percent);
 }
 
 template <class Io, placement::Fields<PlacementStatus> M>

@@ -67,6 +67,7 @@ struct NodeLoad {
   bool stopping = false;  ///< Its process is about to end.
   std::vector<LedRange> ranges;
   GroupId next;  ///< LoadQuery::from for the remaining ranges; 0: there are none.
+  uint32_t cpu_percent = 0;
 };
 
 struct PlacedNode {
@@ -74,7 +75,7 @@ struct PlacedNode {
   std::string labels;
   bool answers = false;  ///< It has answered the last LoadQuery.
 
-  static constexpr size_t kEncodedBytesMin = 73;
+  static constexpr size_t kEncodedBytesMin = 77;
 };
 
 /// What placement does, and why.

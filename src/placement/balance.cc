@@ -199,6 +199,7 @@ NodeIndex find_idler_node(const Round& round, const RangeState& range, NodeIndex
   const Fit fit_now = fit_of(model, range);
   NodeIndex best = kNowhere;
   for (NodeIndex i = 0; i < nodes.size(); ++i) {
+    if (nodes[i].standing.is_saturated) continue;
     const auto load_there = static_cast<double>(nodes[i].load + range.load);
     if (load_there + margin > static_cast<double>(nodes[from].load)) continue;
     if (best != kNowhere && nodes[i].load >= nodes[best].load) continue;

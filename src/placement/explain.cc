@@ -51,6 +51,7 @@ NodeReport Planner::State::explain_node(NodeIndex index) const {
   report.load = static_cast<double>(node.load);
   report.incoming = node.incoming;
   report.outgoing = node.outgoing;
+  report.cpu_percent = node.facts.cpu_percent;
   if (standing.presence == Presence::kDead) {
     report.reasons.push_back("its replicas are replaced: it has been silent for " +
                              std::to_string((model_.now_ms() - node.facts.silent_since_ms) / 1000) +
@@ -69,6 +70,9 @@ NodeReport Planner::State::explain_node(NodeIndex index) const {
   if (standing.gives_up_leaders) {
     report.reasons.push_back("gives up its leaderships: " +
                              std::string(refusal_text(standing.leaders)));
+  }
+  if (standing.is_saturated) {
+    report.reasons.push_back("takes no load from other nodes: its processors are saturated");
   }
   if (node.history.busy_since_ms != 0) {
     report.reasons.push_back("leads more load than others");

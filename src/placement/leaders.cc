@@ -1,6 +1,7 @@
 #include "placement/leaders.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/range_groups.h"
 #include "placement/vacancy.h"
@@ -26,10 +27,11 @@ bool is_preferred(const Model& model, const RangeState& range, const Replica& re
   return model.nodes()[replica.node].sites[range.rule].may_lead;
 }
 
-/// The voter on the least loaded node, if possible a preferred one. Null: nobody else can lead.
+/// The voter on the least loaded node, if possible a preferred one, and then one that is not
+/// saturated. Null: nobody else can lead.
 const Replica* next_leader(const Model& model, const RangeState& range) {
   const Replica* best = nullptr;
-  std::pair<bool, uint64_t> best_rank;
+  std::tuple<bool, bool, uint64_t> best_rank;
   for (const Replica& replica : range.replicas) {
     const NodeState& node = model.nodes()[replica.node];
     if (replica.member.node == range.leader || replica.member.role != Role::kVoter ||
@@ -37,7 +39,8 @@ const Replica* next_leader(const Model& model, const RangeState& range) {
         std::count(range.lagging.begin(), range.lagging.end(), replica.member.node) > 0) {
       continue;
     }
-    const std::pair rank(!is_preferred(model, range, replica), node.load);
+    const std::tuple rank(!is_preferred(model, range, replica), node.standing.is_saturated,
+                          node.load);
     if (best != nullptr && best_rank <= rank) continue;
     best = &replica;
     best_rank = rank;
@@ -118,7 +121,7 @@ void balance_leaders(Round& round) {
       if (!has_rested(round, range)) continue;
       if (round.now_ms() - range.changed_ms < round.options().split_pause_ms) continue;
       const Replica* next = next_leader(model, range);
-      if (next == nullptr) continue;
+      if (next == nullptr || model.nodes()[next->node].standing.is_saturated) continue;
       if (is_preferred(model, range, *range.replica_on(range.leader)) &&
           !is_preferred(model, range, *next)) {
         continue;

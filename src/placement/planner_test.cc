@@ -524,6 +524,58 @@ TEST(Mergeable, ColdNeighbours_OnceEverythingElseIsDone) {
   EXPECT_THAT(cluster.planner().mergeable(10), ::testing::UnorderedElementsAre(first, second));
 }
 
+/// Reports this use of its processors for more than a minute, during which nothing is planned.
+void use_processors(SmallCluster& cluster, uint64_t id, uint32_t percent) {
+  cluster.change_node(id, [&](Node& node) { node.cpu_percent = percent; });
+  cluster.planner().set_options({.paused = true});
+  cluster.plan();
+  cluster.pass(kMinuteMs);
+  cluster.planner().set_options({});
+}
+
+TEST(SaturatedNode, GetsNoLeadersForBalance) {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
+  for (uint64_t range = 0; range < 12; ++range) cluster.add_range(range, {1, 2, 3});
+  use_processors(cluster, 2, 95);
+  cluster.settle();
+  EXPECT_EQ(cluster.leaders_on(2), 0);
+  EXPECT_EQ(cluster.leaders_on(3), 6);
+  EXPECT_EQ(cluster.planner().explain(NodeId(2))->cpu_percent, 95);
+  EXPECT_THAT(cluster.planner().explain(NodeId(2))->reasons, Contains(HasSubstr("saturated")));
+  use_processors(cluster, 2, 80);
+  cluster.pass(5 * kMinuteMs);
+  cluster.settle();
+  EXPECT_EQ(cluster.leaders_on(2), 4);
+}
+
+TEST(SaturatedNode, LeadsOnlyIfTheLeaderMustGo) {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
+  for (uint64_t range = 0; range < 12; ++range) cluster.add_range(range, {1, 2, 3});
+  use_processors(cluster, 2, 95);
+  use_processors(cluster, 3, 95);
+  EXPECT_THAT(cluster.settle(), IsEmpty());
+  cluster.change_node(1, [](Node& node) { node.draining = true; });
+  cluster.settle();
+  EXPECT_EQ(cluster.leaders_on(1), 0);
+}
+
+TEST(SaturatedNode, GetsNoBusyRange) {
+  SmallCluster cluster;
+  cluster.add_node(1);
+  cluster.add_node(2);
+  Rule single = default_rule();
+  single.voters = 1;
+  cluster.planner().set_rules({single});
+  for (uint64_t range = 0; range < 2; ++range) cluster.add_range(range, {1}, 1, 1000);
+  use_processors(cluster, 2, 95);
+  cluster.pass(5 * kMinuteMs);
+  EXPECT_THAT(cluster.plan(), IsEmpty());
+  use_processors(cluster, 2, 10);
+  EXPECT_THAT(briefly(cluster.plan()), ElementsAre("move_replica 1>2 hot_node"));
+}
+
 TEST(NewPlanner, WaitsForFactsOfNodes) {
   SmallCluster cluster = four_nodes();
   cluster.add_node(5, "", 0);

@@ -21,6 +21,10 @@ constexpr uint64_t kProbationOfDeadMs = 30 * kMinuteMs;
 constexpr uint32_t kProbationDoublingsMax = 6;
 constexpr uint64_t kForgiveAfterMs = 240 * kMinuteMs;
 
+/// A node is saturated if it uses this much of its processors for this long.
+constexpr uint32_t kSaturatedPercent = 90;
+constexpr uint64_t kSaturatedAfterMs = kMinuteMs;
+
 /// A node is busy if its load exceeds the mean by this factor.
 constexpr double kBusyFactor = 1.1;
 
@@ -70,6 +74,11 @@ void remember(NodeState& node, const Options& options, uint64_t slow_us, uint64_
   } else if (history.slow_since_ms == 0) {
     history.slow_since_ms = now_ms;
   }
+  if (is_silent || node.facts.cpu_percent < kSaturatedPercent) {
+    history.saturated_since_ms = 0;
+  } else if (history.saturated_since_ms == 0) {
+    history.saturated_since_ms = now_ms;
+  }
   const uint64_t present = node.data_bytes - node.incoming_bytes + node.outgoing_bytes;
   history.garbage.observe(now_ms,
                           node.facts.store_bytes - std::min(node.facts.store_bytes, present));
@@ -107,6 +116,8 @@ Standing judge(const NodeState& node, const Options& options, uint64_t now_ms) {
     standing.replicas = Refusal::kReturned;
   }
   standing.gives_up_leaders = !standing.is_silent && (facts.leaving || facts.draining);
+  const uint64_t saturated_ms = node.history.saturated_since_ms;
+  standing.is_saturated = saturated_ms != 0 && now_ms - saturated_ms >= kSaturatedAfterMs;
   return standing;
 }
 

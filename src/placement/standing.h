@@ -33,6 +33,7 @@ struct Standing {
   Refusal replicas = Refusal::kUnknown;
   Refusal leaders = Refusal::kUnknown;
   bool gives_up_leaders = false;
+  bool is_saturated = false;  ///< Its processors have been fully used for a while.
 };
 
 /// The lowest value of the last 20 to 40 minutes. 0 during the first 20 minutes.
@@ -56,6 +57,7 @@ struct NodeHistory {
   bool has_died = false;     ///< In one of them its replicas were replaced.
   uint64_t returned_ms = 0;  ///< When it last came back.
   uint64_t slow_since_ms = 0;
+  uint64_t saturated_since_ms = 0;
   uint64_t busy_since_ms = 0;  ///< When its load began to exceed that of others.
   uint64_t minute_began_ms = 0;
   uint32_t arrivals = 0;        ///< Replicas that started to arrive in that minute.

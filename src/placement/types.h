@@ -29,6 +29,7 @@ struct Node {
   bool draining = false;         ///< It should not lead.
   bool leaving = false;          ///< It is leaving the cluster: its replicas move.
   uint64_t silent_since_ms = 0;  ///< 0: it responds.
+  uint32_t cpu_percent = 0;      ///< Its recent use of the processors that it may run on.
 
   friend bool operator==(const Node&, const Node&) = default;
 };

@@ -16,6 +16,7 @@
 #include "node/node.h"
 #include "rest/rest_server.h"
 #include "server/address_wait.h"
+#include "server/cpu_meter.h"
 #include "server/descriptor_plan.h"
 #include "server/disk_budget.h"
 #include "server/logging.h"
@@ -40,6 +41,11 @@ namespace {
 constexpr int64_t kDrainTimeoutNs = 5 * env::kSecond;
 /// The same as for other requests.
 constexpr int64_t kColdReadTimeoutNs = 5 * env::kSecond;
+
+CpuSample sample_cpu(const env::Clock& clock) {
+  const env::ProcessUsage usage = env::process_usage();
+  return {clock.now(), usage.cpu_user_ns + usage.cpu_system_ns, env::processor_count()};
+}
 
 class ServerImpl final : public Server {
  public:
@@ -252,12 +258,14 @@ Status ServerImpl::start_node() {
   options.id = options_.id;
   options.state_dir = options_.state_dir;
   options.cluster = controller_options(options_);
-  options.cluster.placement.describe = [this](cluster::NodeLoad& load) {
-    load.labels = options_.labels;
-    load.disk_total_bytes = disk_total_bytes_;
-    load.store_bytes = kv_->stats().disk_bytes;
-    load.stopping = context_.draining;
-  };
+  options.cluster.placement.describe =
+      [this, cpu = CpuMeter(sample_cpu(env_.clock()))](cluster::NodeLoad& load) mutable {
+        load.cpu_percent = cpu.percent(sample_cpu(env_.clock()));
+        load.labels = options_.labels;
+        load.disk_total_bytes = disk_total_bytes_;
+        load.store_bytes = kv_->stats().disk_bytes;
+        load.stopping = context_.draining;
+      };
   options.cluster.flush_engine = [this](Task done) {
     // Each flush makes a table file, which is not worth it for a few writes.
     constexpr uint64_t kBytesMin = 256 * limits::kKiB;

@@ -204,3 +204,15 @@ def test_ManySilentNodes_HoldTheRepair_UntilItIsForced(new_cluster):
     wait_layout(node, all_on(*members), "nothing has moved")
     assert json.loads(ctl(node, "placement", "force", "-o", "json"))["forced"]
     wait_layout(node, all_on(*staying), "the range is repaired")
+
+
+def test_Status_ShowsTheUseOfProcessors(new_cluster):
+    one = new_cluster(flags=FAST).start(1)[1]
+
+    def is_measured():
+        for _ in range(20):
+            send(one, "PUT", "/v1/kv/x", os.urandom(500_000), 204)
+        return 0 < send(one, "GET", "/v1/placement")["nodes"][0]["cpu_percent"] <= 100
+
+    eventually(is_measured, "the node reports that it works")
+    assert "CPU%" in ctl(one, "placement", "status")
