@@ -66,7 +66,12 @@ ChangeResult refusal(StatusCode code, std::string text, std::string_view reason 
 }  // namespace
 
 placement::Range planned_range(const GroupRecord& range) {
-  placement::Range planned{range.id, range.range->start, range.range->end, {}};
+  placement::Range planned;
+  planned.id = range.id;
+  if (range.range) {
+    planned.start = range.range->start;
+    planned.end = range.range->end;
+  }
   for (const MemberRecord& listed : range.members) {
     const NodeId node = listed.replica.node();
     // After the loss of a disk, a node has its former replicas beside their successor.

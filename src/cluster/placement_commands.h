@@ -13,7 +13,7 @@
 
 namespace multiraft::cluster {
 
-/// The record of a range in the planner's terms, with one member per node.
+/// The record of a range or explicit group in the planner's terms, with one member per node.
 placement::Range planned_range(const registry::GroupRecord& range);
 
 /// The command that starts an action which the planner has based on `view`. nullopt if the action

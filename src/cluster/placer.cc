@@ -22,15 +22,13 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   placement::Options options;
   options.paused = paused;
   options.essentials_only = !given.enabled;
+  // Their leaders report no load, so the planner leaves them to upkeep::LeaderBalancer.
+  options.explicit_groups = given.repairs_groups;
   options.dead_after_ms = to_ms(given.dead_after_ns);
   options.split_pause_ms = to_ms(kSplitPauseRounds * timing.election_ns);
   options.incoming_bytes_per_s = given.move_bytes_per_s;
   if (given.range_bytes_max != 0) options.range_bytes_max = given.range_bytes_max;
   return options;
-}
-
-bool is_placed(const registry::GroupRecord* group) {
-  return group && group->range && !group->is_reserved();
 }
 
 }  // namespace
@@ -71,6 +69,11 @@ void Placer::on_registry() {
     loads_.erase(id);
   });
   plan_soon();
+}
+
+bool Placer::is_placed(const registry::GroupRecord* group) const {
+  if (!group || group->id == registry::kRegistryGroup) return false;
+  return group->range ? !group->is_reserved() : options_.repairs_groups && options_.enabled;
 }
 
 void Placer::put_loads(NodeId leader, const std::vector<LedRange>& ranges) {

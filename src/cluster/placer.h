@@ -38,6 +38,7 @@ class Placer {
   void plan_soon();
   void plan();
   bool awaits_labels() const;
+  bool is_placed(const registry::GroupRecord* group) const;
   void put_loads(NodeId leader, const std::vector<LedRange>& ranges);
   void start(const placement::Action& action);
   void order(NodeId leader, const AdminRequest& request, const placement::Action& action);

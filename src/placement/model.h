@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/range_groups.h"
 #include "placement/fit.h"
 #include "placement/rule.h"
 #include "placement/standing.h"
@@ -129,7 +130,8 @@ class Model {
   /// Labels of the nodes that are neither dead nor leaving.
   std::vector<const Labels*> lasting_labels() const;
   uint64_t weight(const RangeState& range) const {
-    return std::max(range.size_bytes, smallest_weight_);
+    // Thousands of explicit groups of unknown size must not make their nodes seem full.
+    return std::max(range.size_bytes, is_range_group(range.id) ? smallest_weight_ : 0);
   }
   size_t range_count() const { return range_indexes_.size(); }
   uint64_t data_bytes() const { return data_bytes_; }             ///< One replica per range.

@@ -70,13 +70,18 @@ void Planner::State::check(RangeIndex index) {
   const RangeState& range = model_.ranges()[index];
   if (!range.id) return;
   const Fit fit = fit_of(model_, range);
+  if (!is_range_group(range.id)) {
+    // An explicit group has no rule that it could break.
+    if (fit.missing + fit.departing > 0) unmet_.add(model_, index);
+    return;
+  }
   if (!fit.is_met()) {
     unmet_.add(model_, index);
   } else if (!fit.is_perfect()) {
     spreadable_.add(model_, index);
   }
   if (is_led_badly(round(), index)) misled_.add(model_, index);
-  if (is_range_group(range.id) && !model_.rules().border_within(range.start, range.end).empty()) {
+  if (!model_.rules().border_within(range.start, range.end).empty()) {
     divided_.add(model_, index);
   }
 }
@@ -146,7 +151,7 @@ void Planner::State::give_up_stuck_moves(Round& round) {
   const std::vector<RangeIndex> moving(model_.moving().begin(), model_.moving().end());
   for (const RangeIndex index : moving) {
     RangeState& range = model_.range(index);
-    if (model_.is_planned(index) || !is_range_group(range.id)) continue;
+    if (model_.is_planned(index)) continue;
     const Replica* coming = nullptr;
     const Replica* leaving = nullptr;
     for (const Replica& replica : range.replicas) {
@@ -154,6 +159,13 @@ void Planner::State::give_up_stuck_moves(Round& round) {
       if (replica.member.phase == Phase::kLeaving) leaving = &replica;
     }
     const bool is_dead = model_.nodes()[coming->node].standing.presence == Presence::kDead;
+    // Changes of explicit groups belong to their users, except for a repair whose new node is dead
+    // too.
+    if (!is_range_group(range.id)) {
+      const bool is_repair = options_.explicit_groups && leaving != nullptr &&
+                             model_.nodes()[leaving->node].standing.presence == Presence::kDead;
+      if (!is_repair || !is_dead) continue;
+    }
     const uint64_t since_ms = std::max(range.busy_ms, started_ms_);
     const uint64_t limit_ms =
         std::max(options_.stuck_after_ms, range.size_bytes / kSlowestBytesPerMs);

@@ -467,6 +467,35 @@ TEST(ExplicitGroups, TakePartOnlyWhenAsked) {
   EXPECT_THAT(briefly(cluster.plan()), ElementsAre("move_replica 3>4 dead_node"));
 }
 
+TEST(ExplicitGroups, AreNeitherSpreadNorBalanced_AndTakeNoSpace) {
+  SmallCluster cluster({.explicit_groups = true});
+  for (uint64_t node = 1; node <= 4; ++node)
+    cluster.add_node(node, node == 4 ? "zone=b" : "zone=a");
+  for (uint64_t group = 1; group <= 300; ++group) {
+    cluster.planner().put_range({GroupId(group), "", "", {{NodeId(1)}, {NodeId(2)}, {NodeId(3)}}});
+  }
+  EXPECT_THAT(cluster.plan(), IsEmpty());
+  EXPECT_EQ(cluster.planner().summary().unfit_ranges, 0);
+  EXPECT_EQ(cluster.planner().explain(NodeId(1))->data_bytes, 0);
+}
+
+TEST(ExplicitGroups, ChangeTowardsADeadNode_IsCancelledOnlyIfItIsARepair) {
+  SmallCluster cluster({.explicit_groups = true});
+  for (uint64_t node = 1; node <= 7; ++node) cluster.add_node(node);
+  cluster.add_range(GroupId(7), {1, 2, 3, 4});
+  cluster.change_range(GroupId(7), [](Range& group, Load&) {
+    group.members[2].phase = Phase::kLeaving;
+    group.members[3].phase = Phase::kComing;
+  });
+  cluster.silence(4);
+  cluster.pass(6 * kMinuteMs);
+  EXPECT_THAT(cluster.plan(), IsEmpty());
+  cluster.silence(3);
+  cluster.pass(6 * kMinuteMs);
+  EXPECT_THAT(briefly(cluster.settle()),
+              ElementsAre("cancel_move 3>4 dead_node", "move_replica 3>5 dead_node"));
+}
+
 TEST(FlappingNode, GetsNothingForLongerEachTime) {
   SmallCluster cluster = four_nodes();
   const auto minutes_without_replicas = [&] {

@@ -302,9 +302,9 @@ struct PausePlacement {
   friend bool operator==(const PausePlacement&, const PausePlacement&) = default;
 };
 
-/// Like ChangeMembers, for a range, but only if it still has the members that the decision was
-/// based on; otherwise kStaleDecision. So two planners never each remove "the one replica too
-/// many".
+/// Like ChangeMembers, but only if the range or explicit group still has the members that the
+/// decision was based on; otherwise kStaleDecision. So two planners never each remove "the one
+/// replica too many".
 struct PlaceReplicas {
   GroupId group;
   std::vector<MemberPlace> expected;  ///< From places_of().

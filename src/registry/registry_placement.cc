@@ -88,12 +88,12 @@ RegistryOutcome Registry::run(const PausePlacement& c) {
 }
 
 RegistryOutcome Registry::run(const PlaceReplicas& c) {
-  const GroupRecord* range = view_->group(c.group);
-  if (!range || !range->range || range->is_reserved()) {
-    return not_found("there is no range " + to_string(c.group));
+  const GroupRecord* group = view_->group(c.group);
+  if (!group || group->is_reserved()) {
+    return not_found("there is no range or group " + to_string(c.group));
   }
-  if (range->takeover || places_of(*range) != c.expected) {
-    return refuse(RegistryCode::kStaleDecision, "the members of the range have changed meanwhile");
+  if (group->takeover || places_of(*group) != c.expected) {
+    return refuse(RegistryCode::kStaleDecision, "the members have changed meanwhile");
   }
   return change_members({c.group, false, true, c.changes, c.now_ms}, true);
 }

@@ -57,6 +57,19 @@ TEST_F(RegistryPlacement, TwoDecisionsOnTheSameState_SecondIsStale) {
   EXPECT_EQ(apply_(late).code, RegistryCode::kStaleDecision);
 }
 
+TEST_F(RegistryPlacement, ExplicitGroup_IsChangedOnTheSameCondition) {
+  apply_(create(7, {1, 2, 3}));
+  apply_.settle_all();
+  PlaceReplicas move{GroupId(7),
+                     places_of(apply_.group(7)),
+                     {{NodeId(3), Place::kNone}, {NodeId(4), Place::kVoter}}};
+  EXPECT_TRUE(apply_(move).changed);
+  EXPECT_EQ(apply_(move).code, RegistryCode::kStaleDecision);
+  move.group = kRegistryGroup;
+  move.expected = places_of(apply_.group(0));
+  EXPECT_EQ(apply_(move).code, RegistryCode::kConflict);
+}
+
 TEST_F(RegistryPlacement, RemovedNode_KeepsItsRangeUntilAMoveSucceeds) {
   const OperationId removal = remove_node(3);
   EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));

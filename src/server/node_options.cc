@@ -60,6 +60,7 @@ cluster::ControllerOptions controller_options(const ServerOptions& flags) {
   options.founding_wait_ns = flags.bootstrap ? -1 : kFoundingWaitNs;
   options.initial_group = flags.initial_group;
   options.placement.enabled = flags.placement;
+  options.placement.repairs_groups = flags.repair_groups;
   options.placement.dead_after_ns = flags.dead_after_ns;
   options.placement.move_bytes_per_s = flags.move_bytes_per_s;
   options.placement.range_bytes_max = flags.range_bytes_max;

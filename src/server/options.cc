@@ -101,6 +101,7 @@ ABSL_FLAG(uint32_t, dead_after_s, 300,
           "seconds of silence after which a node's replicas of ranges are replaced");
 ABSL_FLAG(uint32_t, move_mb_per_s, 64,
           "MiB per second that placement moves to one node, on average; 0: no limit");
+ABSL_FLAG(bool, repair_groups, false, "also replace the replicas of explicit groups on dead nodes");
 ABSL_FLAG(uint32_t, compare_every_s, 86400,
           "seconds between two comparisons of the states of a group's members");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
@@ -155,6 +156,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "placement",
                                    "dead_after_s",
                                    "move_mb_per_s",
+                                   "repair_groups",
                                    "compare_every_s",
                                    "gossip",
                                    "gossip_keys",
@@ -345,6 +347,7 @@ Status read_placement(ServerOptions& o) {
   o.placement = placement == "on" || placement == "true";
   o.dead_after_ns = absl::GetFlag(FLAGS_dead_after_s) * env::kSecond;
   o.move_bytes_per_s = absl::GetFlag(FLAGS_move_mb_per_s) * limits::kMiB;
+  o.repair_groups = absl::GetFlag(FLAGS_repair_groups);
   return o.dead_after_ns > 0 ? Status::ok() : usage("-dead_after_s must be at least 1");
 }
 

@@ -54,6 +54,7 @@ struct ServerOptions {
   uint64_t range_bytes_max = 0;  ///< 0: ranges are not split by size.
   uint64_t split_ops_per_s = 0;  ///< 0: ranges are not split by load.
   bool placement = true;
+  bool repair_groups = false;
   int64_t dead_after_ns = 0;
   uint64_t move_bytes_per_s = 0;  ///< 0: no limit.
   int64_t compare_interval_ns = 0;

@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 
+import pytest
 from harness import BIN, eventually
 from load import Load
 
@@ -216,3 +217,20 @@ def test_Status_ShowsTheUseOfProcessors(new_cluster):
 
     eventually(is_measured, "the node reports that it works")
     assert "CPU%" in ctl(one, "placement", "status")
+
+
+@pytest.mark.parametrize("asked", [True, False])
+def test_ExplicitGroup_OnADeadNode_IsRepairedOnlyWhenAsked(new_cluster, asked):
+    flags = [*FAST, "-dead_after_s=2", *(["-repair_groups"] if asked else [])]
+    cluster = new_cluster(flags=flags).start(3)
+    one = cluster[1]
+    assert one.ask("PUT", "/mgmt/groups", {"GroupID": 7, "IDs": [1, 2, 3]}).status == 200
+    send(one, "PUT", "/v1/groups/7/kv/x", b"v", 204)
+    cluster.add(4, join=one).start().wait_ready()
+    cluster[3].kill()
+    wait_layout(one, all_on(1, 2, 4), "the range is repaired")
+    if asked:
+        cluster.wait_voters(7, [1, 2, 4])
+        assert read(cluster[4], "/v1/groups/7/kv/x") == b"v"
+    else:
+        assert {m["id"] for m in send(one, "GET", "/v1/groups/7")["members"]} == {1, 2, 3}
