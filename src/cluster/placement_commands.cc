@@ -108,6 +108,7 @@ std::optional<registry::RegistryCommand> command_for(const registry::RegistryVie
       }
       command.changes.push_back({action.to, Place::kNone});
       return command;
+    case ActionKind::kMerge:
     case ActionKind::kTransferLeader:
     case ActionKind::kDivide:
       break;

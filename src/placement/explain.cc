@@ -5,20 +5,13 @@
 
 #include "base/range_groups.h"
 #include "placement/balance.h"
+#include "placement/merge.h"
 #include "placement/planner_state.h"
 #include "placement/repair.h"
 #include "placement/vacancy.h"
 
 namespace multiraft::placement {
 namespace {
-
-constexpr uint64_t kMinuteMs = 60'000;
-/// Neighbours can merge only if both had little load for this long, and their borders have not
-/// changed for as long.
-constexpr uint64_t kColdMs = 10 * kMinuteMs;
-constexpr uint64_t kOldMs = 60 * kMinuteMs;
-/// Number of ranges that one search for such neighbours looks at.
-constexpr size_t kMergeChecksMax = 10'000;
 
 /// How far the largest value exceeds the mean, as a fraction of the mean.
 double excess(const std::vector<uint64_t>& values) {
@@ -27,13 +20,6 @@ double excess(const std::vector<uint64_t>& values) {
   if (sum == 0) return 0;
   const double mean = static_cast<double>(sum) / static_cast<double>(values.size());
   return static_cast<double>(*std::max_element(values.begin(), values.end())) / mean - 1;
-}
-
-std::vector<NodeId> nodes_of(const RangeState& range) {
-  std::vector<NodeId> nodes;
-  for (const Replica& replica : range.replicas) nodes.push_back(replica.member.node);
-  std::sort(nodes.begin(), nodes.end());
-  return nodes;
 }
 
 }  // namespace
@@ -103,6 +89,7 @@ RangeReport Planner::State::explain_range(RangeIndex index) {
   if (!waiting_.empty()) report.reasons.push_back(waiting_);
   report.reasons.push_back(options_.essentials_only ? std::string(obstacle_text(Obstacle::kOff))
                                                     : explain_balance(round, index));
+  if (is_range_group(range.id)) report.reasons.push_back(explain_merge(round, index));
   return report;
 }
 
@@ -128,35 +115,6 @@ Summary Planner::State::summary() const {
     if (!unmet.empty()) summary.unmet.push_back("rule " + rule.id + " " + unmet);
   }
   return summary;
-}
-
-bool Planner::State::is_cold(uint64_t load) const {
-  // Where ranges do not divide by load, it keeps none from merging either.
-  return options_.split_ops_per_s == 0 || 2 * load < options_.split_ops_per_s;
-}
-
-std::vector<Mergeable> Planner::State::mergeable(size_t max) {
-  std::vector<Mergeable> found;
-  if (!is_done_ || model_.now_ms() - started_ms_ < kOldMs) return found;
-  const auto is_ready = [&](RangeIndex index) {
-    const RangeState& range = model_.ranges()[index];
-    return range.has_load && is_cold(range.load) && !model_.is_busy(index) &&
-           model_.now_ms() - range.hot_ms >= kColdMs &&
-           model_.now_ms() - range.changed_ms >= kOldMs && fit_of(model_, range).is_met();
-  };
-  const size_t all = model_.ranges().size();
-  for (size_t i = 0; i < std::min(all, kMergeChecksMax) && found.size() < max; ++i) {
-    merge_cursor_ = static_cast<RangeIndex>((merge_cursor_ + 1) % all);
-    const RangeState& left = model_.ranges()[merge_cursor_];
-    if (!is_range_group(left.id) || left.end.empty() || !is_ready(merge_cursor_)) continue;
-    const RangeIndex next = model_.find_start(left.end);
-    if (next == kNowhere || !is_ready(next)) continue;
-    const RangeState& right = model_.ranges()[next];
-    if (left.rule != right.rule || !is_cold(left.load + right.load)) continue;
-    if (left.size_bytes + right.size_bytes > options_.range_bytes_max / 4) continue;
-    found.push_back({left.id, right.id, nodes_of(left) == nodes_of(right)});
-  }
-  return found;
 }
 
 }  // namespace multiraft::placement

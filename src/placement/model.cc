@@ -29,6 +29,12 @@ std::vector<Member> members_of(const RangeState& range) {
   return members;
 }
 
+uint32_t coming_count(const RangeState& range) {
+  return static_cast<uint32_t>(
+      std::count_if(range.replicas.begin(), range.replicas.end(),
+                    [](const Replica& replica) { return replica.member.phase == Phase::kComing; }));
+}
+
 Member& member_on(std::vector<Member>& members, NodeId node) {
   const auto at = std::find_if(members.begin(), members.end(),
                                [&](const Member& member) { return member.node == node; });
@@ -58,6 +64,7 @@ std::vector<Member> after(std::vector<Member> members, const Action& action) {
       break;
     case ActionKind::kTransferLeader:
     case ActionKind::kDivide:
+    case ActionKind::kMerge:
       break;
   }
   return members;
@@ -134,13 +141,38 @@ void Model::begin(const Action& action) {
   MR_ASSERT(index != kNowhere && !planned_.contains(index));
   RangeState& range = ranges_[index];
   const std::vector<Member> members = members_of(range);
-  planned_[index] = {now_ms_ + kPlannedMs, action.kind, members, range.leader, range.led_ms};
+  planned_[index] = {now_ms_ + kPlannedMs, action.kind,  members,
+                     range.leader,         range.led_ms, action.right};
   if (action.kind == ActionKind::kTransferLeader) {
     range.led_ms = now_ms_;
     set_leader(index, action.to);
+  } else if (action.kind == ActionKind::kMerge) {
+    set_merging(index, true);
+    begin_absorbed(find_range(action.right), range);
   } else if (action.kind != ActionKind::kDivide) {
     set_members(index, after(members, action));
   }
+}
+
+void Model::begin_absorbed(RangeIndex index, const RangeState& left) {
+  MR_ASSERT(index != kNowhere && !planned_.contains(index));
+  const RangeState& right = ranges_[index];
+  std::vector<Member> members = members_of(right);
+  planned_[index] = {now_ms_ + kPlannedMs, ActionKind::kMerge, members, right.leader, right.led_ms};
+  for (Member& member : members) {
+    if (left.replica_on(member.node) == nullptr) member.phase = Phase::kLeaving;
+  }
+  for (const Replica& replica : left.replicas) {
+    if (right.replica_on(replica.member.node) != nullptr) continue;
+    members.push_back({replica.member.node, Role::kVoter, Phase::kComing});
+  }
+  set_members(index, members);
+  set_merging(index, true);
+}
+
+GroupId Model::planned_right(GroupId left) const {
+  const auto at = planned_.find(find_range(left));
+  return at == planned_.end() ? GroupId{} : at->second.right;
 }
 
 RangeIndex Model::revert(GroupId id) {
@@ -154,6 +186,7 @@ RangeIndex Model::revert(GroupId id) {
   } else {
     set_members(index, planned.members);
   }
+  if (planned.kind == ActionKind::kMerge) set_merging(index, false);
   ranges_[index].led_ms = planned.led_ms;
   return index;
 }
@@ -164,8 +197,17 @@ void Model::set_leader(RangeIndex index, NodeId leader) {
   attach(index);
 }
 
+void Model::set_merging(RangeIndex index, bool merging) {
+  RangeState& range = ranges_[index];
+  if (range.merging == merging) return;
+  detach(index);
+  range.merging = merging;
+  if (!merging) range.merge_ended_ms = now_ms_;
+  attach(index);
+}
+
 bool Model::is_busy(RangeIndex index) const {
-  return ranges_[index].is_changing() || planned_.contains(index);
+  return ranges_[index].is_changing() || ranges_[index].merging || planned_.contains(index);
 }
 
 std::vector<const Labels*> Model::lasting_labels() const {
@@ -256,6 +298,7 @@ void Model::attach(RangeIndex index) {
     replica.node = node_index(replica.member.node);
     NodeState& node = nodes_[replica.node];
     ++node.references;
+    if (range.merging) ++node.merging;
     if (replica.member.node == range.leader) leading = &replica;
     if (replica.member.phase == Phase::kLeaving) {
       replica.place_on_node = kNowhere;
@@ -274,9 +317,10 @@ void Model::attach(RangeIndex index) {
     }
   }
   data_bytes_ += bytes;
+  if (range.merging) ++merging_ranges_;
   if (coming != nullptr) moving_.insert(index);
   if (leading == nullptr) return;
-  if (coming != nullptr) ++nodes_[leading->node].sending;
+  nodes_[leading->node].sending += coming_count(range);
   // If the leader's replica is leaving, the new replica replaces it.
   if (leading->member.phase == Phase::kLeaving && coming != nullptr) leading = coming;
   ++nodes_[leading->node].leaders;
@@ -292,6 +336,7 @@ void Model::detach(RangeIndex index) {
   for (Replica& replica : range.replicas) {
     NodeState& node = nodes_[replica.node];
     --node.references;
+    if (range.merging) --node.merging;
     if (replica.member.node == range.leader) leading = &replica;
     if (replica.member.phase == Phase::kLeaving) {
       --node.outgoing;
@@ -311,9 +356,10 @@ void Model::detach(RangeIndex index) {
     }
   }
   data_bytes_ -= bytes;
+  if (range.merging) --merging_ranges_;
   if (coming != nullptr) moving_.erase(index);
   if (leading == nullptr) return;
-  if (coming != nullptr) --nodes_[leading->node].sending;
+  nodes_[leading->node].sending -= coming_count(range);
   if (leading->member.phase == Phase::kLeaving && coming != nullptr) leading = coming;
   --nodes_[leading->node].leaders;
   nodes_[leading->node].load -= range.load;
@@ -366,16 +412,21 @@ RangeIndex Model::put_range(const Range& told) {
     find_rule(range);
     if (is_range_group(range.id)) starts_[range.start] = index;
   }
+  range.sticky = told.sticky;
   const auto planned = planned_.find(index);
   if (planned != planned_.end()) {
-    const bool is_divided = moves_borders && planned->second.kind == ActionKind::kDivide;
+    const ActionKind kind = planned->second.kind;
+    const bool is_done =
+        moves_borders && (kind == ActionKind::kDivide || kind == ActionKind::kMerge);
     // This is old information from before the action was planned.
-    if (!is_divided && planned->second.members == told.members) {
+    if (!is_done && !told.merging && planned->second.members == told.members) {
       return moves_borders ? index : kNowhere;
     }
     planned_.erase(planned);
   }
-  if (!is_new && members_of(range) == told.members) return moves_borders ? index : kNowhere;
+  const bool has_news = moves_borders || range.merging != told.merging;
+  set_merging(index, told.merging);
+  if (!is_new && members_of(range) == told.members) return has_news ? index : kNowhere;
   set_members(index, told.members);
   return index;
 }
@@ -396,6 +447,7 @@ RangeIndex Model::put_load(GroupId id, const Load& load) {
   const bool has_news = !range.has_load || leader != range.leader;
   detach(index);
   range.has_load = true;
+  range.is_measured = load.is_measured;
   range.leader = leader;
   range.size_bytes = load.size_bytes;
   range.load = load_of(load);

@@ -35,18 +35,22 @@ struct RangeState {
   std::string start;
   std::string end;
   std::vector<Replica> replicas;
-  uint32_t rule = 0;  ///< Index in the rule set.
+  uint32_t rule = 0;     ///< Index in the rule set.
+  bool merging = false;  ///< Also if the merge is only planned.
+  bool sticky = false;
 
   bool has_load = false;
+  bool is_measured = false;
   NodeId leader;
   uint64_t size_bytes = 0;
   uint64_t load = 0;  ///< In operations per second; see load_of().
   std::vector<NodeId> lagging;
 
-  uint64_t changed_ms = 0;  ///< When it was created, or its borders last changed.
-  uint64_t hot_ms = 0;      ///< When its load was last too high for a merge.
-  uint64_t busy_ms = 0;     ///< When its members last began to change.
-  uint64_t led_ms = 0;      ///< When a transfer of its leadership last began.
+  uint64_t changed_ms = 0;      ///< When it was created, or its borders last changed.
+  uint64_t hot_ms = 0;          ///< When its load was last too high for a merge.
+  uint64_t busy_ms = 0;         ///< When its members last began to change.
+  uint64_t led_ms = 0;          ///< When a transfer of its leadership last began.
+  uint64_t merge_ended_ms = 0;  ///< When its last merge was finished, refused or given up.
   uint64_t avoided_until_ms = 0;
   NodeId avoided;      ///< A replica did not become ready there.
   uint8_t queues = 0;  ///< Bits of the work lists that contain it.
@@ -73,6 +77,7 @@ struct NodeState {
   uint32_t outgoing = 0;
   uint32_t sending = 0;     ///< Replicas that its ranges, as leader, are sending to others.
   uint32_t references = 0;  ///< Replicas in any phase.
+  uint32_t merging = 0;     ///< Those of them whose range is being merged.
   uint64_t leaders = 0;
   uint64_t load = 0;  ///< Load of the ranges that it leads.
 
@@ -114,6 +119,8 @@ class Model {
   void begin(const Action& action);
   /// Cancels the action planned for the range. Returns kNowhere if there was none.
   RangeIndex revert(GroupId id);
+  /// The right-hand range of the merge that is planned for this one. 0: there is none.
+  GroupId planned_right(GroupId left) const;
 
   const std::vector<NodeState>& nodes() const { return nodes_; }
   NodeState& node(NodeIndex index) { return nodes_[index]; }
@@ -137,6 +144,7 @@ class Model {
   uint64_t data_bytes() const { return data_bytes_; }             ///< One replica per range.
   uint32_t moves() const { return moves_; }                       ///< New replicas being created.
   uint32_t transfers() const;                                     ///< Transfers in progress.
+  uint32_t merges() const { return (merging_ranges_ + 1) / 2; }   ///< Merges in progress.
   const std::set<RangeIndex>& moving() const { return moving_; }  ///< Ranges with new replicas.
 
  private:
@@ -147,6 +155,7 @@ class Model {
     std::vector<Member> members;
     NodeId leader;
     uint64_t led_ms = 0;
+    GroupId right = {};  // See Action.
   };
 
   NodeIndex node_index(NodeId id);
@@ -158,6 +167,9 @@ class Model {
   void detach(RangeIndex index);
   void set_members(RangeIndex index, const std::vector<Member>& members);
   void set_leader(RangeIndex index, NodeId leader);
+  void set_merging(RangeIndex index, bool merging);
+  /// Marks the right-hand range of a merge, and moves it to the nodes of the left one.
+  void begin_absorbed(RangeIndex index, const RangeState& left);
 
   RuleSet rules_;
   uint64_t smallest_weight_ = 0;
@@ -174,6 +186,7 @@ class Model {
   std::set<RangeIndex> moving_;
   uint64_t data_bytes_ = 0;
   uint32_t moves_ = 0;
+  uint32_t merging_ranges_ = 0;
 };
 
 }  // namespace multiraft::placement

@@ -5,6 +5,7 @@
 #include "base/range_groups.h"
 #include "placement/balance.h"
 #include "placement/leaders.h"
+#include "placement/merge.h"
 #include "placement/planner_state.h"
 #include "placement/repair.h"
 #include "placement/vacancy.h"
@@ -51,11 +52,17 @@ void Planner::State::put_node(const Node& node) {
 }
 
 void Planner::State::put_load(GroupId id, const Load& load) {
-  check_later(model_.put_load(id, load));
   const RangeIndex index = model_.find_range(id);
   if (index == kNowhere) return;
   RangeState& range = model_.range(index);
-  if (!is_cold(range.load)) range.hot_ms = model_.now_ms();
+  const bool was_cold = is_cold(options_, range.load);
+  check_later(model_.put_load(id, load));
+  if (!was_cold || !is_cold(options_, range.load)) range.hot_ms = model_.now_ms();
+}
+
+void Planner::State::refused(GroupId id) {
+  if (const GroupId right = model_.planned_right(id)) check_later(model_.revert(right));
+  check_later(model_.revert(id));
 }
 
 void Planner::State::check_all_later() {
@@ -115,10 +122,10 @@ std::vector<Action> Planner::State::plan(uint64_t now_ms) {
   for (const RangeIndex index : model_.advance(now_ms)) check_later(index);
   std::vector<NodeIndex> changed;
   overview_ = assess(model_, options_, changed);
+  overview_.started_ms = started_ms_;
   for (const NodeIndex index : changed) check_node_later(index);
   for (size_t i = 0; i < kChecksMax && unchecked_.size() > 0; ++i) check(unchecked_.take(model_));
   waiting_ = why_waiting();
-  is_done_ = false;
   if (!waiting_.empty()) {
     // Keeps the summary true: operators may repair ranges themselves.
     for (size_t left = std::min(unmet_.size(), kChecksMax); left > 0; --left) {
@@ -141,17 +148,16 @@ std::vector<Action> Planner::State::plan(uint64_t now_ms) {
   if (!repairs_wait && !spreads_wait) {
     relieve_busy_nodes(round);
     balance_replicas(round);
+    merge_ranges(round, merge_cursor_);
   }
-  std::vector<Action> actions = round.take_actions();
-  is_done_ = actions.empty() && model_.moves() == 0 && unchecked_.size() == 0;
-  return actions;
+  return round.take_actions();
 }
 
 void Planner::State::give_up_stuck_moves(Round& round) {
   const std::vector<RangeIndex> moving(model_.moving().begin(), model_.moving().end());
   for (const RangeIndex index : moving) {
     RangeState& range = model_.range(index);
-    if (model_.is_planned(index)) continue;
+    if (model_.is_planned(index) || range.merging) continue;
     const Replica* coming = nullptr;
     const Replica* leaving = nullptr;
     for (const Replica& replica : range.replicas) {
@@ -245,7 +251,6 @@ std::vector<Action> Planner::plan(uint64_t now_ms) { return state_->plan(now_ms)
 void Planner::refused(GroupId id) { state_->refused(id); }
 void Planner::force() { state_->force(); }
 Summary Planner::summary() const { return state_->summary(); }
-std::vector<Mergeable> Planner::mergeable(size_t max) { return state_->mergeable(max); }
 
 std::optional<NodeReport> Planner::explain(NodeId id) const {
   const NodeIndex index = state_->model().find_node(id);

@@ -34,7 +34,7 @@ struct RangeReport {
   std::string rule;  ///< Id of its rule. Empty: an explicit group, which has no rule.
   Fit fit;
   std::vector<std::string> faults;   ///< How it violates its rule, and why that is not repaired.
-  std::vector<std::string> reasons;  ///< Why it is not moved now.
+  std::vector<std::string> reasons;  ///< Why it is not moved or merged now.
 };
 
 struct Summary {
@@ -46,14 +46,6 @@ struct Summary {
   uint32_t moves = 0;              ///< Replicas that are being moved.
   std::vector<std::string> unmet;  ///< "rule fast: needs 3 nodes with disk=ssd, there are 2".
   bool forced = false;  ///< Many nodes are silent, and Planner::force() has accepted that.
-};
-
-/// Two neighbouring ranges that are small and idle enough to be merged.
-struct Mergeable {
-  GroupId left;
-  GroupId right;
-  bool aligned = false;  ///< Their replicas are on the same nodes.
-  friend bool operator==(const Mergeable&, const Mergeable&) = default;
 };
 
 /// Used by one thread. It remembers what it was told and what it has moved. A new planner, after a
@@ -98,8 +90,6 @@ class Planner {
   std::optional<NodeReport> explain(NodeId id) const;
   std::optional<RangeReport> explain(GroupId id) const;
   Summary summary() const;
-  /// Neighbours that could be merged, at most `max`. Empty while anything else is to be done.
-  std::vector<Mergeable> mergeable(size_t max);
 
  private:
   class State;

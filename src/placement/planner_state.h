@@ -24,13 +24,12 @@ class Planner::State {
   void erase_range(GroupId id) { model_.erase_range(id); }
   void put_load(GroupId id, const Load& load);
   std::vector<Action> plan(uint64_t now_ms);
-  void refused(GroupId id) { check_later(model_.revert(id)); }
+  void refused(GroupId id);
   void force();
 
   NodeReport explain_node(NodeIndex index) const;
   RangeReport explain_range(RangeIndex index);
   Summary summary() const;
-  std::vector<Mergeable> mergeable(size_t max);
   const Model& model() const { return model_; }
 
  private:
@@ -51,8 +50,6 @@ class Planner::State {
   bool repair(Round& round, WorkList& list);
   void prefer_leaders(Round& round);
   void divide(Round& round);
-  /// Far from the load at which a range divides.
-  bool is_cold(uint64_t load) const;
 
   Options options_;
   Prng random_;
@@ -60,7 +57,6 @@ class Planner::State {
   Overview overview_;
   uint64_t started_ms_ = 0;
   std::string waiting_;
-  bool is_done_ = false;  ///< The last round had nothing to do.
 
   WorkList unchecked_{1};
   WorkList unmet_{2};       ///< Ranges that do not meet the requirements of their rule.

@@ -364,7 +364,7 @@ TEST(Balance, ReplicaThatCame_Stays) {
   cluster.settle();
   EXPECT_EQ(cluster.replicas_on(4), 30);
   EXPECT_GT(cluster.replicas_on(3), 10);
-  EXPECT_EQ(cluster.planner().explain(range_id(0))->reasons.size(), 1);
+  EXPECT_EQ(cluster.planner().explain(range_id(0))->reasons.size(), 2);
   cluster.pass(60 * kMinuteMs);
   cluster.settle();
   EXPECT_LT(cluster.replicas_on(4), 30);
@@ -531,26 +531,6 @@ TEST(FlappingNode, AfterItsReplicasWereReplaced_GetsNoneForHalfAnHour) {
   cluster.pass(28 * kMinuteMs);
   cluster.plan();
   EXPECT_THAT(cluster.planner().explain(NodeId(4))->reasons, IsEmpty());
-}
-
-TEST(Mergeable, ColdNeighbours_OnceEverythingElseIsDone) {
-  SmallCluster cluster;
-  for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
-  const std::vector<std::string> borders = {"", "b", "c", "d", ""};
-  for (uint64_t i = 0; i < 4; ++i) {
-    cluster.add_range(i, {1, 2, 3}, i == 3 ? 40 : 1);
-    cluster.change_range(range_id(i), [&](Range& range, Load&) {
-      range.start = borders[i];
-      range.end = borders[i + 1];
-    });
-  }
-  cluster.settle();
-  EXPECT_THAT(cluster.planner().mergeable(10), IsEmpty()) << "their borders are new";
-  cluster.pass(61 * kMinuteMs);
-  cluster.settle();
-  const Mergeable first{range_id(0), range_id(1), true};
-  const Mergeable second{range_id(1), range_id(2), true};
-  EXPECT_THAT(cluster.planner().mergeable(10), ::testing::UnorderedElementsAre(first, second));
 }
 
 /// Reports this use of its processors for more than a minute, during which nothing is planned.

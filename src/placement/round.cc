@@ -18,19 +18,28 @@ bool Round::may_send(const RangeState& range) const {
   return leader == nullptr || model_.nodes()[leader->node].sending < options_.outgoing_per_node;
 }
 
+void Round::count_arrival(NodeId node, GroupId range) {
+  NodeHistory& history = model_.node(model_.find_node(node)).history;
+  if (now_ms() - history.minute_began_ms >= kMinuteMs) {
+    history.minute_began_ms = now_ms();
+    history.arrivals = 0;
+  }
+  ++history.arrivals;
+  if (options_.incoming_bytes_per_s != 0) {
+    const uint64_t bytes = model_.ranges()[model_.find_range(range)].size_bytes;
+    history.received_by_ms = std::max(history.received_by_ms, now_ms()) +
+                             bytes * kSecondMs / options_.incoming_bytes_per_s;
+  }
+}
+
 void Round::begin(Action action) {
   model_.begin(action);
   if (action.kind == ActionKind::kMoveReplica || action.kind == ActionKind::kAddReplica) {
-    NodeHistory& history = model_.node(model_.find_node(action.to)).history;
-    if (now_ms() - history.minute_began_ms >= kMinuteMs) {
-      history.minute_began_ms = now_ms();
-      history.arrivals = 0;
-    }
-    ++history.arrivals;
-    if (options_.incoming_bytes_per_s != 0) {
-      const uint64_t bytes = model_.ranges()[model_.find_range(action.range)].size_bytes;
-      history.received_by_ms = std::max(history.received_by_ms, now_ms()) +
-                               bytes * kSecondMs / options_.incoming_bytes_per_s;
+    count_arrival(action.to, action.range);
+  }
+  if (action.kind == ActionKind::kMerge) {
+    for (const Replica& replica : model_.ranges()[model_.find_range(action.right)].replicas) {
+      if (replica.member.phase == Phase::kComing) count_arrival(replica.member.node, action.right);
     }
   }
   if (action.kind == ActionKind::kTransferLeader) {

@@ -37,6 +37,8 @@ class Round {
   std::vector<RangeIndex> sample(const NodeState& node, size_t count);
 
  private:
+  void count_arrival(NodeId node, GroupId range);
+
   Model& model_;
   const Options& options_;
   const Overview& overview_;

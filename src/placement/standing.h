@@ -74,6 +74,7 @@ struct Overview {
   uint32_t without_facts = 0;
   double load_mean = 0;       ///< Per node that may lead.
   uint64_t replicas_max = 0;  ///< The most on a single node.
+  uint64_t started_ms = 0;    ///< The planner knows nothing of the time before.
 
   /// Then the network is a more probable cause than the nodes.
   bool has_many_silent() const { return 3 * silent > nodes; }

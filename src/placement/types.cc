@@ -40,6 +40,8 @@ std::string_view reason_name(Reason reason) {
       return "hot_node";
     case Reason::kBalance:
       return "balance";
+    case Reason::kSmallRanges:
+      return "small_ranges";
   }
   MR_UNREACHABLE("a reason without a name");
 }
@@ -60,6 +62,8 @@ std::string_view action_name(ActionKind kind) {
       return "transfer_leader";
     case ActionKind::kDivide:
       return "divide";
+    case ActionKind::kMerge:
+      return "merge";
   }
   MR_UNREACHABLE("an action without a name");
 }
@@ -67,6 +71,7 @@ std::string_view action_name(ActionKind kind) {
 std::string Action::to_string() const {
   std::string text(action_name(kind));
   text += " range " + multiraft::to_string(range);
+  if (right) text += " with range " + multiraft::to_string(right);
   if (from) text += " from node " + multiraft::to_string(from);
   if (to) text += " to node " + multiraft::to_string(to);
   if (!key.empty()) text += " at \"" + key + "\"";

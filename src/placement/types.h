@@ -55,6 +55,8 @@ struct Range {
   std::string start;
   std::string end;
   std::vector<Member> members;
+  bool merging = false;  ///< It is being merged with a neighbour. The planner leaves both alone.
+  bool sticky = false;   ///< The border at `start` was requested, and must stay for now.
   friend bool operator==(const Range&, const Range&) = default;
 };
 
@@ -65,6 +67,7 @@ struct Load {
   uint64_t ops_per_s = 0;
   uint64_t bytes_per_s = 0;
   std::vector<NodeId> lagging;  ///< Members that lag too far behind to lead.
+  bool is_measured = true;      ///< False: no leader has measured the size and the rates yet.
   friend bool operator==(const Load&, const Load&) = default;
 };
 
@@ -76,6 +79,7 @@ enum class ActionKind : uint8_t {
   kCancelMove,      ///< The new replica on `to` is dropped; that of `from`, if any, stays.
   kTransferLeader,  ///< `to` becomes leader instead of `from`.
   kDivide,          ///< The range is split at `key`, where other rules apply.
+  kMerge,           ///< `right` moves to the nodes of the range, which then absorbs it.
 };
 
 enum class Reason : uint8_t {
@@ -96,6 +100,7 @@ enum class Reason : uint8_t {
   kLeaderBalance,     ///< Another member's node leads less.
   kHotNode,           ///< The node has more load than others, and no other member has less.
   kBalance,           ///< Another node is emptier.
+  kSmallRanges,       ///< Two neighbours are small and have little load.
 };
 /// The name used in metrics, events and JSON, such as "dead_node".
 std::string_view reason_name(Reason reason);
@@ -109,6 +114,7 @@ struct Action {
   Role role = Role::kVoter;
   std::string key = {};  ///< Only for kDivide.
   Reason reason = Reason::kBalance;
+  GroupId right = {};  ///< Only for kMerge: the range that begins where `range` ends.
 
   /// "move replica of range 7 from node 1 to node 4: dead_node"
   std::string to_string() const;
@@ -137,6 +143,11 @@ struct Options {
   uint32_t moves_max = 256;            ///< Moves in progress in the cluster.
   uint32_t leader_transfers_max = 8;   ///< Transfers in progress in the cluster.
   uint64_t split_ops_per_s = 10'000;   ///< Load at which a range is split. 0: never.
+  bool merge = false;                  ///< Merges neighbours that are small and have little load.
+  /// How long their borders must have been unchanged. Their load must have been low for as long, or
+  /// for ten minutes if that is shorter.
+  uint64_t merge_after_ms = 3'600'000;
+  uint32_t merges_max = 8;  ///< Merges in progress in the cluster. A node takes part in one.
 
   friend bool operator==(const Options&, const Options&) = default;
 };

@@ -106,6 +106,14 @@ void SmallCluster::finish(const Action& action) {
     case ActionKind::kTransferLeader:
       load.leader = action.to;
       break;
+    case ActionKind::kMerge:
+      range.end = ranges_.at(action.right).end;
+      range.merging = false;
+      load.size_bytes += loads_.at(action.right).size_bytes;
+      ranges_.erase(action.right);
+      loads_.erase(action.right);
+      planner_.erase_range(action.right);
+      break;
     case ActionKind::kDivide: {
       Range upper = range;
       upper.id = range_id(ranges_.size());

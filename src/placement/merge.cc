@@ -1,0 +1,229 @@
+#include "placement/merge.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/range_groups.h"
+#include "placement/vacancy.h"
+
+namespace multiraft::placement {
+namespace {
+
+/// Number of ranges that one round looks at.
+constexpr size_t kChecksMax = 1'000;
+/// The load must have been low for this long, unless Options::merge_after_ms is shorter.
+constexpr uint64_t kColdMs = 600'000;
+
+/// Why a range is not merged with the next one.
+enum class Hindrance : uint8_t {
+  kNone,
+  kOff,
+  kLast,
+  kUnderWay,
+  kNotMeasured,
+  kLarge,
+  kSticky,
+  kRuleBorder,
+  kNewBorders,
+  kLoad,
+  kFailed,
+  kLearner,
+  kMemberUnwell,
+  kUnmet,
+  kNoSpace,
+  kOtherMerges,
+  kOtherMoves,
+};
+
+std::string_view hindrance_text(Hindrance hindrance) {
+  switch (hindrance) {
+    case Hindrance::kNone:
+      return "its turn has not come yet";
+    case Hindrance::kOff:
+      return "automatic merges are off";
+    case Hindrance::kLast:
+      return "there is none";
+    case Hindrance::kUnderWay:
+      return "a change of one of them is under way";
+    case Hindrance::kNotMeasured:
+      return "the size of one of them is not known yet";
+    case Hindrance::kLarge:
+      return "together they exceed a quarter of the size at which ranges are split";
+    case Hindrance::kSticky:
+      return "the border between them was requested and has not expired";
+    case Hindrance::kRuleBorder:
+      return "different rules apply to their keys";
+    case Hindrance::kNewBorders:
+      return "their borders have not been observed unchanged for long enough";
+    case Hindrance::kLoad:
+      return "their load is too high, or was recently";
+    case Hindrance::kFailed:
+      return "a merge of one of them did not succeed recently";
+    case Hindrance::kLearner:
+      return "one of them has a learner";
+    case Hindrance::kMemberUnwell:
+      return "one of their members is silent, stalled, leaving or lagging";
+    case Hindrance::kUnmet:
+      return "one of them does not meet its rule";
+    case Hindrance::kNoSpace:
+      return "one of this range's nodes cannot take the data now";
+    case Hindrance::kOtherMerges:
+      return "it waits for other merges";
+    case Hindrance::kOtherMoves:
+      return "it waits for other replicas that are on their way";
+  }
+  MR_UNREACHABLE("a hindrance without a text");
+}
+
+/// Two neighbours. The checks are ordered so that lasting reasons are reported first.
+class Pair {
+ public:
+  Pair(const Round& round, const RangeState& left, const RangeState& right)
+      : round_(round),
+        model_(round.model()),
+        options_(round.options()),
+        left_(left),
+        right_(right) {}
+
+  Hindrance hindrance() const {
+    if (!left_.is_measured || !right_.is_measured) return Hindrance::kNotMeasured;
+    // With a quarter, and with half of the load, the result is far from being split again.
+    if (left_.size_bytes + right_.size_bytes > options_.range_bytes_max / 4)
+      return Hindrance::kLarge;
+    if (right_.sticky) return Hindrance::kSticky;
+    if (has_rule_border()) return Hindrance::kRuleBorder;
+    if (!is_cold(options_, left_.load + right_.load)) return Hindrance::kLoad;
+    for (const RangeState* range : {&left_, &right_}) {
+      if (const Hindrance found = of_history(*range); found != Hindrance::kNone) return found;
+      if (const Hindrance found = of_members(*range); found != Hindrance::kNone) return found;
+    }
+    if (!has_space()) return Hindrance::kNoSpace;
+    if (!may_merge()) return Hindrance::kOtherMerges;
+    return may_align() ? Hindrance::kNone : Hindrance::kOtherMoves;
+  }
+
+ private:
+  const NodeState& node_of(const Replica& replica) const { return model_.nodes()[replica.node]; }
+  /// True if the node of this replica of the left range has none of the right one.
+  bool needs_copy(const Replica& replica) const {
+    return right_.replica_on(replica.member.node) == nullptr;
+  }
+  bool is_recent(uint64_t time_ms, uint64_t span_ms) const {
+    return time_ms != 0 && round_.now_ms() - time_ms < span_ms;
+  }
+
+  bool has_rule_border() const {
+    return left_.rule != right_.rule ||
+           !model_.rules().border_within(left_.start, right_.end).empty();
+  }
+
+  Hindrance of_history(const RangeState& range) const {
+    // Right after a change of its borders, the reported size may still be the former one.
+    const uint64_t stable_ms = std::max(options_.merge_after_ms, options_.split_pause_ms);
+    const uint64_t changed_ms = std::max(range.changed_ms, round_.overview().started_ms);
+    if (is_recent(changed_ms, stable_ms)) return Hindrance::kNewBorders;
+    const uint64_t cold_ms = std::min(options_.merge_after_ms, kColdMs);
+    if (is_recent(range.hot_ms, cold_ms)) return Hindrance::kLoad;
+    // After a merge that succeeded, the borders are new for at least as long.
+    if (is_recent(range.merge_ended_ms, cold_ms)) return Hindrance::kFailed;
+    return Hindrance::kNone;
+  }
+
+  /// A merge needs an answer from every replica, and writes to the right range wait meanwhile.
+  Hindrance of_members(const RangeState& range) const {
+    if (!range.lagging.empty()) return Hindrance::kMemberUnwell;
+    for (const Replica& replica : range.replicas) {
+      if (replica.member.role != Role::kVoter) return Hindrance::kLearner;
+      const NodeState& node = node_of(replica);
+      if (node.standing.is_silent || node.facts.stalled || node.facts.leaving) {
+        return Hindrance::kMemberUnwell;
+      }
+    }
+    return fit_of(model_, range).is_met() ? Hindrance::kNone : Hindrance::kUnmet;
+  }
+
+  bool has_space() const {
+    for (const Replica& replica : left_.replicas) {
+      const NodeState& node = node_of(replica);
+      if (node.facts.disk_low) return false;
+      if (!needs_copy(replica)) continue;
+      if (node.standing.replicas != Refusal::kNone || !node.has_room(model_.weight(right_))) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  bool may_merge() const {
+    for (const RangeState* range : {&left_, &right_}) {
+      for (const Replica& replica : range->replicas) {
+        if (node_of(replica).merging > 0) return false;
+      }
+    }
+    return model_.merges() < options_.merges_max;
+  }
+
+  /// Checks the limits for the moves of the right range to the nodes of the left one.
+  bool may_align() const {
+    uint32_t copies = 0;
+    for (const Replica& replica : left_.replicas) {
+      if (!needs_copy(replica)) continue;
+      if (!round_.may_receive(replica.node)) return false;
+      ++copies;
+    }
+    if (copies == 0) return true;
+    const Replica* leader = right_.replica_on(right_.leader);
+    const uint32_t sending = leader == nullptr ? 0 : node_of(*leader).sending;
+    // An idle leader may exceed its limit; otherwise ranges with many voters could never merge.
+    const bool may_send = sending == 0 || sending + copies <= options_.outgoing_per_node;
+    return may_send && model_.moves() + copies <= options_.moves_max;
+  }
+
+  const Round& round_;
+  const Model& model_;
+  const Options& options_;
+  const RangeState& left_;
+  const RangeState& right_;
+};
+
+Hindrance hindrance_of(const Round& round, RangeIndex index) {
+  const Model& model = round.model();
+  const RangeState& left = model.ranges()[index];
+  if (!round.options().merge || round.options().essentials_only) return Hindrance::kOff;
+  if (!is_range_group(left.id) || left.end.empty()) return Hindrance::kLast;
+  const RangeIndex next = model.find_start(left.end);
+  if (next == kNowhere || model.is_busy(index) || model.is_busy(next)) return Hindrance::kUnderWay;
+  return Pair(round, left, model.ranges()[next]).hindrance();
+}
+
+}  // namespace
+
+bool is_cold(const Options& options, uint64_t load) {
+  // If ranges are not split by load, no load keeps them from merging either.
+  return options.split_ops_per_s == 0 || 2 * load < options.split_ops_per_s;
+}
+
+void merge_ranges(Round& round, RangeIndex& cursor) {
+  if (!round.options().merge) return;
+  const Model& model = round.model();
+  const size_t all = model.ranges().size();
+  for (size_t i = 0; i < std::min(all, kChecksMax); ++i) {
+    cursor = static_cast<RangeIndex>((cursor + 1) % all);
+    if (hindrance_of(round, cursor) != Hindrance::kNone) continue;
+    const RangeState& left = model.ranges()[cursor];
+    Action merge;
+    merge.kind = ActionKind::kMerge;
+    merge.range = left.id;
+    merge.right = model.ranges()[model.find_start(left.end)].id;
+    merge.reason = Reason::kSmallRanges;
+    round.begin(merge);
+  }
+}
+
+std::string explain_merge(const Round& round, RangeIndex index) {
+  if (round.model().ranges()[index].merging) return "it is being merged";
+  return "not merged with the next range: " +
+         std::string(hindrance_text(hindrance_of(round, index)));
+}
+
+}  // namespace multiraft::placement
