@@ -36,6 +36,13 @@ registry::OperationId operation_towards(const registry::RegistryView& view, Grou
   return {};
 }
 
+std::optional<registry::RegistryCommand> merge_command(const GroupRecord& left,
+                                                       const GroupRecord* right, uint64_t unix_ms) {
+  if (!left.range || !right || !right->range) return std::nullopt;
+  return registry::MergeRanges{left.id, right->id, left.range->version, right->range->version,
+                               unix_ms};
+}
+
 const PlacedNode* find_node(const PlacementStatus& status, NodeId id) {
   for (const PlacedNode& node : status.nodes) {
     if (node.report.id == id) return &node;
@@ -65,12 +72,14 @@ ChangeResult refusal(StatusCode code, std::string text, std::string_view reason 
 
 }  // namespace
 
-placement::Range planned_range(const GroupRecord& range) {
+placement::Range planned_range(const GroupRecord& range, uint64_t unix_ms) {
   placement::Range planned;
   planned.id = range.id;
   if (range.range) {
     planned.start = range.range->start;
     planned.end = range.range->end;
+    planned.merging = range.range->merge.has_value();
+    planned.sticky = unix_ms < range.range->sticky_until_ms;
   }
   for (const MemberRecord& listed : range.members) {
     const NodeId node = listed.replica.node();
@@ -109,6 +118,7 @@ std::optional<registry::RegistryCommand> command_for(const registry::RegistryVie
       command.changes.push_back({action.to, Place::kNone});
       return command;
     case ActionKind::kMerge:
+      return merge_command(*range, view.group(action.right), unix_ms);
     case ActionKind::kTransferLeader:
     case ActionKind::kDivide:
       break;

@@ -14,10 +14,10 @@
 namespace multiraft::cluster {
 
 /// The record of a range or explicit group in the planner's terms, with one member per node.
-placement::Range planned_range(const registry::GroupRecord& range);
+placement::Range planned_range(const registry::GroupRecord& range, uint64_t unix_ms);
 
 /// The command that starts an action which the planner has based on `view`. nullopt if the action
-/// does not change members, or would not be safe.
+/// does not change the registry, or would not be safe.
 std::optional<registry::RegistryCommand> command_for(const registry::RegistryView& view,
                                                      const placement::Action& action,
                                                      uint64_t unix_ms);

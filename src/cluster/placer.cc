@@ -27,6 +27,9 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   options.dead_after_ms = to_ms(given.dead_after_ns);
   options.split_pause_ms = to_ms(kSplitPauseRounds * timing.election_ns);
   options.incoming_bytes_per_s = given.move_bytes_per_s;
+  options.split_ops_per_s = given.split_ops_per_s;
+  options.merge = given.merges;
+  options.merge_after_ms = to_ms(given.merge_after_ns);
   if (given.range_bytes_max != 0) options.range_bytes_max = given.range_bytes_max;
   return options;
 }
@@ -62,14 +65,33 @@ void Placer::on_registry() {
       if (!view_->node(node.id)) planner_.erase_node(node.id);
     }
   }
-  registry::RegistryView::for_each_change(*before, *view_, [&](GroupId id) {
-    const registry::GroupRecord* group = view_->group(id);
-    if (is_placed(group)) return planner_.put_range(planned_range(*group));
-    planner_.erase_range(id);
-    loads_.erase(id);
-  });
+  registry::RegistryView::for_each_change(*before, *view_, [&](GroupId id) { put_range(id); });
   plan_soon();
 }
+
+void Placer::put_range(GroupId id) {
+  const registry::GroupRecord* group = view_->group(id);
+  if (!is_placed(group)) {
+    planner_.erase_range(id);
+    loads_.erase(id);
+    return;
+  }
+  const placement::Range range = planned_range(*group, unix_ms());
+  if (range.sticky) sticky_.emplace(group->range->sticky_until_ms, id);
+  planner_.put_range(range);
+}
+
+/// The record of a range does not change when its border expires.
+void Placer::expire_sticky_borders() {
+  const uint64_t now_ms = unix_ms();
+  while (!sticky_.empty() && sticky_.begin()->first <= now_ms) {
+    const GroupId id = sticky_.begin()->second;
+    sticky_.erase(sticky_.begin());
+    put_range(id);
+  }
+}
+
+uint64_t Placer::unix_ms() const { return to_ms(context_.env.clock().wall_ns()); }
 
 bool Placer::is_placed(const registry::GroupRecord* group) const {
   if (!group || group->id == registry::kRegistryGroup) return false;
@@ -79,7 +101,9 @@ bool Placer::is_placed(const registry::GroupRecord* group) const {
 void Placer::put_loads(NodeId leader, const std::vector<LedRange>& ranges) {
   for (const LedRange& range : ranges) {
     if (!is_placed(view_->group(range.id))) continue;
-    placement::Load& load = loads_[range.id];
+    const auto [at, is_new] = loads_.try_emplace(range.id);
+    placement::Load& load = at->second;
+    if (is_new || range.is_measured) load.is_measured = range.is_measured;
     load.leader = leader;
     load.lagging = range.lagging;
     // A new leader has no numbers yet, but the range has not become empty.
@@ -109,6 +133,7 @@ void Placer::plan_soon() {
 void Placer::plan() {
   plans_soon_ = false;
   for (const registry::NodeRecord& node : view_->nodes()) planner_.put_node(survey_.facts(node));
+  expire_sticky_borders();
   if (awaits_labels()) return;
   for (const Action& action : planner_.plan(planner_ms(context_.now()))) start(action);
   board_.set_summary(planner_.summary());
@@ -141,9 +166,11 @@ void Placer::start(const Action& action) {
     return order(action.from, TransferOrder{action.range, action.to}, action);
   }
   if (action.kind == ActionKind::kDivide) {
-    return order(loads_[action.range].leader, BorderOrder{action.range, action.key}, action);
+    const auto load = loads_.find(action.range);
+    if (load == loads_.end()) return planner_.refused(action.range);
+    return order(load->second.leader, BorderOrder{action.range, action.key}, action);
   }
-  const auto command = command_for(*view_, action, to_ms(context_.env.clock().wall_ns()));
+  const auto command = command_for(*view_, action, unix_ms());
   if (!command) return planner_.refused(action.range);
   context_.propose(
       *command,

@@ -10,7 +10,9 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cluster/node_survey.h"
@@ -39,6 +41,9 @@ class Placer {
   void plan();
   bool awaits_labels() const;
   bool is_placed(const registry::GroupRecord* group) const;
+  void put_range(GroupId id);
+  void expire_sticky_borders();
+  uint64_t unix_ms() const;
   void put_loads(NodeId leader, const std::vector<LedRange>& ranges);
   void start(const placement::Action& action);
   void order(NodeId leader, const AdminRequest& request, const placement::Action& action);
@@ -53,6 +58,8 @@ class Placer {
   NodeSurvey survey_;
   std::shared_ptr<const registry::RegistryView> view_;  ///< What the planner was told.
   std::map<GroupId, placement::Load> loads_;            ///< The last report of each range.
+  /// When the border of a range expires, by the wall clock. Outdated entries do no harm.
+  std::set<std::pair<uint64_t, GroupId>> sticky_;
   bool plans_soon_ = false;
   Lifetime lifetime_;
 };

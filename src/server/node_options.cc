@@ -64,6 +64,9 @@ cluster::ControllerOptions controller_options(const ServerOptions& flags) {
   options.placement.dead_after_ns = flags.dead_after_ns;
   options.placement.move_bytes_per_s = flags.move_bytes_per_s;
   options.placement.range_bytes_max = flags.range_bytes_max;
+  options.placement.split_ops_per_s = flags.split_ops_per_s;
+  options.placement.merges = flags.merge;
+  options.placement.merge_after_ns = flags.merge_after_ns;
   options.heartbeat_ns = flags.heartbeat_ns;
   options.election_ns = flags.election_ns;
   return options;

@@ -102,6 +102,9 @@ ABSL_FLAG(uint32_t, dead_after_s, 300,
 ABSL_FLAG(uint32_t, move_mb_per_s, 64,
           "MiB per second that placement moves to one node, on average; 0: no limit");
 ABSL_FLAG(bool, repair_groups, false, "also replace the replicas of explicit groups on dead nodes");
+ABSL_FLAG(bool, merge, false, "merge neighbouring ranges that are small and have little load");
+ABSL_FLAG(uint32_t, merge_after_s, 3600,
+          "seconds for which the borders of ranges must be unchanged before they are merged");
 ABSL_FLAG(uint32_t, compare_every_s, 86400,
           "seconds between two comparisons of the states of a group's members");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
@@ -157,6 +160,8 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "dead_after_s",
                                    "move_mb_per_s",
                                    "repair_groups",
+                                   "merge",
+                                   "merge_after_s",
                                    "compare_every_s",
                                    "gossip",
                                    "gossip_keys",
@@ -348,6 +353,9 @@ Status read_placement(ServerOptions& o) {
   o.dead_after_ns = absl::GetFlag(FLAGS_dead_after_s) * env::kSecond;
   o.move_bytes_per_s = absl::GetFlag(FLAGS_move_mb_per_s) * limits::kMiB;
   o.repair_groups = absl::GetFlag(FLAGS_repair_groups);
+  o.merge = absl::GetFlag(FLAGS_merge);
+  o.merge_after_ns = absl::GetFlag(FLAGS_merge_after_s) * env::kSecond;
+  if (o.merge_after_ns == 0) return usage("-merge_after_s must be at least 1");
   return o.dead_after_ns > 0 ? Status::ok() : usage("-dead_after_s must be at least 1");
 }
 

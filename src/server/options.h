@@ -55,6 +55,8 @@ struct ServerOptions {
   uint64_t split_ops_per_s = 0;  ///< 0: ranges are not split by load.
   bool placement = true;
   bool repair_groups = false;
+  bool merge = false;
+  int64_t merge_after_ns = 0;
   int64_t dead_after_ns = 0;
   uint64_t move_bytes_per_s = 0;  ///< 0: no limit.
   int64_t compare_interval_ns = 0;

@@ -46,6 +46,20 @@ TEST_F(Options, EveryWayToWriteAFlag_MeansTheSame) {
   EXPECT_FALSE(line->options.redirect);
 }
 
+TEST_F(Options, MergesAndRepairOfGroups_AreOffUnlessAskedFor) {
+  auto line = parse({"-state_dir=/x", "-id=1"});
+  ASSERT_TRUE(line) << line.status().message();
+  EXPECT_FALSE(line->options.merge);
+  EXPECT_FALSE(line->options.repair_groups);
+  line = parse({"-state_dir=/x", "-id=1", "-merge", "-merge_after_s=5", "-repair_groups"});
+  ASSERT_TRUE(line) << line.status().message();
+  EXPECT_TRUE(line->options.merge);
+  EXPECT_EQ(line->options.merge_after_ns, 5 * env::kSecond);
+  EXPECT_TRUE(line->options.repair_groups);
+  EXPECT_THAT(refusal({"-state_dir=/x", "-id=1", "-merge_after_s=0"}),
+              ::testing::HasSubstr("-merge_after_s"));
+}
+
 TEST_F(Options, File_FillsInWhatTheCommandLineLeaves) {
   ASSERT_TRUE(files_.write_file_atomically(
       "c", "# comment\r\n\r\n  id = 3 \nworkers=2\nstate_dir = /from file\n"));

@@ -234,3 +234,30 @@ def test_ExplicitGroup_OnADeadNode_IsRepairedOnlyWhenAsked(new_cluster, asked):
         assert read(cluster[4], "/v1/groups/7/kv/x") == b"v"
     else:
         assert {m["id"] for m in send(one, "GET", "/v1/groups/7")["members"]} == {1, 2, 3}
+
+
+def test_Merge_IsExplained(new_cluster):
+    one = new_cluster(flags=[*FAST, "-range_max_mb=1", "-merge", "-merge_after_s=1"]).start(1)[1]
+    send(one, "POST", "/v1/ranges/split", {"keys": ["m"]})
+    send(one, "PUT", "/v1/kv/a", os.urandom(500_000), 204)
+    lower = send(one, "GET", "/v1/ranges")["ranges"][0]["id"]
+    eventually(
+        lambda: "together they exceed a quarter" in ctl(one, "range", "show", str(lower)),
+        "the range is too large for a merge",
+    )
+
+
+def test_SmallRanges_AreMerged_ButNotAtAStickyBorder(new_cluster):
+    one = new_cluster(flags=[*FAST, "-merge", "-merge_after_s=1"]).start(3)[1]
+    send(one, "POST", "/v1/ranges/split", {"keys": ["m"], "sticky_seconds": 3600})
+    send(one, "POST", "/v1/ranges/split", {"keys": ["d"], "sticky_seconds": 0})
+    send(one, "POST", "/v1/ranges/split", {"keys": ["t"], "sticky_seconds": 15})
+    for key in "aenz":
+        send(one, "PUT", f"/v1/kv/{key}", key.encode(), 204)
+    wait_layout(one, lambda layout: set(layout) == {"", "m"}, "only the sticky border is left")
+    lower = send(one, "GET", "/v1/ranges")["ranges"][0]["id"]
+    eventually(
+        lambda: "was requested" in ctl(one, "range", "show", str(lower)), "the border is explained"
+    )
+    for key in "aenz":
+        assert read(one, f"/v1/kv/{key}") == key.encode()
