@@ -28,9 +28,13 @@ bool has_voter_besides(const GroupRecord& range, NodeId node) {
 registry::OperationId operation_towards(const registry::RegistryView& view, GroupId range,
                                         NodeId node) {
   for (const auto& operation : view.operations().all()) {
-    if (operation->kind != OperationKind::kChangeMembers || operation->group != range) continue;
+    if (operation->kind != OperationKind::kChangeMembers &&
+        operation->kind != OperationKind::kMergeRanges)
+      continue;
     for (const registry::OperationTarget& target : operation->left) {
-      if (target.node == node && target.wanted != Place::kNone) return operation->id;
+      if (target.group == range && target.node == node && target.wanted != Place::kNone) {
+        return operation->id;
+      }
     }
   }
   return {};

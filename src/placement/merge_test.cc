@@ -178,17 +178,29 @@ TEST_F(Merge, RangesThatMerge_GetNoOtherAction) {
   cluster_.add_node(5);
   cluster_.add_node(6);
   change(0, [](Range& range, Load&) { range.merging = true; });
-  change(1, [](Range& range, Load&) {
-    range.merging = true;
-    range.members[2].phase = Phase::kLeaving;
-    range.members.push_back({NodeId(1), Role::kVoter, Phase::kComing});
-  });
+  change(1, [](Range& range, Load&) { range.merging = true; });
   cluster_.silence(1);
   cluster_.pass(60 * kMinuteMs);
   EXPECT_THAT(cluster_.plan_texts(), IsEmpty());
   EXPECT_THAT(cluster_.planner().explain(range_id(1))->reasons, Contains("it is being merged"));
   change(0, [](Range& range, Load&) { range.merging = false; });
   EXPECT_THAT(cluster_.plan_texts(), ElementsAre(HasSubstr("dead_node")));
+}
+
+TEST_F(Merge, MoveToANodeThatDies_IsCancelled) {
+  start(5, {{1, 2, 3}, {3, 4, 5}});
+  change(0, [](Range& range, Load&) { range.merging = true; });
+  change(1, [](Range& range, Load&) {
+    range.merging = true;
+    range.members[1].phase = range.members[2].phase = Phase::kLeaving;
+    range.members.push_back({NodeId(1), Role::kVoter, Phase::kComing});
+    range.members.push_back({NodeId(2), Role::kVoter, Phase::kComing});
+  });
+  cluster_.silence(2);
+  EXPECT_THAT(cluster_.plan_texts(), IsEmpty());
+  cluster_.pass(5 * kMinuteMs);
+  EXPECT_THAT(cluster_.plan_texts(), ElementsAre("cancel_move range " + to_string(range_id(1)) +
+                                                 " from node 5 to node 2: dead_node"));
 }
 
 TEST_F(Merge, Refused_IsUndoneAndTriedAgainLater) {

@@ -418,8 +418,9 @@ RangeIndex Model::put_range(const Range& told) {
     const ActionKind kind = planned->second.kind;
     const bool is_done =
         moves_borders && (kind == ActionKind::kDivide || kind == ActionKind::kMerge);
+    const bool has_begun = told.merging && kind == ActionKind::kMerge;
     // This is old information from before the action was planned.
-    if (!is_done && !told.merging && planned->second.members == told.members) {
+    if (!is_done && !has_begun && planned->second.members == told.members) {
       return moves_borders ? index : kNowhere;
     }
     planned_.erase(planned);

@@ -157,11 +157,14 @@ void Planner::State::give_up_stuck_moves(Round& round) {
   const std::vector<RangeIndex> moving(model_.moving().begin(), model_.moving().end());
   for (const RangeIndex index : moving) {
     RangeState& range = model_.range(index);
-    if (model_.is_planned(index) || range.merging) continue;
+    if (model_.is_planned(index)) continue;
     const Replica* coming = nullptr;
     const Replica* leaving = nullptr;
     for (const Replica& replica : range.replicas) {
-      if (replica.member.phase == Phase::kComing) coming = &replica;
+      // A merge brings several replicas at once, and waits for all of them.
+      const bool is_lost = model_.nodes()[replica.node].standing.presence != Presence::kLive;
+      if (replica.member.phase == Phase::kComing && (coming == nullptr || is_lost))
+        coming = &replica;
       if (replica.member.phase == Phase::kLeaving) leaving = &replica;
     }
     const bool is_dead = model_.nodes()[coming->node].standing.presence == Presence::kDead;
