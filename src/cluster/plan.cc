@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "host/succession.h"
 
@@ -127,7 +128,24 @@ class Planner {
     return next;
   }
 
+  /// The new voter of a range's move that was cancelled after its joint change. It stays: its
+  /// predecessor is out of the configuration, and may never take the vote back.
+  ReplicaId cancelled_too_late() const {
+    const bool lacks_a_voter = std::ranges::any_of(wanted_, [&](const registry::MemberRecord& m) {
+      return wanted_voter(m.replica) && m.confirmed && !in_conf(m.replica);
+    });
+    if (!is_range_group(facts_.group) || !lacks_a_voter) return raft::kNoReplica;
+    for (const registry::MemberRecord& m : wanted_) {
+      if (m.leaving && m.voter && !m.confirmed && contains(conf_.voters, m.replica))
+        return m.replica;
+    }
+    return raft::kNoReplica;
+  }
+
   Step confirm() {
+    if (const ReplicaId stays = cancelled_too_late(); stays != raft::kNoReplica) {
+      return {StepKind::kSettle, stays, {}};
+    }
     // The successor is reported first. Otherwise a cancellation between the two reports would
     // remove it, although its predecessor is gone.
     if (Step step = facts_.together ? settle() : nothing(); step.kind != StepKind::kNothing) {

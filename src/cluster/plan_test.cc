@@ -10,6 +10,7 @@
 #include <set>
 
 #include "base/prng.h"
+#include "base/range_groups.h"
 #include "raft/conf_change.h"
 
 namespace multiraft::cluster {
@@ -39,6 +40,10 @@ class View {
     facts_.last_index = kLast;
     for (ReplicaId id : facts_.conf.voters) add(id);
     for (ReplicaId id : facts_.conf.learners) add(id);
+  }
+  View& range() {
+    facts_.group = kFirstRangeGroup;
+    return *this;
   }
   View& dead(uint32_t n) {
     of(n).recent_active = false;
@@ -121,6 +126,15 @@ TEST(Plan, AfterTheJointChangeOfAMove_SuccessorIsReportedBeforeTheRemoval) {
             (Step{StepKind::kSettle, r(4), {}}));
   EXPECT_EQ(View(1, {1, 2, 4}).together().next({voter(1), voter(2), leaving(3), voter(4)}),
             (Step{StepKind::kConfirmRemoved, r(3), {}}));
+}
+
+// Seeds 4137 and 5487 of multiraft_sim.
+TEST(Plan, MoveOfARange_CancelledAfterItsJointChange_KeepsTheNewVoter) {
+  const registry::MemberRecord cancelled{r(4), true, true, false};
+  EXPECT_EQ(View(1, {1, 2, 4}).range().next({voter(1), voter(2), voter(3), cancelled}),
+            (Step{StepKind::kSettle, r(4), {}}));
+  EXPECT_EQ(View(1, {1, 2, 3}, {4}).range().next({voter(1), voter(2), voter(3), cancelled}),
+            (Step{StepKind::kRemove, r(4), {}}));
 }
 
 TEST(Plan, NewMember_IsALearnerFirst) {  // trap 25

@@ -206,6 +206,18 @@ TEST(Repair, NoNodeForALeavingOnesReplica_IsSaid) {
               ElementsAre("rule default needs 3 nodes, there are 2"));
 }
 
+// Seed 37335 of multiraft_sim: the leaving nodes can go only once the one that stays votes.
+TEST(Repair, NoNodeForALeavingOnesReplica_LearnerIsStillPromoted) {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
+  cluster.add_range(0, {1, 2, 3});
+  cluster.change_range(range_id(0),
+                       [](Range& range, Load&) { range.members[2].role = Role::kLearner; });
+  for (const uint64_t id : {1, 2}) cluster.change_node(id, [](Node& node) { node.leaving = true; });
+  cluster.settle();
+  EXPECT_EQ(cluster.ranges().at(range_id(0)).members[2].role, Role::kVoter);
+}
+
 TEST(Rules, ConstraintBroken_MovesTheReplica) {
   SmallCluster cluster;
   for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node, "disk=ssd");

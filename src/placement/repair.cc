@@ -29,7 +29,7 @@ class Repair {
       return step.obstacle == Obstacle::kNoNode ? make_do() : step;
     }
     if (fit_.missing > 0) return replace(Presence::kDead);
-    if (fit_.departing > 0) return replace(Presence::kDeparting);
+    if (fit_.departing > 0) return make_do();
     // The remaining checks are about rules, which explicit groups do not have.
     if (!is_range_group(range_.id)) return {};
     if (fit_.wrong_roles > 0) return change_role();
@@ -106,7 +106,7 @@ class Repair {
     return {add};
   }
 
-  /// No node can take an additional replica. That must not hold up the other repairs.
+  /// Perhaps no node can take another replica. That must not hold up the other repairs.
   Step make_do() const {
     if (fit_.departing > 0) {
       const Step step = replace(Presence::kDeparting);

@@ -278,8 +278,8 @@ void fields(Io& io, T& group) {
 }
 
 /// Corrects a registry that was made again and misses the last changes of the lost one: adds
-/// groups, and gives ranges the borders that they have. A range whose keys all belong to one of
-/// a higher version was merged into it, and goes. kStaleDecision if two ranges would overlap.
+/// groups, and gives ranges the borders that they have. A range whose first key belongs to one of a
+/// higher version was merged into it, and goes. kStaleDecision if two ranges would overlap.
 struct LearnGroups {
   std::vector<KnownGroup> groups;
   friend bool operator==(const LearnGroups&, const LearnGroups&) = default;

@@ -372,13 +372,18 @@ RegistryOutcome Registry::run(const MemberConfirmed& c) {
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);
   const MemberRecord* member = found->member(c.replica);
-  if (!member || member->leaving) return nothing_to_do();
+  // The move of a range was cancelled, but its new voter had taken over already.
+  const NodeRecord* node = view_->node(c.replica.node());
+  const bool has_its_disk = node && c.replica.serial() > node->serial_floor;
+  const bool stays = member && found->range && c.voter && member->voter && !member->confirmed &&
+                     has_its_disk && !found->member_on(c.replica.node());
+  if (!member || (member->leaving && !stays)) return nothing_to_do();
   if (member->voter != c.voter) {
     return refuse(RegistryCode::kStaleDecision, "the replica should have another role now");
   }
   if (member->confirmed) return nothing_to_do();
   GroupRecord group = *found;
-  find_member(group, c.replica)->confirmed = true;
+  *find_member(group, c.replica) = {c.replica, c.voter, /*leaving=*/false, /*confirmed=*/true};
   if (group.takeover && group.takeover->to == c.replica) group.takeover.reset();
   edit().put_group(std::move(group));
   return done();
@@ -456,6 +461,16 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
   GroupRecord group = *found;
   std::erase_if(group.members, [&](const MemberRecord& m) { return m.replica == c.replica; });
   if (wanted_again) add_member(group, take_serial(c.replica.node()), voter);
+  if (wanted_again && group.range &&
+      !view_->operations().of_group(OperationKind::kChangeMembers, c.group)) {
+    // Leaving nodes were let off because the range seemed to have this replica (shrink_ranges()).
+    for (MemberRecord& other : group.members) {
+      const NodeId node = other.replica.node();
+      const bool has_its_disk =
+          is_leaving(node) && other.replica.serial() > view_->node(node)->serial_floor;
+      if (has_its_disk && other.confirmed && !group.member_on(node)) other.leaving = false;
+    }
+  }
   edit().put_group(std::move(group));
   if (!node_stays || is_leaving(c.replica.node())) finish_departure(c.replica.node());
   return done();

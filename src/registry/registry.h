@@ -70,7 +70,7 @@ class Registry {
   RegistryOutcome judge_merge(const GroupRecord& left, const GroupRecord& right) const;
   /// Changes both records. nullopt: the merge has ended.
   void set_merge_phase(MergeRecord merge, std::optional<MergeRecord::Phase> phase);
-  /// Also ends its operation.
+  /// Its operation ends too, once the moves that it has begun are over.
   void end_merge(const MergeRecord& merge, OperationState state, std::string why);
   void follow_merge(OperationRecord operation);
   /// After records were replaced: ends the merges of which only a part is left.

@@ -114,10 +114,20 @@ RegistryOutcome Registry::run(const MergeRanges& c) {
 }
 
 void Registry::follow_merge(OperationRecord operation) {
+  const size_t ended = std::erase_if(operation.left, [&](const OperationTarget& target) {
+    const GroupRecord* right = view_->group(target.group);
+    return !right || progress_of(*right, target) != Progress::kOpen;
+  });
+  if (ended > 0) {
+    operation.steps_left = static_cast<uint32_t>(std::max<size_t>(operation.left.size(), 1));
+    edit().operations_.put(operation);
+  }
   const GroupRecord* left = live_range(*view_, operation.group);
-  if (!left || !left->range->merge) {
-    return end(std::move(operation), OperationState::kFailed,
-               "the registry was repaired meanwhile");
+  if (!left || !left->range->merge || left->range->merge->left != left->id) {
+    if (!operation.left.empty()) return;
+    std::string why =
+        operation.detail.empty() ? "the registry was repaired meanwhile" : operation.detail;
+    return end(std::move(operation), OperationState::kFailed, std::move(why));
   }
   if (left->range->is_locked()) return;
   const MergeRecord merge = *left->range->merge;
@@ -125,15 +135,7 @@ void Registry::follow_merge(OperationRecord operation) {
   if (places_of(*left) != places_of(right) || !has_only_settled_voters(*left) || right.takeover) {
     return end_merge(merge, OperationState::kFailed, "the members of the ranges have changed");
   }
-  const size_t reached = std::erase_if(operation.left, [&](const OperationTarget& target) {
-    return progress_of(right, target) == Progress::kReached;
-  });
-  const bool aligned = operation.left.empty() && has_only_settled_voters(right);
-  if (reached > 0) {
-    operation.steps_left = static_cast<uint32_t>(std::max<size_t>(operation.left.size(), 1));
-    edit().operations_.put(std::move(operation));
-  }
-  if (aligned) set_merge_phase(merge, Phase::kDeciding);
+  if (has_only_settled_voters(right)) set_merge_phase(merge, Phase::kDeciding);
 }
 
 RegistryOutcome Registry::run(const MergeDecided& c) {
@@ -237,7 +239,14 @@ void Registry::set_merge_phase(MergeRecord merge, std::optional<Phase> phase) {
 void Registry::end_merge(const MergeRecord& merge, OperationState state, std::string why) {
   const MergeRecord ended = merge;  // It may lie in a record that is replaced.
   if (const auto* running = view_->operations().of_group(OperationKind::kMergeRanges, ended.left)) {
-    end(OperationRecord(*running), state, std::move(why));
+    OperationRecord operation = *running;
+    if (operation.left.empty()) {
+      end(std::move(operation), state, std::move(why));
+    } else {
+      // A move without an operation would not wait for its new voter, nor could it be cancelled.
+      operation.detail = std::move(why);
+      edit().operations_.put(std::move(operation));
+    }
   }
   set_merge_phase(ended, std::nullopt);
 }

@@ -131,13 +131,16 @@ TEST_F(RegistryMerges, WhileTheRightRangeMoves_AnythingElseComesFirst) {
   finish_moves();
   OperationId id = apply_(MergeRanges{kLeft}).operation;
   apply_(CancelOperation{id});
-  finish_moves();
+  apply_.confirm_all();
   EXPECT_THAT(apply_.voters(right_.value), ElementsAre(2, 3, 4));
   EXPECT_FALSE(range(right_).merge);
   id = apply_(MergeRanges{kLeft}).operation;
   EXPECT_EQ(reserve(kLeft).code, RegistryCode::kOk);
-  EXPECT_EQ(operation(id).state, OperationState::kFailed);
   EXPECT_FALSE(range(right_).merge);
+  EXPECT_TRUE(apply_.view().operations().brings_voters_together(right_)) << "the move goes on";
+  finish_moves();
+  EXPECT_EQ(operation(id).state, OperationState::kFailed);
+  EXPECT_THAT(operation(id).detail, HasSubstr("being split"));
 }
 
 TEST_F(RegistryMerges, OlderRegistry_LearnsOfAMergeThatHasHappened) {
@@ -145,6 +148,12 @@ TEST_F(RegistryMerges, OlderRegistry_LearnsOfAMergeThatHasHappened) {
   ASSERT_EQ(apply_(LearnGroups{{known(kLeft, 4, "", "")}}).code, RegistryCode::kOk);
   EXPECT_EQ(apply_.view().group(right_), nullptr);
   EXPECT_EQ(apply_.view().operations().running(), 0u);
+}
+
+TEST_F(RegistryMerges, OlderRegistry_LearnsOfAMergeAndALaterSplit) {
+  ASSERT_EQ(apply_(LearnGroups{{known(kLeft, 5, "", "p")}}).code, RegistryCode::kOk);
+  EXPECT_EQ(apply_.view().group(right_), nullptr);
+  EXPECT_EQ(apply_.view().ranges().find("z"), nullptr) << "the offspring reports itself";
 }
 
 TEST_F(RegistryMerges, OlderRegistry_ResumesTheMergeOfAFrozenRange) {

@@ -349,7 +349,8 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
   if (operation.kind == OperationKind::kDrainNode) return run(DrainNode{operation.node, false, 0});
   std::optional<MergeRecord> merge;
   if (const GroupRecord* left = view_->group(operation.group);
-      operation.kind == OperationKind::kMergeRanges && left && left->range) {
+      operation.kind == OperationKind::kMergeRanges && left && left->range && left->range->merge &&
+      left->range->merge->left == left->id) {
     if (left->range->is_locked())
       return conflict("it is too late to cancel: the merge ends within seconds");
     merge = left->range->merge;

@@ -18,14 +18,16 @@ RegistryOutcome no_cluster() {
   return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
 }
 
-/// True if every node that stays has a replica of the range, and one of these votes already.
+/// True if every node that stays has a replica of the range, and one of these votes. A replica that
+/// is still being added does not count: it may never arrive, and placement then finds no other
+/// node.
 bool is_on_all_staying_nodes(const RegistryView& view, const GroupRecord& range) {
   bool votes = false;
   for (const NodeRecord& node : view.nodes()) {
     if (node.state == NodeState::kLeaving) continue;
     const MemberRecord* member = range.member_on(node.id);
-    if (!member) return false;
-    votes |= member->voter && member->confirmed;
+    if (!member || !member->confirmed) return false;
+    votes |= member->voter;
   }
   return votes;
 }

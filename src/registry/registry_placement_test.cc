@@ -97,6 +97,27 @@ TEST_F(RegistryPlacement, SpareNodeHasOnlyASurplusLearner_RemovedNodeKeepsItsVot
   EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));
 }
 
+TEST_F(RegistryPlacement, NewVoterOfACancelledMove_ThatHasTakenOver_Stays) {
+  const OperationId move = move_from_3_to_4();
+  const ReplicaId newcomer = apply_.replica(kRange, 4);
+  apply_(CancelOperation{move});
+  apply_(MemberConfirmed{GroupId(kRange), newcomer, true});
+  EXPECT_EQ(apply_.replica(kRange, 4), newcomer);
+}
+
+// Seed 4137 of multiraft_sim.
+TEST_F(RegistryPlacement, ReplicaThatWasCalledBackTooLate_DoesNotLetALeavingNodeOff) {
+  const ReplicaId former = apply_.replica(kRange, 3);
+  const OperationId move = move_from_3_to_4();
+  apply_(MemberConfirmed{GroupId(kRange), apply_.replica(kRange, 4), true});
+  remove_node(4);
+  apply_(CancelOperation{move});
+  apply_(ReplicaRemoved{GroupId(kRange), former});
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3, 4));
+  apply_(MemberConfirmed{GroupId(kRange), apply_.replica(kRange, 3), true});
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3));
+}
+
 TEST_F(RegistryPlacement, CancelledRemoval_LeavesMovesAlone) {
   const OperationId removal = remove_node(3);
   const OperationId move = move_from_3_to_4();

@@ -10,13 +10,14 @@
 namespace multiraft::registry {
 namespace {
 
-/// The ranges with lower versions that lie wholly within `wide`.
+/// The ranges with lower versions that begin within `wide`. A range keeps its first key for as long
+/// as it exists, so these were merged into others.
 std::vector<GroupId> swallowed_by(const RangeRecord& wide, const RangeMap& ranges) {
   std::vector<GroupId> swallowed;
   for (const RangeEntry* next = ranges.find_from(wide.start);
-       next && (wide.end.empty() || (!next->end.empty() && next->end <= wide.end));
+       next && (wide.end.empty() || next->start < wide.end);
        next = next->end.empty() ? nullptr : ranges.find_from(next->end)) {
-    if (next->start >= wide.start && next->version < wide.version) swallowed.push_back(next->group);
+    if (next->start > wide.start && next->version < wide.version) swallowed.push_back(next->group);
   }
   return swallowed;
 }
