@@ -22,8 +22,9 @@ mr_testing(mr_cluster_testing
   DEPS mr_cluster mr_kv mr_env_sim)
 
 mr_test(cluster_plan_test
-  SOURCES plan_test.cc rebuild_plan_test.cc recovery_plan_test.cc registry_voters_test.cc
-  DEPS mr_cluster mr_env_sim rapidcheck rapidcheck_gtest)
+  SOURCES merge_rules_test.cc plan_test.cc rebuild_plan_test.cc recovery_plan_test.cc
+          registry_voters_test.cc
+  DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(cluster_test
   SOURCES change_requests_test.cc churn_test.cc controller_test.cc force_registry_test.cc former_leader_test.cc

@@ -9,17 +9,27 @@ namespace multiraft::cluster {
 namespace {
 
 using Kind = MergeDuty::Kind;
+using registry::RangeRecord;
 using Phase = registry::MergeRecord::Phase;
 
-Kind duty_of_left(const registry::RangeRecord& record, const kv::RangeDescriptor& truth) {
-  if (record.merge->phase != Phase::kDeciding || truth.version < record.version) return Kind::kWait;
-  if (truth.version == record.version) return Kind::kDecide;
-  const bool cancelled =
-      truth.version == cancelled_version(record.version) && truth.end == record.end;
-  return cancelled ? Kind::kReportCancelled : Kind::kReportAbsorbed;
+// A range that is in none of the states that its merge can lead to has gone on long ago: the view
+// is old, or the registry was restored from an old state. Nothing is concluded from that.
+
+std::optional<Kind> duty_of_left(const RangeRecord& left, const RangeRecord& right,
+                                 const kv::RangeDescriptor& truth) {
+  const bool is_open = left.merge->phase == Phase::kDeciding;
+  if (truth.version == left.version) return is_open ? Kind::kDecide : Kind::kWait;
+  if (truth.version == cancelled_version(left.version) && truth.end == left.end) {
+    return is_open ? Kind::kReportCancelled : Kind::kWait;
+  }
+  const bool absorbed =
+      truth.version == merged_version(left.version, right.version) && truth.end == right.end;
+  return is_open && absorbed ? std::optional(Kind::kReportAbsorbed) : std::nullopt;
 }
 
-Kind duty_of_right(const registry::RangeRecord& record, const kv::RangeDescriptor& truth) {
+std::optional<Kind> duty_of_right(const RangeRecord& record, const kv::RangeDescriptor& truth) {
+  if (truth.version < record.version || truth.version > thawed_version(record.version))
+    return std::nullopt;
   if (record.merge->phase == Phase::kDeciding) {
     return truth.version == record.version ? Kind::kFreeze : Kind::kWait;
   }
@@ -27,21 +37,42 @@ Kind duty_of_right(const registry::RangeRecord& record, const kv::RangeDescripto
   return truth.version < thawed_version(record.version) ? Kind::kThaw : Kind::kReportThawed;
 }
 
+std::optional<MergeDuty> duty_in_merge(const registry::RegistryView& view, GroupId range,
+                                       const registry::MergeRecord& merge,
+                                       const kv::RangeDescriptor& truth) {
+  const RangeRecord& left = *view.group(merge.left)->range;
+  const RangeRecord& right = *view.group(merge.right)->range;
+  const std::optional<Kind> kind =
+      range == merge.left ? duty_of_left(left, right, truth) : duty_of_right(right, truth);
+  if (!kind) return std::nullopt;
+  return MergeDuty{*kind, {merge.left, merge.right, left.version, right.version}};
+}
+
+/// It is frozen for a merge that is not in the registry.
+std::optional<MergeDuty> duty_of_frozen(const RangeRecord* record, GroupId range,
+                                        const kv::RangeDescriptor& truth) {
+  const kv::MergeStep step{truth.frozen->into, range, truth.frozen->into_version,
+                           truth.version - 1};
+  if (!record) return MergeDuty{Kind::kWait, step};               // It was absorbed.
+  if (record->version < step.right_version) return std::nullopt;  // The index is corrected first.
+  // Only a thaw gives it a higher version, and a recovery has lost that entry.
+  return MergeDuty{record->version > truth.version ? Kind::kThaw : Kind::kResume, step};
+}
+
 }  // namespace
 
 std::optional<MergeDuty> merge_duty(const registry::RegistryView& view, GroupId range,
                                     const kv::RangeDescriptor& truth) {
   const registry::GroupRecord* group = view.group(range);
-  if (!group || !group->range || !group->range->is_locked()) {
-    if (!truth.frozen) return std::nullopt;
-    return MergeDuty{group ? Kind::kResume : Kind::kWait,
-                     {truth.frozen->into, range, truth.frozen->into_version, truth.version - 1}};
+  const RangeRecord* record = group && group->range ? &*group->range : nullptr;
+  if (record && record->is_locked()) {
+    if (auto duty = duty_in_merge(view, range, *record->merge, truth)) return duty;
   }
-  const registry::RangeRecord& record = *group->range;
-  const registry::MergeRecord& merge = *record.merge;
-  return MergeDuty{range == merge.left ? duty_of_left(record, truth) : duty_of_right(record, truth),
-                   {merge.left, merge.right, view.group(merge.left)->range->version,
-                    view.group(merge.right)->range->version}};
+  if (truth.frozen) return duty_of_frozen(record, range, truth);
+  if (record && truth.version > 0 && truth.version < record->version && truth.end == record->end) {
+    return MergeDuty{Kind::kRaiseVersion, {range, range, truth.version, truth.version}};
+  }
+  return std::nullopt;
 }
 
 Status judge_readiness(const kv::MergeStep& step, const kv::RangeDescriptor& left,

@@ -23,6 +23,9 @@ struct MergeDuty {
     kDecide,  ///< Absorb once every member is ready; cancel if that takes too long.
     kReportAbsorbed,
     kReportCancelled,
+    /// Either range: a recovery has lost the entries of a cancelled merge, so that the registry
+    /// knows a higher version than the range. kCancelMerge raises it.
+    kRaiseVersion,
   };
   Kind kind = Kind::kWait;
   kv::MergeStep step;

@@ -45,7 +45,7 @@ bool is_index_wrong(const registry::RegistryView& view, GroupId range,
     const registry::RangeRecord& known = *record->range;
     const bool expected = truth.version == known.version + 1 && known.offspring &&
                           truth.last_child == known.offspring;
-    return truth.version > known.version && !expected && !known.is_locked();
+    return truth.version > known.version && !expected;
   }
   // Keys are never taken from another range: only its own leader knows that it has lost them.
   const registry::RangeEntry* next = view.ranges().find_from(truth.start);
@@ -270,7 +270,7 @@ void RangeDivider::correct(GroupId range, const Facts& facts) {
     const kv::RangeDescriptor& truth = facts.descriptor;
     if (!fresh || is_joint(facts.members) ||
         is_superseded(*view, range, facts.leader, facts.members) ||
-        !is_index_wrong(*view, range, truth)) {
+        merge_duty(*view, range, truth) || !is_index_wrong(*view, range, truth)) {
       return look_again(range, context_.timing.heartbeat_ns);
     }
     const registry::KnownGroup known{range,         facts.members.voters, facts.members.learners,

@@ -75,7 +75,8 @@ void RangeKeeper::claim(GroupId group) {
   const auto later = [this, group] {
     context_.after(context_.timing.heartbeat_ns, [this, group] { claim(group); });
   };
-  if (!record) return later();  // The registry here is outdated.
+  if (!record && view->ranges().size() > 0) return;  // Only the first range claims keys.
+  if (!record) return later();                       // The registry here is outdated.
   context_.host.write(group, kv::encode_claim(record->range->start, record->range->end),
                       context_.executor,
                       context_.guard_posted([later](const host::WriteResult& result) {

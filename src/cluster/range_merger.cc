@@ -39,6 +39,9 @@ void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again aga
           registry::ResumeMerge{merge.left, merge.right, merge.left_version, merge.right_version},
           "the registry had lost the merge of " + pair_text(merge) + ": it goes on",
           std::move(again));
+    case MergeDuty::Kind::kRaiseVersion:
+      return propose(merge.left, facts.term, kv::CommandKind::kCancelMerge, merge,
+                     std::move(again));
     case MergeDuty::Kind::kDecide:
       return decide(merge, facts, std::move(again));
     case MergeDuty::Kind::kReportAbsorbed:

@@ -1,4 +1,4 @@
-// Ranges that are split, on whole hosts on simulated machines with states in memory.
+// Ranges that are split and merged, on whole hosts on simulated machines with states in memory.
 
 #include <gtest/gtest.h>
 
@@ -99,6 +99,56 @@ TEST_F(SplitTest, Split_MakesAGroupThatHasALeaderAtOnce) {
   EXPECT_EQ(write(kv::encode_put("m", "2")).result.code,
             static_cast<uint64_t>(kv::ResultCode::kNotInRange));
   EXPECT_EQ(write(kv::encode_put("m", "2"), kChild).result.code, 0u);
+}
+
+class MergeTest : public SplitTest {
+ protected:
+  MergeTest() {
+    split();
+    EXPECT_TRUE(s_.until([&] { return s_.leads(kLeader, kChild) && all_host_child(); }));
+  }
+  void freeze() {
+    write(kv::encode_merge_step(kv::CommandKind::kFreeze, {kParent, kChild, 2, 2}), kChild);
+  }
+  SimHosts::Write start_absorb(std::vector<ReplicaId> voters) {
+    auto answer = std::make_shared<std::optional<WriteResult>>();
+    const kv::MergeStep step{kParent, kChild, 2, 2, std::move(voters)};
+    s_.host(kLeader).propose_admin(kParent, s_.status(kLeader).raft.hard_state.term,
+                                   kv::encode_merge_step(kv::CommandKind::kAbsorb, step),
+                                   s_.host(kLeader).executor(0),
+                                   [answer](WriteResult result) { *answer = std::move(result); });
+    return answer;
+  }
+  std::vector<ReplicaId> voters() { return s_.status(kLeader).raft.conf_state.voters; }
+};
+
+TEST_F(MergeTest, Absorb_ThatAssumesOtherVoters_IsRefused) {
+  freeze();
+  std::vector<ReplicaId> others = voters();
+  others.back() = ReplicaId::make(others.back().node(), 9);
+  EXPECT_EQ(result_of(start_absorb(others)).status.code(), StatusCode::kConflict);
+  EXPECT_TRUE(result_of(start_absorb(voters())).status.is_ok());
+}
+
+TEST_F(MergeTest, Absorb_WaitsForTheFrozenState) {
+  const SimHosts::Write absorb = start_absorb(voters());
+  s_.pass(3 * SimHosts::kHeartbeatNs);
+  EXPECT_FALSE(absorb->has_value());
+  freeze();
+  EXPECT_TRUE(result_of(absorb).status.is_ok());
+  for (size_t i = 0; i < SimHosts::kNodes; ++i) EXPECT_EQ(s_.get(i, "z"), "1");
+}
+
+TEST_F(MergeTest, Persist_MakesTheStateSurviveWithoutALeader) {
+  write(kv::encode_put("z", "2"), kChild);
+  ASSERT_EQ(s_.get(kFollower, "z", ReadMode::kLinearizable, kChild), "2");
+  std::optional<Status> durable;
+  s_.host(kFollower).persist(kChild, env::kSecond, s_.host(kFollower).executor(0),
+                             [&](Status status) { durable = std::move(status); });
+  ASSERT_TRUE(s_.until([&] { return durable.has_value(); }) && durable->is_ok());
+  for (size_t i = 0; i < SimHosts::kNodes; ++i) s_.crash(i, env::CrashMode::kKeepNone);
+  s_.start(kFollower);
+  EXPECT_EQ(local(kFollower, "z", kChild), "2");
 }
 
 // The first candidate of the new range asks once, and then not again for two heartbeats.

@@ -38,8 +38,9 @@ class ChangeFeed {
   /// while nothing is applied to the group.
   virtual void replaced(GroupId group, Revision at) = 0;
   /// The next two come before the commit that makes them visible; `after` as for committed().
-  /// `child` has got some of the group's keys, and its revisions follow `at`.
-  virtual void divided(GroupId /*group*/, Revision /*after*/, GroupId /*child*/, Revision /*at*/) {}
+  /// `child`, which `born` describes, has got some of the group's keys.
+  virtual void divided(GroupId /*group*/, Revision /*after*/, GroupId /*child*/,
+                       const RangeDescriptor& /*born*/) {}
   /// The keys of `other`, which `frozen` describes, belong to the group from the revision `at` on.
   virtual void absorbed(GroupId /*group*/, Revision /*after*/, GroupId /*other*/,
                         const RangeDescriptor& /*frozen*/, Revision /*at*/) {}

@@ -220,7 +220,8 @@ ResultCode Decoder::merge_step(CommandKind kind) {
   const size_t voters = in_.u16();
   for (size_t i = 0; i < voters && !in_.failed(); ++i) step.voters.emplace_back(in_.u64());
   const bool names_two = is_range_group(step.left) && is_range_group(step.right) &&
-                         step.left != step.right && step.left_version > 0 && step.right_version > 0;
+                         (step.left != step.right || kind == CommandKind::kCancelMerge) &&
+                         step.left_version > 0 && step.right_version > 0;
   return complete(false) && token_bytes_ == 0 && names_two &&
                  (voters > 0) == (kind == CommandKind::kAbsorb)
              ? ResultCode::kApplied

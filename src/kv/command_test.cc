@@ -205,7 +205,7 @@ TEST(Command, OtherVersionOrKind_Decoded_IsUnknown) {
   put[0] = 2;
   EXPECT_EQ(decode(put), ResultCode::kUnknownCommand);
   put[0] = 1;
-  for (int kind : {0, 13, 200}) {
+  for (int kind : {0, 17, 200}) {
     put[1] = static_cast<char>(kind);
     EXPECT_EQ(decode(put), ResultCode::kUnknownCommand) << kind;
   }
@@ -215,7 +215,7 @@ TEST(Command, OtherVersionOrKind_Checked_NeedsANewerProgram) {
   std::string put(encode_put("key", "v").view());
   EXPECT_TRUE(check_known(put));
   EXPECT_TRUE(check_known(encode_delete("key").view()));
-  put[1] = 13;
+  put[1] = 17;
   EXPECT_EQ(check_known(put).code(), StatusCode::kUnsupported);
   put[1] = 1;
   put[0] = 2;

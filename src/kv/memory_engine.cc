@@ -317,7 +317,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     applier_.forget();
     if (state_->watched) {
       engine_.listeners().changes->divided(state_->group, state_->changed_after, split.child.group,
-                                           child->revision());
+                                           child->position.descriptor);
     }
   }
   if (newborn) engine_.add_offspring(std::move(child));

@@ -177,6 +177,15 @@ TEST_P(MergesTest, SnapshotOfTheFrozenRange_AfterTheAbsorb_LeavesTheRowsAlone) {
   EXPECT_THAT(ranges_.keys(kLeft), ElementsAre("a", "z"));
 }
 
+TEST_P(MergesTest, SnapshotOfTheFrozenRange_WhileTheAbsorbIsPending_LeavesTheRowsAlone) {
+  step(CommandKind::kFreeze);
+  merge_.voters = {kMember};
+  testing::apply(ranges_[kLeft], {encode_merge_step(CommandKind::kAbsorb, merge_)});
+  ranges_.reinstall(kRight);
+  ASSERT_TRUE(testing::commit(*ranges_.engine).is_ok());
+  EXPECT_THAT(ranges_.keys(kLeft), ElementsAre("a", "m", "z"));
+}
+
 TEST_P(MergesTest, KeysThatExpire_AreFoundAfterAThaw_AndAfterAMerge) {
   const WallTime late(1'000'000);
   const auto due = [&](GroupId id) { return ranges_[id].reader()->expired(late, 9)->size(); };
@@ -212,6 +221,22 @@ TEST_P(MergesTest, SplitKey_OfAMergedRange_IsInTheMiddleOfAllItsRows) {
   const std::string middle = ranges_[kLeft].reader()->split_key()->value();
   EXPECT_THAT(middle, ::testing::AllOf(::testing::Gt("p240"), ::testing::Lt("p360")));
   EXPECT_GT(*ranges_[kLeft].reader()->approximate_bytes(), 350'000u);
+}
+
+TEST(Merges, Step_HasItsDocumentedBytes_AndNoOthers) {
+  using namespace std::string_literals;
+  const MergeStep step{kLeft, kRight, 2, 3, {ReplicaId(9)}};
+  const std::string bytes(encode_merge_step(CommandKind::kAbsorb, step).view());
+  EXPECT_EQ(bytes,
+            "\1\16\0\0"
+            "\0\0\0\0\0\0\0\100"
+            "\1\0\0\0\0\0\0\100"
+            "\2\0\0\0\0\0\0\0"
+            "\3\0\0\0\0\0\0\0"
+            "\1\0\11\0\0\0\0\0\0\0"s);
+  EXPECT_EQ(absorb_of(bytes), step);
+  for (size_t size = 0; size < bytes.size(); ++size) EXPECT_FALSE(absorb_of(bytes.substr(0, size)));
+  EXPECT_FALSE(absorb_of(bytes + '\0'));
 }
 
 // RocksDB keeps the rows of a range in several tablets, the memory engine in one map.

@@ -282,7 +282,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
     if (cuts && newborn) engine_.shared_tablets().join(child.tablet);
     if (ChangeFeed* feed = engine_.listeners().changes; feed && feed->wants(state_->group)) {
       feed->divided(state_->group, layout_.position.revision(), split.child.group,
-                    child.position.revision());
+                    child.position.descriptor);
     }
     batch.failure = newborn ? write_offspring(child, {newborn, split.child}, batch)
                             : drop_offspring(child, batch);

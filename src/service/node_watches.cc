@@ -26,19 +26,22 @@ GroupId parent_of(const registry::RangeMap& ranges, GroupId range, std::string_v
 /// The feed that has the first changes that the request asks for; null if none has all of them.
 /// After a merge that is the feed of the range that had the keys, and the watch ends with it.
 std::shared_ptr<GroupFeed> feed_for(std::shared_ptr<GroupFeed> feed, WatchRequest& request) {
-  if (request.split_to) {
-    request.split_at = feed->birth_of(request.split_to);
-    if (!request.split_at || *request.split_at <= *request.from) return nullptr;
-  }
   const std::string end = request.keys_end();
+  const auto ends_by = [&end](const std::string& border) {
+    return border.empty() || (!end.empty() && end <= border);
+  };
+  if (request.split_to) {
+    // The child may have got some of the keys later, by a merge.
+    const std::optional<GroupFeed::Child> child = feed->find_child(request.split_to);
+    if (!child || child->at <= *request.from || !ends_by(child->end)) return nullptr;
+    request.split_at = child->at;
+  }
   while (feed && request.from) {
     const std::optional<GroupFeed::Annex> annex =
         feed->annex_after(*request.from, request.key, end);
     if (!annex) break;
     MR_COVERAGE("service: watch reads the changes from before a merge");
-    const bool within =
-        request.key >= annex->start && (annex->end.empty() || (!end.empty() && end <= annex->end));
-    feed = within ? annex->feed : nullptr;
+    feed = request.key >= annex->start && ends_by(annex->end) ? annex->feed : nullptr;
     request.split_at = annex->at;
   }
   return feed;

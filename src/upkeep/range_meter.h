@@ -81,6 +81,14 @@ class MeteredFeed final : public kv::ChangeFeed {
     next_.committed(group, after, through, changes);
   }
   void replaced(GroupId group, kv::Revision at) override { next_.replaced(group, at); }
+  void divided(GroupId group, kv::Revision after, GroupId child,
+               const kv::RangeDescriptor& born) override {
+    next_.divided(group, after, child, born);
+  }
+  void absorbed(GroupId group, kv::Revision after, GroupId other, const kv::RangeDescriptor& frozen,
+                kv::Revision at) override {
+    next_.absorbed(group, after, other, frozen, at);
+  }
   void closed(GroupId group) override {
     if (is_range_group(group)) meter_.forget(group);
     next_.closed(group);

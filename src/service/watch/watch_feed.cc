@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "multiraft/state_machine.h"
 
 namespace multiraft::service {
 namespace {
@@ -38,18 +39,16 @@ void GroupFeed::release_annexes() {
   for (Annex& annex : annexes_) annex.feed.reset();
 }
 
-void GroupFeed::add_child(GroupId child, kv::Revision born) {
+void GroupFeed::add_child(Child child) {
   const MutexLock lock(mutex_);
   if (children_.size() == kChildrenMax) children_.erase(children_.begin());
-  children_.emplace_back(child, born);
+  children_.push_back(std::move(child));
 }
 
-std::optional<kv::Revision> GroupFeed::birth_of(GroupId child) {
+std::optional<GroupFeed::Child> GroupFeed::find_child(GroupId id) {
   const MutexLock lock(mutex_);
-  for (const auto& [each, born] : children_) {
-    if (each == child) return born;
-  }
-  return std::nullopt;
+  const auto found = std::ranges::find(children_, id, &Child::id);
+  return found == children_.end() ? std::nullopt : std::optional(*found);
 }
 
 void GroupFeed::add(env::Executor& executor, ChangeListener& listener) {
@@ -143,8 +142,9 @@ void WatchFeed::replaced(GroupId group, kv::Revision at) {
   feed->notify();
 }
 
-void WatchFeed::divided(GroupId group, kv::Revision after, GroupId child, kv::Revision at) {
-  open(group, after)->add_child(child, at);
+void WatchFeed::divided(GroupId group, kv::Revision after, GroupId child,
+                        const kv::RangeDescriptor& born) {
+  open(group, after)->add_child({child, born.end, born.revision_at(kOffspringIndex)});
 }
 
 void WatchFeed::absorbed(GroupId group, kv::Revision after, GroupId other,

@@ -12,7 +12,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -59,9 +58,15 @@ class GroupFeed {
   std::optional<Annex> annex_after(kv::Revision from, std::string_view start, std::string_view end);
   /// Lets go of the feeds of all annexes, so that they form no chains.
   void release_annexes();
-  void add_child(GroupId child, kv::Revision born);
-  /// The revision at which it began, if this is one of the last ranges that were split off.
-  std::optional<kv::Revision> birth_of(GroupId child);
+  /// The keys up to `end` went to this range, whose revisions follow `at`.
+  struct Child {
+    GroupId id;
+    std::string end;
+    kv::Revision at;
+  };
+  void add_child(Child child);
+  /// nullopt unless it is one of the last ranges that were split off.
+  std::optional<Child> find_child(GroupId id);
 
  private:
   /// The listeners on one executor. Used on its thread, except for `woken`.
@@ -80,7 +85,7 @@ class GroupFeed {
   Mutex mutex_;
   std::vector<std::shared_ptr<Audience>> audiences_ MR_GUARDED_BY(mutex_);
   std::vector<Annex> annexes_ MR_GUARDED_BY(mutex_);  ///< The oldest first, as are the children.
-  std::vector<std::pair<GroupId, kv::Revision>> children_ MR_GUARDED_BY(mutex_);
+  std::vector<Child> children_ MR_GUARDED_BY(mutex_);
 };
 
 /// The feeds of all groups of a node. Thread-safe; must outlive the engines.
@@ -94,7 +99,8 @@ class WatchFeed final : public kv::ChangeFeed {
   void committed(GroupId group, kv::Revision after, kv::Revision through,
                  std::span<const kv::Change> changes) override;
   void replaced(GroupId group, kv::Revision at) override;
-  void divided(GroupId group, kv::Revision after, GroupId child, kv::Revision at) override;
+  void divided(GroupId group, kv::Revision after, GroupId child,
+               const kv::RangeDescriptor& born) override;
   void absorbed(GroupId group, kv::Revision after, GroupId other, const kv::RangeDescriptor& frozen,
                 kv::Revision at) override;
   void closed(GroupId group) override;
