@@ -191,6 +191,9 @@ void kv_command_seeds() {
   command("report", kv::encode_report({LogIndex(7), NodeId(2), 99}));
   command("claim", kv::encode_claim("a", "c"));
   command("split", kv::encode_split({1, "b", {kFirstRangeGroup, {ReplicaId(1)}, {ReplicaId(2)}}}));
+  const GroupId right(kFirstRangeGroup.value + 1);
+  command("absorb", kv::encode_merge_step(kv::CommandKind::kAbsorb,
+                                          {kFirstRangeGroup, right, 2, 3, {ReplicaId(1)}}));
   const std::string stored = std::string(kv::ValueHead(kv::Revision(5), now).view()) + "value";
   command("load", kv::encode_load({kv::Revision(9), {{"a", stored}}}));
 }

@@ -33,6 +33,11 @@ SharedBytes encode(const kv::CommandView& view) {
       return kv::encode_split(view.split);
     case kv::CommandKind::kLoad:
       return kv::encode_load(view.load);
+    case kv::CommandKind::kFreeze:
+    case kv::CommandKind::kAbsorb:
+    case kv::CommandKind::kCancelMerge:
+    case kv::CommandKind::kThaw:
+      return kv::encode_merge_step(view.kind, view.merge);
   }
   MR_UNREACHABLE("command kind");
 }

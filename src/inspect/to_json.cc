@@ -64,7 +64,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCom
         "ChangeMembers",   "RemoveNode",        "DrainNode",       "NodeDrained",
         "CancelOperation", "EnableRanges",      "ReserveSplit",    "SplitDone",
         "DropReservation", "RecoverGroups",     "LearnGroups",     "PutRule",
-        "DeleteRule",      "PausePlacement",    "PlaceReplicas"};
+        "DeleteRule",      "PausePlacement",    "PlaceReplicas",   "MergeRanges",
+        "MergeDecided",    "RangeThawed",       "ResumeMerge",     "KeepBorders"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 
@@ -110,6 +111,18 @@ object key_value_command(std::string_view data) {
     case kv::CommandKind::kSplit:
       out["split_at"] = printable(command.split.key);
       out["child"] = command.split.child.group.value;
+      break;
+    case kv::CommandKind::kFreeze:
+      out["freeze_for"] = command.merge.left.value;
+      break;
+    case kv::CommandKind::kAbsorb:
+      out["absorb"] = command.merge.right.value;
+      break;
+    case kv::CommandKind::kCancelMerge:
+      out["cancel_merge_with"] = command.merge.right.value;
+      break;
+    case kv::CommandKind::kThaw:
+      out["thaw"] = true;
       break;
     case kv::CommandKind::kLoad:
       out["load"] = command.load.rows.size();
