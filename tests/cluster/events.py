@@ -3,6 +3,9 @@
 import dataclasses
 import http.client
 import json
+import time
+
+SILENCE_S = 60
 
 
 @dataclasses.dataclass
@@ -43,9 +46,12 @@ class Events:
     def take(self, count=1):
         """The next changes, without the signs of life between them."""
         changes = []
+        deadline = time.monotonic() + SILENCE_S
         for event in self:
             if event.kind != "progress":
                 changes.append(event)
+                deadline = time.monotonic() + SILENCE_S
+            assert time.monotonic() < deadline, f"only signs of life came after {changes}"
             if len(changes) == count:
                 return changes
         raise AssertionError(f"the stream ended after {changes}")

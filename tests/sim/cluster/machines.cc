@@ -55,6 +55,7 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.workers = settings_.workers_of(id);
   node.worker_buffer_bytes = settings_.worker_buffer_bytes;
   node.range_bytes_max = settings_.range_bytes_max;
+  node.merges = settings_.merges;
   node.leases = settings_.leases;
   node.heartbeat_ns = settings_.heartbeat_ns;
   node.election_ns = settings_.election_ns();

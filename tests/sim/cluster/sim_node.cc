@@ -90,7 +90,10 @@ cluster::ControllerOptions SimNode::controller_options() const {
   options.election_ns = settings_.election_ns;
   // Short and small, so that ordinary crashes cause repairs, and a few ranges are balanced.
   options.placement.dead_after_ns = 5 * settings_.election_ns;
-  options.placement.range_bytes_max = 1;
+  options.placement.range_bytes_max =
+      settings_.merges ? std::max<uint64_t>(settings_.range_bytes_max, 1) : 1;
+  options.placement.merges = settings_.merges;
+  options.placement.merge_after_ns = 3 * settings_.election_ns;
   options.placement.describe = [](cluster::NodeLoad& load) {
     load.disk_total_bytes = uint64_t{1} << 40;
     load.disk_free_bytes = std::min(load.disk_free_bytes, load.disk_total_bytes);

@@ -30,6 +30,7 @@ struct NodeSettings {
   uint32_t workers = 1;
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
   uint64_t range_bytes_max = 0;  ///< Larger ranges are divided; 0: none is.
+  bool merges = false;           ///< Placement merges small ranges.
   bool leases = false;
   int64_t heartbeat_ns = 20 * env::kMillisecond;
   int64_t election_ns = 200 * env::kMillisecond;

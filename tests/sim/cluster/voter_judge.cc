@@ -24,10 +24,19 @@ size_t voters_wanted(const registry::GroupRecord& range) {
                                                 &registry::MemberPlace::place));
 }
 
-bool lacks_nodes(const registry::RegistryView& view) {
-  const auto staying =
-      std::ranges::count(view.nodes(), registry::NodeState::kMember, &registry::NodeRecord::state);
+bool lacks_nodes(const registry::RegistryView& view, NodeId joining) {
+  const auto staying = std::ranges::count_if(view.nodes(), [&](const registry::NodeRecord& node) {
+    return node.state == registry::NodeState::kMember && node.id != joining;
+  });
   return static_cast<size_t>(staying) < kVotersOfTheRule;
+}
+
+/// The node that this proposal of group 0 adds; 0: none. The cluster was without it until now.
+NodeId joining_by(const ProposedChange& proposal) {
+  const std::vector<raft::ConfChangeSingle>& changes = proposal.change.changes;
+  const bool adds = proposal.group == registry::kRegistryGroup && changes.size() == 1 &&
+                    changes[0].op == raft::ConfChangeOp::kAddLearner;
+  return adds ? changes[0].replica.node() : NodeId();
 }
 
 }  // namespace
@@ -64,7 +73,8 @@ void VoterJudge::ask_leader(const ProposedChange& proposal) {
   if (!leader.serves()) return;
   // This runs for group 0 too, so that it sees every node that leaves. Nodes join one by one while
   // the cluster is founded, which is not a lack.
-  if (!operators_.groups().empty()) lacked_nodes_ |= lacks_nodes(*operators_.view());
+  if (!operators_.groups().empty())
+    lacked_nodes_ |= lacks_nodes(*operators_.view(), joining_by(proposal));
   if (!is_range_group(proposal.group)) return;
   leader.host().status(proposal.group, executor_,
                        [this, proposal](const Result<host::ReplicaStatus>& status) {
@@ -90,8 +100,12 @@ void VoterJudge::judge(const ProposedChange& proposal, const raft::ConfState& be
   MR_COVERAGE("sim: change of a range's voters checked");
   const std::vector<ReplicaId> newcomers = without(after->voters, before.voters);
   const std::vector<ReplicaId> leavers = without(before.voters, after->voters);
+  // A node may leave the cluster while a split is under way. Its voter in the offspring never
+  // lived.
+  const auto has_left = [&](ReplicaId id) { return view->node(id.node()) == nullptr; };
   machines_.violate(judge_newcomers(proposal, newcomers));
-  if (after->voters.size() < found && !may_shrink(*range, leavers)) {
+  if (after->voters.size() < found && !std::ranges::all_of(leavers, has_left) &&
+      !may_shrink(*range, leavers)) {
     machines_.violate("INVARIANT 31: range " + to_string(proposal.group) + " goes from " +
                       std::to_string(found) + " voters to " + std::to_string(after->voters.size()) +
                       ", which nobody asked for");

@@ -6,5 +6,5 @@ foreach(rule frozen-is-durable all-are-ready same-voters removed-is-unready kept
              left-is-durable thaw-always)
   add_test(NAME merge_sim_without_${rule} COMMAND merge_sim --seeds 1000000 --without ${rule})
   set_tests_properties(merge_sim_without_${rule} PROPERTIES
-                       PASS_REGULAR_EXPRESSION "FAILED seed [0-9]+: (LOST|INVARIANT 29|STUCK)")
+                       PASS_REGULAR_EXPRESSION "FAILED seed [0-9]+: (LOST|INVARIANT 29|WRONG)")
 endforeach()

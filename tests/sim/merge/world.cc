@@ -26,16 +26,18 @@ enum class World::Action : uint8_t {
   kInstall,
   kCrash,
   kReplaceMember,
+  kLoseDisk,
+  kDelay,
   kLose,
   kDuplicate,
 };
 
 namespace {
 
-constexpr size_t kActions = 15;
+constexpr size_t kActions = 17;
 constexpr size_t kCommonActions = 6;
-constexpr std::array<uint64_t, kActions> kWeightsMax = {60, 24, 60, 24, 16, 4, 2, 8,
-                                                        3,  6,  4,  6,  2,  4, 4};
+constexpr std::array<uint64_t, kActions> kWeightsMax = {60, 24, 60, 24, 16, 4,  2, 8, 3,
+                                                        6,  6,  6,  2,  2,  10, 4, 4};
 constexpr size_t kSteps = 400;
 constexpr size_t kSettlingRounds = 30;
 
@@ -89,6 +91,7 @@ std::string World::run() {
     act(static_cast<Action>(drawn - weights.begin()));
     ++counts_.steps;
   }
+  messages_.push_back(delayed_);
   if (!settle()) violate("STUCK: a range stays frozen, a replica behind, or the index wrong");
   return violation_;
 }
@@ -136,6 +139,13 @@ void World::act(Action action) {
       return crash(number);
     case Action::kReplaceMember:
       return append(any_range(), {Entry::Kind::kReplaceMember, number});
+    case Action::kLoseDisk:
+      return lose_disk(number);
+    case Action::kDelay:
+      // One message at a time is held back, until another takes its place.
+      if (messages_.empty()) return;
+      std::swap(messages_[random_.below(messages_.size())], delayed_);
+      return;
   }
 }
 
@@ -271,6 +281,8 @@ void World::look(GroupId range, bool patient) {
       return report(registry::RangeThawed{range, step.right_version});
     case Kind::kResume:
       return report(registry::ResumeMerge{step.left, range, step.left_version, step.right_version});
+    case Kind::kRaiseVersion:
+      return violate("WRONG: the registry is ahead of " + text_of(range));
     case Kind::kDecide:
       return patient ? ask_members(step) : propose(range, kv::CommandKind::kCancelMerge, step);
     case Kind::kReportAbsorbed:
@@ -408,6 +420,12 @@ void World::crash(size_t node) {
     replica.state = replica.durable;
     replica.doomed = false;
   }
+}
+
+void World::lose_disk(size_t number) {
+  if (traces_) say("node " + std::to_string(number) + " loses its disk");
+  nodes_[number].replicas.clear();
+  for (const auto& [range, log] : logs_) append(range, {Entry::Kind::kReplaceMember, number});
 }
 
 // -- Judges.

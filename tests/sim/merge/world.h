@@ -81,6 +81,7 @@ class World {
   void reconcile(size_t node, GroupId range);
   bool may_go(Node& node, GroupId range, const Replica& replica);
   void crash(size_t node);
+  void lose_disk(size_t node);
   // -- Judges.
   void judge_owners();
   bool is_quiet() const;
@@ -94,6 +95,7 @@ class World {
   std::map<GroupId, RangeLog> logs_;
   std::array<Node, kNodes> nodes_;
   std::vector<Message> messages_;
+  Message delayed_ = [] {};
   Values written_{};                        ///< The revision of each key's last write.
   std::array<uint64_t, kKeys> versions_{};  ///< That of each key's last owner.
   std::string violation_;
