@@ -72,9 +72,9 @@ def test_Merge_KeepsKeysTagsAndAnswers_AlsoAcrossARestart(new_cluster, engine):
 
 
 def test_Merge_ThatCannotBe_SaysWhyAndLeavesBothRangesServing(new_cluster):
-    cluster = started(new_cluster, FAST)
+    cluster = started(new_cluster, ["-election_ms=1000"])
     node = cluster[1]
-    right = split(node, "m")[0]
+    middle, right = split(node, "m", "t")
     left = ranges_of(node)[0]
     assert node.request("POST", "/v1/ranges/7/merge").status == 404
     last = node.request("POST", f"/v1/ranges/{right['id']}/merge")
@@ -82,11 +82,12 @@ def test_Merge_ThatCannotBe_SaysWhyAndLeavesBothRangesServing(new_cluster):
 
     cluster[3].kill()
     operation = send(node, "POST", f"/v1/ranges/{left['id']}/merge?wait=0", status=202)["operation"]
+    assert send(node, "POST", f"/v1/ranges/{middle['id']}/merge", status=409)["code"] == "merging"
     ended = send(node, "GET", f"/v1/operations/{operation}?wait=60")
     assert (ended["kind"], ended["state"]) == ("merge_ranges", "failed")
     assert "node 3 was not ready" in ended["detail"]
-    assert borders(node) == ["", "m"]
-    assert node.ask("PUT", "/v1/kv/z", b"1").status == 204
+    assert borders(node) == ["", "m", "t"]
+    assert node.ask("PUT", "/v1/kv/p", b"1").status == 204
 
 
 def test_RangeOnOtherNodes_MovesFirst(new_cluster):
