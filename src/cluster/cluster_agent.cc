@@ -323,6 +323,7 @@ void Controller::ClusterAgent::registry_changed() {
     replicas_.update(group, *after);
     if (group == registry::kRegistryGroup || replicas_.hosted(group)) keeper_.enqueue(group);
   });
+  replicas_.update_unlisted(*after);
   replicas_.advance();
   ranges_.on_registry();
   placement_.on_registry();

@@ -42,6 +42,13 @@ constexpr int64_t kForgetAfterNs = 60 * env::kSecond;
 void ReplicaReconciler::recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas) {
   for (const auto& [group, replica] : replicas) {
     if (group != registry::kRegistryGroup) local_[group].hosted = replica;
+    if (is_range_group(group)) unlisted_.insert(group);
+  }
+}
+
+void ReplicaReconciler::update_unlisted(const registry::RegistryView& view) {
+  for (const GroupId range : std::exchange(unlisted_, {})) {
+    if (!view.group(range)) update(range, view);
   }
 }
 
@@ -144,6 +151,7 @@ void ReplicaReconciler::update(GroupId group, const registry::RegistryView& view
     }
   }
   set_wanted(group, local, wanted);
+  if (local.hosted && !record && is_range_group(group)) unlisted_.insert(group);
   if (!local.doomed && is_removed(group, local, view)) {
     if (!is_range_group(group)) {
       doom(group, local);

@@ -33,6 +33,9 @@ class ReplicaReconciler {
   void recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas);
   /// The registry has changed this group.
   void update(GroupId group, const registry::RegistryView& view);
+  /// Call this with each change of the registry. A range can be split off and merged again between
+  /// two states that this node sees, so no change names it.
+  void update_unlisted(const registry::RegistryView& view);
   /// Call this after the updates of one change of the registry.
   void advance();
   /// A split has created a replica here.
@@ -87,6 +90,7 @@ class ReplicaReconciler {
   absl::flat_hash_map<GroupId, Local> local_;
   std::map<uint32_t, GroupId> wanted_;  ///< By serial number.
   std::map<uint32_t, GroupId> doomed_;
+  std::set<GroupId> unlisted_;  ///< Ranges with a replica here that the registry did not have.
   bool retry_scheduled_ = false;
 };
 

@@ -3,11 +3,22 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/range_groups.h"
 
 namespace multiraft::cluster {
 namespace {
 
 SharedBytes text_bytes(std::string_view text) { return SharedBytes::copy_of(text); }
+
+/// True for a group that was deleted or a range that was merged away, which need no leader. A
+/// restored registry may have lost a group; of a range, its number tells when it was made.
+bool has_ended(const registry::RegistryView& view, NodeId asking, GroupId group) {
+  if (view.empty() || view.group(group)) return false;
+  if (!is_range_group(group)) return view.restorations() == 0;
+  const uint64_t serial = group.value - kFirstRangeGroup.value;
+  return serial <= UINT32_MAX &&
+         view.is_removed(group, ReplicaId::make(asking, static_cast<uint32_t>(serial)));
+}
 
 }  // namespace
 
@@ -24,6 +35,25 @@ void RequestServer::on_request(NodeId from, const wire::Request& request, Respon
   answer(from, *decoded, std::move(respond));
 }
 
+/// The other node may give up its replicas because of this answer. So it needs a leader that a
+/// quorum has just confirmed: a former one may already have been replaced.
+void RequestServer::answer_leader_query(NodeId from, GroupId group, Respond respond) {
+  if (has_ended(*context_.view(), from, group)) {
+    return context_.read_barrier(
+        [this, from, group, respond = std::move(respond)](const Status& fresh) mutable {
+          respond(StatusCode::kOk,
+                  encode_leader_known(fresh && has_ended(*context_.view(), from, group)));
+        });
+  }
+  context_.host.read(group, host::ReadMode::kLinearizable,
+                     context_.guard_posted([from, respond = std::move(respond)](
+                                               const host::ReadPermit& permit) mutable {
+                       const bool known = permit.status && permit.leader != raft::kNoReplica &&
+                                          permit.leader.node() != from;
+                       respond(StatusCode::kOk, encode_leader_known(known));
+                     }));
+}
+
 void RequestServer::answer(NodeId from, const AdminRequest& request, Respond respond) {
   if (!from && !std::holds_alternative<MembershipCheck>(request)) {
     // A removed node may ask about itself. All other requests of unknown nodes are refused.
@@ -37,15 +67,7 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     removal_.on_notice(notice->group, notice->replica);
     respond(StatusCode::kOk, {});
   } else if (const auto* query = std::get_if<LeaderQuery>(&request)) {
-    // Requires a leader that a quorum has just confirmed. The other node may give up its replicas
-    // because of this answer, and a former leader may already have been replaced.
-    context_.host.read(query->group, host::ReadMode::kLinearizable,
-                       context_.guard_posted([from, respond = std::move(respond)](
-                                                 const host::ReadPermit& permit) mutable {
-                         const bool known = permit.status && permit.leader != raft::kNoReplica &&
-                                            permit.leader.node() != from;
-                         respond(StatusCode::kOk, encode_leader_known(known));
-                       }));
+    answer_leader_query(from, query->group, std::move(respond));
   } else if (const auto* hint = std::get_if<LeaderHint>(&request)) {
     leader_hints_.answer(hint->group, [respond = std::move(respond)](NodeId leader) mutable {
       respond(StatusCode::kOk, encode_leader_hint(leader));

@@ -42,6 +42,7 @@ class RequestServer {
 
  private:
   void answer(NodeId from, const AdminRequest& request, Respond respond);
+  void answer_leader_query(NodeId from, GroupId group, Respond respond);
 
   NodeContext& context_;
   const AddressPublisher& addresses_;

@@ -25,7 +25,13 @@ endif()
 add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds ${seeds})
 add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 201 --seeds ${seeds})
 add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds ${seeds})
-set_tests_properties(multiraft_sim multiraft_sim_more multiraft_sim_merges PROPERTIES TIMEOUT 900)
+set_tests_properties(multiraft_sim multiraft_sim_more multiraft_sim_merges
+                     PROPERTIES TIMEOUT 900)
+# Seeds that have found errors: a merged range that no change of the registry names, and one on an
+# older disk.
+foreach(seed 2400 2930)
+  add_test(NAME multiraft_sim_merges_${seed} COMMAND multiraft_sim --merge --replay ${seed})
+endforeach()
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
 add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 100)
 set_tests_properties(multiraft_sim_broken_clocks PROPERTIES
