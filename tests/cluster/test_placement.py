@@ -226,6 +226,7 @@ def test_ExplicitGroup_OnADeadNode_IsRepairedOnlyWhenAsked(new_cluster, asked):
     one = cluster[1]
     assert one.ask("PUT", "/mgmt/groups", {"GroupID": 7, "IDs": [1, 2, 3]}).status == 200
     send(one, "PUT", "/v1/groups/7/kv/x", b"v", 204)
+    wait_layout(one, all_on(1, 2, 3), "the range survives the loss of a node")
     cluster.add(4, join=one).start().wait_ready()
     cluster[3].kill()
     wait_layout(one, all_on(1, 2, 4), "the range is repaired")
