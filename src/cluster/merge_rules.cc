@@ -12,8 +12,9 @@ using Kind = MergeDuty::Kind;
 using registry::RangeRecord;
 using Phase = registry::MergeRecord::Phase;
 
-// A range that is in none of the states that its merge can lead to has gone on long ago: the view
-// is old, or the registry was restored from an old state. Nothing is concluded from that.
+// The next two return nullopt if the range is in none of the states that this merge can lead to.
+// Then the merge ended long ago, and the view is old or the registry was restored from an old
+// state.
 
 std::optional<Kind> duty_of_left(const RangeRecord& left, const RangeRecord& right,
                                  const kv::RangeDescriptor& truth) {

@@ -42,7 +42,7 @@ Status judge_readiness(const kv::MergeStep& step, const kv::RangeDescriptor& lef
                        size_t left_extents, const kv::RangeDescriptor& right, size_t right_extents);
 
 /// True if the index gives all keys of this state to ranges with higher versions. A range that has
-/// left the registry is only destroyed then: otherwise somebody was wrong, and it holds data.
+/// left the registry is only destroyed then: otherwise it may hold the only copy of its keys.
 bool is_superseded(const registry::RangeMap& ranges, const kv::RangeDescriptor& state);
 
 /// True if `left`, a replica on the same node as the frozen one, may still have to absorb it. That

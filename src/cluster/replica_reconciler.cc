@@ -166,9 +166,9 @@ bool ReplicaReconciler::is_removed(GroupId group, const Local& local,
                                    const registry::RegistryView& view) const {
   // The claim of another node only counts if the registry here has at least assigned this serial
   // number. Then it also lists all older replicas that have to be created here.
-  const bool told =
+  const bool is_reported =
       local.told_removed == local.hosted && local.hosted.serial() < view.next_serial();
-  return local.hosted && (told || view.is_removed(group, local.hosted));
+  return local.hosted && (is_reported || view.is_removed(group, local.hosted));
 }
 
 void ReplicaReconciler::doom(GroupId group, Local& local) {
@@ -182,8 +182,8 @@ void ReplicaReconciler::inspect(GroupId range) {
     const bool is_empty = !state && state.status().code() == StatusCode::kNotFound;
     if (!view.group(range) && !is_empty &&
         !(state && is_superseded(view.ranges(), state->descriptor))) {
-      // A range ends only by a merge. What else leaves the registry is a split that was not to
-      // come, and has no replicas: this one holds keys, and somebody was wrong.
+      // A range ends only by a merge. No newer range has the keys of this one, so the registry has
+      // lost it, and this replica may be needed to repair that.
       MR_COVERAGE("meta: a range that the registry does not know is kept");
       Local& local = local_.at(range);
       if (!std::exchange(local.unknown, true)) {

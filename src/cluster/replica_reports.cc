@@ -6,8 +6,8 @@
 
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
+#include "cluster/local_range.h"
 #include "cluster/messages.h"
-#include "kv/kv_engine.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -87,23 +87,15 @@ void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaRe
         for (size_t i = 0; i < reports.size(); ++i) {
           if (!is_range_group(reports[i].group)) continue;
           ++page->open;
-          context.host.read(
-              reports[i].group, host::ReadMode::kLocal,
-              [&context, page, i](const host::ReadPermit& permit) {
-                kv::RangeDescriptor range;
-                if (permit.status) {
-                  range = static_cast<const kv::KvStateMachine&>(*permit.state_machine)
-                              .reader()
-                              ->descriptor();
-                }
-                context.executor.post(context.guard([page, i, range = std::move(range)] {
-                  ReplicaReport& report = page->reports.replicas[i];
-                  report.version = range.version;
-                  report.start = range.start;
-                  report.end = range.end;
-                  page->close_one();
-                }));
-              });
+          read_local_range(context, reports[i].group, [page, i](const Result<LocalRange>& local) {
+            if (local) {
+              ReplicaReport& report = page->reports.replicas[i];
+              report.version = local->descriptor.version;
+              report.start = local->descriptor.start;
+              report.end = local->descriptor.end;
+            }
+            page->close_one();
+          });
         }
         page->close_one();
       }));

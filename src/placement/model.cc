@@ -383,9 +383,9 @@ void Model::set_members(RangeIndex index, const std::vector<Member>& members) {
   for (const Replica& replica : before) release_if_unused(replica.node);
 }
 
-RangeIndex Model::put_range(const Range& told) {
+RangeIndex Model::put_range(const Range& given) {
   const auto [at, is_new] =
-      range_indexes_.try_emplace(told.id, static_cast<RangeIndex>(ranges_.size()));
+      range_indexes_.try_emplace(given.id, static_cast<RangeIndex>(ranges_.size()));
   if (is_new) {
     if (free_ranges_.empty()) {
       ranges_.emplace_back();
@@ -397,38 +397,38 @@ RangeIndex Model::put_range(const Range& told) {
       ranges_[at->second] = RangeState{};
       ranges_[at->second].queues = queues;
     }
-    ranges_[at->second].id = told.id;
+    ranges_[at->second].id = given.id;
     attach(at->second);
   }
   const RangeIndex index = at->second;
   RangeState& range = ranges_[index];
-  const bool moves_borders = is_new || range.start != told.start || range.end != told.end;
+  const bool moves_borders = is_new || range.start != given.start || range.end != given.end;
   if (moves_borders) {
     const auto old = starts_.find(range.start);
     if (old != starts_.end() && old->second == index) starts_.erase(old);
-    range.start = told.start;
-    range.end = told.end;
+    range.start = given.start;
+    range.end = given.end;
     range.changed_ms = now_ms_;
     find_rule(range);
     if (is_range_group(range.id)) starts_[range.start] = index;
   }
-  range.sticky = told.sticky;
+  range.sticky = given.sticky;
   const auto planned = planned_.find(index);
   if (planned != planned_.end()) {
     const ActionKind kind = planned->second.kind;
     const bool is_done =
         moves_borders && (kind == ActionKind::kDivide || kind == ActionKind::kMerge);
-    const bool has_begun = told.merging && kind == ActionKind::kMerge;
+    const bool has_begun = given.merging && kind == ActionKind::kMerge;
     // This is old information from before the action was planned.
-    if (!is_done && !has_begun && planned->second.members == told.members) {
+    if (!is_done && !has_begun && planned->second.members == given.members) {
       return moves_borders ? index : kNowhere;
     }
     planned_.erase(planned);
   }
-  const bool has_news = moves_borders || range.merging != told.merging;
-  set_merging(index, told.merging);
-  if (!is_new && members_of(range) == told.members) return has_news ? index : kNowhere;
-  set_members(index, told.members);
+  const bool has_news = moves_borders || range.merging != given.merging;
+  set_merging(index, given.merging);
+  if (!is_new && members_of(range) == given.members) return has_news ? index : kNowhere;
+  set_members(index, given.members);
   return index;
 }
 

@@ -40,6 +40,12 @@ std::string fault_of(const Registration& command) {
 /// remains: only the group itself can confirm that it is gone.
 constexpr size_t kReplicasOfANodeMax = 4;
 
+/// False if its node has left the cluster, or has got a new disk since.
+bool has_its_disk(const RegistryView& view, ReplicaId replica) {
+  const NodeRecord* node = view.node(replica.node());
+  return node && replica.serial() > node->serial_floor;
+}
+
 /// The group that the command names, if it is about a single one.
 std::optional<GroupId> group_of(const RegistryCommand& command) {
   return std::visit(
@@ -373,10 +379,8 @@ RegistryOutcome Registry::run(const MemberConfirmed& c) {
   if (!found) return no_such_group(c.group);
   const MemberRecord* member = found->member(c.replica);
   // The move of a range was cancelled, but its new voter had taken over already.
-  const NodeRecord* node = view_->node(c.replica.node());
-  const bool has_its_disk = node && c.replica.serial() > node->serial_floor;
   const bool stays = member && found->range && c.voter && member->voter && !member->confirmed &&
-                     has_its_disk && !found->member_on(c.replica.node());
+                     has_its_disk(*view_, c.replica) && !found->member_on(c.replica.node());
   if (!member || (member->leaving && !stays)) return nothing_to_do();
   if (member->voter != c.voter) {
     return refuse(RegistryCode::kStaleDecision, "the replica should have another role now");
@@ -463,12 +467,12 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
   if (wanted_again) add_member(group, take_serial(c.replica.node()), voter);
   if (wanted_again && group.range &&
       !view_->operations().of_group(OperationKind::kChangeMembers, c.group)) {
-    // Leaving nodes were let off because the range seemed to have this replica (shrink_ranges()).
+    // shrink_ranges() has counted on this replica when it removed those of leaving nodes. They stay
+    // until its successor is confirmed.
     for (MemberRecord& other : group.members) {
       const NodeId node = other.replica.node();
-      const bool has_its_disk =
-          is_leaving(node) && other.replica.serial() > view_->node(node)->serial_floor;
-      if (has_its_disk && other.confirmed && !group.member_on(node)) other.leaving = false;
+      if (!is_leaving(node) || !has_its_disk(*view_, other.replica)) continue;
+      if (other.confirmed && !group.member_on(node)) other.leaving = false;
     }
   }
   edit().put_group(std::move(group));

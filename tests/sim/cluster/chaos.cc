@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "base/coverage.h"
+#include "random_time.h"
 
 namespace multiraft::sim {
 namespace {
@@ -99,10 +100,7 @@ uint64_t Chaos::some_leader(GroupId& group) {
   return leader != 0 && !machines_.has_old_disk(leader) ? leader : any_node();
 }
 
-int64_t Chaos::elections(double most) {
-  const double part = static_cast<double>(1 + random_.below(1000)) / 1000;
-  return static_cast<int64_t>(most * part * static_cast<double>(settings_.election_ns()));
-}
+int64_t Chaos::elections(double most) { return draw_elections(random_, settings_, most); }
 
 // -- Faults.
 

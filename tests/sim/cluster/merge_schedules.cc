@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "random_time.h"
 
 namespace multiraft::sim {
 
@@ -53,10 +54,7 @@ void MergeSchedules::steer() {
 
 // -- Choices.
 
-int64_t MergeSchedules::elections(double most) {
-  const double part = static_cast<double>(1 + random_.below(1000)) / 1000;
-  return static_cast<int64_t>(most * part * static_cast<double>(settings_.election_ns()));
-}
+int64_t MergeSchedules::elections(double most) { return draw_elections(random_, settings_, most); }
 
 kv::CommandKind MergeSchedules::any_step() {
   return random_.chance(0.5) ? kv::CommandKind::kFreeze : kv::CommandKind::kAbsorb;

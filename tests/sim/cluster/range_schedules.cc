@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "random_time.h"
 
 namespace multiraft::sim {
 
@@ -62,10 +63,7 @@ std::string RangeSchedules::any_border() {
          (random_.chance(0.3) ? "m" : "");
 }
 
-int64_t RangeSchedules::elections(double most) {
-  const double part = static_cast<double>(1 + random_.below(1000)) / 1000;
-  return static_cast<int64_t>(most * part * static_cast<double>(settings_.election_ns()));
-}
+int64_t RangeSchedules::elections(double most) { return draw_elections(random_, settings_, most); }
 
 // -- Power.
 

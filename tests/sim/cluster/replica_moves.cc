@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "random_time.h"
 
 namespace multiraft::sim {
 
@@ -16,10 +17,7 @@ ReplicaMoves::ReplicaMoves(Machines& machines, Operators& operators, RangeOrders
       settings_(settings),
       random_(settings.seed ^ 0x30e5) {}
 
-int64_t ReplicaMoves::elections(double most) {
-  const double part = static_cast<double>(1 + random_.below(1000)) / 1000;
-  return static_cast<int64_t>(most * part * static_cast<double>(settings_.election_ns()));
-}
+int64_t ReplicaMoves::elections(double most) { return draw_elections(random_, settings_, most); }
 
 std::optional<ReplicaMoves::Move> ReplicaMoves::draw_move() {
   const GroupId range = orders_.any_range();
