@@ -40,12 +40,6 @@ std::string fault_of(const Registration& command) {
 /// remains: only the group itself can confirm that it is gone.
 constexpr size_t kReplicasOfANodeMax = 4;
 
-/// False if its node has left the cluster, or has got a new disk since.
-bool has_its_disk(const RegistryView& view, ReplicaId replica) {
-  const NodeRecord* node = view.node(replica.node());
-  return node && replica.serial() > node->serial_floor;
-}
-
 /// The group that the command names, if it is about a single one.
 std::optional<GroupId> group_of(const RegistryCommand& command) {
   return std::visit(

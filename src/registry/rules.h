@@ -167,6 +167,12 @@ inline RegistryOutcome in_progress(const OperationRecord& other) {
   return outcome;
 }
 
+/// False if its node has left the cluster, or has got a new disk since.
+inline bool has_its_disk(const RegistryView& view, ReplicaId replica) {
+  const NodeRecord* node = view.node(replica.node());
+  return node && replica.serial() > node->serial_floor;
+}
+
 inline RegistryOutcome merging(GroupId range) {
   return refuse(RegistryCode::kMerging, "range " + to_string(range) +
                                             " is being merged with a neighbour: try again in a "
