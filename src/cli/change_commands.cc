@@ -242,7 +242,10 @@ Exit run_operation_list(Session& session, const Arguments&) {
   return answer.exit;
 }
 
+constexpr const char* kRangeIsANumber = "RANGE is the number of a range; `range list` shows them";
+
 Exit run_range_move(Session& session, const Arguments& arguments) {
+  if (!parse_number(arguments.text("RANGE"))) return session.refuse_usage(kRangeIsANumber);
   const auto from = parse_number(arguments.text("FROM"));
   const auto to = parse_number(arguments.text("TO"));
   if (!from || !to) return session.refuse_usage("FROM and TO are numbers of nodes");
@@ -252,6 +255,7 @@ Exit run_range_move(Session& session, const Arguments& arguments) {
 }
 
 Exit run_range_merge(Session& session, const Arguments& arguments) {
+  if (!parse_number(arguments.text("RANGE"))) return session.refuse_usage(kRangeIsANumber);
   return change(session, arguments, "POST",
                 "/v1/ranges/" + client::percent_encode(arguments.text("RANGE")) + "/merge");
 }

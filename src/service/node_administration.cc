@@ -81,10 +81,14 @@ void NodeAdministration::change(Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   const GroupId group = group_of(change);
   const std::string_view not_found = not_found_reason(change);
-  Started answer = [this, group, not_found,
+  const bool is_merge = std::holds_alternative<MergeRanges>(change);
+  Started answer = [this, group, not_found, is_merge,
                     done = std::move(done)](cluster::ChangeResult result) mutable {
     if (!result.status) {
-      return done(failure<ChangeAnswer>(to_error(result, group, not_found)));
+      Error error = to_error(result, group, not_found);
+      // A merge names no member, so what is missing is the range.
+      if (is_merge && error.code == StatusCode::kNotFound) error.code = StatusCode::kNoSuchGroup;
+      return done(failure<ChangeAnswer>(std::move(error)));
     }
     done({ChangeAnswer{result.operation, result.state == OperationState::kRunning,
                        std::move(result.groups)},

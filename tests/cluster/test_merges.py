@@ -77,6 +77,7 @@ def test_Merge_ThatCannotBe_SaysWhyAndLeavesBothRangesServing(new_cluster):
     middle, right = split(node, "m", "t")
     left = ranges_of(node)[0]
     assert node.request("POST", "/v1/ranges/7/merge").status == 404
+    assert send(node, "POST", "/v1/ranges/1/merge", status=404)["code"] == "no_such_group"
     last = node.request("POST", f"/v1/ranges/{right['id']}/merge")
     assert last.status == 409 and "no right neighbour" in last.json()["detail"]
 
