@@ -101,3 +101,12 @@ groups:
         annotations:
           summary: '{{ $value }} replicas on {{ $labels.instance }} still wait for their first snapshot'
           description: 'Look at the snapshots that are on their way'
+      - alert: MultiraftRangeFrozen
+        expr: >-
+          multiraft_ranges_frozen > 0 and rate(multiraft_range_frozen_seconds_count[2m]) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A range that {{ $labels.instance }} has frozen for a merge serves no keys'
+          description: 'The lower range and group 0 need leaders to end it; see multiraftctl operation list'

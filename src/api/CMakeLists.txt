@@ -1,6 +1,6 @@
 mr_module(api
   PUBLIC change_body.h json_body.h node_answers.h operations.h problem.h query.h routes.h text.h
-         placement_json.h transaction_body.h
+         group_id.h placement_json.h transaction_body.h
   SOURCES change_body.cc json_body.cc json_document.cc node_answers.cc operations.cc problem.cc
           placement_json.cc query.cc routes.cc text.cc transaction_body.cc
   DEPS mr_service mr_http mr_kv mr_base

@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "api/group_id.h"
 #include "base/limits.h"
 
 namespace multiraft::api {
@@ -210,7 +211,7 @@ std::string problem_text(const Problem& problem, const ProblemContext& context) 
     body["outcome"] = problem.outcome_unknown ? "unknown" : "not_applied";
   }
   body["retryable"] = problem.retryable;
-  if (context.group) body["group"] = context.group->value;
+  if (context.group) body["group"] = group_id_json(*context.group);
   if (problem.leader) body["leader"] = problem.leader.value;
   if (problem.operation != 0) body["operation"] = std::to_string(problem.operation);
   if (!problem.members.empty()) body["members"] = members_json(problem.members);

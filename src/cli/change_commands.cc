@@ -355,7 +355,7 @@ std::vector<Command> change_commands() {
        {{"RANGE", "the number of the range"},
         {"FROM", "the node that has the replica"},
         {"TO", "the node that gets it"}},
-       {kNoWait, {"force", "", "proceed even if the rule of the range forbids it"}},
+       {kNoWait, {"force", "", "proceed even if the rule of the range or a full disk forbids it"}},
        run_range_move},
   };
 }

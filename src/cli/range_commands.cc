@@ -108,7 +108,7 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
                      {"not split", "not_split"},
                      {"rule", "placement.rule"},
                      {"faults", "placement.faults"},
-                     {"not moved", "placement.reasons"},
+                     {"placement", "placement.reasons"},
                      {"operation", "operation"}},
                     range);
   if (is_table) {

@@ -1,12 +1,12 @@
 mr_module(cluster
   PUBLIC admin_operations.h change_requests.h controller.h group_recovery.h node_context.h
          node_files.h range_stats.h rebuild_plan.h recovery_plan.h replica_reports.h
-         leader_fitness.h merge_rules.h range_stats_query.h removal_check.h
+         leader_fitness.h merge_meter.h merge_rules.h range_stats_query.h removal_check.h
          placement_board.h placement_commands.h placement_messages.h placement_options.h
   SOURCES admin_operations.cc change_requests.cc cluster_agent.cc controller.cc deletion_reporter.cc
           flush_hints.cc former_leader.cc group_recovery.cc rebuild_plan.cc recovery_plan.cc
           replica_reports.cc join.cc leader_hints.cc leadership_drain.cc membership_reconciler.cc
-          local_range.cc merge_rules.cc messages.cc range_merger.cc
+          local_range.cc merge_meter.cc merge_rules.cc messages.cc range_merger.cc
           node_context.cc node_files.cc node_search.cc plan.cc quorum_check.cc range_divider.cc
           range_keeper.cc registration.cc registry_restore.cc registry_voters.cc
           leader_fitness.cc range_stats_query.cc removal_check.cc removal_watcher.cc

@@ -327,6 +327,7 @@ void Controller::ClusterAgent::registry_changed() {
   replicas_.advance();
   ranges_.on_registry();
   placement_.on_registry();
+  merger_.on_registry();
   divider_.on_registry(*before, *after);
   deletions_.look();
   drain_.on_registry(*after);

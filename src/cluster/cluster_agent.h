@@ -60,6 +60,7 @@ class Controller::ClusterAgent {
   LeaderHints& leader_hints() { return leader_hints_; }
   RequestServer& requests() { return requests_; }
   RangeDivider& divider() { return divider_; }
+  const RangeMerger& merger() const { return merger_; }
   PlacementAgent& placement() { return placement_; }
 
   void leadership(GroupId group, const raft::SoftState& state);

@@ -212,6 +212,11 @@ uint64_t Controller::range_splits() const {
   return work ? work->divider().splits() : 0;
 }
 
+MergeStats Controller::merge_stats() const {
+  ClusterAgent* work = live_.load(std::memory_order_acquire);
+  return work ? work->merger().stats() : MergeStats();
+}
+
 void Controller::on_born(GroupId group, ReplicaId replica) {
   ClusterAgent* work = live_.load(std::memory_order_acquire);
   if (!work) return;

@@ -16,6 +16,7 @@
 #include "base/mutex.h"
 #include "cluster/change_requests.h"
 #include "cluster/group_recovery.h"
+#include "cluster/merge_meter.h"
 #include "cluster/placement_board.h"
 #include "cluster/placement_options.h"
 #include "cluster/range_stats.h"
@@ -146,6 +147,8 @@ class Controller final : public host::HostListener {
                    Callback<void(Status)> done);
   /// Number of splits of ranges that this node led. Any thread.
   uint64_t range_splits() const;
+  /// Any thread.
+  MergeStats merge_stats() const;
   /// Measurements of the ranges that this node leads. The program has to provide them.
   RangeStatsTable& range_stats() { return range_stats_; }
   /// Asks the leader of group 0 what placement does and why, also with `range` unless that is 0.

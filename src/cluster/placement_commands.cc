@@ -158,8 +158,13 @@ std::variant<registry::PlaceReplicas, ChangeResult> check_move(const registry::R
   if (range->member_on(move.to)) {
     return refusal(StatusCode::kConflict, to + " already has a replica of the range");
   }
-  if (const PlacedNode* node = find_node(status, move.to); !node || !node->answers) {
+  const PlacedNode* target = find_node(status, move.to);
+  if (!target || !target->answers) {
     return refusal(StatusCode::kUnavailable, to + " does not answer the leader of group 0");
+  }
+  if (!force && target->report.is_full) {
+    return refusal(StatusCode::kConflict,
+                   "the disk of " + to + " is nearly full: choose another node, or force the move");
   }
   const placement::Rule& rule = view.rule_set().governing(range->range->start, range->range->end);
   const placement::Fit fit = fit_after(move, *range, rule, status);

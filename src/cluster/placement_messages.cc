@@ -90,6 +90,7 @@ void fields(Io& io, M& m) {
   io(m.labels);
   io(m.answers);
   io(m.report.cpu_percent);
+  io(m.report.is_full);
 }
 
 template <class Io, placement::Fields<PlacementStatus> M>

@@ -75,7 +75,7 @@ struct PlacedNode {
   std::string labels;
   bool answers = false;  ///< It has answered the last LoadQuery.
 
-  static constexpr size_t kEncodedBytesMin = 77;
+  static constexpr size_t kEncodedBytesMin = 78;
 };
 
 /// What placement does, and why.

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "base/range_groups.h"
+#include "cluster/placement_commands.h"
 #include "cluster/testing/fake_cluster.h"
 
 namespace multiraft::cluster {
@@ -50,6 +51,24 @@ TEST_F(PlacementTest, DeadLeaderOfGroupZero_IsReplacedAfterFiveMinutes) {
   cluster_.run_for(4 * kMinute);
   EXPECT_THAT(cluster_.voters(kRange), ElementsAre(1, 2, 3));
   EXPECT_TRUE(reaches({2, 3, 4}));
+}
+
+TEST_F(PlacementTest, MoveToAFullDisk_NeedsForce) {
+  cluster_.run_for(5 * env::kSecond);
+  PlacementStatus status;
+  for (uint64_t id = 1; id <= 4; ++id) {
+    status.nodes.emplace_back().report.id = NodeId(id);
+    status.nodes.back().answers = true;
+  }
+  const auto is_allowed = [&](bool force) {
+    const MoveReplica move{kFirstRangeGroup, NodeId(3), NodeId(4)};
+    return std::holds_alternative<registry::PlaceReplicas>(
+        check_move(*cluster_.node(1).controller->view(), status, move, force));
+  };
+  EXPECT_TRUE(is_allowed(false));
+  status.nodes.back().report.is_full = true;
+  EXPECT_FALSE(is_allowed(false));
+  EXPECT_TRUE(is_allowed(true));
 }
 
 TEST_F(PlacementTest, TargetOfAMoveDies_RangeKeepsItsVoters) {

@@ -197,6 +197,7 @@ void Placer::started(Action action, const Status& result) {
   if (action.kind == ActionKind::kMoveReplica) MR_COVERAGE("placement: a replica moves");
   if (action.kind == ActionKind::kCancelMove) MR_COVERAGE("placement: a move is cancelled");
   if (action.kind == ActionKind::kTransferLeader) MR_COVERAGE("placement: a leader hands over");
+  if (action.kind == ActionKind::kMerge) MR_COVERAGE("placement: small ranges are merged");
   board_.count_action(action.reason);
   context_.log(raft::LogLevel::kInfo, text);
 }

@@ -166,12 +166,26 @@ void RangeMerger::judge_states(const MergeReadyQuery& query, Callback<void(Statu
 
 void RangeMerger::propose(GroupId range, Term term, kv::CommandKind kind, const kv::MergeStep& step,
                           Again again) {
-  context_.host.propose_admin(range, term, kv::encode_merge_step(kind, step), context_.executor,
-                              context_.guard_posted([this, again = std::move(again)](
-                                                        const host::WriteResult& result) mutable {
-                                const bool applied = result.status && result.result.code == 0;
-                                again(applied ? 0 : context_.timing.heartbeat_ns);
-                              }));
+  context_.host.propose_admin(
+      range, term, kv::encode_merge_step(kind, step), context_.executor,
+      context_.guard_posted([this, kind, step, proposed = context_.now(),
+                             again = std::move(again)](const host::WriteResult& result) mutable {
+        const bool applied = result.status && result.result.code == 0;
+        if (applied) measure(kind, step, proposed);
+        again(applied ? 0 : context_.timing.heartbeat_ns);
+      }));
+}
+
+void RangeMerger::measure(kv::CommandKind applied, const kv::MergeStep& step,
+                          env::MonotonicTime proposed) {
+  if (applied == kv::CommandKind::kFreeze) {
+    meter_.begin_pause(step.right, step.right_version, proposed);
+    return on_registry();  // It may know the end of the merge already.
+  }
+  // A step with a single range only raises the version of that range.
+  if (applied != kv::CommandKind::kThaw && step.left != step.right) {
+    meter_.count_decision(applied == kv::CommandKind::kAbsorb);
+  }
 }
 
 void RangeMerger::report_decision(const kv::MergeStep& step, bool absorbed, Again again) {

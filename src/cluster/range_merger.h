@@ -17,6 +17,7 @@
 #include <string>
 
 #include "cluster/flush_hints.h"
+#include "cluster/merge_meter.h"
 #include "cluster/merge_rules.h"
 #include "cluster/messages.h"
 #include "cluster/node_context.h"
@@ -40,6 +41,9 @@ class RangeMerger {
   void forget(GroupId range) { attempts_.erase(range); }
   /// Ok once the frozen state is durable here. It then stays until the left range has used it.
   void get_ready(const MergeReadyQuery& query, Callback<void(Status)> done);
+  void on_registry() { meter_.end_pauses(*context_.view(), context_.now()); }
+  /// Any thread.
+  MergeStats stats() const { return meter_.read(); }
 
  private:
   /// A merge that this node, as the leader of its left range, tries to decide.
@@ -56,6 +60,7 @@ class RangeMerger {
   void judge_states(const MergeReadyQuery& query, Callback<void(Status)> done);
   void propose(GroupId range, Term term, kv::CommandKind kind, const kv::MergeStep& step,
                Again again);
+  void measure(kv::CommandKind applied, const kv::MergeStep& step, env::MonotonicTime proposed);
   void report(const registry::RegistryCommand& command, std::string event, Again again);
   void report_decision(const kv::MergeStep& step, bool absorbed, Again again);
 
@@ -63,6 +68,7 @@ class RangeMerger {
   FlushHints& flush_hints_;
   const ReplicaReconciler& replicas_;
   absl::flat_hash_map<GroupId, Attempt> attempts_;
+  MergeMeter meter_;
 };
 
 }  // namespace multiraft::cluster

@@ -39,11 +39,11 @@ class ChangeFeed {
   virtual void replaced(GroupId group, Revision at) = 0;
   /// The next two come before the commit that makes them visible; `after` as for committed().
   /// `child`, which `born` describes, has got some of the group's keys.
-  virtual void divided(GroupId /*group*/, Revision /*after*/, GroupId /*child*/,
-                       const RangeDescriptor& /*born*/) {}
+  virtual void divided(GroupId group, Revision after, GroupId child,
+                       const RangeDescriptor& born) = 0;
   /// The keys of `other`, which `frozen` describes, belong to the group from the revision `at` on.
-  virtual void absorbed(GroupId /*group*/, Revision /*after*/, GroupId /*other*/,
-                        const RangeDescriptor& /*frozen*/, Revision /*at*/) {}
+  virtual void absorbed(GroupId group, Revision after, GroupId other, const RangeDescriptor& frozen,
+                        Revision at) = 0;
   /// The state machine of the group no longer exists.
   virtual void closed(GroupId group) = 0;
 };

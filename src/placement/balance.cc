@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/range_groups.h"
@@ -36,10 +37,10 @@ Rest rest_of(const Round& round, RangeIndex index, NodeIndex node) {
   if (!range.has_load) return Rest::kNoLoad;
   for (const Replica& replica : range.replicas) {
     if (model.nodes()[replica.node].standing.is_silent) return Rest::kMemberSilent;
-    if (replica.node == node && replica.came_ms != 0 &&
-        round.now_ms() - replica.came_ms < round.options().move_pause_ms) {
-      return Rest::kCameRecently;
-    }
+  }
+  const uint64_t came_ms = range.replica_on(model.nodes()[node].facts.id)->came_ms;
+  if (came_ms != 0 && round.now_ms() - came_ms < round.options().move_pause_ms) {
+    return Rest::kCameRecently;
   }
   // Moving small ranges needs many moves for little effect, and would be undone first.
   if (model.weight(range) * model.range_count() * 4 < model.data_bytes()) return Rest::kSmall;
@@ -172,19 +173,24 @@ Choice choose_for_balance(Round& round, const Receivers& receivers, NodeIndex fr
   return chosen;
 }
 
-/// The largest replica that fits on another node.
+/// The largest replica that fits on another node. One that came recently is the last resort.
 Choice choose_for_space(Round& round, const Receivers& receivers, NodeIndex from) {
   const Model& model = round.model();
-  Choice largest;
+  Choice best;
+  std::pair<bool, uint64_t> best_rank;
   for (const RangeIndex index : round.sample(model.nodes()[from], kSampleCount)) {
     const RangeState& range = model.ranges()[index];
     const Rest rest = rest_of(round, index, from);
-    if ((rest != Rest::kNone && rest != Rest::kSmall) || !round.may_send(range)) continue;
-    if (largest && model.weight(range) <= model.weight(model.ranges()[largest.range])) continue;
+    const bool is_recent = rest == Rest::kCameRecently;
+    const bool may_go = rest == Rest::kNone || rest == Rest::kSmall || is_recent;
+    const std::pair rank(!is_recent, model.weight(range));
+    if (!may_go || !round.may_send(range) || (best && rank <= best_rank)) continue;
     const NodeIndex to = find_receiver(round, receivers, range, from, 0);
-    if (to != kNowhere) largest = {index, to};
+    if (to == kNowhere) continue;
+    best = {index, to};
+    best_rank = rank;
   }
-  return largest;
+  return best;
 }
 
 /// The least loaded node that would lead less than `from` does now, even with this range.

@@ -77,6 +77,8 @@ void Planner::State::check(RangeIndex index) {
   const RangeState& range = model_.ranges()[index];
   if (!range.id) return;
   const Fit fit = fit_of(model_, range);
+  if (fit.missing > 0) lacking_.add(model_, index);
+  if (fit.departing > 0) departing_.add(model_, index);
   if (!is_range_group(range.id)) {
     // An explicit group has no rule that it could break.
     if (fit.missing + fit.departing > 0) unmet_.add(model_, index);
@@ -136,7 +138,8 @@ std::vector<Action> Planner::State::plan(uint64_t now_ms) {
 
   Round round = this->round();
   give_up_stuck_moves(round);
-  const bool repairs_wait = repair(round, unmet_);
+  bool repairs_wait = false;
+  for (WorkList* list : {&lacking_, &departing_, &unmet_}) repairs_wait |= repair(round, *list);
   if (options_.essentials_only) return round.take_actions();
   const bool spreads_wait = repair(round, spreadable_);
   divide(round);

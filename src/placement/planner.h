@@ -27,6 +27,7 @@ struct NodeReport {
   uint32_t outgoing = 0;             ///< Replicas that are moving away from it.
   std::vector<std::string> reasons;  ///< Such as "takes no replicas: disk nearly full".
   uint32_t cpu_percent = 0;          ///< As the node reports it.
+  bool is_full = false;              ///< Its disk has too little free space for another replica.
 };
 
 struct RangeReport {

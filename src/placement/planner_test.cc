@@ -12,6 +12,7 @@ using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
 
 constexpr uint64_t kMinuteMs = 60'000;
 
@@ -218,6 +219,42 @@ TEST(Repair, NoNodeForALeavingOnesReplica_LearnerIsStillPromoted) {
   EXPECT_EQ(cluster.ranges().at(range_id(0)).members[2].role, Role::kVoter);
 }
 
+/// A thousand ranges break a new rule. Only the last one has a replica on node 4.
+SmallCluster in_a_long_migration() {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 4; ++node) cluster.add_node(node, "disk=hdd");
+  cluster.add_node(5, "disk=ssd");
+  for (uint64_t range = 0; range < 1000; ++range) cluster.add_range(range, {1, 2, 3}, 1);
+  cluster.add_range(1000, {1, 2, 4}, 1);
+  Rule rule = default_rule();
+  rule.constraints = {Constraint::parse("disk=ssd").value()};
+  cluster.planner().set_rules({rule});
+  for (const Action& action : cluster.plan()) cluster.finish(action);
+  return cluster;
+}
+
+TEST(Repair, DeadNode_ComesBeforeRules) {
+  SmallCluster cluster = in_a_long_migration();
+  cluster.silence(4);
+  cluster.pass(6 * kMinuteMs);
+  EXPECT_THAT(briefly(cluster.plan()), Contains("move_replica 4>5 dead_node"));
+}
+
+TEST(Repair, LeavingNode_ComesBeforeRules) {
+  SmallCluster cluster = in_a_long_migration();
+  cluster.change_node(4, [](Node& node) { node.leaving = true; });
+  EXPECT_THAT(briefly(cluster.plan()), Contains("move_replica 4>5 leaving_node"));
+}
+
+TEST(Repair, DeadNode_ComesBeforeALeavingOne) {
+  SmallCluster cluster = in_a_long_migration();
+  cluster.change_node(3, [](Node& node) { node.leaving = true; });
+  for (const Action& action : cluster.plan()) cluster.finish(action);
+  cluster.silence(4);
+  cluster.pass(6 * kMinuteMs);
+  EXPECT_THAT(briefly(cluster.plan()), Contains("move_replica 4>5 dead_node"));
+}
+
 TEST(Rules, ConstraintBroken_MovesTheReplica) {
   SmallCluster cluster;
   for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node, "disk=ssd");
@@ -310,6 +347,30 @@ TEST(Leaders, SlowNode_GivesThemUpAfterAMinute) {
   EXPECT_EQ(actions[0].reason, Reason::kSlowNode);
 }
 
+TEST(Leaders, SlowNode_IsNoticedAlthoughItsWritesPause) {
+  SmallCluster cluster = four_nodes();
+  std::vector<Action> actions;
+  for (int second = 0; second <= 60 && actions.empty(); ++second) {
+    cluster.change_node(1, [&](Node& node) { node.sync_us_p99 = second % 5 == 0 ? 50'000 : 0; });
+    actions = cluster.plan();
+  }
+  EXPECT_THAT(briefly(actions), ElementsAre(HasSubstr("slow_node")));
+
+  cluster.change_node(1, [](Node& node) { node.sync_us_p99 = 0; });
+  cluster.pass(kMinuteMs);
+  cluster.plan();
+  EXPECT_THAT(cluster.planner().explain(NodeId(1))->reasons, Not(Contains(HasSubstr("slow"))))
+      << "it is only idle now";
+}
+
+TEST(Leaders, OneSlowWrite_OfAnIdleNode_ChangesNothing) {
+  SmallCluster cluster = four_nodes();
+  cluster.change_node(1, [](Node& node) { node.sync_us_p99 = 50'000; });
+  EXPECT_THAT(cluster.plan(), IsEmpty());
+  cluster.change_node(1, [](Node& node) { node.sync_us_p99 = 0; });
+  EXPECT_THAT(cluster.settle(), IsEmpty());
+}
+
 TEST(Leaders, StalledNodes_AreRelievedOneAtATime) {
   SmallCluster cluster = four_nodes();
   cluster.add_range(1, {2, 3, 4});
@@ -364,15 +425,20 @@ TEST(Balance, NewNode_GetsItsShare) {
   EXPECT_EQ(moves, cluster.replicas_on(4));
 }
 
-TEST(Balance, ReplicaThatCame_Stays) {
+/// Thirty replicas of 100 MiB have just moved from node 3 to node 4.
+SmallCluster with_new_replicas_on_node_four() {
   SmallCluster cluster = four_nodes();
   for (uint64_t range = 0; range < 30; ++range) cluster.add_range(range, {1, 2, 3}, 100);
   cluster.plan();
-  // Move everything from node 3 to node 4.
   for (uint64_t range = 0; range < 30; ++range) {
     cluster.change_range(range_id(range),
                          [](Range& changed, Load&) { changed.members[2].node = NodeId(4); });
   }
+  return cluster;
+}
+
+TEST(Balance, ReplicaThatCame_Stays) {
+  SmallCluster cluster = with_new_replicas_on_node_four();
   cluster.settle();
   EXPECT_EQ(cluster.replicas_on(4), 30);
   EXPECT_GT(cluster.replicas_on(3), 10);
@@ -380,6 +446,28 @@ TEST(Balance, ReplicaThatCame_Stays) {
   cluster.pass(60 * kMinuteMs);
   cluster.settle();
   EXPECT_LT(cluster.replicas_on(4), 30);
+}
+
+TEST(FullDisk, GivesUpReplicas_AlsoThoseThatCameRecently) {
+  SmallCluster cluster = with_new_replicas_on_node_four();
+  cluster.change_node(4, [](Node& node) { node.disk_total_bytes = 3'200 * kMiB; });
+  cluster.settle();
+  EXPECT_EQ(cluster.replicas_on(4), 30) << "6 % are free";
+  cluster.change_node(4, [](Node& node) { node.disk_total_bytes = 3'100 * kMiB; });
+  EXPECT_THAT(briefly(cluster.settle()), Contains(HasSubstr("full_disk")).Times(1));
+  EXPECT_EQ(cluster.replicas_on(4), 29);
+  EXPECT_TRUE(cluster.planner().explain(NodeId(4))->is_full);
+  EXPECT_FALSE(cluster.planner().explain(NodeId(3))->is_full);
+}
+
+TEST(FullDisk, PrefersAnOldReplicaToALargerNewOne) {
+  SmallCluster cluster = four_nodes();
+  cluster.add_range(1, {1, 2, 4}, 32);
+  cluster.plan();
+  cluster.change_range(range_id(0), [](Range& range, Load&) { range.members[2].node = NodeId(4); });
+  cluster.change_node(4, [](Node& node) { node.disk_total_bytes = 98 * kMiB; });
+  EXPECT_THAT(cluster.plan_texts(), Contains("move_replica range " + range_text(1) +
+                                             " from node 4 to node 3: full_disk"));
 }
 
 TEST(Balance, EmptyNodeInAnOccupiedZone_GetsNothingFromOthers) {
@@ -425,6 +513,30 @@ TEST(Limits, NodeReceivesTwoReplicasAtATime) {
   EXPECT_EQ(cluster.plan().size(), 2);
   EXPECT_THAT(cluster.plan(), IsEmpty());
   EXPECT_EQ(cluster.planner().explain(NodeId(4))->incoming, 2);
+}
+
+TEST(Limits, NodeReceivesSixtyReplicasAMinute) {
+  SmallCluster cluster = four_nodes();
+  for (uint64_t range = 0; range < 200; ++range) cluster.add_range(range, {1, 2, 3}, 1);
+  cluster.change_node(3, [](Node& node) { node.leaving = true; });
+  for (int second = 0; second < 60; ++second) {
+    for (const Action& action : cluster.plan()) cluster.finish(action);
+  }
+  EXPECT_EQ(cluster.replicas_on(4), 60);
+}
+
+TEST(Limits, LeadersNodeSendsFourReplicasAtATime) {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 10; ++node) cluster.add_node(node);
+  for (uint64_t range = 0; range < 20; ++range) cluster.add_range(range, {1, 2});
+  EXPECT_THAT(briefly(cluster.plan()), Contains(HasSubstr("add_replica")).Times(4));
+}
+
+TEST(Limits, EightLeadershipsMoveAtATime) {
+  SmallCluster cluster = four_nodes();
+  for (uint64_t range = 0; range < 20; ++range) cluster.add_range(range, {1, 2, 3}, 1);
+  cluster.change_node(1, [](Node& node) { node.draining = true; });
+  EXPECT_THAT(briefly(cluster.plan()), Contains(HasSubstr("draining_node")).Times(8));
 }
 
 TEST(LateFacts, ActionCounts_UntilItIsRefusedOrForgotten) {

@@ -41,9 +41,20 @@ uint64_t median_sync_us(const std::vector<NodeState>& nodes) {
   return *middle;
 }
 
-bool is_slow(const NodeState& node, uint64_t now_ms) {
-  const uint64_t since = node.history.slow_since_ms;
-  return node.facts.stalled || (since != 0 && now_ms - since >= kSlowAfterMs);
+bool is_slow(const NodeState& node) {
+  const NodeHistory& history = node.history;
+  return node.facts.stalled || history.slow_until_ms - history.slow_since_ms >= kSlowAfterMs;
+}
+
+/// A report without syncs says nothing about the disk, so a short pause of the writes ends nothing.
+void remember_syncs(NodeState& node, uint64_t slow_us, uint64_t now_ms) {
+  NodeHistory& history = node.history;
+  if (node.facts.sync_us_p99 > slow_us) {
+    if (history.slow_since_ms == 0) history.slow_since_ms = now_ms;
+    history.slow_until_ms = now_ms;
+  } else if (node.facts.sync_us_p99 != 0 || now_ms - history.slow_until_ms >= kSlowAfterMs) {
+    history.slow_since_ms = history.slow_until_ms = 0;
+  }
 }
 
 bool is_on_probation(const NodeHistory& history, uint64_t first_ms, uint64_t now_ms) {
@@ -69,11 +80,7 @@ void remember(NodeState& node, const Options& options, uint64_t slow_us, uint64_
   if (!is_silent) history.is_given_up = false;
   if (is_dead(node.facts, options, now_ms)) history.has_died = true;
 
-  if (node.facts.sync_us_p99 <= slow_us) {
-    history.slow_since_ms = 0;
-  } else if (history.slow_since_ms == 0) {
-    history.slow_since_ms = now_ms;
-  }
+  remember_syncs(node, slow_us, now_ms);
   if (is_silent || node.facts.cpu_percent < kSaturatedPercent) {
     history.saturated_since_ms = 0;
   } else if (history.saturated_since_ms == 0) {
@@ -100,7 +107,7 @@ Standing judge(const NodeState& node, const Options& options, uint64_t now_ms) {
     both = Refusal::kSilent;
   } else if (!node.is_known || facts.disk_total_bytes == 0) {
     both = Refusal::kUnknown;
-  } else if (is_slow(node, now_ms)) {
+  } else if (is_slow(node)) {
     both = Refusal::kSlow;
   } else if (is_on_probation(node.history, kProbationMs, now_ms)) {
     both = Refusal::kReturned;

@@ -56,7 +56,9 @@ struct NodeHistory {
   uint32_t silences = 0;     ///< Recent ones; they make its probation longer.
   bool has_died = false;     ///< In one of them its replicas were replaced.
   uint64_t returned_ms = 0;  ///< When it last came back.
+  // The first and the last report of slow syncs, with no fast ones since. 0: none.
   uint64_t slow_since_ms = 0;
+  uint64_t slow_until_ms = 0;
   uint64_t saturated_since_ms = 0;
   uint64_t busy_since_ms = 0;  ///< When its load began to exceed that of others.
   uint64_t minute_began_ms = 0;

@@ -23,7 +23,7 @@ struct Node {
   /// Size of the engine's files with the data of ranges, including garbage. The rest of the used
   /// space (total - free - store) belongs to other data.
   uint64_t store_bytes = 0;
-  uint64_t sync_us_p99 = 0;      ///< Duration of a write to its log.
+  uint64_t sync_us_p99 = 0;      ///< Duration of a write to its log. 0: there was none lately.
   bool stalled = false;          ///< Its disk hangs.
   bool disk_low = false;         ///< It refuses writes that need space.
   bool draining = false;         ///< It should not lead.

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <string_view>
 
+#include "api/group_id.h"
 #include "api/text.h"
 #include "base/range_groups.h"
 
@@ -82,7 +83,7 @@ json::object member_json(const service::MemberInfo& member) {
 
 json::object group_json(const service::GroupInfo& group) {
   json::object out;
-  out["id"] = group.id.value;
+  out["id"] = api::group_id_json(group.id);
   out["kind"] = is_range_group(group.id) ? "range" : "explicit";
   out["hosted"] = group.hosted;
   out["state"] = group.state;

@@ -11,8 +11,8 @@ namespace multiraft::rest {
 /// [{"id":1,"addr":":8080","type":"voter","leader":true}, ...]: the original interface. "leader" is
 /// only present if it is true.
 std::string members_text(const std::vector<service::MemberInfo>& members);
-/// {"GroupID":2,"IDs":[1,2]}
 std::string v1_members_text(const std::vector<service::MemberInfo>& members);
+/// {"GroupID":2,"IDs":[1,2]}
 std::string new_group_text(GroupId group, const std::vector<NodeId>& nodes);
 /// {"GroupID":2,"ID":1}
 std::string removed_member_text(GroupId group, NodeId node);

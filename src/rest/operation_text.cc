@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "api/group_id.h"
 #include "api/problem.h"
 #include "api/text.h"
 
@@ -74,7 +75,7 @@ json::object operation_json(const service::OperationRecord& operation) {
   // Strings, because JavaScript would lose digits of 64-bit numbers.
   out["id"] = to_string(operation.id);
   out["kind"] = name_of(operation.kind);
-  if (operation.group) out["group"] = operation.group.value;
+  if (operation.group) out["group"] = api::group_id_json(operation.group);
   if (operation.node) out["node"] = operation.node.value;
   out["state"] = name_of(operation.state);
   const uint32_t total = std::max<uint32_t>(operation.steps_total, 1);

@@ -306,6 +306,17 @@ void add_placement(const cluster::PlacementStats& stats, Families& f) {
              actions);
 }
 
+void add_merges(const cluster::MergeStats& stats, Families& f) {
+  f.counters("multiraft_range_merges_total",
+             "Merges that were decided while this node led the lower range", "outcome",
+             {{"merged", number(stats.merged)}, {"cancelled", number(stats.cancelled)}});
+  f.gauge("multiraft_ranges_frozen",
+          "Ranges that this node has frozen for a merge, and whose keys still pause",
+          number(stats.frozen));
+  f.histogram("multiraft_range_frozen_seconds", "Time for which the keys of such a range paused",
+              stats.pauses);
+}
+
 void add_process(const MetricsInput& input, Families& f) {
   const env::ProcessUsage usage = env::process_usage();
   f.gauge("multiraft_node_id", "The id of this node", number(input.node.value));
@@ -351,6 +362,7 @@ void add_process(const MetricsInput& input, Families& f) {
 std::string render_metrics(const MetricsInput& input) {
   Families families;
   add_placement(input.placement, families);
+  add_merges(input.merges, families);
   add_process(input, families);
   add_groups(input.host, families);
   add_disk(input.host, families);

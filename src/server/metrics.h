@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "cluster/merge_meter.h"
 #include "cluster/placement_board.h"
 #include "host/node_host.h"
 #include "kv/kv_engine.h"
@@ -30,6 +31,7 @@ struct MetricsInput {
   uint64_t ranges = 0;
   uint64_t range_splits = 0;
   RangeMetrics led_ranges;
+  cluster::MergeStats merges;
   cluster::PlacementStats placement;
   uint64_t states_equal = 0;  ///< From upkeep::StateComparer.
   uint64_t states_different = 0;

@@ -350,6 +350,7 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.gossip = node_.gossip().stats();
   input.ranges = node_.controller().view()->ranges().size();
   input.range_splits = node_.controller().range_splits();
+  input.merges = node_.controller().merge_stats();
   input.placement = node_.controller().placement_stats();
   input.led_ranges = range_upkeep_.metrics();
   return render_metrics(input);

@@ -240,6 +240,13 @@ class Node:
         """The first definite answer to a get. A stale or missing value gets no second chance."""
         return self.ask("GET", f"/{group}/{http_client.quote(key)}", again=NOT_YET)
 
+    def metric(self, name):
+        """The value of one series, such as 'multiraft_range_merges_total{outcome="merged"}'."""
+        lines = self.request("GET", "/metrics").text().splitlines()
+        values = [line[len(name) + 1 :] for line in lines if line.startswith(name + " ")]
+        assert values, f"node {self.id} has no metric {name}"
+        return float(values[0])
+
     def members(self, group):
         answer = self.request("GET", f"/{group}/mgmt/nodes")
         assert answer.status == 200, answer

@@ -103,15 +103,18 @@ class Client(threading.Thread):
             return "fail", None  # Nothing was sent.
         path, body = self.load.target(op, key, value)
         method = {"put": "PUT", "get": "GET", "delete": "DELETE"}[op]
+        token = {"Idempotency-Key": f"{self.number}-{self.sequence}"}
+        headers = token if self.load.idempotent and op != "get" else None
         try:
-            answer = http_client.exchange(self.connection, method, path, body)
+            answer = http_client.exchange(self.connection, method, path, body, headers)
         except (OSError, http.client.HTTPException):
+            self.load.count_refusal(None)
             return "unknown", None
         if op == "get":
             return self.judge_read(answer)
         if answer.status == 204:
             return "ok", None
-        self.load.count_status(answer.status)
+        self.load.count_refusal(answer)
         assert answer.status in NOT_APPLIED | {504}, answer
         return ("unknown" if answer.status == 504 else "fail"), None
 
@@ -120,7 +123,7 @@ class Client(threading.Thread):
             return "ok", answer.text().removesuffix("\n")
         if answer.status == 404:
             return "ok", None
-        self.load.count_status(answer.status)
+        self.load.count_refusal(answer)
         return "unknown", None
 
     def connect(self):
@@ -137,16 +140,18 @@ class Client(threading.Thread):
 
 class Load:
     """Use as a context manager; the clients stop at its end. Without a group they use the sharded
-    keyspace. `pause_s` between two operations of a client leaves processors for other work."""
+    keyspace. `pause_s` between two operations of a client leaves processors for other work.
+    `idempotent` writes carry an Idempotency-Key."""
 
-    def __init__(self, nodes, clients=6, group=1, shared_keys=5, pause_s=0):
+    def __init__(self, nodes, clients=6, group=1, shared_keys=5, pause_s=0, idempotent=False):
         self.servers = [(node.address, node.api_port) for node in nodes]
         self.group = group
         self.shared_keys = shared_keys
         self.pause_s = pause_s
+        self.idempotent = idempotent
         self.history = History()
         self.stopping = threading.Event()
-        self.refusals = {}
+        self.refusals = []  # The answers; None for a request that got none.
         self.clients = [Client(self, number) for number in range(1, clients + 1)]
 
     def target(self, op, key, value):
@@ -157,9 +162,9 @@ class Load:
             return f"/{self.group}", {"Key": key, "Value": value}
         return f"/{self.group}/{http_client.quote(key)}", None
 
-    def count_status(self, status):
+    def count_refusal(self, answer):
         with self.history.lock:
-            self.refusals[status] = self.refusals.get(status, 0) + 1
+            self.refusals.append(answer)
 
     def __enter__(self):
         for client in self.clients:

@@ -43,7 +43,7 @@ def five(five_nodes):
     """Once gossip has recovered from the previous test, which /v1/nodes does not wait for."""
     doubted = [f'multiraft_gossip_members{{state="{state}"}}' for state in ("suspect", "dead")]
     eventually(
-        lambda: not any(metric(n, name) for n in five_nodes if n.is_alive() for name in doubted),
+        lambda: not any(n.metric(name) for n in five_nodes if n.is_alive() for name in doubted),
         "gossip considers all nodes live",
         60,
     )
@@ -129,9 +129,9 @@ def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five, clock):
     node = next(n for n in five[1].request("GET", "/v1/nodes").json()["nodes"] if n["id"] == 4)
     assert node["last_heard_ms"] > 0
     assert node["api_address"] == f"{five[4].address}:{five[4].api_port}"
-    assert metric(five[1], "multiraft_gossip_suspicions_total") > 0
+    assert five[1].metric("multiraft_gossip_suspicions_total") > 0
     dead = 'multiraft_gossip_members{state="dead"}'
-    eventually(lambda: metric(five[1], dead) == 1, "the metric counts the dead node")
+    eventually(lambda: five[1].metric(dead) == 1, "the metric counts the dead node")
     eventually(lambda: "node 4 is dead" in five[1].request("GET", "/v1/events").text(), "its event")
     five[4].start().wait_ready()
     since = clock.now()
@@ -214,13 +214,8 @@ def test_NodeThatReachesNobody_AnswersWhatItKnows_AndHowOldThatIs(five, net, clo
     wait_states(five, {i: "live" for i in NODES})
 
 
-def metric(node, name):
-    lines = node.request("GET", "/metrics").text().splitlines()
-    return next(float(line[len(name) + 1 :]) for line in lines if line.startswith(name + " "))
-
-
 def refused(node, reason):
-    return metric(node, f'multiraft_gossip_packets_refused_total{{reason="{reason}"}}')
+    return node.metric(f'multiraft_gossip_packets_refused_total{{reason="{reason}"}}')
 
 
 def capture(interface, address):
@@ -288,7 +283,7 @@ def test_Key_IsReplaced_NodeByNode(new_cluster, tmp_path):
             node.start().wait_ready()
             wait_states(cluster, {i: "live" for i in (1, 2, 3)})
         for node in cluster:
-            eventually(lambda n=node: metric(n, "multiraft_gossip_acks_total") > 0, "an answer")
+            eventually(lambda n=node: n.metric("multiraft_gossip_acks_total") > 0, "an answer")
             assert refused(node, "wrong_key") == 0
 
 
@@ -308,4 +303,4 @@ def test_Facts_OfANodeWithItsOwnGossipPort_ReachTheOthers(new_cluster):
     own = second.request("GET", "/v1/nodes/2").json()
     assert (node["version"], node["started"]) == (own["version"], own["started"])
     for name in ("acks", "packets_sent", "packets_received", "bytes_sent", "bytes_received"):
-        eventually(lambda n=name: metric(first, f"multiraft_gossip_{n}_total") > 0, name)
+        eventually(lambda n=name: first.metric(f"multiraft_gossip_{n}_total") > 0, name)

@@ -36,6 +36,10 @@ def borders(node):
     return [each["start"] for each in ranges_of(node)]
 
 
+def total(cluster, name):
+    return sum(node.metric(name) for node in cluster if node.is_alive())
+
+
 def started(new_cluster, flags, count=3):
     cluster = new_cluster(flags=flags).start(count)
     wait_range(cluster)
@@ -57,6 +61,9 @@ def test_Merge_KeepsKeysTagsAndAnswers_AlsoAcrossARestart(new_cluster, engine):
     assert node.request("GET", f"/v1/ranges/{right['id']}").status == 404
     for each in cluster:
         each.wait_logged("its data here is being deleted")
+    assert total(cluster, 'multiraft_range_merges_total{outcome="merged"}') == 1
+    assert total(cluster, "multiraft_range_frozen_seconds_count") >= 1
+    assert total(cluster, "multiraft_ranges_frozen") == 0
     cluster.kill_all()
     for each in cluster:
         each.start()
@@ -83,9 +90,13 @@ def test_Merge_ThatCannotBe_SaysWhyAndLeavesBothRangesServing(new_cluster):
 
     cluster[3].kill()
     operation = send(node, "POST", f"/v1/ranges/{left['id']}/merge?wait=0", status=202)["operation"]
-    assert send(node, "POST", f"/v1/ranges/{middle['id']}/merge", status=409)["code"] == "merging"
+    refusal = send(node, "POST", f"/v1/ranges/{middle['id']}/merge", status=409)
+    assert (refusal["code"], refusal["group"]) == ("merging", middle["id"])
     ended = send(node, "GET", f"/v1/operations/{operation}?wait=60")
-    assert (ended["kind"], ended["state"]) == ("merge_ranges", "failed")
+    assert (ended["kind"], ended["state"], ended["group"]) == ("merge_ranges", "failed", left["id"])
+    assert send(node, "GET", f"/v1/groups/{left['id']}")["id"] == left["id"]
+    assert total(cluster, 'multiraft_range_merges_total{outcome="cancelled"}') == 1
+    assert total(cluster, 'multiraft_range_merges_total{outcome="merged"}') == 0
     assert "node 3 was not ready" in ended["detail"]
     assert borders(node) == ["", "m", "t"]
     assert node.ask("PUT", "/v1/kv/p", b"1").status == 204

@@ -16,7 +16,6 @@ import pytest
 
 from harness import STEADY, eventually
 from load import Load
-from test_range_growth import metric
 
 SHORT_S = 12
 DISK_MIB = 384
@@ -122,10 +121,10 @@ class Nemesis:
             while True:
                 file.write(bytes(1 << 20))
         assert refusal.value.errno == errno.ENOSPC
-        eventually(lambda: metric(node, "multiraft_disk_state") > 0, "the disk is full")
+        eventually(lambda: node.metric("multiraft_disk_state") > 0, "the disk is full")
         self.wait()
         filler.unlink()
-        eventually(lambda: metric(node, "multiraft_disk_state") == 0, "the disk has space")
+        eventually(lambda: node.metric("multiraft_disk_state") == 0, "the disk has space")
 
     def freeze(self, node):
         node.signal(signal.SIGSTOP)

@@ -1,6 +1,7 @@
 """Placement with enough data that moves take time and a small disk could fill. A long run."""
 
 import base64
+import collections
 import contextlib
 import os
 import random
@@ -23,6 +24,7 @@ RANGE_MB = 4
 FLAGS = ["-workers=1", f"-range_max_mb={RANGE_MB}", "-dead_after_s=10", "-move_mb_per_s=16"]
 ZONES = {1: "a", 2: "b", 3: "c", 4: "a", 5: "b", 6: "c"}
 SMALL_NODE = 5
+SHARE_WITHIN_S = 120
 # The small disk is smaller than all data, and has to hold the log too.
 DISK_MIB = {node: 160 if node == SMALL_NODE else 4096 for node in ZONES}
 
@@ -55,6 +57,10 @@ def data_bytes(node):
     """{node id: bytes of its replicas}, or nothing while replicas move."""
     status = send(node, "GET", "/v1/placement")
     return {} if status["moves"] else {each["id"]: each["data_bytes"] for each in status["nodes"]}
+
+
+def statuses(load):
+    return collections.Counter(answer and answer.status for answer in list(load.refusals))
 
 
 def one_per_zone(without=None):
@@ -123,10 +129,10 @@ def test_NodesJoinLeaveAndDie_DataFollowsZonesAndDisks(zoned):
         data = data_bytes(two)
         return data and data.get(4, 0) >= data[1] - (8 * RANGE_MB << 20) and data
 
-    with Load([two], clients=2, group=None, pause_s=0.01) as load:
+    with Load([two], clients=2, group=None, pause_s=0.01, idempotent=True) as load:
         with timed("a fourth node gets its share"):
             zoned[4].start().wait_ready()
-            print(eventually(has_its_share, "node 4 gets its share", DEADLINE_S))
+            print(eventually(has_its_share, "node 4 gets its share", SHARE_WITHIN_S))
         wait_layout(two, one_per_zone(), "each range is in all zones")
 
         with least_free_share(zoned[SMALL_NODE].state_dir) as least_free:
@@ -136,9 +142,12 @@ def test_NodesJoinLeaveAndDie_DataFollowsZonesAndDisks(zoned):
             with timed("a node is removed"):
                 ctl(two, "node", "remove", "1", "--yes", "--no-wait")
                 assert zoned[1].wait_exit(DEADLINE_S) == 0
-            wait_layout(two, one_per_zone(without=1), "node 4 has the replicas of node 1")
+            for each in send(two, "GET", "/v1/ranges?limit=1000")["ranges"]:
+                voters = {member["id"] for member in each["members"] if member["type"] == "voter"}
+                assert 4 in voters and 1 not in voters, "its replicas have moved before it ends"
+            wait_layout(two, one_per_zone(without=1), "each range is in all zones")
             load.wait_progress()
-            assert set(load.refusals) <= {429, 503}, "no outcome is unknown while no node fails"
+            assert set(statuses(load)) <= {429, 503}, "no outcome is unknown while no node fails"
 
             zoned[6].start().wait_ready()
             with timed("a dead node is replaced"):
@@ -147,10 +156,10 @@ def test_NodesJoinLeaveAndDie_DataFollowsZonesAndDisks(zoned):
             load.wait_progress()
 
     data = eventually(lambda: data_bytes(two), "no replica moves", DEADLINE_S)
-    print(f"{data}; at least {least_free[0]:.0%} of the small disk were free; {load.refusals}")
+    print(f"{data}; at least {least_free[0]:.0%} of the small disk were free; {statuses(load)}")
     assert data[SMALL_NODE] < data[2] / 2
     assert least_free[0] > 0.05
-    assert set(load.refusals) <= {429, 503, 504}
+    assert all(answer and answer.json()["retryable"] for answer in load.refusals), load.refusals
     load.check(zoned[6], zoned.folder)
     written = {key: value for n in range(KEYS // BATCH) for key, value in batch(n).items()}
     is_equal = scan([zoned[6]], "data/") == written  # Too large for pytest to explain.

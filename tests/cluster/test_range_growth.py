@@ -25,11 +25,6 @@ long_run = pytest.mark.skipif(
 )
 
 
-def metric(node, name):
-    lines = node.request("GET", "/metrics").text().splitlines()
-    return next(float(line.split()[-1]) for line in lines if line.startswith(name + " "))
-
-
 def ask(nodes, method, path, body=None, accept=lambda _: True):
     """The JSON of a successful answer, from whichever node gives one."""
 
@@ -174,7 +169,7 @@ def test_BusyRange_IsSplit_ButNotForOneHotKey(new_cluster):
         for key in ["hot", "hot", "n", "o", "p", "q"]:
             node.request("GET", f"/v1/kv/{key}")
         hot = ranges_of(node)[0]
-        by_load = metric(node, 'multiraft_range_automatic_splits_total{reason="load"}')
+        by_load = node.metric('multiraft_range_automatic_splits_total{reason="load"}')
         return by_load and "one key" in str(hot.get("not_split")) and hot
 
     hot = eventually(decided, "a split of the upper range", 90)

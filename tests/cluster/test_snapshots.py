@@ -74,11 +74,6 @@ class CuttingProxy:
         self.listener.close()
 
 
-def metric(node, name):
-    text = node.request("GET", "/metrics").text()
-    return sum(float(line.split()[-1]) for line in text.splitlines() if line.split(" ")[0] == name)
-
-
 def fill(node, count):
     for i in range(count):
         value = os.urandom(VALUE_BYTES // 2).hex()
@@ -109,10 +104,10 @@ def test_NewMember_OverConnectionsThatBreak_CatchesUpBySnapshot(new_cluster, cut
         leader.write(1, "last", "here")
         caught_up(node, "last", "here")
         senders = [cluster[1], cluster[2]]
-        resumed = sum(metric(n, "multiraft_snapshots_resumed_total") for n in senders)
-        again = sum(metric(n, "multiraft_snapshot_chunks_resent_total") for n in senders)
-        sent = sum(metric(n, "multiraft_snapshot_chunks_sent_total") for n in senders)
-        installed = metric(node, "multiraft_snapshots_installed_total")
+        resumed = sum(n.metric("multiraft_snapshots_resumed_total") for n in senders)
+        again = sum(n.metric("multiraft_snapshot_chunks_resent_total") for n in senders)
+        sent = sum(n.metric("multiraft_snapshot_chunks_sent_total") for n in senders)
+        installed = node.metric("multiraft_snapshots_installed_total")
         print(f"chunks sent {sent:.0f}, again {again:.0f}, resumed {resumed:.0f}")
         assert proxy.cuts_left == 0
         assert installed >= 1

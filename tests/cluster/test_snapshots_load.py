@@ -9,7 +9,7 @@ import pytest
 
 from harness import eventually
 from load import Load
-from test_snapshots import arriving, caught_up, metric
+from test_snapshots import arriving, caught_up
 
 # Logs of at most 2 MiB, and snapshots that take a moment.
 FLAGS = [
@@ -77,7 +77,7 @@ def longest_pause_s(history):
 
 
 def installs(node):
-    return metric(node, "multiraft_snapshots_installed_total")
+    return node.metric("multiraft_snapshots_installed_total")
 
 
 def kill_in_the_middle(node, after_bytes):
@@ -132,7 +132,7 @@ def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
     print(f"{load.history.acknowledged} operations, longest pause {pause:.2f} s")
     assert cluster.leader() is leader and group_status(leader)["term"] == term
     assert pause < ELECTION_S
-    assert sum(metric(n, "multiraft_snapshots_sent_total") for n in (leader, other)) >= 3
+    assert sum(n.metric("multiraft_snapshots_sent_total") for n in (leader, other)) >= 3
     expect_same_content(cluster, values)
     load.check(lagging, tmp_path)
     eventually(lambda: not arriving(lagging), "nothing is left behind")

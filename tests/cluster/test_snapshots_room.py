@@ -5,7 +5,7 @@ import contextlib
 from harness import STEADY, eventually
 from scratch import small_disk
 from test_disk import needs_root
-from test_snapshots import arriving, caught_up, metric
+from test_snapshots import arriving, caught_up
 from test_snapshots_load import group_status, leave_behind, put_large
 
 FLAGS = [*STEADY, "-log_keep_mb=1", "-log_segment_mb=13", "-workers=1"]
@@ -65,7 +65,7 @@ def test_Snapshot_TooLargeForTheDisk_IsRefused_UntilThereIsRoom(new_cluster):
         )
         expect_other_group_serves(small, "meanwhile")
         # It is asked less and less often: no busy circle.
-        sent = sum(metric(n, "multiraft_snapshot_bytes_sent_total") for n in (cluster[1], cluster[2]))
+        sent = sum(n.metric("multiraft_snapshot_bytes_sent_total") for n in (cluster[1], cluster[2]))
         print(f"{sent / 2**20:.0f} MiB sent in vain")
         for key in values:
             eventually(lambda k=key: leader.delete(1, k).status == 204, key)
@@ -103,7 +103,7 @@ def test_Installation_WithoutRoom_IsUndone_AndDoneOnceThereIs(new_cluster):
         eventually(
             lambda: said(small, given_up)
             or said(leader, "to node 3 failed")
-            or metric(small, "multiraft_snapshots_installed_total") >= 1,
+            or small.metric("multiraft_snapshots_installed_total") >= 1,
             "the end of it",
             60,
         )

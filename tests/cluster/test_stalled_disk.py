@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import re
 import subprocess
 
 import pytest
@@ -76,11 +75,6 @@ def three_disks(cluster):
         yield disks
 
 
-def metric(node, name):
-    text = node.request("GET", "/metrics").text()
-    return float(re.search(rf"^{name} (\S+)$", text, re.MULTILINE).group(1))
-
-
 def write_until_taken(node, key, value):
     """Writes the same until it is taken: refusals and unknown outcomes come before."""
 
@@ -97,7 +91,7 @@ def check_stalled(node):
     ready = node.request("GET", "/readyz?verbose")
     assert ready.status == 503 and "disk failed: stalled" in ready.text(), ready.text()
     assert node.request("GET", "/livez").status == 200
-    assert metric(node, "multiraft_disk_stalled_seconds") > 0
+    assert node.metric("multiraft_disk_stalled_seconds") > 0
     node.wait_logged("does not answer")
 
 
@@ -128,7 +122,7 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
         eventually(lambda: old.request("GET", "/readyz").status == 200, "it is ready again")
         for key in ("before", "during-0", "during-1", "through"):
             eventually(lambda k=key: old.get(1, k).status == 200, f"{key} is there")
-        assert metric(old, "multiraft_disk_stalls_total") >= 1
+        assert old.metric("multiraft_disk_stalls_total") >= 1
         old.wait_logged("answers again")
         write_until_taken(old, "after", "4")
 

@@ -8,7 +8,6 @@ import signal
 import pytest
 from harness import STEADY, eventually
 from load import Load
-from test_snapshots import metric
 
 FLAGS = [*STEADY, "-compare_every_s=1"]
 EQUAL = "multiraft_states_equal_total"
@@ -41,10 +40,10 @@ def test_States_ComparedUnderLoad_AreEqual(new_cluster):
     with Load(cluster, clients=2) as load:
         load.wait_progress()
         # Two rounds for group 1 and the range.
-        goals = {node: metric(node, EQUAL) + 4 for node in cluster}
-        eventually(lambda: all(metric(n, EQUAL) >= goals[n] for n in cluster), "comparisons")
+        goals = {node: node.metric(EQUAL) + 4 for node in cluster}
+        eventually(lambda: all(n.metric(EQUAL) >= goals[n] for n in cluster), "comparisons")
     load.raise_errors()
-    assert [metric(node, DIFFERENT) for node in cluster] == [0, 0, 0]
+    assert [node.metric(DIFFERENT) for node in cluster] == [0, 0, 0]
 
 
 def test_Member_WithDamagedMemory_IsNamedByAll_AndNotRepaired(new_cluster):
@@ -58,5 +57,5 @@ def test_Member_WithDamagedMemory_IsNamedByAll_AndNotRepaired(new_cluster):
     line = rf"group 1 at index \d+: the state of node {victim.id} differs from that of the majority"
     for node in cluster:
         eventually(lambda node=node: re.search(line, node.log_path.read_text()), "the report")
-        assert metric(node, DIFFERENT) > 0
+        assert node.metric(DIFFERENT) > 0
         assert node.read(1, "k").text().strip() == ("?" + value[1:] if node is victim else value)

@@ -11,9 +11,18 @@
 namespace multiraft::placement {
 namespace {
 
-void print(const Scenario& scenario, const Outcome& outcome) {
-  std::vector<uint32_t> times = outcome.round_us;
+constexpr uint32_t kRoundUsMax = 10'000;
+
+/// Leaves out one round in a thousand, because a busy machine delays some. Sorts the times.
+void judge_rounds(Outcome& outcome) {
+  std::vector<uint32_t>& times = outcome.round_us;
   std::sort(times.begin(), times.end());
+  if (times[times.size() * 999 / 1000] <= kRoundUsMax) return;
+  outcome.failures.emplace_back("more than one round of planning in a thousand takes over 10 ms");
+}
+
+void print(const Scenario& scenario, const Outcome& outcome) {
+  const std::vector<uint32_t>& times = outcome.round_us;
   uint64_t sum = 0;
   for (const uint32_t time : times) sum += time;
   const char* name = scenario.name.c_str();
@@ -53,7 +62,8 @@ int main(int argc, char** argv) {
   bool has_failed = false;
   for (const Scenario& scenario : scenarios()) {
     if (argc > 1 && scenario.name != argv[1]) continue;
-    const Outcome outcome = scenario.run(size);
+    Outcome outcome = scenario.run(size);
+    judge_rounds(outcome);
     print(scenario, outcome);
     has_failed |= !outcome.failures.empty();
   }

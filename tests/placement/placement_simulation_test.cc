@@ -11,7 +11,7 @@ namespace {
 class PlacementSimulation : public ::testing::TestWithParam<Scenario> {};
 
 TEST_P(PlacementSimulation, Bars_AreReached) {
-  const Outcome outcome = GetParam().run({.nodes = 30, .ranges = 6'000, .long_hours = 8});
+  const Outcome outcome = GetParam().run({.nodes = 30, .ranges = 6'000});
   for (const std::string& failure : outcome.failures) ADD_FAILURE() << failure;
 }
 

@@ -74,6 +74,7 @@ Outcome new_nodes(const Size& size) {
   outcome.least_moves = uint64_t{3} * size.ranges / 10;
   Check check(outcome.failures);
   check.at_most("moves", outcome.moves, outcome.least_moves * 110 / 100);
+  check.at_most("seconds until balanced", outcome.seconds, 126 * kMinute);
   check.at_most("fullest / mean", outcome.last.fullest, 1.02);
   check.at_most("moved twice", outcome.moved_twice, uint64_t{0});
   return outcome;
@@ -106,7 +107,25 @@ Outcome full_disks(const Size& size) {
   setup.small_disks = size.nodes / 10;
   World world(setup);
   const uint64_t began = world.second();
+  const double at_first = world.figures().disk_most;
   world.run_until_quiet(kQuiet, began + 12 * kHour);
+  Outcome outcome = outcome_since(world, {}, began);
+  Check check(outcome.failures);
+  // The random distribution at the start may have filled a small disk further.
+  check.at_most("fullest disk", outcome.disk_most, std::max(0.95, at_first));
+  check.at_most("moved twice", outcome.moved_twice, uint64_t{0});
+  return outcome;
+}
+
+/// Without moves, the small disks would be full before the end.
+Outcome growing_data(const Size& size) {
+  Setup setup = setup_of(size);
+  setup.disk_factor = 1.4;
+  setup.small_disks = size.nodes / 10;
+  setup.growth_per_hour = 0.033;
+  World world(setup);
+  const uint64_t began = world.second();
+  world.run_until(began + 6 * kHour);
   Outcome outcome = outcome_since(world, {}, began);
   Check check(outcome.failures);
   check.at_most("fullest disk", outcome.disk_most, 0.95);
@@ -139,8 +158,17 @@ Outcome steady(const Size& size) {
   return outcome;
 }
 
-/// The node is repeatedly silent for 1 to 7 minutes, and then available for 5 to 20 minutes. Each
-/// of its replicas may be replaced only once.
+/// The node is repeatedly silent for 1 to 7 minutes, and then available for 5 to 20 minutes.
+void flap(World& world, uint32_t node, Prng& random, uint64_t until) {
+  while (world.second() < until) {
+    world.silence(node);
+    world.run_until(world.second() + random.between(1 * kMinute, 7 * kMinute));
+    world.restore(node);
+    world.run_until(world.second() + random.between(5 * kMinute, 20 * kMinute));
+  }
+}
+
+/// Each replica of the node may be replaced only once.
 Outcome flapping_node(const Size& size) {
   Setup setup = setup_of(size);
   setup.skewed_load = true;
@@ -149,18 +177,12 @@ Outcome flapping_node(const Size& size) {
   const uint64_t began = world.second();
   const uint64_t held = world.replicas_on(0);
   Prng random(setup.seed);
-  while (world.second() < began + size.long_hours * kHour) {
-    world.silence(0);
-    world.run_until(world.second() + random.between(1 * kMinute, 7 * kMinute));
-    world.restore(0);
-    world.run_until(world.second() + random.between(5 * kMinute, 20 * kMinute));
-  }
+  flap(world, 0, random, began + size.long_hours * kHour);
   Outcome outcome = outcome_since(world, before, began);
   outcome.least_moves = count(world, Reason::kDeadNode);
   Check check(outcome.failures);
   check.at_most("replaced replicas", outcome.least_moves, held);
-  // The replacements may leave small differences, which are then balanced.
-  check.at_most("other moves", outcome.moves - outcome.least_moves, size.long_hours + held / 100);
+  check.at_most("other moves", outcome.moves - outcome.least_moves, size.long_hours);
   check.at_most("moved twice", outcome.moved_twice, uint64_t{0});
   return outcome;
 }
@@ -193,6 +215,37 @@ Outcome lost_zone(const Size& size) {
   return outcome;
 }
 
+/// The last three scenarios at once: a node comes and goes all the time, and a zone is gone for the
+/// second hour. Once that is mended, the cluster must come to rest.
+Outcome troubled_day(const Size& size) {
+  Setup setup = setup_of(size);
+  setup.skewed_load = true;
+  World world(setup);
+  const Figures before = let_settle(world);
+  const uint64_t began = world.second();
+  constexpr uint32_t kFlapping = 1;
+  uint64_t least_moves = world.replicas_on(kFlapping);
+  Prng random(setup.seed);
+  flap(world, kFlapping, random, began + kHour);
+  for (uint32_t node = 0; node < size.nodes; node += setup.zones) {
+    least_moves += uint64_t{2} * world.replicas_on(node);
+    world.silence(node);
+  }
+  flap(world, kFlapping, random, world.second() + kHour);
+  for (uint32_t node = 0; node < size.nodes; node += setup.zones) world.restore(node);
+  const uint64_t calm_hours = size.long_hours / 2;
+  flap(world, kFlapping, random, began + (size.long_hours - calm_hours) * kHour);
+  const uint64_t moves_until_calm = world.figures().moves;
+  flap(world, kFlapping, random, world.second() + calm_hours * kHour);
+  Outcome outcome = outcome_since(world, before, began);
+  outcome.least_moves = least_moves;
+  Check check(outcome.failures);
+  check.at_most("moves", outcome.moves, least_moves * 110 / 100);
+  check.at_most("moves in the second half", world.figures().moves - moves_until_calm, calm_hours);
+  check.at_most("moved twice", outcome.moved_twice, uint64_t{0});
+  return outcome;
+}
+
 }  // namespace
 
 const std::vector<Scenario>& scenarios() {
@@ -200,10 +253,12 @@ const std::vector<Scenario>& scenarios() {
       {"new_nodes", "a tenth of the nodes is new and empty", new_nodes},
       {"dead_node", "a node dies", dead_node},
       {"full_disks", "disks are nearly full, a tenth of them smaller", full_disks},
+      {"growing_data", "data grows until the disks are nearly full", growing_data},
       {"empty_ranges", "one small range among empty ones", empty_ranges},
       {"steady", "nothing happens under skewed load", steady},
       {"flapping_node", "a node comes and goes", flapping_node},
       {"lost_zone", "a tenth of the nodes is gone for an hour", lost_zone},
+      {"troubled_day", "skewed load, a node comes and goes, and a zone is lost", troubled_day},
   };
   return all;
 }

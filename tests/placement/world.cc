@@ -56,6 +56,7 @@ World::World(const Setup& setup)
   }
   place_ranges();
   make_disks();
+  measure_disks();
   spread_load();
   for (uint32_t i = 0; i < joined_; ++i) report_node(i);
   for (uint32_t i = 0; i < ranges_.size(); ++i) {
@@ -135,6 +136,7 @@ void World::step() {
   }
   measure_some_loads();
   plan();
+  measure_disks();
   if (second_ % 60 == 0) samples_.push_back(sample());
 }
 
@@ -185,10 +187,6 @@ void World::take(const Action& action) {
   SimNode& to = node_of(action.to);
   to.data_bytes += range.load.size_bytes;
   ++to.replicas;
-  const uint64_t in_use = to.data_bytes + to.garbage_bytes + to.abandoned_bytes;
-  figures_.disk_most =
-      std::max(figures_.disk_most,
-               static_cast<double>(in_use) / static_cast<double>(to.facts.disk_total_bytes));
   // The planner sees the change of the registry a second later.
   later(1, Event::Kind::kShow, index);
   const uint64_t mib = range.load.size_bytes / kMiB;
@@ -330,7 +328,24 @@ void World::measure_some_loads() {
   // Each range reports a new value about every quarter of an hour.
   for (size_t i = 0; i < ranges_.size() / 900 + 1; ++i) {
     const auto index = static_cast<uint32_t>(random_.below(ranges_.size()));
+    grow(index, setup_.growth_per_hour / 4);
     if (!node_of(ranges_[index].load.leader).is_silent) report_load(index);
+  }
+}
+
+void World::grow(uint32_t index, double fraction) {
+  SimRange& range = ranges_[index];
+  const auto bytes = static_cast<uint64_t>(fraction * static_cast<double>(range.load.size_bytes));
+  range.load.size_bytes += bytes;
+  for (const Member& member : range.record.members) node_of(member.node).data_bytes += bytes;
+}
+
+void World::measure_disks() {
+  for (const SimNode& node : nodes_) {
+    const uint64_t in_use = node.data_bytes + node.garbage_bytes + node.abandoned_bytes;
+    figures_.disk_most =
+        std::max(figures_.disk_most,
+                 static_cast<double>(in_use) / static_cast<double>(node.facts.disk_total_bytes));
   }
 }
 

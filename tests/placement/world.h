@@ -17,11 +17,12 @@ struct Setup {
   uint32_t nodes = 100;
   uint32_t ranges = 100'000;
   uint32_t zones = 10;
-  uint32_t new_nodes = 0;     ///< The last ones, which enter the cluster with join().
-  double disk_factor = 5;     ///< Disk size / mean data of a node.
-  uint32_t small_disks = 0;   ///< So many nodes have 15 % smaller disks.
-  bool empty_ranges = false;  ///< All are empty except the first one with 10 MiB.
-  bool skewed_load = false;   ///< Zipf: the n-th busiest range has 1/n of the highest load.
+  uint32_t new_nodes = 0;      ///< The last ones, which enter the cluster with join().
+  double disk_factor = 5;      ///< Disk size / mean data of a node.
+  uint32_t small_disks = 0;    ///< So many nodes have 15 % smaller disks.
+  bool empty_ranges = false;   ///< All are empty except the first one with 10 MiB.
+  bool skewed_load = false;    ///< Zipf: the n-th busiest range has 1/n of the highest load.
+  double growth_per_hour = 0;  ///< Ranges grow by this fraction of their size.
   uint64_t seed = 7;
 };
 
@@ -41,7 +42,7 @@ struct Figures {
   std::map<Reason, uint64_t> reasons;
   uint64_t moved_twice = 0;  ///< Replicas that moved on within an hour.
   uint64_t transfers = 0;
-  double disk_most = 0;            ///< Highest used fraction of a disk that received a replica.
+  double disk_most = 0;            ///< Highest used fraction of any disk at any time.
   std::vector<uint32_t> round_us;  ///< Processor time of each round of planning.
 };
 
@@ -106,6 +107,8 @@ class World {
   void report_node(uint32_t node);
   void report_load(uint32_t range);
   void measure_some_loads();
+  void grow(uint32_t range, double fraction);
+  void measure_disks();
   SimNode& node_of(NodeId id) { return nodes_[id.value - 1]; }
   const SimNode& node_of(NodeId id) const { return nodes_[id.value - 1]; }
 

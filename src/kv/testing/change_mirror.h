@@ -49,6 +49,8 @@ class ChangeMirror final : public ChangeFeed {
     groups[group.value] = {};
     groups[group.value].through = at;
   }
+  void divided(GroupId, Revision, GroupId, const RangeDescriptor&) override {}
+  void absorbed(GroupId, Revision, GroupId, const RangeDescriptor&, Revision) override {}
   void closed(GroupId group) override { groups.erase(group.value); }
 
   bool wanted = true;

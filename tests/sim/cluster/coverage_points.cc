@@ -95,6 +95,7 @@ constexpr const char* kRequiredPointsOfMerges[] = {
     "cluster: a merge is cancelled",
     "cluster: a range does not freeze without all its members",
     "meta: a merged range stays until its neighbour here has absorbed it",
+    "placement: small ranges are merged",
     "registry: a range moves to the nodes of its neighbour",
     "service: watch reads the changes from before a merge",
 };

@@ -95,6 +95,9 @@ class KeySpace final : kv::ChangeFeed {
   void committed(GroupId group, kv::Revision after, kv::Revision through,
                  std::span<const kv::Change> changes) override;
   void replaced(GroupId, kv::Revision) override {}
+  void divided(GroupId, kv::Revision, GroupId, const kv::RangeDescriptor&) override {}
+  void absorbed(GroupId, kv::Revision, GroupId, const kv::RangeDescriptor&, kv::Revision) override {
+  }
   void closed(GroupId) override {}
 
   const std::unique_ptr<kv::KvEngine> engine_;

@@ -55,6 +55,12 @@ class Operators {
   /// voters and no change is in progress. If true, no further changes are started.
   bool can_lose_disk(uint64_t node);
 
+  /// Call this when the cluster has recovered from the loss of a disk or a machine.
+  void allow_changes() {
+    members_fixed_ = false;
+    given_up_ = 0;
+  }
+
   /// True if a replica of some range was to be removed without a successor.
   bool has_shrunk_a_range() const { return has_shrunk_a_range_; }
 

@@ -55,14 +55,15 @@ RangeClients::~RangeClients() { executor_.halt(); }
 void RangeClients::begin(int64_t think_ns) {
   think_ns_ = think_ns;
   asking_ = true;
+  ++periods_;
   for (uint64_t client = 1; client <= settings_.range_clients; ++client) {
     next(client, static_cast<int64_t>(random_.below(static_cast<uint64_t>(think_ns))));
   }
 }
 
 void RangeClients::next(uint64_t client, int64_t after_ns) {
-  executor_.schedule(machines_.now() + after_ns, [this, client] {
-    if (asking_) ask(client);
+  executor_.schedule(machines_.now() + after_ns, [this, client, period = periods_] {
+    if (asking_ && period == periods_) ask(client);
   });
 }
 

@@ -20,7 +20,7 @@ class RangeClients {
   RangeClients(Machines& machines, const Settings& settings);
   ~RangeClients();
 
-  /// They begin to ask, in turns of `think_ns` on average.
+  /// They begin to ask, in turns of `think_ns` on average. Again only when they are idle.
   void begin(int64_t think_ns);
   /// What they have asked is still answered.
   void end() { asking_ = false; }
@@ -86,6 +86,7 @@ class RangeClients {
   env::SimExecutor executor_;
   int64_t think_ns_ = 0;
   bool asking_ = false;
+  uint64_t periods_ = 0;  ///< Calls of begin(). Turns from an earlier period are dropped.
   Number next_number_ = 1;
   uint64_t answered_ = 0;
   std::map<Number, Walk> walks_;

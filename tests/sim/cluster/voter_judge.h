@@ -17,15 +17,19 @@ namespace multiraft::sim {
 /// Anything that is wrong is a violation at once.
 class VoterJudge {
  public:
+  /// Why a voter is replaced.
+  enum class Cause : uint8_t { kMove, kRepair, kDrain };
+
   VoterJudge(Machines& machines, Operators& operators);
   ~VoterJudge();
 
   void sent(const wire::GroupMessage& message);
   /// Looks for moves that the registry shows as complete.
   void look();
+  /// True if look() has found a complete one with this cause.
+  bool has_seen(Cause cause) const { return completed_.contains(cause); }
 
  private:
-  enum class Cause : uint8_t { kMove, kRepair, kDrain };
   /// A change that replaces one voter by another.
   struct Replacement {
     GroupId range;

@@ -7,6 +7,7 @@
 #include "key_watchers.h"
 #include "node_judge.h"
 #include "operators.h"
+#include "placement_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
 #include "voter_judge.h"
@@ -39,7 +40,8 @@ class World {
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
         key_watchers_(machines_, settings),
-        chaos_(machines_, operators_, probe_, wiretap_, settings) {
+        chaos_(machines_, operators_, probe_, wiretap_, settings),
+        drill_(machines_, operators_, voter_judge_, settings) {
     machines_.on_process_start([this](uint64_t id) { node_judge_.process_started(id); });
     machines_.on_process_end([this](uint64_t id) {
       node_judge_.process_ended(id);
@@ -57,7 +59,7 @@ class World {
     } else {
       disturb();
       recover();
-      voter_judge_.look();
+      drill();
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge());
@@ -72,13 +74,20 @@ class World {
   uint64_t steps() { return machines_.scheduler().steps(); }
 
  private:
-  void disturb() {
+  /// The pause between two requests of a client, if all of them make so many during the faults.
+  int64_t think_ns(uint64_t clients, uint64_t requests) const {
     const uint64_t length =
         settings_.chaos_elections * static_cast<uint64_t>(settings_.election_ns());
-    clients_.begin(operators_.groups(),
-                   static_cast<int64_t>(settings_.clients * length / settings_.operations));
-    range_clients_.begin(
-        static_cast<int64_t>(settings_.range_clients * length / settings_.range_operations));
+    return static_cast<int64_t>(clients * length / requests);
+  }
+  void begin_range_clients() {
+    range_clients_.begin(think_ns(settings_.range_clients, settings_.range_operations));
+  }
+  int64_t recovery_ns() const { return kRecoveryElections * settings_.election_ns(); }
+
+  void disturb() {
+    clients_.begin(operators_.groups(), think_ns(settings_.clients, settings_.operations));
+    begin_range_clients();
     watchers_.begin(operators_.groups());
     if (settings_.merges) key_watchers_.begin();
     watch_deadlines();
@@ -99,7 +108,21 @@ class World {
     machines_.say(0, "the disturbances end");
     machines_.heal();
     operators_.end_drains();
-    const int64_t limit_ns = kRecoveryElections * settings_.election_ns();
+    await_good_end();
+  }
+
+  /// It follows the checks of recover(), because its restarts could hide what the faults have left.
+  void drill() {
+    voter_judge_.look();
+    if (!machines_.violation().empty() || !drill_.is_needed()) return;
+    begin_range_clients();
+    std::string missing;
+    if (drill_.run(recovery_ns(), missing)) return await_good_end();
+    machines_.violate("STUCK: the drill fails: " + missing);
+  }
+
+  void await_good_end() {
+    const int64_t limit_ns = recovery_ns();
     std::string missing = "nothing";
     const auto stuck = [&](const std::string& what) {
       operators_.describe_leaderless();
@@ -154,6 +177,7 @@ class World {
   Watchers watchers_;
   KeyWatchers key_watchers_;
   Chaos chaos_;
+  PlacementDrill drill_;
 };
 
 World* running_world = nullptr;
