@@ -119,6 +119,30 @@ TEST(Repair, Surplus_TheDeadOneGoesFirst) {
   EXPECT_THAT(briefly(cluster.plan()), ElementsAre("remove_replica 2>0 surplus_replica"));
 }
 
+/// As after a split during a move. One of the three voters is dead.
+SmallCluster with_a_learner_too_many() {
+  SmallCluster cluster = four_nodes();
+  for (uint64_t node = 5; node <= 6; ++node) cluster.add_node(node);
+  cluster.change_range(range_id(0), [](Range& range, Load&) {
+    range.members.push_back({NodeId(4), Role::kLearner});
+  });
+  cluster.silence(2);
+  cluster.pass(6 * kMinuteMs);
+  return cluster;
+}
+
+TEST(Repair, Surplus_LearnerVotesBeforeTheDeadVoterGoes) {
+  EXPECT_THAT(briefly(with_a_learner_too_many().settle()),
+              ElementsAre("change_role 0>4 role", "remove_replica 2>0 surplus_replica"));
+}
+
+TEST(Repair, Surplus_DeadVoterStaysUntilItHasASuccessor) {
+  SmallCluster cluster = with_a_learner_too_many();
+  cluster.silence(4);
+  EXPECT_THAT(briefly(cluster.settle()),
+              ElementsAre("remove_replica 4>0 surplus_replica", HasSubstr("dead_node")));
+}
+
 TEST(Repair, Surplus_WorkingVoterStaysAlthoughItsNodeLeaves) {
   SmallCluster cluster = four_nodes();
   Rule rule = default_rule();

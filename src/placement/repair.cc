@@ -23,7 +23,7 @@ class Repair {
     if (fit_.is_perfect()) return {};
     if (round_.options().essentials_only && !is_essential()) return {{}, Obstacle::kOff};
     if (!has_majority(model_, range_)) return {{}, Obstacle::kNoMajority};
-    if (range_.replicas.size() > wanted_.all()) return remove();
+    if (range_.replicas.size() > wanted_.all()) return shed_surplus();
     if (range_.replicas.size() < wanted_.all()) {
       const Step step = add();
       return step.obstacle == Obstacle::kNoNode ? make_do() : step;
@@ -32,7 +32,7 @@ class Repair {
     if (fit_.departing > 0) return make_do();
     // The remaining checks are about rules, which explicit groups do not have.
     if (!is_range_group(range_.id)) return {};
-    if (fit_.wrong_roles > 0) return change_role();
+    if (fit_.wrong_roles > 0) return change_role(voters() < wanted_.voters);
     return replace(Presence::kLive);
   }
 
@@ -51,10 +51,11 @@ class Repair {
     return static_cast<uint32_t>(std::count_if(range_.replicas.begin(), range_.replicas.end(),
                                                [&](const Replica& r) { return is_voter(r); }));
   }
-  /// True if the range can lose this voter: the remaining voters have a working majority, and the
-  /// rule does not need more working voters than that.
+  /// True if the range can lose this voter: it keeps the number of voters that the rule wants, they
+  /// have a working majority, and the rule does not need more working voters than that.
   bool can_spare_vote_of(const Replica& leaving) const {
     if (!is_voter(leaving)) return true;
+    if (voters() <= wanted_.voters) return false;
     uint32_t working = 0;
     for (const Replica& replica : range_.replicas) {
       if (&replica != &leaving && is_voter(replica) && !is_silent(replica)) ++working;
@@ -68,6 +69,18 @@ class Repair {
     action.range = range_.id;
     action.reason = reason;
     return action;
+  }
+
+  /// A learner has the data already, so it takes over from a dead voter before that one goes.
+  Step shed_surplus() const {
+    const auto is_dead_voter = [&](const Replica& replica) {
+      return is_voter(replica) && node_of(replica).standing.presence == Presence::kDead;
+    };
+    if (voters() <= wanted_.voters && std::ranges::any_of(range_.replicas, is_dead_voter)) {
+      const Step promotion = change_role(/*promotes=*/true);
+      if (promotion.action) return promotion;
+    }
+    return remove();
   }
 
   Step remove() const {
@@ -112,7 +125,8 @@ class Repair {
       const Step step = replace(Presence::kDeparting);
       if (step.obstacle != Obstacle::kNoNode) return step;
     }
-    if (voters() < wanted_.voters && voters() < range_.replicas.size()) return change_role();
+    if (voters() < wanted_.voters && voters() < range_.replicas.size())
+      return change_role(/*promotes=*/true);
     return {{}, Obstacle::kNoNode};
   }
 
@@ -154,8 +168,7 @@ class Repair {
     return Reason::kSpread;
   }
 
-  Step change_role() const {
-    const bool promotes = voters() < wanted_.voters;
+  Step change_role(bool promotes) const {
     const Replica* best = nullptr;
     std::tuple<bool, bool> best_rank;
     for (const Replica& replica : range_.replicas) {

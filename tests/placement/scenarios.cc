@@ -107,12 +107,10 @@ Outcome full_disks(const Size& size) {
   setup.small_disks = size.nodes / 10;
   World world(setup);
   const uint64_t began = world.second();
-  const double at_first = world.figures().disk_most;
   world.run_until_quiet(kQuiet, began + 12 * kHour);
   Outcome outcome = outcome_since(world, {}, began);
   Check check(outcome.failures);
-  // The random distribution at the start may have filled a small disk further.
-  check.at_most("fullest disk", outcome.disk_most, std::max(0.95, at_first));
+  check.at_most("fullest disk", outcome.disk_most, 0.95);
   check.at_most("moved twice", outcome.moved_twice, uint64_t{0});
   return outcome;
 }

@@ -56,7 +56,6 @@ World::World(const Setup& setup)
   }
   place_ranges();
   make_disks();
-  measure_disks();
   spread_load();
   for (uint32_t i = 0; i < joined_; ++i) report_node(i);
   for (uint32_t i = 0; i < ranges_.size(); ++i) {
@@ -97,6 +96,7 @@ void World::make_disks() {
   for (uint32_t i = 0; i < nodes_.size(); ++i) {
     const double factor = i < setup_.small_disks ? 0.85 : 1;
     nodes_[i].facts.disk_total_bytes = static_cast<uint64_t>(factor * disk_bytes);
+    nodes_[i].first_bytes = nodes_[i].data_bytes;
   }
 }
 
@@ -340,9 +340,11 @@ void World::grow(uint32_t index, double fraction) {
   for (const Member& member : range.record.members) node_of(member.node).data_bytes += bytes;
 }
 
+/// The random distribution at the start is not the work of the planner, so only growth counts.
 void World::measure_disks() {
   for (const SimNode& node : nodes_) {
     const uint64_t in_use = node.data_bytes + node.garbage_bytes + node.abandoned_bytes;
+    if (in_use <= node.first_bytes) continue;
     figures_.disk_most =
         std::max(figures_.disk_most,
                  static_cast<double>(in_use) / static_cast<double>(node.facts.disk_total_bytes));

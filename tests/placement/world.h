@@ -42,7 +42,7 @@ struct Figures {
   std::map<Reason, uint64_t> reasons;
   uint64_t moved_twice = 0;  ///< Replicas that moved on within an hour.
   uint64_t transfers = 0;
-  double disk_most = 0;            ///< Highest used fraction of any disk at any time.
+  double disk_most = 0;            ///< Highest used fraction of a disk above its first level.
   std::vector<uint32_t> round_us;  ///< Processor time of each round of planning.
 };
 
@@ -73,6 +73,7 @@ class World {
     uint64_t data_bytes = 0;       ///< Size of its replicas.
     uint64_t garbage_bytes = 0;    ///< Removed replicas before the next compaction.
     uint64_t abandoned_bytes = 0;  ///< Replicas that were replaced while it was silent.
+    uint64_t first_bytes = 0;      ///< Its data at the start.
     uint32_t replicas = 0;
     bool is_silent = false;
   };

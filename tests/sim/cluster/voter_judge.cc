@@ -131,9 +131,6 @@ std::string VoterJudge::judge_newcomers(const ProposedChange& proposal,
 bool VoterJudge::may_shrink(const registry::GroupRecord& range,
                             const std::vector<ReplicaId>& leavers) const {
   if (lacked_nodes_ || operators_.has_shrunk_a_range() || machines_.damaged()) return true;
-  // Placement takes a silent voter from a range that has a learner to spare, and then promotes the
-  // learner. The voter may have returned meanwhile.
-  if (voters_wanted(range) < registry::places_of(range).size()) return true;
   // A move was cancelled after its new voter had taken over. That voter has to go, and the replica
   // that should follow it is on the same node, or on one that does not answer.
   const auto unconfirmed =
