@@ -108,5 +108,5 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'A range that {{ $labels.instance }} has frozen for a merge serves no keys'
+          summary: 'A range on {{ $labels.instance }} is frozen for a merge and serves no keys'
           description: 'The lower range and group 0 need leaders to end it; see multiraftctl operation list'

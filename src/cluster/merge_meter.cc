@@ -1,8 +1,19 @@
 #include "cluster/merge_meter.h"
 
 namespace multiraft::cluster {
+namespace {
 
-void MergeMeter::begin_pause(GroupId range, uint64_t version, env::MonotonicTime since) {
+/// An absorb removes the record of the frozen range, and a thaw raises its version.
+bool has_ended(const registry::RegistryView& view, GroupId range, uint64_t version) {
+  const registry::GroupRecord* record = view.group(range);
+  return !record || !record->range || record->range->version > version;
+}
+
+}  // namespace
+
+void MergeMeter::begin_pause(const registry::RegistryView& view, GroupId range, uint64_t version,
+                             env::MonotonicTime since) {
+  if (has_ended(view, range, version)) return;
   open_.try_emplace(range, Pause{version, since});
   frozen_.set(open_.size());
 }
@@ -10,9 +21,7 @@ void MergeMeter::begin_pause(GroupId range, uint64_t version, env::MonotonicTime
 void MergeMeter::end_pauses(const registry::RegistryView& view, env::MonotonicTime now) {
   std::erase_if(open_, [&](const auto& entry) {
     const auto& [range, pause] = entry;
-    const registry::GroupRecord* record = view.group(range);
-    // An absorb removes the record, and a thaw raises its version.
-    if (record && record->range && record->range->version <= pause.version) return false;
+    if (!has_ended(view, range, pause.version)) return false;
     pauses_.record(now - pause.since);
     return true;
   });

@@ -14,8 +14,9 @@ namespace multiraft::cluster {
 struct MergeStats {
   uint64_t merged = 0;     ///< Decided while this node led the left range.
   uint64_t cancelled = 0;  ///< The same.
-  uint64_t frozen = 0;     ///< Ranges that this node has frozen, and whose keys still pause.
-  /// From the proposal of a freeze until this node's registry says who serves the keys again.
+  uint64_t frozen = 0;     ///< Ranges whose keys pause now, and that this node led while frozen.
+  /// From the freeze, or from becoming leader after it, until this node's registry says who serves
+  /// the keys again.
   LatencyBuckets pauses;
 };
 
@@ -23,8 +24,9 @@ struct MergeStats {
 class MergeMeter {
  public:
   void count_decision(bool absorbed) { (absorbed ? merged_ : cancelled_).add(); }
-  /// The range, which the registry knows with this version, is frozen.
-  void begin_pause(GroupId range, uint64_t version, env::MonotonicTime since);
+  /// The range is frozen; `version` is the one it had before. May be repeated.
+  void begin_pause(const registry::RegistryView& view, GroupId range, uint64_t version,
+                   env::MonotonicTime since);
   /// Ends the pauses of the ranges that were absorbed or thawed.
   void end_pauses(const registry::RegistryView& view, env::MonotonicTime now);
   /// Any thread.

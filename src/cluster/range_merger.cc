@@ -24,6 +24,9 @@ std::string pair_text(const kv::MergeStep& step) {
 
 void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again again) {
   const kv::MergeStep& merge = duty.step;
+  if (facts.descriptor.frozen) {  // Perhaps by an earlier leader.
+    meter_.begin_pause(*context_.view(), merge.right, merge.right_version, context_.now());
+  }
   switch (duty.kind) {
     case MergeDuty::Kind::kWait:
       return again(context_.timing.heartbeat_ns);
@@ -179,8 +182,7 @@ void RangeMerger::propose(GroupId range, Term term, kv::CommandKind kind, const 
 void RangeMerger::measure(kv::CommandKind applied, const kv::MergeStep& step,
                           env::MonotonicTime proposed) {
   if (applied == kv::CommandKind::kFreeze) {
-    meter_.begin_pause(step.right, step.right_version, proposed);
-    return on_registry();  // It may know the end of the merge already.
+    return meter_.begin_pause(*context_.view(), step.right, step.right_version, proposed);
   }
   // A step with a single range only raises the version of that range.
   if (applied != kv::CommandKind::kThaw && step.left != step.right) {

@@ -77,7 +77,10 @@ void Planner::State::check(RangeIndex index) {
   const RangeState& range = model_.ranges()[index];
   if (!range.id) return;
   const Fit fit = fit_of(model_, range);
-  if (fit.missing > 0) lacking_.add(model_, index);
+  const auto is_dead = [&](const Replica& replica) {
+    return model_.nodes()[replica.node].standing.presence == Presence::kDead;
+  };
+  if (fit.missing > 0 && std::ranges::any_of(range.replicas, is_dead)) damaged_.add(model_, index);
   if (fit.departing > 0) departing_.add(model_, index);
   if (!is_range_group(range.id)) {
     // An explicit group has no rule that it could break.
@@ -139,7 +142,7 @@ std::vector<Action> Planner::State::plan(uint64_t now_ms) {
   Round round = this->round();
   give_up_stuck_moves(round);
   bool repairs_wait = false;
-  for (WorkList* list : {&lacking_, &departing_, &unmet_}) repairs_wait |= repair(round, *list);
+  for (WorkList* list : {&damaged_, &departing_, &unmet_}) repairs_wait |= repair(round, *list);
   if (options_.essentials_only) return round.take_actions();
   const bool spreads_wait = repair(round, spreadable_);
   divide(round);

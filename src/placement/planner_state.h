@@ -64,7 +64,7 @@ class Planner::State {
   WorkList misled_{8};      ///< Ranges with a leader on a node that the rule does not prefer.
   WorkList divided_{16};    ///< Ranges whose keys belong to two rules.
   // The urgent ones of `unmet_`. They do not wait behind ranges that only break a rule.
-  WorkList lacking_{32};    ///< Ranges with a replica that is missing or dead.
+  WorkList damaged_{32};    ///< Ranges with a replica on a dead node.
   WorkList departing_{64};  ///< Ranges with a replica on a node that leaves the cluster.
   RangeIndex merge_cursor_ = 0;
 };

@@ -136,6 +136,18 @@ TEST(Repair, Surplus_LearnerVotesBeforeTheDeadVoterGoes) {
               ElementsAre("change_role 0>4 role", "remove_replica 2>0 surplus_replica"));
 }
 
+TEST(Repair, Surplus_TheLearnerThatIsWellGetsTheVote) {
+  for (const bool lags : {false, true}) {
+    SmallCluster cluster = with_a_learner_too_many();
+    cluster.change_node(4, [&](Node& node) { node.leaving = !lags; });
+    cluster.change_range(range_id(0), [&](Range& range, Load& load) {
+      range.members.push_back({NodeId(5), Role::kLearner});
+      if (lags) load.lagging = {NodeId(4)};
+    });
+    EXPECT_THAT(briefly(cluster.plan()), ElementsAre("change_role 0>5 role"));
+  }
+}
+
 TEST(Repair, Surplus_DeadVoterStaysUntilItHasASuccessor) {
   SmallCluster cluster = with_a_learner_too_many();
   cluster.silence(4);
@@ -244,7 +256,7 @@ TEST(Repair, NoNodeForALeavingOnesReplica_LearnerIsStillPromoted) {
 }
 
 /// A thousand ranges break a new rule. Only the last one has a replica on node 4.
-SmallCluster in_a_long_migration() {
+SmallCluster in_a_long_migration(uint32_t learners = 0) {
   SmallCluster cluster;
   for (uint64_t node = 1; node <= 4; ++node) cluster.add_node(node, "disk=hdd");
   cluster.add_node(5, "disk=ssd");
@@ -252,6 +264,7 @@ SmallCluster in_a_long_migration() {
   cluster.add_range(1000, {1, 2, 4}, 1);
   Rule rule = default_rule();
   rule.constraints = {Constraint::parse("disk=ssd").value()};
+  rule.learners = learners;
   cluster.planner().set_rules({rule});
   for (const Action& action : cluster.plan()) cluster.finish(action);
   return cluster;
@@ -262,6 +275,16 @@ TEST(Repair, DeadNode_ComesBeforeRules) {
   cluster.silence(4);
   cluster.pass(6 * kMinuteMs);
   EXPECT_THAT(briefly(cluster.plan()), Contains("move_replica 4>5 dead_node"));
+}
+
+TEST(Repair, DeadNode_ComesBeforeTheReplicasThatANewRuleAdds) {
+  SmallCluster cluster = in_a_long_migration(/*learners=*/1);
+  cluster.silence(4);
+  cluster.pass(6 * kMinuteMs);
+  const std::vector<Action> actions = cluster.plan();
+  ASSERT_FALSE(actions.empty());
+  EXPECT_EQ(actions[0].range, range_id(1000));
+  EXPECT_EQ(actions[0].role, Role::kVoter);
 }
 
 TEST(Repair, LeavingNode_ComesBeforeRules) {
@@ -387,12 +410,23 @@ TEST(Leaders, SlowNode_IsNoticedAlthoughItsWritesPause) {
       << "it is only idle now";
 }
 
-TEST(Leaders, OneSlowWrite_OfAnIdleNode_ChangesNothing) {
+TEST(Leaders, RareSlowWrites_OfAnIdleNode_ChangeNothing) {
   SmallCluster cluster = four_nodes();
-  cluster.change_node(1, [](Node& node) { node.sync_us_p99 = 50'000; });
-  EXPECT_THAT(cluster.plan(), IsEmpty());
-  cluster.change_node(1, [](Node& node) { node.sync_us_p99 = 0; });
-  EXPECT_THAT(cluster.settle(), IsEmpty());
+  for (int second = 0; second <= 120; ++second) {
+    cluster.change_node(1, [&](Node& node) { node.sync_us_p99 = second % 30 == 0 ? 50'000 : 0; });
+    ASSERT_THAT(cluster.plan(), IsEmpty());
+  }
+}
+
+TEST(Leaders, SlowestNode_KeepsItsTurnWhileItsWritesPause) {
+  SmallCluster cluster = four_nodes();
+  cluster.add_node(5);
+  cluster.add_range(1, {2, 3, 4});
+  cluster.change_node(2, [](Node& node) { node.sync_us_p99 = 50'000; });
+  for (int second = 0; second <= 70; ++second) {
+    cluster.change_node(1, [&](Node& node) { node.sync_us_p99 = second % 5 == 0 ? 90'000 : 0; });
+    for (const Action& action : cluster.plan()) EXPECT_EQ(action.from, NodeId(1));
+  }
 }
 
 TEST(Leaders, StalledNodes_AreRelievedOneAtATime) {

@@ -24,10 +24,7 @@ class Repair {
     if (round_.options().essentials_only && !is_essential()) return {{}, Obstacle::kOff};
     if (!has_majority(model_, range_)) return {{}, Obstacle::kNoMajority};
     if (range_.replicas.size() > wanted_.all()) return shed_surplus();
-    if (range_.replicas.size() < wanted_.all()) {
-      const Step step = add();
-      return step.obstacle == Obstacle::kNoNode ? make_do() : step;
-    }
+    if (range_.replicas.size() < wanted_.all()) return grow();
     if (fit_.missing > 0) return replace(Presence::kDead);
     if (fit_.departing > 0) return make_do();
     // The remaining checks are about rules, which explicit groups do not have.
@@ -40,6 +37,17 @@ class Repair {
   const NodeState& node_of(const Replica& replica) const { return model_.nodes()[replica.node]; }
   bool is_silent(const Replica& replica) const { return node_of(replica).standing.is_silent; }
   bool is_voter(const Replica& replica) const { return replica.member.role == Role::kVoter; }
+
+  bool is_well(const Replica& replica) const {
+    const Node& node = node_of(replica).facts;
+    return !node.leaving && !node.stalled && std::ranges::count(range_.lagging, node.id) == 0;
+  }
+
+  bool has_dead_voter() const {
+    return std::ranges::any_of(range_.replicas, [&](const Replica& replica) {
+      return is_voter(replica) && node_of(replica).standing.presence == Presence::kDead;
+    });
+  }
 
   bool is_essential() const {
     return range_.replicas.size() < wanted_.all() ||
@@ -73,10 +81,7 @@ class Repair {
 
   /// A learner has the data already, so it takes over from a dead voter before that one goes.
   Step shed_surplus() const {
-    const auto is_dead_voter = [&](const Replica& replica) {
-      return is_voter(replica) && node_of(replica).standing.presence == Presence::kDead;
-    };
-    if (voters() <= wanted_.voters && std::ranges::any_of(range_.replicas, is_dead_voter)) {
+    if (voters() <= wanted_.voters && has_dead_voter()) {
       const Step promotion = change_role(/*promotes=*/true);
       if (promotion.action) return promotion;
     }
@@ -106,6 +111,16 @@ class Repair {
     remove.from = best->member.node;
     remove.role = best->member.role;
     return {remove};
+  }
+
+  /// A dead voter matters more than a replica that the range never had.
+  Step grow() const {
+    if (has_dead_voter() && !round_.options().essentials_only) {
+      const Step replacement = replace(Presence::kDead);
+      if (replacement.obstacle != Obstacle::kNoNode) return replacement;
+    }
+    const Step step = add();
+    return step.obstacle == Obstacle::kNoNode ? make_do() : step;
   }
 
   Step add() const {
@@ -170,13 +185,14 @@ class Repair {
 
   Step change_role(bool promotes) const {
     const Replica* best = nullptr;
-    std::tuple<bool, bool> best_rank;
+    std::tuple<bool, bool, bool> best_rank;
     for (const Replica& replica : range_.replicas) {
       if (is_voter(replica) == promotes) continue;
       if (promotes ? is_silent(replica) : !can_spare_vote_of(replica)) continue;
       // A replica that should not lead does not have to vote.
       const bool may_lead = node_of(replica).sites[range_.rule].may_lead;
-      const std::tuple rank(replica.member.node == range_.leader, may_lead != promotes);
+      const std::tuple rank(promotes && !is_well(replica), replica.member.node == range_.leader,
+                            may_lead != promotes);
       if (best != nullptr && best_rank <= rank) continue;
       best = &replica;
       best_rank = rank;

@@ -12,6 +12,8 @@ constexpr uint64_t kMinuteMs = 60'000;
 constexpr uint64_t kSlowFactor = 10;
 constexpr uint64_t kSlowSyncUsMin = 10'000;
 constexpr uint64_t kSlowAfterMs = kMinuteMs;
+/// Slow syncs that are further apart are single events.
+constexpr uint64_t kSlowGapMs = 15'000;
 /// A node on probation receives nothing: for a minute after its first silence, and twice as long
 /// each time. If its replicas had been replaced, it receives no replicas for half an hour at least:
 /// they would probably have to be replaced again. Silences are forgotten after some hours without a
@@ -52,7 +54,8 @@ void remember_syncs(NodeState& node, uint64_t slow_us, uint64_t now_ms) {
   if (node.facts.sync_us_p99 > slow_us) {
     if (history.slow_since_ms == 0) history.slow_since_ms = now_ms;
     history.slow_until_ms = now_ms;
-  } else if (node.facts.sync_us_p99 != 0 || now_ms - history.slow_until_ms >= kSlowAfterMs) {
+    history.slow_sync_us = node.facts.sync_us_p99;
+  } else if (node.facts.sync_us_p99 != 0 || now_ms - history.slow_until_ms >= kSlowGapMs) {
     history.slow_since_ms = history.slow_until_ms = 0;
   }
 }
@@ -135,7 +138,7 @@ void relieve_slow_nodes(Model& model, uint32_t nodes) {
   for (NodeIndex i = 0; i < model.nodes().size(); ++i) {
     const NodeState& node = model.nodes()[i];
     if (node.standing.leaders != Refusal::kSlow) continue;
-    slow.emplace_back(node.facts.stalled ? UINT64_MAX : node.facts.sync_us_p99, i);
+    slow.emplace_back(node.facts.stalled ? UINT64_MAX : node.history.slow_sync_us, i);
   }
   std::sort(slow.rbegin(), slow.rend());
   slow.resize(std::min<size_t>(slow.size(), std::max<uint32_t>(1, nodes / 10)));

@@ -311,7 +311,7 @@ void add_merges(const cluster::MergeStats& stats, Families& f) {
              "Merges that were decided while this node led the lower range", "outcome",
              {{"merged", number(stats.merged)}, {"cancelled", number(stats.cancelled)}});
   f.gauge("multiraft_ranges_frozen",
-          "Ranges that this node has frozen for a merge, and whose keys still pause",
+          "Ranges that were frozen for a merge while led here, and whose keys still pause",
           number(stats.frozen));
   f.histogram("multiraft_range_frozen_seconds", "Time for which the keys of such a range paused",
               stats.pauses);

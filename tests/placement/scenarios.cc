@@ -111,6 +111,7 @@ Outcome full_disks(const Size& size) {
   Outcome outcome = outcome_since(world, {}, began);
   Check check(outcome.failures);
   check.at_most("fullest disk", outcome.disk_most, 0.95);
+  check.at_most("fullest disk at the end", world.fullest_disk(), 0.95);
   check.at_most("moved twice", outcome.moved_twice, uint64_t{0});
   return outcome;
 }

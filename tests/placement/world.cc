@@ -96,7 +96,7 @@ void World::make_disks() {
   for (uint32_t i = 0; i < nodes_.size(); ++i) {
     const double factor = i < setup_.small_disks ? 0.85 : 1;
     nodes_[i].facts.disk_total_bytes = static_cast<uint64_t>(factor * disk_bytes);
-    nodes_[i].first_bytes = nodes_[i].data_bytes;
+    nodes_[i].least_bytes = nodes_[i].data_bytes;
   }
 }
 
@@ -342,13 +342,15 @@ void World::grow(uint32_t index, double fraction) {
 
 /// The random distribution at the start is not the work of the planner, so only growth counts.
 void World::measure_disks() {
-  for (const SimNode& node : nodes_) {
-    const uint64_t in_use = node.data_bytes + node.garbage_bytes + node.abandoned_bytes;
-    if (in_use <= node.first_bytes) continue;
-    figures_.disk_most =
-        std::max(figures_.disk_most,
-                 static_cast<double>(in_use) / static_cast<double>(node.facts.disk_total_bytes));
+  for (SimNode& node : nodes_) {
+    node.least_bytes = std::min(node.least_bytes, node.used_bytes());
+    if (node.used_bytes() == node.least_bytes) continue;
+    figures_.disk_most = std::max(figures_.disk_most, node.used_share());
   }
+}
+
+double World::fullest_disk() const {
+  return std::ranges::max_element(nodes_, {}, &SimNode::used_share)->used_share();
 }
 
 Sample World::sample() const {

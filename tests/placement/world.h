@@ -42,7 +42,7 @@ struct Figures {
   std::map<Reason, uint64_t> reasons;
   uint64_t moved_twice = 0;  ///< Replicas that moved on within an hour.
   uint64_t transfers = 0;
-  double disk_most = 0;            ///< Highest used fraction of a disk above its first level.
+  double disk_most = 0;            ///< Highest used fraction of a disk that had been emptier.
   std::vector<uint32_t> round_us;  ///< Processor time of each round of planning.
 };
 
@@ -64,6 +64,8 @@ class World {
   const std::vector<Sample>& samples() const { return samples_; }
   Sample sample() const;
   uint32_t replicas_on(uint32_t node) const { return nodes_[node].replicas; }
+  /// The used fraction of the disk that is fullest now.
+  double fullest_disk() const;
   uint32_t nodes() const { return setup_.nodes; }
   uint32_t ranges() const { return setup_.ranges; }
 
@@ -73,9 +75,14 @@ class World {
     uint64_t data_bytes = 0;       ///< Size of its replicas.
     uint64_t garbage_bytes = 0;    ///< Removed replicas before the next compaction.
     uint64_t abandoned_bytes = 0;  ///< Replicas that were replaced while it was silent.
-    uint64_t first_bytes = 0;      ///< Its data at the start.
+    uint64_t least_bytes = 0;      ///< The least that its disk ever held.
     uint32_t replicas = 0;
     bool is_silent = false;
+
+    uint64_t used_bytes() const { return data_bytes + garbage_bytes + abandoned_bytes; }
+    double used_share() const {
+      return static_cast<double>(used_bytes()) / static_cast<double>(facts.disk_total_bytes);
+    }
   };
   struct SimRange {
     Range record;

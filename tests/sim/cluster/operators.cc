@@ -236,6 +236,13 @@ bool Operators::can_lose_disk(uint64_t id) {
 
 // -- Checking.
 
+bool Operators::are_idle() {
+  const auto registry = view();
+  return open_questions_.empty() &&
+         std::ranges::count(registry->nodes(), registry::NodeState::kLeaving,
+                            &registry::NodeRecord::state) == 0;
+}
+
 std::shared_ptr<const registry::RegistryView> Operators::view() {
   auto newest = std::make_shared<const registry::RegistryView>();
   for (const uint64_t id : machines_.serving()) {

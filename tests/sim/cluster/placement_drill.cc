@@ -29,6 +29,7 @@ bool PlacementDrill::is_needed() const {
 bool PlacementDrill::run(int64_t limit_ns, std::string& missing) {
   MR_COVERAGE("sim: seed that needs a drill");
   machines_.say(0, "the drill begins");
+  if (!await_rest(limit_ns, missing)) return false;
   operators_.allow_changes();
   if (!provide_spare_node(limit_ns, missing)) return false;
   missing = "a replica does not move";
@@ -39,6 +40,14 @@ bool PlacementDrill::run(int64_t limit_ns, std::string& missing) {
   if (!operators_.await_settled(limit_ns, missing)) return false;
   missing = "a node does not leave";
   return drain(limit_ns);
+}
+
+/// A request from the time of the faults may take effect late. If it removes a node while the drill
+/// kills another one, groups lose their majority.
+bool PlacementDrill::await_rest(int64_t limit_ns, std::string& missing) {
+  missing = "a request of an operator does not end";
+  return machines_.wait([this] { return operators_.are_idle(); }, limit_ns) &&
+         operators_.await_settled(limit_ns, missing);
 }
 
 /// Nodes that have left come back as new ones.

@@ -23,6 +23,7 @@ class PlacementDrill {
  private:
   using Cause = VoterJudge::Cause;
 
+  bool await_rest(int64_t limit_ns, std::string& missing);
   bool provide_spare_node(int64_t limit_ns, std::string& missing);
   bool move(int64_t limit_ns);
   bool repair(int64_t limit_ns);

@@ -7,6 +7,7 @@
 #include "key_watchers.h"
 #include "node_judge.h"
 #include "operators.h"
+#include "placement/types.h"
 #include "placement_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
@@ -83,7 +84,13 @@ class World {
   void begin_range_clients() {
     range_clients_.begin(think_ns(settings_.range_clients, settings_.range_operations));
   }
-  int64_t recovery_ns() const { return kRecoveryElections * settings_.election_ns(); }
+  /// Placement gives a node only so many replicas a minute, and ranges split in the meantime.
+  int64_t recovery_ns() {
+    const size_t minutes =
+        2 * operators_.view()->ranges().size() / placement::Options().incoming_per_minute;
+    return kRecoveryElections * settings_.election_ns() +
+           static_cast<int64_t>(minutes) * 60 * env::kSecond;
+  }
 
   void disturb() {
     clients_.begin(operators_.groups(), think_ns(settings_.clients, settings_.operations));
