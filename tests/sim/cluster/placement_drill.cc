@@ -62,6 +62,8 @@ bool PlacementDrill::provide_spare_node(int64_t limit_ns, std::string& missing) 
   for (const uint64_t id : machines_.ids()) {
     if (operators_.view()->nodes().size() >= kNodesNeeded) break;
     if (!machines_.left(id)) continue;
+    // The end of an earlier fault may have started it again.
+    if (machines_.node(id).running()) machines_.restart(id, /*down_ns=*/-1);
     machines_.wipe(id);
     machines_.start(id);
     if (!operators_.await_settled(limit_ns, missing)) return false;
