@@ -16,6 +16,8 @@ bool needs(const registry::GroupRecord& group, uint64_t node) {
 
 bool WriteProbe::write_everywhere(int64_t limit_ns, std::string& missing, uint64_t spared) {
   writes_.clear();
+  // A write may split its range, and a write to the offspring may do so again, without an end.
+  new_groups_until_ = machines_.now() + limit_ns / 2;
   return machines_.wait([&] { return all_written(missing, spared); }, limit_ns);
 }
 
@@ -24,6 +26,7 @@ bool WriteProbe::all_written(std::string& missing, uint64_t spared) {
   const auto registry = operators_.view();
   for (const registry::GroupRecord* group : registry->groups()) {
     if (group->id == registry::kRegistryGroup || group->is_reserved()) continue;
+    if (machines_.now() > new_groups_until_ && !writes_.contains(group->id)) continue;
     const Write& last = writes_[group->id];
     if (last.done || needs(*group, spared)) continue;
     all = false;

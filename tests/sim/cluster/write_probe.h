@@ -35,6 +35,7 @@ class WriteProbe {
   Machines& machines_;
   Operators& operators_;
   std::map<GroupId, Write> writes_;
+  env::MonotonicTime new_groups_until_;  ///< Groups that appear later get no write.
   uint64_t last_number_ = 0;
 };
 
