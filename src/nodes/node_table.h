@@ -40,7 +40,7 @@ class NodeTable {
   ContactTable& contacts() { return contacts_; }  ///< Whether they are alive, by our connections.
   LeaderTable& leaders() { return leaders_; }     ///< Which groups they lead.
 
-  /// The address that the transport tries first.
+  /// Where the node has last answered, or else the address that is tried first.
   void set_address(NodeId node, const env::Address& address);
   std::optional<env::Address> address(NodeId node) const;
 

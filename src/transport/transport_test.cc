@@ -254,6 +254,14 @@ TEST_F(TransportTest, NodeThatIsNotAtItsBestAddress_IsFoundAtTheOther) {
   ASSERT_TRUE(a.seen().wait_for([](const Seen& s) { return !s.disconnected.empty(); }));
   a.send(b.id(), 2);
   ASSERT_TRUE(b.seen().wait_for([](const Seen& s) { return has_messages(s, 1); }));
+
+  // Seed 48150 of multiraft_sim: messages arrived, but snapshots went to the first address for
+  // ever.
+  const auto nothing = [](uint64_t) { return std::string(); };
+  EXPECT_EQ(a.send_snapshot(b.id(), std::make_unique<GeneratedSource>(nothing)), Status::ok());
+  a.transport->set_node(b.id(), {{{"127.0.0.1", 2}, b.address()}});
+  a.run([](WorkerTransport&) {});  // The worker has the new addresses now.
+  EXPECT_EQ(a.send_snapshot(b.id(), std::make_unique<GeneratedSource>(nothing)), Status::ok());
 }
 
 TEST_F(TransportTest, Heartbeat_OvertakesEntriesThatWait) {
