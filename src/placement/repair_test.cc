@@ -141,6 +141,14 @@ TEST(Repair, Surplus_WorkingVoterStaysAlthoughItsNodeLeaves) {
   EXPECT_THAT(briefly(cluster.plan()), ElementsAre("remove_replica 3>0 surplus_replica"));
 }
 
+TEST(Repair, Surplus_SilentVoterGoesBeforeAWorkingOneThatLeaves) {
+  SmallCluster cluster = four_nodes();
+  cluster.add_range(0, {1, 2, 3, 4});
+  cluster.change_node(2, [](Node& node) { node.leaving = true; });
+  cluster.silence(4);
+  EXPECT_THAT(briefly(cluster.plan()), ElementsAre("remove_replica 4>0 surplus_replica"));
+}
+
 TEST(Repair, UnsuitableNodes_GetNoReplica) {
   SmallCluster cluster;
   for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node, "disk=ssd");

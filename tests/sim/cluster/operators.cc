@@ -223,6 +223,12 @@ bool Operators::can_lose_disk(uint64_t id) {
   const auto registry = view();
   std::string missing;
   if (!open_questions_.empty() || registry->nodes().size() < 3 || !settled(missing)) return false;
+  // For group 0, settled() does not compare the voters with those that the registry wants.
+  const host::ReplicaStatus* const zero = status(id, registry::kRegistryGroup);
+  if (zero && zero->raft.conf_state.voters.size() < 3 &&
+      std::ranges::count(zero->raft.conf_state.voters, zero->raft.id) > 0) {
+    return false;
+  }
   bool spare = true;
   registry->for_each_group([&](const registry::GroupRecord& group) {
     const bool member = group.member_on(NodeId(id)) != nullptr;
