@@ -19,11 +19,16 @@ bool leads(const registry::RegistryView& view, const host::ReplicaStatus& status
 }
 
 /// The next step for this registry record and this status of the replica.
-Step step_for(const registry::GroupRecord& record, const raft::RaftStatus& raft,
-              LogIndex last_index, bool together, std::optional<std::vector<NodeId>> answered) {
+Step step_for(const registry::RegistryView& view, const registry::GroupRecord& record,
+              const raft::RaftStatus& raft, LogIndex last_index,
+              std::optional<std::vector<NodeId>> answered) {
   GroupFacts facts;
   facts.group = record.id;
-  facts.together = together;
+  facts.together = view.operations().brings_voters_together(record.id);
+  for (const registry::MemberRecord& member : record.members) {
+    if (registry::may_stay_after_cancellation(view, record, member))
+      facts.may_stay.push_back(member.replica);
+  }
   facts.answered = std::move(answered);
   facts.leader = raft.id;
   facts.conf = raft.conf_state;
@@ -144,8 +149,7 @@ void MembershipReconciler::first_look(GroupId group, const Result<host::ReplicaS
   const bool choose = group == registry::kRegistryGroup &&
                       registry_voters_.choose(*record, status->raft, {}).has_value();
   if (!choose) {
-    const Step step = step_for(*record, status->raft, status->last_index,
-                               view->operations().brings_voters_together(group), {});
+    const Step step = step_for(*view, *record, status->raft, status->last_index, {});
     if (step.kind == StepKind::kNothing) return finish(group, Next::kDone);
     if (step.kind == StepKind::kWait) return finish(group, Next::kWait);
   }
@@ -184,8 +188,7 @@ void MembershipReconciler::second_look(GroupId group, Term term, Answered answer
             return set_registry_voters(std::move(*voters));
           }
         }
-        const Step step = step_for(*record, status->raft, status->last_index,
-                                   view->operations().brings_voters_together(group), answered);
+        const Step step = step_for(*view, *record, status->raft, status->last_index, answered);
         if (changes_voters(step) && !answered) {
           return ask_members(group, term, status->raft.conf_state);
         }

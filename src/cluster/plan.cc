@@ -135,9 +135,8 @@ class Planner {
       return wanted_voter(m.replica) && m.confirmed && !in_conf(m.replica);
     });
     if (!is_range_group(facts_.group) || !lacks_a_voter) return raft::kNoReplica;
-    for (const registry::MemberRecord& m : wanted_) {
-      if (m.leaving && m.voter && !m.confirmed && contains(conf_.voters, m.replica))
-        return m.replica;
+    for (const ReplicaId id : facts_.may_stay) {
+      if (contains(conf_.voters, id)) return id;
     }
     return raft::kNoReplica;
   }

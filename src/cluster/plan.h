@@ -54,6 +54,8 @@ struct GroupFacts {
   std::optional<std::vector<NodeId>> answered;
   /// The new voters must take over together, in one change, when all of them have caught up.
   bool together = false;
+  /// The members for which registry::may_stay_after_cancellation() holds, sorted.
+  std::vector<ReplicaId> may_stay;
 };
 
 /// A learner counts as caught up if it lacks no more entries than this.

@@ -45,6 +45,10 @@ class View {
     facts_.group = kFirstRangeGroup;
     return *this;
   }
+  View& may_stay(uint32_t n) {
+    facts_.may_stay.push_back(r(n));
+    return *this;
+  }
   View& dead(uint32_t n) {
     of(n).recent_active = false;
     return *this;
@@ -131,10 +135,18 @@ TEST(Plan, AfterTheJointChangeOfAMove_SuccessorIsReportedBeforeTheRemoval) {
 // Seeds 4137 and 5487 of multiraft_sim.
 TEST(Plan, MoveOfARange_CancelledAfterItsJointChange_KeepsTheNewVoter) {
   const registry::MemberRecord cancelled{r(4), true, true, false};
-  EXPECT_EQ(View(1, {1, 2, 4}).range().next({voter(1), voter(2), voter(3), cancelled}),
+  EXPECT_EQ(View(1, {1, 2, 4}).range().may_stay(4).next({voter(1), voter(2), voter(3), cancelled}),
             (Step{StepKind::kSettle, r(4), {}}));
-  EXPECT_EQ(View(1, {1, 2, 3}, {4}).range().next({voter(1), voter(2), voter(3), cancelled}),
-            (Step{StepKind::kRemove, r(4), {}}));
+  EXPECT_EQ(
+      View(1, {1, 2, 3}, {4}).range().may_stay(4).next({voter(1), voter(2), voter(3), cancelled}),
+      (Step{StepKind::kRemove, r(4), {}}));
+}
+
+// Seed 94439 of multiraft_sim.
+TEST(Plan, NewVoterOfACancelledMove_ThatTheRegistryWouldNotKeep_IsNotReported) {
+  const registry::MemberRecord cancelled{r(4), true, true, false};
+  EXPECT_EQ(View(1, {1, 2, 4}).range().next({voter(1), voter(2), voter(3), cancelled}),
+            (Step{StepKind::kConfirmRemoved, r(3), {}}));
 }
 
 TEST(Plan, NewMember_IsALearnerFirst) {  // trap 25
@@ -346,7 +358,8 @@ Step step_of(const World& w) {
       progress.push_back(p);
     }
   }
-  return next_step(w.wanted, GroupFacts{GroupId(1), w.leader, w.conf, kLast, progress, {}});
+  return next_step(w.wanted,
+                   GroupFacts{GroupId(1), w.leader, w.conf, kLast, progress, {}, false, {}});
 }
 
 World random_world(Prng& random) {

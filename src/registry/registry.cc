@@ -368,13 +368,17 @@ RegistryOutcome Registry::run(const SetRegistryVoters& c) {
   return done();
 }
 
+bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& group,
+                                 const MemberRecord& member) {
+  return group.range && member.leaving && member.voter && !member.confirmed &&
+         has_its_disk(view, member.replica) && !group.member_on(member.replica.node());
+}
+
 RegistryOutcome Registry::run(const MemberConfirmed& c) {
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);
   const MemberRecord* member = found->member(c.replica);
-  // The move of a range was cancelled, but its new voter had taken over already.
-  const bool stays = member && found->range && c.voter && member->voter && !member->confirmed &&
-                     has_its_disk(*view_, c.replica) && !found->member_on(c.replica.node());
+  const bool stays = member && c.voter && may_stay_after_cancellation(*view_, *found, *member);
   if (!member || (member->leaving && !stays)) return nothing_to_do();
   if (member->voter != c.voter) {
     return refuse(RegistryCode::kStaleDecision, "the replica should have another role now");

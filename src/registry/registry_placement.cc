@@ -97,6 +97,14 @@ RegistryOutcome Registry::run(const PlaceReplicas& c) {
   if (group->takeover || places_of(*group) != c.expected) {
     return refuse(RegistryCode::kStaleDecision, "the members have changed meanwhile");
   }
+  // That replica may still vote, and would then have to leave before its successor could start.
+  for (const MemberPlace& change : c.changes) {
+    if (change.place == Place::kNone || group->member_on(change.node)) continue;
+    if (has_replica_on(*group, change.node) && !member_to_call_back(*group, change.node)) {
+      return conflict(node_text(change.node) +
+                      " still has the replica of a cancelled move: try again in a few seconds");
+    }
+  }
   return change_members({c.group, false, true, c.changes, c.now_ms}, true);
 }
 

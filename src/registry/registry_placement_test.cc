@@ -105,6 +105,17 @@ TEST_F(RegistryPlacement, NewVoterOfACancelledMove_ThatHasTakenOver_Stays) {
   EXPECT_EQ(apply_.replica(kRange, 4), newcomer);
 }
 
+// Seeds 83159 and 94439 of multiraft_sim.
+TEST_F(RegistryPlacement, MoveToTheTargetOfACancelledOne_WaitsUntilThatReplicaIsGone) {
+  const OperationId move = move_from_3_to_4();
+  const ReplicaId newcomer = apply_.replica(kRange, 4);
+  apply_(CancelOperation{move});
+  EXPECT_EQ(apply_(place({{NodeId(1), Place::kNone}, {NodeId(4), Place::kVoter}})).code,
+            RegistryCode::kConflict);
+  apply_(ReplicaRemoved{GroupId(kRange), newcomer});
+  EXPECT_EQ(state_of(move_from_3_to_4()), OperationState::kRunning);
+}
+
 // Seed 4137 of multiraft_sim.
 TEST_F(RegistryPlacement, ReplicaThatWasCalledBackTooLate_DoesNotLetALeavingNodeOff) {
   const ReplicaId former = apply_.replica(kRange, 3);

@@ -32,8 +32,11 @@ set_tests_properties(multiraft_sim multiraft_sim_more multiraft_sim_merges
 foreach(seed 2400 2930)
   add_test(NAME multiraft_sim_merges_${seed} COMMAND multiraft_sim --merge --replay ${seed})
 endforeach()
-# Snapshots went to an address that the node had left.
-add_test(NAME multiraft_sim_48150 COMMAND multiraft_sim --replay 48150)
+# Snapshots that went to an address which the node had left, and second moves to the target of a
+# cancelled one.
+foreach(seed 48150 83159 94439)
+  add_test(NAME multiraft_sim_${seed} COMMAND multiraft_sim --replay ${seed})
+endforeach()
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
 add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 100)
 set_tests_properties(multiraft_sim_broken_clocks PROPERTIES

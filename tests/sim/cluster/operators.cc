@@ -244,6 +244,10 @@ bool Operators::can_lose_disk(uint64_t id) {
 
 bool Operators::are_idle() {
   const auto registry = view();
+  if (std::ranges::any_of(registry->nodes(), &registry::NodeRecord::draining)) {
+    repeat_requests();
+    return false;
+  }
   return open_questions_.empty() &&
          std::ranges::count(registry->nodes(), registry::NodeState::kLeaving,
                             &registry::NodeRecord::state) == 0;

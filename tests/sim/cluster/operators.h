@@ -55,7 +55,8 @@ class Operators {
   /// voters and no change is in progress. If true, no further changes are started.
   bool can_lose_disk(uint64_t node);
 
-  /// True if all requests are answered, and no node is leaving.
+  /// True if all requests are answered, and no node is leaving or drained. Call it after
+  /// end_drains().
   bool are_idle();
   /// Call this when the cluster has recovered from the loss of a disk or a machine.
   void allow_changes() {

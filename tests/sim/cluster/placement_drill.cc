@@ -83,10 +83,20 @@ bool PlacementDrill::move(int64_t limit_ns) {
   });
 }
 
+/// Another node has to die if the first had only replicas that were on their way.
 bool PlacementDrill::repair(int64_t limit_ns) {
-  const uint64_t victim = any_node_with_ranges();
-  machines_.crash(victim, env::kAllCrashModes[random_.below(6)], /*down_ns=*/-1);
-  if (!await(Cause::kRepair, limit_ns, [] {})) return false;
+  uint64_t victim = 0;
+  const auto kill_one = [&] {
+    if (victim != 0) {
+      if (operators_.view()->range_count_of(NodeId(victim)) > 0) return;
+      machines_.start(victim);
+      std::string missing;
+      operators_.await_settled(limit_ns, missing);
+    }
+    victim = any_node_with_ranges();
+    machines_.crash(victim, env::kAllCrashModes[random_.below(6)], /*down_ns=*/-1);
+  };
+  if (!await(Cause::kRepair, limit_ns, kill_one)) return false;
   machines_.start(victim);
   return true;
 }
