@@ -368,12 +368,6 @@ RegistryOutcome Registry::run(const SetRegistryVoters& c) {
   return done();
 }
 
-bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& group,
-                                 const MemberRecord& member) {
-  return group.range && member.leaving && member.voter && !member.confirmed &&
-         has_its_disk(view, member.replica) && !group.member_on(member.replica.node());
-}
-
 RegistryOutcome Registry::run(const MemberConfirmed& c) {
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);

@@ -108,6 +108,12 @@ RegistryOutcome Registry::run(const PlaceReplicas& c) {
   return change_members({c.group, false, true, c.changes, c.now_ms}, true);
 }
 
+bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& group,
+                                 const MemberRecord& member) {
+  return group.range && member.leaving && member.voter && !member.confirmed &&
+         has_its_disk(view, member.replica) && !group.member_on(member.replica.node());
+}
+
 void Registry::shrink_ranges(std::optional<GroupId> changed) {
   const auto nodes = view_->nodes_;  // Keeps the records alive.
   for (const NodeRecord& node : *nodes) {
