@@ -150,6 +150,8 @@ TEST_F(RegistryPlacement, OnlyVoterMovesToWhereACancelledReplicaStillIs_IsRefuse
   apply_(CancelOperation{move_from_3_to_4()});
   const std::vector<MemberPlace> again = {{NodeId(3), Place::kNone}, {NodeId(4), Place::kVoter}};
   EXPECT_EQ(apply_(place(again)).code, RegistryCode::kConflict);
+  const ChangeMembers whole{kFirstRangeGroup, true, true, {{NodeId(4), Place::kVoter}}};
+  EXPECT_EQ(apply_(whole).code, RegistryCode::kConflict);
   apply_.confirm_all();
   EXPECT_TRUE(apply_(place(again)).changed);
 }
