@@ -12,8 +12,8 @@
 namespace multiraft::cluster {
 
 struct MergeStats {
-  uint64_t merged = 0;     ///< Decided while this node led the left range.
-  uint64_t cancelled = 0;  ///< The same.
+  uint64_t merged = 0;     ///< Completed while this node led the left range.
+  uint64_t cancelled = 0;  ///< Cancelled while this node led the left range.
   uint64_t frozen = 0;     ///< Ranges whose keys pause now, and that this node led while frozen.
   /// From the freeze, or from becoming leader after it, until this node's registry says who serves
   /// the keys again.

@@ -38,7 +38,7 @@ NodeReport Planner::State::explain_node(NodeIndex index) const {
   report.incoming = node.incoming;
   report.outgoing = node.outgoing;
   report.cpu_percent = node.facts.cpu_percent;
-  report.is_full = node.facts.disk_total_bytes != 0 && (node.facts.disk_low || !node.has_room(0));
+  report.is_full = node.facts.disk_total_bytes != 0 && node.is_full();
   if (standing.presence == Presence::kDead) {
     report.reasons.push_back("its replicas are replaced: it has been silent for " +
                              std::to_string((model_.now_ms() - node.facts.silent_since_ms) / 1000) +

@@ -106,6 +106,8 @@ bool NodeState::has_room(uint64_t bytes) const {
   return facts.disk_free_bytes > needed + incoming_bytes && expected_free_bytes() > needed;
 }
 
+bool NodeState::is_full() const { return facts.disk_low || !has_room(0); }
+
 void Model::set_smallest_weight(uint64_t bytes) {
   if (bytes == smallest_weight_) return;
   for (RangeIndex i = 0; i < ranges_.size(); ++i) detach(i);

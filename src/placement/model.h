@@ -88,6 +88,8 @@ struct NodeState {
   double score(double more_bytes = 0) const;
   /// True if enough space stays free after adding a replica of this size.
   bool has_room(uint64_t bytes) const;
+  /// True if its disk has too little free space for any replica.
+  bool is_full() const;
   /// The free space after all moves are finished and removed data is gone from the disk.
   uint64_t expected_free_bytes() const;
   uint64_t other_bytes() const;  ///< Used space besides the data of replicas.

@@ -156,9 +156,7 @@ TEST(Repair, UnsuitableNodes_GetNoReplica) {
   cluster.add_node(5, "disk=ssd");
   cluster.change_node(5, [](Node& node) { node.disk_low = true; });
   cluster.add_range(0, {1, 2, 3});
-  Rule rule = default_rule();
-  rule.constraints = {Constraint::parse("disk=ssd").value()};
-  cluster.planner().set_rules({rule});
+  cluster.planner().set_rules({only_on_ssd()});
   cluster.silence(3);
   cluster.pass(6 * kMinuteMs);
   EXPECT_THAT(cluster.plan(), IsEmpty());
@@ -245,8 +243,7 @@ SmallCluster in_a_long_migration(uint32_t learners = 0) {
   cluster.add_node(5, "disk=ssd");
   for (uint64_t range = 0; range < 1000; ++range) cluster.add_range(range, {1, 2, 3}, 1);
   cluster.add_range(1000, {1, 2, 4}, 1);
-  Rule rule = default_rule();
-  rule.constraints = {Constraint::parse("disk=ssd").value()};
+  Rule rule = only_on_ssd();
   rule.learners = learners;
   cluster.planner().set_rules({rule});
   for (const Action& action : cluster.plan()) cluster.finish(action);

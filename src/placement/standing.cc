@@ -118,7 +118,7 @@ Standing judge(const NodeState& node, const Options& options, uint64_t now_ms) {
   standing.replicas = standing.leaders = both;
   if (both == Refusal::kNone && facts.draining) {
     standing.replicas = standing.leaders = Refusal::kDraining;
-  } else if (both == Refusal::kNone && (facts.disk_low || !node.has_room(0))) {
+  } else if (both == Refusal::kNone && node.is_full()) {
     standing.replicas = Refusal::kDiskFull;
     if (facts.disk_low) standing.leaders = Refusal::kDiskFull;
   } else if (both == Refusal::kNone && node.history.has_died &&

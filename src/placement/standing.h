@@ -59,7 +59,7 @@ struct NodeHistory {
   // The first and the last report of slow syncs, with no fast ones since. 0: none.
   uint64_t slow_since_ms = 0;
   uint64_t slow_until_ms = 0;
-  uint64_t slow_sync_us = 0;  ///< As in the last of them.
+  uint64_t slow_sync_us = 0;  ///< The duration in the last of these reports.
   uint64_t saturated_since_ms = 0;
   uint64_t busy_since_ms = 0;  ///< When its load began to exceed that of others.
   uint64_t minute_began_ms = 0;

@@ -56,7 +56,7 @@ struct Range {
   std::string end;
   std::vector<Member> members;
   bool merging = false;  ///< It is being merged with a neighbour. The planner leaves both alone.
-  bool sticky = false;   ///< The border at `start` was requested, and must stay for now.
+  bool sticky = false;   ///< The border at `start` was requested, and has not expired.
   friend bool operator==(const Range&, const Range&) = default;
 };
 

@@ -28,14 +28,6 @@ RegistryOutcome last_voter(GroupId group) {
   return conflict("that would take the last voter from " + group_text(group));
 }
 
-/// True if a voter on this node could only start when an earlier replica has left the node.
-bool waits_for_predecessor(const GroupRecord& group, NodeId node) {
-  const MemberRecord* member = group.member_on(node);
-  if (member ? member->confirmed : member_to_call_back(group, node) != nullptr) return false;
-  return std::any_of(group.members.begin(), group.members.end(),
-                     [&](const MemberRecord& m) { return m.replica.node() == node && m.leaving; });
-}
-
 /// Chooses new nodes for replicas that lose their node: always the one with the fewest replicas.
 class Successors {
  public:

@@ -89,6 +89,14 @@ inline const MemberRecord* member_to_call_back(const GroupRecord& group, NodeId 
   return nullptr;
 }
 
+/// True if a replica on this node could only start when an earlier replica has left the node.
+inline bool waits_for_predecessor(const GroupRecord& group, NodeId node) {
+  const MemberRecord* member = group.member_on(node);
+  if (member ? member->confirmed : member_to_call_back(group, node) != nullptr) return false;
+  return std::any_of(group.members.begin(), group.members.end(),
+                     [&](const MemberRecord& m) { return m.replica.node() == node && m.leaving; });
+}
+
 inline GroupRecord founded(GroupId id, std::vector<ReplicaId> founders) {
   GroupRecord group;
   group.id = id;

@@ -169,8 +169,8 @@ void RegistryView::for_each_change(const RegistryView& before, const RegistryVie
 }
 
 /// True if this new voter of a range may stay although its move was cancelled, in case it has taken
-/// over already. The registry and the range's leader must agree on that, or the leader asks for
-/// ever.
+/// over already. The registry and the range's leader both use this rule: if they disagreed, the
+/// leader would repeat its report without end.
 bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& group,
                                  const MemberRecord& member);
 

@@ -21,6 +21,13 @@ inline SmallCluster four_nodes(const Options& options = {}) {
   return cluster;
 }
 
+/// The default rule, for nodes with the label disk=ssd only.
+inline Rule only_on_ssd() {
+  Rule rule = default_rule();
+  rule.constraints = {Constraint::parse("disk=ssd").value()};
+  return rule;
+}
+
 /// "kind from>to reason" of each action.
 inline std::vector<std::string> briefly(const std::vector<Action>& actions) {
   std::vector<std::string> texts;

@@ -55,10 +55,10 @@ void KeyWatchers::take(Client& client, service::Reply<service::WatchAnswer> repl
   (void)watch->next(SIZE_MAX, batch);
   const KeySpace& truth = machines_.agreement().key_space();
   for (const kv::Change& change : batch.changes) {
-    MR_COVERAGE("sim: watcher of a key is told of a change");
+    MR_COVERAGE("sim: watcher of a key receives a change");
     if (truth.next_change(client.key, *client.position) != change.revision) {
       return machines_.violate("WRONG: a watcher of key \"" + client.key + "\" at revision " +
-                               to_string(*client.position) + " is told of revision " +
+                               to_string(*client.position) + " receives revision " +
                                to_string(change.revision));
     }
     client.position = change.revision;
@@ -66,7 +66,7 @@ void KeyWatchers::take(Client& client, service::Reply<service::WatchAnswer> repl
   if (!batch.through) return;
   const std::optional<kv::Revision> next = truth.next_change(client.key, *client.position);
   if (next && *next <= *batch.through) {
-    machines_.violate("LOST: a watcher of key \"" + client.key + "\" is not told of revision " +
+    machines_.violate("LOST: a watcher of key \"" + client.key + "\" does not receive revision " +
                       to_string(*next));
   }
   client.position = batch.through;

@@ -1,7 +1,7 @@
 #pragma once
 // Clients that follow one key each while its range splits and merges. Each asks any node for the
-// changes after its position, again and again. It must get each change once and in order, or be
-// told that the history is gone.
+// changes after its position, again and again. It must get each change once and in order, or
+// learn that the history is gone.
 
 #include <cstdint>
 #include <optional>
