@@ -409,6 +409,9 @@ RegistryOutcome Registry::run(const AddMember& c) {
     return conflict(node_text(c.node) + " is a member of " + group_text(c.group) +
                     " in another role");
   }
+  if (RegistryOutcome wrong = judge_newcomer(*found, c.node); wrong.code != RegistryCode::kOk) {
+    return wrong;
+  }
   if (!member_to_call_back(*found, c.node)) {
     if (found->members.size() >= limits::kGroupMembersMax) {
       return exhausted(group_text(c.group) + " has " + std::to_string(limits::kGroupMembersMax) +

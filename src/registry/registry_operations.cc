@@ -118,7 +118,11 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
       if (node->state == NodeState::kLeaving) {
         return conflict(node_text(wanted.node) + " is leaving the cluster");
       }
-      if (!member) ++newcomers;
+      if (!member) {
+        RegistryOutcome wrong = judge_newcomer(group, wanted.node);
+        if (wrong.code != RegistryCode::kOk) return wrong;
+        ++newcomers;
+      }
     }
     const bool votes = member && member->voter && member->confirmed;
     if (wanted.place == Place::kVoter) {

@@ -97,15 +97,6 @@ RegistryOutcome Registry::run(const PlaceReplicas& c) {
   if (group->takeover || places_of(*group) != c.expected) {
     return refuse(RegistryCode::kStaleDecision, "the members have changed meanwhile");
   }
-  // The replica of a cancelled move may be a voter already. It would have to leave before a new one
-  // on its node could start, and the range would lack a voter meanwhile.
-  for (const MemberPlace& change : c.changes) {
-    if (change.place == Place::kNone || group->member_on(change.node)) continue;
-    if (waits_for_predecessor(*group, change.node)) {
-      return conflict(node_text(change.node) +
-                      " still has the replica of a cancelled move: try again in a few seconds");
-    }
-  }
   return change_members({c.group, false, true, c.changes, c.now_ms}, true);
 }
 

@@ -112,6 +112,9 @@ TEST_F(RegistryPlacement, MoveToTheTargetOfACancelledOne_WaitsUntilThatReplicaIs
   apply_(CancelOperation{move});
   EXPECT_EQ(apply_(place({{NodeId(1), Place::kNone}, {NodeId(4), Place::kVoter}})).code,
             RegistryCode::kConflict);
+  EXPECT_EQ(apply_(ChangeMembers{GroupId(kRange), false, true, {{NodeId(4), Place::kVoter}}}).code,
+            RegistryCode::kConflict);
+  EXPECT_EQ(apply_(AddMember{GroupId(kRange), NodeId(4), true}).code, RegistryCode::kConflict);
   apply_(ReplicaRemoved{GroupId(kRange), newcomer});
   EXPECT_EQ(state_of(move_from_3_to_4()), OperationState::kRunning);
 }

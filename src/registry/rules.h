@@ -97,6 +97,14 @@ inline bool waits_for_predecessor(const GroupRecord& group, NodeId node) {
                      [&](const MemberRecord& m) { return m.replica.node() == node && m.leaving; });
 }
 
+/// Refuses a new replica of a range on the target of a cancelled move. The replica there may be a
+/// voter already. It would have to leave first, and the range would lack a voter meanwhile.
+inline RegistryOutcome judge_newcomer(const GroupRecord& group, NodeId node) {
+  if (!group.range || !waits_for_predecessor(group, node)) return nothing_to_do();
+  return conflict(node_text(node) +
+                  " still has the replica of a cancelled move: try again in a few seconds");
+}
+
 inline GroupRecord founded(GroupId id, std::vector<ReplicaId> founders) {
   GroupRecord group;
   group.id = id;
