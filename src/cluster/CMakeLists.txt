@@ -12,7 +12,7 @@ mr_module(cluster
           leader_fitness.cc range_stats_query.cc removal_check.cc removal_watcher.cc
           replica_reconciler.cc request_server.cc roll_call.cc rollback_guard.cc
           load_reporter.cc node_survey.cc placement_agent.cc placement_commands.cc
-          placement_messages.cc placer.cc
+          placement_messages.cc placer.cc address_publisher.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/address_publisher.h"
 #include "cluster/admin_operations.h"
 #include "cluster/change_requests.h"
 #include "cluster/controller.h"

@@ -56,26 +56,32 @@ void NodeSearch::ask_hint(Task done) {
   });
 }
 
-/// Tries the address that a third node has named, or else the last known one.
+/// Tries the address that a third node has named, or else a known one.
 void NodeSearch::ask_known(Task done) {
   NodeId node;
-  std::string text;
+  std::optional<env::Address> address;
   if (!rumours_.empty()) {
-    const auto rumour = rumours_.begin();
-    node = rumour->first;
-    text = std::move(rumour->second);
-    rumours_.erase(rumour);
+    const auto rumour = rumours_.extract(rumours_.begin());
+    node = rumour.key();
+    if (auto parsed = env::Address::parse(rumour.mapped())) address = *parsed;
   } else {
     const auto& others = addresses_.others();
     auto next = others.upper_bound(last_asked_);
     if (next == others.end()) next = others.begin();
     node = last_asked_ = next->first;
-    text = next->second;
+    address = any_address_of(node);
   }
-  auto address = env::Address::parse(text);
   if (!address) return done();
   MR_COVERAGE("meta: asks nodes that it knows where the others are");
   ask_for_members({*address, node}, [done = std::move(done)](const Status&) mutable { done(); });
+}
+
+/// The search repeats its questions, so each address gets its turn. One that answers becomes the
+/// node's latest.
+std::optional<env::Address> NodeSearch::any_address_of(NodeId node) {
+  const std::vector<env::Address> addresses = addresses_.addresses_of(node);
+  if (addresses.empty()) return std::nullopt;
+  return addresses[context_.random.below(addresses.size())];
 }
 
 void NodeSearch::ask_for_members(const transport::Callee& callee,
@@ -129,7 +135,7 @@ void NodeSearch::ask_about_stranger() {
   if (asking_about_stranger_ || others.empty()) return;
   auto chosen = others.begin();
   std::advance(chosen, static_cast<std::ptrdiff_t>(context_.random.below(others.size())));
-  auto address = env::Address::parse(chosen->second);
+  const std::optional<env::Address> address = any_address_of(chosen->first);
   if (!address) return;
   MR_COVERAGE("meta: asks who a node is that it does not know");
   asking_about_stranger_ = true;

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "base/backoff.h"
+#include "cluster/address_publisher.h"
 #include "cluster/messages.h"
 #include "cluster/node_context.h"
 #include "cluster/node_files.h"
-#include "cluster/replica_reconciler.h"
 
 namespace multiraft::cluster {
 
@@ -40,6 +40,7 @@ class NodeSearch {
  private:
   void ask_hint(Task done);
   void ask_known(Task done);
+  std::optional<env::Address> any_address_of(NodeId node);
   void ask_for_members(const transport::Callee& callee, Callback<void(const Status&)> done);
   void members_known(const Members& members);
 

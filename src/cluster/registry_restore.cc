@@ -208,22 +208,13 @@ void RegistryRestore::ask(const host::ReplicaStatus& status) {
   if (context_.view()->empty()) {
     return refuse("this node has no copy of the registry: use the flag on another node");
   }
-  std::vector<std::pair<NodeId, env::Address>> nodes;
-  for (const auto& [node, text] : addresses_.others()) {
-    if (auto address = env::Address::parse(text)) nodes.emplace_back(node, *address);
-  }
-  inquiry->missing = nodes.size();
-  if (nodes.empty()) return judge(*inquiry);
-  for (const auto& [node, address] : nodes) {
-    wire::Request request;
-    request.kind = wire::RequestKind::kAdmin;
-    request.payload = encode(AdminRequest(RegistryQuery{}));
-    context_.host.transport().call(
-        transport::Callee(address, node), std::move(request), 4 * context_.timing.election_ns,
-        context_.executor,
-        context_.guard_posted([this, inquiry, node = node](const Result<wire::Response>& response) {
-          answered(inquiry, node, response);
-        }));
+  inquiry->missing = addresses_.others().size();
+  if (inquiry->missing == 0) return judge(*inquiry);
+  for (const auto& [node, address] : addresses_.others()) {
+    addresses_.ask(node, RegistryQuery{}, 4 * context_.timing.election_ns,
+                   [this, inquiry, node = node](const Result<wire::Response>& response) {
+                     answered(inquiry, node, response);
+                   });
   }
 }
 

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/address_publisher.h"
 #include "cluster/messages.h"
 #include "cluster/node_context.h"
-#include "cluster/replica_reconciler.h"
 
 namespace multiraft::cluster {
 

@@ -98,9 +98,7 @@ void RemovalWatcher::inquire(GroupId group, ReplicaId replica) {
   auto inquiry = std::make_shared<Inquiry>();
   inquiry->group = group;
   inquiry->replica = replica;
-  for (const auto& [node, text] : addresses_.others()) {
-    if (auto address = env::Address::parse(text)) inquiry->nodes.emplace_back(node, *address);
-  }
+  for (const auto& [node, address] : addresses_.others()) inquiry->nodes.push_back(node);
   if (inquiry->nodes.empty() || !asking_.insert(replica.value).second) return;
   // Do not always start with the same node.
   const auto first = inquiry->nodes.begin() +
@@ -119,18 +117,13 @@ void RemovalWatcher::next_question(std::shared_ptr<Inquiry> inquiry) {
     if (enough || (inquiry->removed > 0 && inquiry->member == 0)) return end(*inquiry);
     return weigh_doubt(*inquiry);
   }
-  const auto& [node, address] = inquiry->nodes[inquiry->next++];
-  // Use a connection of its own: a node that no longer knows this one could not answer otherwise.
-  wire::Request request;
-  request.kind = wire::RequestKind::kAdmin;
-  request.payload = encode(AdminRequest(MembershipCheck{inquiry->group, inquiry->replica}));
-  const transport::Callee callee(address, node);
-  context_.host.transport().call(
-      callee, std::move(request), 2 * context_.timing.election_ns, context_.executor,
-      context_.guard_posted(
-          [this, inquiry = std::move(inquiry)](const Result<wire::Response>& response) mutable {
-            answered(std::move(inquiry), response);
-          }));
+  const NodeId node = inquiry->nodes[inquiry->next++];
+  const MembershipCheck check{inquiry->group, inquiry->replica};
+  addresses_.ask(
+      node, check, 2 * context_.timing.election_ns,
+      [this, inquiry = std::move(inquiry)](const Result<wire::Response>& response) mutable {
+        answered(std::move(inquiry), response);
+      });
 }
 
 void RemovalWatcher::answered(std::shared_ptr<Inquiry> inquiry,

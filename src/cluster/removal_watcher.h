@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/address_publisher.h"
 #include "cluster/messages.h"
 #include "cluster/node_context.h"
-#include "cluster/replica_reconciler.h"
 
 namespace multiraft::cluster {
 
@@ -54,7 +54,7 @@ class RemovalWatcher {
   struct Inquiry {
     GroupId group;
     ReplicaId replica;
-    std::vector<std::pair<NodeId, env::Address>> nodes;
+    std::vector<NodeId> nodes;
     size_t next = 0;
     size_t removed = 0;  ///< Number of such answers.
     size_t member = 0;

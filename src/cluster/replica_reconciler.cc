@@ -32,12 +32,7 @@ std::string replica_text(GroupId group, ReplicaId replica) {
 /// has thousands to create, and its worker has other work, too.
 constexpr size_t kParallelMax = 64;
 
-/// A removed node may still ask what happened to it.
-constexpr int64_t kForgetAfterNs = 60 * env::kSecond;
-
 }  // namespace
-
-// -- Replicas.
 
 void ReplicaReconciler::recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas) {
   for (const auto& [group, replica] : replicas) {
@@ -375,104 +370,6 @@ void ReplicaReconciler::destroy(GroupId group) {
         advance();
         changed_();
       }));
-}
-
-// -- Addresses.
-
-void AddressPublisher::start() { learn(files_.addresses().nodes); }
-
-void AddressPublisher::learn(const std::vector<state_dir::NodeAddress>& nodes) {
-  for (const state_dir::NodeAddress& node : nodes) set(node.node, node.raft_address, node.uuid);
-}
-
-void AddressPublisher::heard(NodeId node, const std::string& address) {
-  const auto known = known_.find(node);
-  if (known == known_.end() || known->second == address) return;
-  MR_COVERAGE("meta: a node says that it has moved");
-  context_.log(raft::LogLevel::kInfo, "node " + to_string(node) + " is now at " + address +
-                                          ", no longer at " + known->second + "");
-  set(node, address, {});
-  state_dir::KnownNodes book = files_.addresses();
-  for (state_dir::NodeAddress& saved : book.nodes) {
-    if (saved.node == node) saved.raft_address = address;
-  }
-  files_.save_addresses(std::move(book));
-}
-
-void AddressPublisher::set(NodeId node, const std::string& address, const StateDirId& uuid) {
-  if (node == context_.self) return;
-  Details& details = details_[node];
-  std::string& known = known_[node];
-  const bool moved = known != address;
-  const bool replaced = !uuid.empty() && uuid != details.uuid;
-  if (!moved && !replaced) return;
-  if (moved) details.earlier = std::exchange(known, address);
-  if (replaced) details.uuid = uuid;
-  announce(node);
-}
-
-void AddressPublisher::announce(NodeId node) {
-  const Details& details = details_[node];
-  transport::NodeLocation location;
-  location.state = {details.uuid.high, details.uuid.low};
-  for (const std::string& text : {known_[node], details.earlier}) {
-    if (text.empty()) continue;
-    auto parsed = env::Address::parse(text);
-    if (parsed) {
-      location.addresses.push_back(*parsed);
-    } else {
-      context_.log(raft::LogLevel::kError,
-                   "node " + to_string(node) + ": " + parsed.status().message());
-    }
-  }
-  if (!location.addresses.empty()) context_.host.transport().set_node(node, location);
-}
-
-std::vector<state_dir::NodeAddress> AddressPublisher::all() const {
-  std::vector<state_dir::NodeAddress> nodes;
-  for (const auto& [node, address] : known_) {
-    nodes.push_back({node, address, details_.at(node).uuid});
-  }
-  return nodes;
-}
-
-void AddressPublisher::update(const registry::RegistryView& view) {
-  // A restart replays older registries; saved addresses may be the only way to other nodes.
-  if (view.empty() || view.version() < files_.addresses().version) return;
-  state_dir::KnownNodes book;
-  book.version = view.version();
-  for (const registry::NodeRecord& node : view.nodes()) {
-    if (node.id == context_.self) continue;
-    // The registered address may be older than the one that the node itself has announced, perhaps
-    // before the last restart. Both are tried.
-    Details& details = details_[node.id];
-    const bool first = details.registered.empty();
-    const bool news =
-        !known_.contains(node.id) || (!first && details.registered != node.raft_address);
-    details.registered = node.raft_address;
-    set(node.id, news ? node.raft_address : known_[node.id], node.uuid);
-    if (first && details.earlier.empty() && known_[node.id] != node.raft_address) {
-      details.earlier = node.raft_address;
-      announce(node.id);
-    }
-    book.nodes.push_back({node.id, known_[node.id], node.uuid});
-  }
-  for (auto known = known_.begin(); known != known_.end();) {
-    if (view.node(known->first)) {
-      ++known;
-    } else {
-      forget_later(known->first);
-      details_.erase(known->first);
-      known = known_.erase(known);
-    }
-  }
-  files_.save_addresses(std::move(book));
-}
-
-void AddressPublisher::forget_later(NodeId node) {
-  context_.after(kForgetAfterNs, [this, node] {
-    if (!known_.contains(node)) context_.host.transport().forget(node);
-  });
 }
 
 }  // namespace multiraft::cluster

@@ -1,5 +1,5 @@
 #pragma once
-// Makes the replicas on this node, and the addresses known to the transport, match the registry.
+// Makes the replicas on this node match the registry.
 
 #include <cstdint>
 #include <map>
@@ -92,41 +92,6 @@ class ReplicaReconciler {
   std::map<uint32_t, GroupId> doomed_;
   std::set<GroupId> unlisted_;  ///< Ranges with a replica here that the registry did not have.
   bool retry_scheduled_ = false;
-};
-
-/// Passes the addresses of nodes to the transport, and saves them for the next start.
-class AddressPublisher {
- public:
-  AddressPublisher(NodeContext& context, NodeFiles& files) : context_(context), files_(files) {}
-
-  void start();
-  /// Adds what another node knows, according to its version of the registry. Never removes
-  /// addresses.
-  void learn(const std::vector<state_dir::NodeAddress>& nodes);
-  void update(const registry::RegistryView& view);
-  /// The node itself has just announced this address. It may differ from the registered one.
-  void heard(NodeId node, const std::string& address);
-  /// The most recent address of each node.
-  const std::map<NodeId, std::string>& others() const { return known_; }
-  /// For the answer to a MembersQuery.
-  std::vector<state_dir::NodeAddress> all() const;
-
- private:
-  /// Additional facts about a node whose address is in known_.
-  struct Details {
-    StateDirId uuid;
-    std::string registered;  ///< According to the registry.
-    std::string earlier;     ///< The address before; is tried as well.
-  };
-
-  void set(NodeId node, const std::string& address, const StateDirId& uuid);
-  void announce(NodeId node);
-  void forget_later(NodeId node);
-
-  NodeContext& context_;
-  NodeFiles& files_;
-  std::map<NodeId, std::string> known_;
-  std::map<NodeId, Details> details_;
 };
 
 }  // namespace multiraft::cluster

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "cluster/address_publisher.h"
 #include "cluster/flush_hints.h"
 #include "cluster/join.h"
 #include "cluster/leader_hints.h"
@@ -11,7 +12,6 @@
 #include "cluster/placement_agent.h"
 #include "cluster/range_merger.h"
 #include "cluster/removal_watcher.h"
-#include "cluster/replica_reconciler.h"
 
 namespace multiraft::cluster {
 

@@ -29,9 +29,7 @@ void RollbackGuard::begin_questions() {
 
 void RollbackGuard::ask_others(std::shared_ptr<Round> round) {
   round->nodes.clear();
-  for (const auto& [node, text] : addresses_.others()) {
-    if (auto address = env::Address::parse(text)) round->nodes.push_back(*address);
-  }
+  for (const auto& [node, address] : addresses_.others()) round->nodes.push_back(node);
   round->node = round->asked = 0;
   next_question(std::move(round));
 }
@@ -46,18 +44,13 @@ void RollbackGuard::next_question(std::shared_ptr<Round> round) {
     MR_COVERAGE("meta: older state is kept while a group has no leader elsewhere");
     return wait(std::move(round), "group " + to_string(group) + " has no leader on another node");
   }
-  wire::Request request;
-  request.kind = wire::RequestKind::kAdmin;
-  request.payload = encode(AdminRequest(LeaderQuery{group}));
-  const env::Address& node = round->nodes[round->node];
-  context_.host.transport().call(
-      node, std::move(request), context_.timing.election_ns, context_.executor,
-      context_.guard_posted(
-          [this, round = std::move(round)](const Result<wire::Response>& response) mutable {
-            const bool ok = response && response->code == StatusCode::kOk;
-            const Result<bool> known = ok ? decode_leader_known(response->payload) : false;
-            answered(std::move(round), known && *known);
-          }));
+  const NodeId node = round->nodes[round->node];
+  addresses_.ask(node, LeaderQuery{group}, context_.timing.election_ns,
+                 [this, round = std::move(round)](const Result<wire::Response>& response) mutable {
+                   const bool ok = response && response->code == StatusCode::kOk;
+                   const Result<bool> known = ok ? decode_leader_known(response->payload) : false;
+                   answered(std::move(round), known && *known);
+                 });
 }
 
 void RollbackGuard::answered(std::shared_ptr<Round> round, bool leader_known) {

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/address_publisher.h"
 #include "cluster/node_context.h"
-#include "cluster/replica_reconciler.h"
 
 namespace multiraft::cluster {
 
@@ -36,7 +36,7 @@ class RollbackGuard {
   /// Checks one group after the other, by asking one node after the other.
   struct Round {
     std::vector<GroupId> groups;
-    std::vector<env::Address> nodes;
+    std::vector<NodeId> nodes;
     size_t group = 0;
     size_t asked = 0;  ///< Nodes already asked about this group.
     size_t node = 0;   ///< Asked next: it knew the leader of the last group.

@@ -57,6 +57,12 @@ TEST_F(OlderStateTest, OthersLeadAllItsGroups_GivesUpAndSaysWhoToldIt) {
   EXPECT_TRUE(said("older state directory"));
 }
 
+TEST_F(OlderStateTest, OthersAreNotAtTheirLatestAddresses_AreAskedAtTheEarlierOnes) {
+  for (const uint64_t id : {1, 2}) cluster_.node(3).controller->on_address(NodeId(id), {"gone", 1});
+  tell();
+  EXPECT_TRUE(gives_up(10 * env::kSecond));
+}
+
 TEST_F(OlderStateTest, GroupWithoutALeaderElsewhere_KeepsItsReplicasUntilThereIsOne) {
   cluster_.elect(1, 3);
   tell();

@@ -175,6 +175,17 @@ TEST_F(TrustTest, NodeThatIsHeardOfElsewhere_IsReachedThereAtOnce_AlsoAfterARest
   EXPECT_TRUE(cluster_.run_until([&] { return reached_at() == "moved:1"; }));
 }
 
+TEST_F(TrustTest, RemovedNode_WhoseLatestAddressesAreWrong_LearnsItAtTheEarlierOnes) {
+  cluster_of(3);
+  testing::FakeNode& three = cluster_.node(3);
+  three.connected = false;
+  for (const uint64_t id : {1, 2}) three.controller->on_address(NodeId(id), {"gone", 1});
+  ASSERT_EQ(cluster_.remove_member(1, 1, 3), Status::ok());
+  cluster_.run_for(100 * env::kSecond);  // Nobody sends it a notice any more.
+  three.connected = true;
+  EXPECT_TRUE(cluster_.run_until([&] { return three.removed == 1; }));
+}
+
 /// Nodes 2 and 3 have new addresses. Node 3 knows the old one of node 2 and hears of no leader.
 class MovedNodesTest : public TrustTest {
  protected:

@@ -11,5 +11,5 @@ mr_module(nodes
 
 mr_test(nodes_test
   SOURCES gossip/messages_test.cc gossip/packet_test.cc gossip/update_queue_test.cc
-          leader_table_test.cc liveness/pulse_test.cc
+          leader_table_test.cc liveness/pulse_test.cc node_table_test.cc
   DEPS mr_nodes)

@@ -21,16 +21,25 @@ std::string_view member_state_name(MemberState state) {
   return "";
 }
 
-void NodeTable::set_address(NodeId node, const env::Address& address) {
+void NodeTable::set_addresses(NodeId node, std::vector<env::Address> addresses) {
   MutexLock lock(mutex_);
-  addresses_[node.value] = address;
+  Addresses& known = addresses_[node.value];
+  known.all = std::move(addresses);
+  if (known.answered && std::ranges::count(known.all, *known.answered) == 0) known.answered.reset();
+}
+
+void NodeTable::answered_at(NodeId node, const env::Address& address) {
+  MutexLock lock(mutex_);
+  const auto found = addresses_.find(node.value);
+  if (found == addresses_.end() || std::ranges::count(found->second.all, address) == 0) return;
+  found->second.answered = address;
 }
 
 std::optional<env::Address> NodeTable::address(NodeId node) const {
   MutexLock lock(mutex_);
   const auto found = addresses_.find(node.value);
   if (found == addresses_.end()) return std::nullopt;
-  return found->second;
+  return found->second.answered.value_or(found->second.all.front());
 }
 
 void NodeTable::set_member(MemberView member) {

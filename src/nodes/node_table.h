@@ -40,8 +40,11 @@ class NodeTable {
   ContactTable& contacts() { return contacts_; }  ///< Whether they are alive, by our connections.
   LeaderTable& leaders() { return leaders_; }     ///< Which groups they lead.
 
-  /// Where the node has last answered, or else the address that is tried first.
-  void set_address(NodeId node, const env::Address& address);
+  /// The addresses at which the node may be, the most recent one first. Not empty.
+  void set_addresses(NodeId node, std::vector<env::Address> addresses);
+  /// Ignored if that is none of its addresses: the caller may not have heard of the new ones yet.
+  void answered_at(NodeId node, const env::Address& address);
+  /// Of its addresses, the one at which the node has last answered, or else the first.
   std::optional<env::Address> address(NodeId node) const;
 
   void set_member(MemberView member);
@@ -53,11 +56,16 @@ class NodeTable {
   void forget(NodeId node);
 
  private:
+  struct Addresses {
+    std::vector<env::Address> all;
+    std::optional<env::Address> answered;  ///< One of them.
+  };
+
   BootTable boots_;
   ContactTable contacts_;
   LeaderTable leaders_;
   mutable Mutex mutex_;
-  absl::flat_hash_map<uint64_t, env::Address> addresses_ MR_GUARDED_BY(mutex_);
+  absl::flat_hash_map<uint64_t, Addresses> addresses_ MR_GUARDED_BY(mutex_);
   absl::flat_hash_map<uint64_t, MemberView> members_ MR_GUARDED_BY(mutex_);
 };
 

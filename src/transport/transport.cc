@@ -127,7 +127,7 @@ void TransportImpl::set_node(NodeId node, const NodeLocation& location) {
   if (node == context_->self()) return;
   MutexLock lock(mutex_);  // All threads must see changes in the same order.
   if (stopped_) return;
-  context_->nodes.set_address(node, location.addresses.front());
+  context_->nodes.set_addresses(node, location.addresses);
   executor(0).post([acceptor = acceptor_, node, state = location.state] {
     acceptor->incarnations().remember(node, state);
   });

@@ -116,7 +116,7 @@ void OutboundConnection::on_handshake_accepted(Connection connection) {
   incarnation_ = connection.reply.incarnation;
   contact_.open(context_->now(), incarnation_);
   state_ = State::kReady;
-  context_->nodes.set_address(node_, address());
+  context_->nodes.answered_at(node_, address());
   backoff_.reset();
   reported_.clear();
   receipt_ = {};
@@ -280,12 +280,9 @@ void OutboundConnection::node_is_alive(uint64_t incarnation) {
 }
 
 void OutboundConnection::set_addresses(const std::vector<env::Address>& addresses) {
-  if (state_ == State::kClosed) return;
+  if (state_ == State::kClosed || addresses == addresses_) return;
   const auto current = std::find(addresses.begin(), addresses.end(), address());
   const bool stays = current != addresses.end() && state_ == State::kReady;
-  // The caller has put the first address into the table, but this one is known to work.
-  if (stays) context_->nodes.set_address(node_, address());
-  if (addresses == addresses_) return;
   const size_t next = stays ? static_cast<size_t>(current - addresses.begin()) : 0;
   addresses_ = addresses;
   next_address_ = next;
