@@ -375,9 +375,10 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
     if (target.group == kRegistryGroup || !group) continue;
     // It only waited for a change that another operation began, and perhaps has undone.
     if (target.before == target.wanted) continue;
-    // Moves of ranges are operations of their own, and continue.
+    // Moves of ranges are operations of their own: they continue, or they stay cancelled.
     if (operation.kind == OperationKind::kRemoveNode && group->range &&
-        view_->operations().of_group(OperationKind::kChangeMembers, target.group)) {
+        (view_->operations().of_group(OperationKind::kChangeMembers, target.group) ||
+         waits_for_predecessor(*group, target.node))) {
       continue;
     }
     // A node may have left the cluster meanwhile. One that is leaving keeps a range until another

@@ -119,6 +119,14 @@ TEST_F(RegistryPlacement, MoveToTheTargetOfACancelledOne_WaitsUntilThatReplicaIs
   EXPECT_EQ(state_of(move_from_3_to_4()), OperationState::kRunning);
 }
 
+TEST_F(RegistryPlacement, CancelledRemoval_OfTheTargetOfACancelledMove_AddsNoReplica) {
+  const OperationId move = move_from_3_to_4();
+  const OperationId removal = remove_node(4);
+  apply_(CancelOperation{move});
+  EXPECT_TRUE(apply_(CancelOperation{removal}).changed);
+  EXPECT_EQ(apply_.group(kRange).member_on(NodeId(4)), nullptr);
+}
+
 // Seed 4137 of multiraft_sim.
 TEST_F(RegistryPlacement, ReplicaThatWasCalledBackTooLate_DoesNotLetALeavingNodeOff) {
   const ReplicaId former = apply_.replica(kRange, 3);
