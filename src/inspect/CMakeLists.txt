@@ -3,7 +3,7 @@ mr_module(inspect
   PUBLIC log_walker.h read_only_files.h report.h to_json.h
   SOURCES log_walker.cc print_text.cc read_only_files.cc report.cc to_json.cc
   DEPS mr_log mr_host mr_kv mr_registry mr_state_dir mr_raft mr_env mr_base
-  PRIVATE_DEPS Boost::headers Boost::json)
+  PRIVATE_DEPS mr_api Boost::headers Boost::json)
 
 mr_binary(multiraft-log SOURCES main.cc DEPS mr_inspect mr_env_posix)
 mr_test(inspect_test

@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "base/range_groups.h"
 #include "inspect/read_only_files.h"
 #include "inspect/report.h"
 #include "log/testing/simulated_log.h"
@@ -59,6 +60,15 @@ TEST_F(Inspect, ALogInOrder_IsReportedWithItsGroups) {
   EXPECT_EQ(groups[1].at("replica").as_string(), "9");
   EXPECT_EQ(groups[1].at("last_index").to_number<uint64_t>(), 3u);
   EXPECT_GT(log.at("segments").as_array().size(), 2u);
+}
+
+TEST_F(Inspect, IdOfARange_IsAString_SoThatNoReaderRoundsIt) {
+  ASSERT_TRUE(h_.open());
+  h_.create(kFirstRangeGroup.value + 1);
+  h_.flush_and_run();
+  h_.close();
+  const Report report = verify();
+  EXPECT_EQ(report.value.at("logs").at(0).at("groups").at(2).at("group"), "4611686018427387905");
 }
 
 TEST_F(Inspect, Dump_HasEveryEntryOnce) {

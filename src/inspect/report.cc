@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "api/group_id.h"
 #include "host/snapshot_file.h"
 #include "inspect/to_json.h"
 #include "kv/rocks_verify.h"
@@ -97,7 +98,7 @@ Status Reporter::snapshot_file(const std::string& path) {
     auto reader = host::SnapshotFileReader::open(files_, path);
     if (!reader) return reader.status();
     const host::SnapshotFileHeader& header = (*reader)->header();
-    out["group"] = header.group.value;
+    out["group"] = api::group_id_json(header.group);
     out["replica"] = header.replica.value;
     out["index"] = header.snapshot.index.value;
     out["term"] = header.snapshot.term.value;
@@ -134,8 +135,9 @@ Status Reporter::engine(const std::string& directory) {
   if (!positions) return damaged_or(positions.status(), directory, damages_);
   array states;
   for (const kv::StoredPosition& state : *positions) {
-    states.push_back(object{
-        {"group", state.group.value}, {"applied", state.index.value}, {"term", state.term.value}});
+    states.push_back(object{{"group", api::group_id_json(state.group)},
+                            {"applied", state.index.value},
+                            {"term", state.term.value}});
     const auto log = logs_of_groups_.find(state.group);
     // A state without a log belongs to a removed replica and will be deleted.
     if (log == logs_of_groups_.end() || log->second.installing) continue;
@@ -209,7 +211,7 @@ Status Reporter::recover(const std::string& directory, object& out) {
   for (GroupId id : ids) {
     log::GroupState& group = *groups.at(id);
     check_configurations(directory, group);
-    object entry{{"group", id.value},
+    object entry{{"group", api::group_id_json(id)},
                  {"replica", to_string(group.replica())},
                  {"hard_state", to_json(group.hard_state())},
                  {"log_start", to_json(group.log_start())},

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdio>
 
+#include "api/group_id.h"
 #include "kv/command.h"
 #include "raft/conf_change.h"
 #include "registry/command.h"
@@ -110,16 +111,16 @@ object key_value_command(std::string_view data) {
       break;
     case kv::CommandKind::kSplit:
       out["split_at"] = printable(command.split.key);
-      out["child"] = command.split.child.group.value;
+      out["child"] = api::group_id_json(command.split.child.group);
       break;
     case kv::CommandKind::kFreeze:
-      out["freeze_for"] = command.merge.left.value;
+      out["freeze_for"] = api::group_id_json(command.merge.left);
       break;
     case kv::CommandKind::kAbsorb:
-      out["absorb"] = command.merge.right.value;
+      out["absorb"] = api::group_id_json(command.merge.right);
       break;
     case kv::CommandKind::kCancelMerge:
-      out["cancel_merge_with"] = command.merge.right.value;
+      out["cancel_merge_with"] = api::group_id_json(command.merge.right);
       break;
     case kv::CommandKind::kThaw:
       out["thaw"] = true;
@@ -225,7 +226,7 @@ object to_json(const Damage& damage) {
   object out{{"file", damage.file}, {"offset", damage.offset}, {"what", damage.what}};
   if (!damage.groups.empty()) {
     array groups;
-    for (GroupId group : damage.groups) groups.emplace_back(group.value);
+    for (GroupId group : damage.groups) groups.emplace_back(api::group_id_json(group));
     out["groups"] = std::move(groups);
   }
   return out;
@@ -247,10 +248,12 @@ object to_json(GroupId group, const log::EntryView& entry) {
 
 object to_json(const WalkedRecord& walked) {
   const log::RecordView& record = walked.record;
-  object out{
-      {"segment", walked.segment},   {"offset", walked.offset},
-      {"sequence", walked.sequence}, {"record", std::string(log::record_type_name(record.type))},
-      {"group", record.group.value}, {"replica", to_string(record.replica)}};
+  object out{{"segment", walked.segment},
+             {"offset", walked.offset},
+             {"sequence", walked.sequence},
+             {"record", std::string(log::record_type_name(record.type))},
+             {"group", api::group_id_json(record.group)},
+             {"replica", to_string(record.replica)}};
   if (record.hard_state) out["hard_state"] = to_json(*record.hard_state);
   if (record.log_start) out["log_start"] = to_json(*record.log_start);
   if (record.announced) out["announced"] = to_json(*record.announced);
