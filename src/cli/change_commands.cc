@@ -212,7 +212,11 @@ Exit run_node_drain(Session& session, const Arguments& arguments) {
   if (arguments.has("watch") && arguments.has("no-wait")) {
     return session.refuse_usage("--watch and --no-wait exclude each other");
   }
-  return change(session, arguments, "POST", node_target(arguments) + "/drain");
+  const Exit exit = change(session, arguments, "POST", node_target(arguments) + "/drain");
+  if (exit == Exit::kOk && arguments.has("watch")) {
+    session.write("node " + arguments.text("NODE") + " is drained\n");
+  }
+  return exit;
 }
 Exit run_node_undrain(Session& session, const Arguments& arguments) {
   return change(session, arguments, "DELETE", node_target(arguments) + "/drain");
@@ -225,10 +229,12 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
   const json::value document = known.json();
   const json::value* groups = document.as_object().if_contains("groups");
   const size_t count = groups != nullptr && groups->is_array() ? groups->as_array().size() : 0;
-  if (!session.is_confirmed(arguments, "Node " + node + " (" + text_of(document, "state") +
-                                           ") will leave its " + std::to_string(count) +
-                                           " groups (other nodes take its place if there are any) "
-                                           "and then the cluster. Its process will end.")) {
+  if (!session.is_confirmed(
+          arguments,
+          "Node " + node + " (" + text_of(document, "state") + ") will leave its " +
+              std::to_string(count) +
+              " explicit groups and all its ranges (other nodes take its place if there are any) "
+              "and then the cluster. Its process will end.")) {
     return Exit::kUsage;
   }
   return change(session, arguments, "DELETE", node_target(arguments));
@@ -241,8 +247,6 @@ Exit run_operation_list(Session& session, const Arguments&) {
   if (answer) session.show_rows(operation_columns(), answer.json(), "operations");
   return answer.exit;
 }
-
-constexpr const char* kRangeIsANumber = "RANGE is the number of a range; `range list` shows them";
 
 Exit run_range_move(Session& session, const Arguments& arguments) {
   if (!parse_number(arguments.text("RANGE"))) return session.refuse_usage(kRangeIsANumber);

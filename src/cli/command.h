@@ -78,4 +78,7 @@ std::vector<Command> change_commands();
 std::vector<Command> watch_commands();
 std::vector<Command> tool_commands();
 
+inline constexpr const char* kRangeIsANumber =
+    "RANGE is the number of a range; `range list` shows them";
+
 }  // namespace multiraft::cli

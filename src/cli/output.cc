@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <boost/json/serialize.hpp>
+#include <cmath>
 #include <cstdio>
 
 namespace multiraft::cli {
@@ -23,28 +24,34 @@ const json::value* find(const json::value& value, std::string_view path) {
   return at;
 }
 
-std::string cell(const json::value& row, const Column& column) {
+/// Sentences may contain commas, so `between_sentences` separates them.
+std::string list_text(const json::array& items, std::string_view between_sentences) {
+  std::string list;
+  for (const json::value& item : items) {
+    const std::string text =
+        item.is_string() ? std::string(item.as_string()) : json::serialize(item);
+    if (!list.empty()) list += text.find(' ') == std::string::npos ? "," : between_sentences;
+    list += text;
+  }
+  return list.empty() ? "-" : list;
+}
+
+std::string cell(const json::value& row, const Column& column, std::string_view between_sentences) {
   const json::value* value = find(row, column.field);
   if (value == nullptr || value->is_null()) return "-";
   if (value->is_string()) {
     const std::string text = printable(std::string_view(value->as_string()));
     return text.empty() ? "-" : text;
   }
-  if (value->is_array()) {
-    std::string list;
-    for (const json::value& item : value->as_array()) {
-      list += (list.empty() ? "" : ",") +
-              (item.is_string() ? std::string(item.as_string()) : json::serialize(item));
-    }
-    return list.empty() ? "-" : list;
-  }
+  if (value->is_array()) return list_text(value->as_array(), between_sentences);
   if (column.field.ends_with("bytes") && value->is_number()) {
     return byte_size(value->to_number<uint64_t>());
   }
   if (value->is_bool()) return value->as_bool() ? "yes" : "no";
   if (value->is_double()) {
     std::array<char, 32> text{};  // Boost.JSON would write 12.5 as 1.25E1.
-    std::snprintf(text.data(), text.size(), "%.10g", value->as_double());
+    const int digits = std::abs(value->as_double()) < 1 ? 3 : 10;
+    std::snprintf(text.data(), text.size(), "%.*g", digits, value->as_double());
     return text.data();
   }
   return json::serialize(*value);
@@ -132,7 +139,7 @@ std::string to_table(const std::vector<Column>& columns, const json::array& rows
   for (const json::value& row : rows) {
     std::vector<std::string>& line = cells.emplace_back();
     for (size_t i = 0; i < columns.size(); ++i) {
-      line.push_back(cell(row, columns[i]));
+      line.push_back(cell(row, columns[i], "; "));
       widths[i] = std::max(widths[i], width(line[i]));
       if (line[i] != "-" && !is_number(line[i])) numbers[i] = false;
     }
@@ -159,7 +166,7 @@ std::string to_card(const std::vector<Column>& columns, const json::value& row) 
   std::string out;
   for (const Column& column : columns) {
     out += std::string(column.title) + std::string(widest + 2 - width(column.title), ' ') +
-           cell(row, column) + "\n";
+           cell(row, column, "\n" + std::string(widest + 2, ' ')) + "\n";
   }
   return out;
 }

@@ -28,6 +28,13 @@ TEST(Card, OneLinePerField) {
             "id      7\nleader  -\nms      12.5\n");
 }
 
+TEST(Card, Sentences_HaveALineEach_AndFractionsThreeDigits) {
+  const auto row = boost::json::parse(R"({"why":["a b, c","d e"],"ids":[1,2],"part":0.166666})");
+  EXPECT_EQ(to_card({{"why", "why"}, {"ids", "ids"}, {"part", "part"}}, row),
+            "why   a b, c\n      d e\nids   1,2\npart  0.167\n");
+  EXPECT_EQ(to_table({{"WHY", "why"}}, boost::json::array{row}), "WHY\na b, c; d e\n");
+}
+
 TEST(Yaml, NestedDocument) {
   EXPECT_EQ(
       to_yaml(boost::json::parse(

@@ -108,7 +108,7 @@ Exit run_rule_set(Session& session, const Arguments& arguments) {
   for (const std::string name : {"priority", "voters", "learners", "depth"}) {
     if (!arguments.has(name)) continue;
     const auto number = parse_number(arguments.text(name));
-    if (!number) return session.refuse_usage("--" + name + " must be a number");
+    if (!number) return session.refuse_usage("--" + name + " must be a whole number, 0 or more");
     rule[name] = *number;
   }
   for (const std::string name : {"start", "end"}) {

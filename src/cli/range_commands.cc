@@ -89,6 +89,7 @@ Exit run_range_list(Session& session, const Arguments& arguments) {
 }
 
 Exit run_range_show(Session& session, const Arguments& arguments) {
+  if (!parse_number(arguments.text("RANGE"))) return session.refuse_usage(kRangeIsANumber);
   const Answer answer =
       session.get("/v1/ranges/" + client::percent_encode(arguments.text("RANGE")));
   if (!answer) return answer.exit;

@@ -24,7 +24,9 @@ Status no_placer() { return unavailable("it no longer leads, or there are no ran
 
 void PlacementAgent::on_registry() {
   if (!context_.leads_registry() || context_.followed->ranges().size() == 0) {
-    if (placer_) board_.set_summary({});
+    if (!placer_) return;
+    board_.set_summary({});
+    board_.set_scores({});
     placer_.reset();
   } else if (placer_) {
     placer_->on_registry();

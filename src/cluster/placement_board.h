@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -12,8 +13,9 @@
 namespace multiraft::cluster {
 
 struct PlacementStats {
-  std::vector<std::string> problems;              ///< As last heard from the leader of group 0.
-  placement::Summary summary;                     ///< Empty unless this node leads group 0.
+  std::vector<std::string> problems;  ///< As last heard from the leader of group 0.
+  placement::Summary summary;         ///< Empty unless this node leads group 0.
+  std::map<NodeId, double> scores;    ///< How full each node is. Empty like the summary.
   std::map<placement::Reason, uint64_t> actions;  ///< Those that this process has started.
 };
 
@@ -31,6 +33,10 @@ class PlacementBoard {
   void set_summary(const placement::Summary& summary) {
     const MutexLock lock(mutex_);
     stats_.summary = summary;
+  }
+  void set_scores(std::map<NodeId, double> scores) {
+    const MutexLock lock(mutex_);
+    stats_.scores = std::move(scores);
   }
   void count_action(placement::Reason reason) {
     const MutexLock lock(mutex_);

@@ -8,6 +8,6 @@ mr_module(placement
 mr_testing(mr_placement_testing SOURCES testing/small_cluster.cc DEPS mr_placement)
 
 mr_test(placement_test
-  SOURCES fit_test.cc merge_test.cc planner_options_test.cc planner_property_test.cc
+  SOURCES explain_test.cc fit_test.cc merge_test.cc planner_options_test.cc planner_property_test.cc
           planner_test.cc repair_test.cc rule_test.cc score_test.cc
   DEPS mr_placement_testing rapidcheck rapidcheck_gtest)

@@ -112,6 +112,10 @@ double tolerance_bytes(const Round& round) {
                   0.005 * static_cast<double>(round.overview().replicas_max) * mean);
 }
 
+std::string difference_text(double tolerance) {
+  return std::to_string(static_cast<uint64_t>(2 * tolerance) >> 20) + " MiB";
+}
+
 /// The emptiest node to which the replica can usefully move: the score must improve even for
 /// `least_bytes`, and the range must fit its rule as well as before.
 NodeIndex find_receiver(const Round& round, const Receivers& receivers, const RangeState& range,
@@ -300,8 +304,22 @@ std::string explain_balance(const Round& round, RangeIndex index) {
            to_string(model.nodes()[to].facts.id) + ", which is emptier, when its turn comes";
   }
   if (rest != Rest::kNone) return std::string(rest_text(rest));
-  return "no node that suits it is emptier by more than " +
-         std::to_string(static_cast<uint64_t>(2 * tolerance) >> 20) + " MiB";
+  return "no node that suits it is emptier by more than " + difference_text(tolerance);
+}
+
+std::string explain_emptiness(const Round& round, NodeIndex index) {
+  const Model& model = round.model();
+  const NodeState& node = model.nodes()[index];
+  uint64_t most_bytes = 0;
+  for (const NodeState& other : model.nodes()) most_bytes = std::max(most_bytes, other.data_bytes);
+  if (2 * node.data_bytes >= most_bytes) return {};
+  const double tolerance = tolerance_bytes(round);
+  const bool has_a_giver = std::ranges::any_of(model.nodes(), [&](const NodeState& other) {
+    return other.facts.id && other.score(-tolerance) > node.score(tolerance);
+  });
+  if (has_a_giver) return {};
+  return "gets no replicas for balance: no node is fuller by more than " +
+         difference_text(tolerance);
 }
 
 }  // namespace multiraft::placement

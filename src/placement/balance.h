@@ -17,5 +17,8 @@ void relieve_busy_nodes(Round& round);
 
 /// Explains to users why no replica of the range is moved for balance, or which one could be.
 std::string explain_balance(const Round& round, RangeIndex index);
+/// Explains why a node with less than half of the data of another gets no more. Empty if it has
+/// more, or if the difference is worth a move.
+std::string explain_emptiness(const Round& round, NodeIndex index);
 
 }  // namespace multiraft::placement

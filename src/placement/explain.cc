@@ -5,6 +5,7 @@
 
 #include "base/range_groups.h"
 #include "placement/balance.h"
+#include "placement/leaders.h"
 #include "placement/merge.h"
 #include "placement/planner_state.h"
 #include "placement/repair.h"
@@ -24,7 +25,7 @@ double excess(const std::vector<uint64_t>& values) {
 
 }  // namespace
 
-NodeReport Planner::State::explain_node(NodeIndex index) const {
+NodeReport Planner::State::explain_node(NodeIndex index) {
   const NodeState& node = model_.nodes()[index];
   const Standing& standing = node.standing;
   NodeReport report;
@@ -39,16 +40,19 @@ NodeReport Planner::State::explain_node(NodeIndex index) const {
   report.outgoing = node.outgoing;
   report.cpu_percent = node.facts.cpu_percent;
   report.is_full = node.facts.disk_total_bytes != 0 && node.is_full();
-  if (standing.presence == Presence::kDead) {
-    report.reasons.push_back("its replicas are replaced: it has been silent for " +
+  if (standing.is_silent && !options_.essentials_only) {
+    report.reasons.push_back("is silent for " +
                              std::to_string((model_.now_ms() - node.facts.silent_since_ms) / 1000) +
-                             " s");
+                             " s: its replicas are due for replacement after " +
+                             std::to_string(options_.dead_after_ms / 1000) + " s");
   }
   if (standing.presence == Presence::kDeparting) {
     report.reasons.push_back("its replicas move away: it leaves the cluster");
   }
   if (standing.replicas != Refusal::kNone) {
     report.reasons.push_back("takes no replicas: " + std::string(refusal_text(standing.replicas)));
+  } else if (std::string why = explain_emptiness(round(), index); !why.empty()) {
+    report.reasons.push_back(std::move(why));
   }
   if (standing.leaders != Refusal::kNone) {
     report.reasons.push_back("takes no leaderships: " +
@@ -86,6 +90,9 @@ RangeReport Planner::State::explain_range(RangeIndex index) {
       const std::string unmet = why_unmet(rule, model_.lasting_labels());
       if (!unmet.empty()) report.faults.push_back("rule " + rule.id + " " + unmet);
     }
+  }
+  if (is_range_group(range.id) && lacks_preferred_voter(model_, range)) {
+    report.faults.emplace_back("no voter is on a node that the rule prefers for the leader");
   }
   if (!waiting_.empty()) report.reasons.push_back(waiting_);
   report.reasons.push_back(options_.essentials_only ? std::string(obstacle_text(Obstacle::kOff))

@@ -87,6 +87,10 @@ TEST(WhyUnmet, NamesWhatIsMissing) {
   EXPECT_EQ(why_unmet(rule, {&a, &b, &b}), "needs 3 places that differ in \"zone\", there are 2");
   rule.constraints = {Constraint::parse("disk=ssd").value()};
   EXPECT_EQ(why_unmet(rule, {&a, &b, &c}), "needs 3 nodes with disk=ssd, there are 2");
+  rule.voters = 2;
+  rule.leaders = {Constraint::parse("zone=c").value()};
+  EXPECT_EQ(why_unmet(rule, {&a, &b, &c}),
+            "prefers leaders with zone=c, but no node that it allows has that");
 }
 
 /// Generates the labels of small clusters at random.

@@ -60,6 +60,13 @@ Action transfer(const RangeState& range, const Replica& to, Reason reason) {
 
 }  // namespace
 
+bool lacks_preferred_voter(const Model& model, const RangeState& range) {
+  return !model.rules().all()[range.rule].leaders.empty() &&
+         std::ranges::none_of(range.replicas, [&](const Replica& replica) {
+           return replica.member.role == Role::kVoter && is_preferred(model, range, replica);
+         });
+}
+
 bool is_led_badly(const Round& round, RangeIndex index) {
   const Model& model = round.model();
   const RangeState& range = model.ranges()[index];

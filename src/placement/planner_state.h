@@ -27,7 +27,7 @@ class Planner::State {
   void refused(GroupId id);
   void force();
 
-  NodeReport explain_node(NodeIndex index) const;
+  NodeReport explain_node(NodeIndex index);
   RangeReport explain_range(RangeIndex index);
   Summary summary() const;
   const Model& model() const { return model_; }

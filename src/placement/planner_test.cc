@@ -390,6 +390,11 @@ TEST(ExplicitGroups, ChangeTowardsADeadNode_IsCancelledOnlyIfItIsARepair) {
               ElementsAre("cancel_move 3>4 dead_node", "move_replica 3>5 dead_node"));
 }
 
+bool is_on_probation(SmallCluster& cluster, uint64_t node) {
+  const std::vector<std::string> reasons = cluster.planner().explain(NodeId(node))->reasons;
+  return std::ranges::count(reasons, "takes no replicas: it was silent not long ago") > 0;
+}
+
 TEST(FlappingNode, GetsNothingForLongerEachTime) {
   SmallCluster cluster = four_nodes();
   const auto minutes_without_replicas = [&] {
@@ -399,9 +404,7 @@ TEST(FlappingNode, GetsNothingForLongerEachTime) {
     int minutes = 0;
     for (; minutes < 100; ++minutes) {
       cluster.plan();
-      const std::vector<std::string> reasons = cluster.planner().explain(NodeId(4))->reasons;
-      if (reasons.empty()) break;
-      EXPECT_THAT(reasons, Contains(HasSubstr("it was silent not long ago")));
+      if (!is_on_probation(cluster, 4)) break;
       cluster.pass(kMinuteMs - 1000);
     }
     return minutes;
@@ -420,11 +423,10 @@ TEST(FlappingNode, AfterItsReplicasWereReplaced_GetsNoneForHalfAnHour) {
   cluster.plan();
   cluster.pass(2 * kMinuteMs);
   cluster.plan();
-  EXPECT_THAT(cluster.planner().explain(NodeId(4))->reasons,
-              ElementsAre("takes no replicas: it was silent not long ago"));
+  EXPECT_TRUE(is_on_probation(cluster, 4));
   cluster.pass(28 * kMinuteMs);
   cluster.plan();
-  EXPECT_THAT(cluster.planner().explain(NodeId(4))->reasons, IsEmpty());
+  EXPECT_FALSE(is_on_probation(cluster, 4));
 }
 
 /// Reports this use of its processors for more than a minute, during which nothing is planned.

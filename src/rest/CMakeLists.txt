@@ -1,5 +1,5 @@
 mr_module(rest
-  PUBLIC rest_server.h
+  PUBLIC operation_text.h rest_server.h
   SOURCES accept.cc admin_handler.cc batch_run.cc cluster_handlers.cc etag.cc forwarder.cc
           key_bounds.cc key_text.cc key_walk.cc keyspace_handlers.cc kv_handlers.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc

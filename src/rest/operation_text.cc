@@ -13,22 +13,6 @@ namespace {
 
 namespace json = boost::json;
 
-const char* name_of(service::OperationKind kind) {
-  switch (kind) {
-    case service::OperationKind::kChangeMembers:
-      return "change_members";
-    case service::OperationKind::kDeleteGroup:
-      return "delete_group";
-    case service::OperationKind::kRemoveNode:
-      return "remove_node";
-    case service::OperationKind::kDrainNode:
-      return "drain_node";
-    case service::OperationKind::kMergeRanges:
-      return "merge_ranges";
-  }
-  return "";
-}
-
 const char* name_of(service::OperationState state) {
   switch (state) {
     case service::OperationState::kRunning:
@@ -55,9 +39,16 @@ std::string waits_for(const service::OperationRecord& operation) {
     return std::to_string(operation.steps_left) +
            " nodes still have to remove the data from their disks";
   }
-  const auto& next = operation.left.front();
+  // Replicas leave after their successors have come, and a node leaves group 0 last.
+  const auto& next = *std::ranges::min_element(operation.left, {}, [](const auto& target) {
+    return std::pair(!target.group, target.wanted == service::Place::kNone);
+  });
   const std::string node = "node " + to_string(next.node);
   if (!next.group) return node + " is about to leave the cluster";
+  if (operation.kind == service::OperationKind::kRemoveNode && is_range_group(next.group)) {
+    return "placement has to move range " + to_string(next.group) + " away from " + node +
+           "; `multiraftctl range show` says what holds it back";
+  }
   const std::string group = " group " + to_string(next.group);
   switch (next.wanted) {
     case service::Place::kNone:
@@ -74,7 +65,7 @@ json::object operation_json(const service::OperationRecord& operation) {
   json::object out;
   // Strings, because JavaScript would lose digits of 64-bit numbers.
   out["id"] = to_string(operation.id);
-  out["kind"] = name_of(operation.kind);
+  out["kind"] = operation_kind_name(operation.kind);
   if (operation.group) out["group"] = api::group_id_json(operation.group);
   if (operation.node) out["node"] = operation.node.value;
   out["state"] = name_of(operation.state);
@@ -87,6 +78,22 @@ json::object operation_json(const service::OperationRecord& operation) {
 }
 
 }  // namespace
+
+const char* operation_kind_name(service::OperationKind kind) {
+  switch (kind) {
+    case service::OperationKind::kChangeMembers:
+      return "change_members";
+    case service::OperationKind::kDeleteGroup:
+      return "delete_group";
+    case service::OperationKind::kRemoveNode:
+      return "remove_node";
+    case service::OperationKind::kDrainNode:
+      return "drain_node";
+    case service::OperationKind::kMergeRanges:
+      return "merge_ranges";
+  }
+  return "";
+}
 
 std::string operation_reference_text(service::OperationId id) {
   return id ? "{\"operation\":\"" + to_string(id) + "\"}\n" : "{}\n";

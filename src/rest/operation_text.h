@@ -10,6 +10,9 @@
 
 namespace multiraft::rest {
 
+/// The name in JSON and in metrics, such as "change_members".
+const char* operation_kind_name(service::OperationKind kind);
+
 /// {"operation":"N"}, or {} if there was nothing to do.
 std::string operation_reference_text(service::OperationId id);
 std::string operation_text(const service::OperationRecord& operation);

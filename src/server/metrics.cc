@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "env/posix/process.h"
+#include "rest/operation_text.h"
 
 namespace multiraft::server {
 namespace {
@@ -297,6 +298,10 @@ void add_placement(const cluster::PlacementStats& stats, Families& f) {
   f.gauge("multiraft_placement_leader_imbalance",
           "Fraction by which the load of the busiest node exceeds the mean",
           summary.leader_imbalance);
+  for (const auto& [node, score] : stats.scores) {
+    f.gauges("multiraft_placement_score", "How full a node is; replicas move to lower scores",
+             "node", {{to_string(node), score}});
+  }
   std::vector<Families::Labelled> actions;
   for (const auto& [reason, count] : stats.actions) {
     actions.emplace_back(placement::reason_name(reason), number(count));
@@ -304,6 +309,16 @@ void add_placement(const cluster::PlacementStats& stats, Families& f) {
   f.counters("multiraft_placement_actions_total",
              "Changes of replicas, leaders and borders that this node has started", "reason",
              actions);
+}
+
+void add_operations(const registry::OperationTable& operations, Families& f) {
+  std::vector<Families::Labelled> running;
+  for (int i = 0; i <= static_cast<int>(last_of(registry::OperationKind{})); ++i) {
+    const auto kind = static_cast<registry::OperationKind>(i);
+    running.emplace_back(rest::operation_kind_name(kind), number(operations.running(kind)));
+  }
+  f.gauges("multiraft_operations_running", "Operations under way in the whole cluster", "kind",
+           running);
 }
 
 void add_merges(const cluster::MergeStats& stats, Families& f) {
@@ -363,6 +378,7 @@ std::string render_metrics(const MetricsInput& input) {
   Families families;
   add_placement(input.placement, families);
   add_merges(input.merges, families);
+  add_operations(input.operations, families);
   add_process(input, families);
   add_groups(input.host, families);
   add_disk(input.host, families);

@@ -10,6 +10,7 @@
 #include "host/node_host.h"
 #include "kv/kv_engine.h"
 #include "nodes/gossip/agent.h"
+#include "registry/operation.h"
 
 namespace multiraft::server {
 
@@ -33,6 +34,7 @@ struct MetricsInput {
   RangeMetrics led_ranges;
   cluster::MergeStats merges;
   cluster::PlacementStats placement;
+  registry::OperationTable operations;
   uint64_t states_equal = 0;  ///< From upkeep::StateComparer.
   uint64_t states_different = 0;
   int64_t uptime_ns = 0;

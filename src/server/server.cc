@@ -348,7 +348,9 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.http_connections_max = http_connections_max_;
   input.log_lines_lost = log_lines_lost();
   input.gossip = node_.gossip().stats();
-  input.ranges = node_.controller().view()->ranges().size();
+  const auto registry = node_.controller().view();
+  input.ranges = registry->ranges().size();
+  input.operations = registry->operations();
   input.range_splits = node_.controller().range_splits();
   input.merges = node_.controller().merge_stats();
   input.placement = node_.controller().placement_stats();

@@ -120,7 +120,8 @@ Health assess_health(const HealthFacts& facts) {
   if (suspect.count() > 0) reason("nodes that do not answer everybody: " + suspect.text());
   if (under_replicated.count() > 0) {
     reason("groups that lack a member: " + under_replicated.text() +
-           ". GET /v1/operations shows the repairs in progress");
+           ". Placement repairs ranges, and explicit groups only with -repair_groups: see "
+           "multiraftctl placement status");
   }
   for (const std::string& problem : facts.placement_problems) {
     reason(problem + ". See multiraftctl placement status");

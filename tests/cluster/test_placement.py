@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 
@@ -173,7 +174,7 @@ def test_Removal_ThatWouldBreakTheIsolation_IsRefused(new_cluster):
 
     (only,) = send(one, "GET", "/v1/ranges")["ranges"]
     (in_b,) = {member["id"] for member in only["members"]} - {1, 3}
-    ctl(one, "node", "drain", str(in_b), "--watch")
+    assert "is drained" in ctl(one, "node", "drain", str(in_b), "--watch")
     ctl(one, "node", "remove", str(in_b), "--yes")
     wait_layout(one, all_on(*{1, 2, 3, 4} - {in_b}), "the other node of the zone has the range")
 
@@ -235,6 +236,29 @@ def test_ExplicitGroup_OnADeadNode_IsRepairedOnlyWhenAsked(new_cluster, asked):
         assert read(cluster[4], "/v1/groups/7/kv/x") == b"v"
     else:
         assert {m["id"] for m in send(one, "GET", "/v1/groups/7")["members"]} == {1, 2, 3}
+
+
+def test_Metrics_ShowScoresAndRunningOperations(new_cluster):
+    cluster = new_cluster(flags=FAST).start(4)
+    one = cluster[1]
+    wait_layout(one, lambda layout: len(layout[""]) == 3, "the range has three voters")
+    send(one, "PUT", "/v1/placement", {"paused": True})
+    holders = {m["id"] for m in send(one, "GET", "/v1/ranges")["ranges"][0]["members"]}
+
+    def nodes_with_a_score():
+        text = "".join(node.request("GET", "/metrics").text() for node in cluster)
+        scores = re.findall(r'^multiraft_placement_score{node="(\d+)"} (\S+)$', text, re.MULTILINE)
+        lowest = min((float(score) for _, score in scores), default=0)
+        return len(scores) == 4 and {int(node) for node, score in scores if float(score) > lowest}
+
+    eventually(lambda: nodes_with_a_score() == holders, "the holders have the higher scores")
+    removals = 'multiraft_operations_running{kind="remove_node"}'
+    assert one.metric(removals) == 0
+    # The removal waits, because placement is paused.
+    begun = send(one, "DELETE", f"/v1/nodes/{max(holders)}?wait=0s&force=true", status=202)
+    eventually(lambda: one.metric(removals) == 1, "the removal is counted")
+    path = f"/v1/operations/{begun['operation']}"
+    eventually(lambda: "placement has to move" in send(one, "GET", path)["detail"], "it says why")
 
 
 def test_Merge_IsExplained(new_cluster):

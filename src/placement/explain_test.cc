@@ -1,0 +1,56 @@
+// What the planner says when it leaves things as they are.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "placement/testing/small_cluster.h"
+
+namespace multiraft::placement {
+namespace {
+
+using namespace testing;
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+/// One small range on nodes 1 to 3. Node 4 is empty.
+class Explain : public ::testing::Test {
+ protected:
+  Explain() {
+    for (uint64_t node = 1; node <= 3; ++node) cluster_.add_node(node);
+    cluster_.add_node(4, "disk=nvme");
+    cluster_.add_range(0, {1, 2, 3}, 64);
+  }
+  std::vector<std::string> reasons_of(uint64_t node) {
+    EXPECT_THAT(cluster_.plan(), IsEmpty());
+    return cluster_.planner().explain(NodeId(node))->reasons;
+  }
+
+  SmallCluster cluster_;
+};
+
+TEST_F(Explain, EmptyNode_SaysThatTheOthersHaveTooLittleData) {
+  EXPECT_THAT(reasons_of(4), ElementsAre(HasSubstr("no node is fuller by more than 512 MiB")));
+  EXPECT_THAT(reasons_of(2), IsEmpty());
+  for (uint64_t range = 1; range < 20; ++range) cluster_.add_range(range, {1, 2, 3}, 64);
+  EXPECT_THAT(cluster_.planner().explain(NodeId(4))->reasons, IsEmpty());
+}
+
+TEST_F(Explain, SilentNode_SaysWhenItIsReplaced) {
+  cluster_.silence(3);
+  cluster_.pass(60'000);
+  EXPECT_THAT(reasons_of(3), Contains(HasSubstr("due for replacement after 300 s")));
+}
+
+TEST_F(Explain, PreferredLeaderWithoutAReplica_IsAFaultOfTheRange) {
+  Rule rule = default_rule();
+  rule.leaders = {Constraint::parse("disk=nvme").value()};
+  cluster_.planner().set_rules({rule});
+  EXPECT_THAT(cluster_.plan(), IsEmpty());
+  EXPECT_THAT(cluster_.planner().explain(range_id(0))->faults,
+              ElementsAre(HasSubstr("prefers for the leader")));
+}
+
+}  // namespace
+}  // namespace multiraft::placement
