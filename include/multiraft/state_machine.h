@@ -64,7 +64,8 @@ class SnapshotWriter {
   virtual Status append(std::string_view chunk) = 0;
   /// Replaces the whole state atomically, also with respect to a crash; applied_index() is then the
   /// snapshot's. If finish() is not called, the destructor discards everything received. Runs on a
-  /// thread that may block: nothing is applied meanwhile, but the state may be read.
+  /// thread that may block: nothing is applied meanwhile, but the state may be read. kNoSpace and
+  /// kOverloaded must leave the old state, also on disk; any other error stops the node.
   virtual Status finish() = 0;
 };
 

@@ -32,9 +32,9 @@ set_tests_properties(multiraft_sim multiraft_sim_more multiraft_sim_merges
 foreach(seed 2400 2930)
   add_test(NAME multiraft_sim_merges_${seed} COMMAND multiraft_sim --merge --replay ${seed})
 endforeach()
-# Snapshots that went to an address which the node had left, and second moves to the target of a
-# cancelled one.
-foreach(seed 48150 83159 94439)
+# Snapshots that went to an address which the node had left, one that stayed although a full disk
+# had refused it, and second moves to the target of a cancelled one.
+foreach(seed 48150 69979 83159 94439)
   add_test(NAME multiraft_sim_${seed} COMMAND multiraft_sim --replay ${seed})
 endforeach()
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.

@@ -149,6 +149,18 @@ Status SimJournal::flush() {
   return Status::ok();
 }
 
+Status SimJournal::install(GroupId group, Change state) {
+  Group before = groups_[group];
+  const uint64_t unflushed = unflushed_;
+  add(group, std::move(state));
+  const Status flushed = flush();
+  if (flushed.code() == StatusCode::kNoSpace) {
+    groups_[group] = std::move(before);
+    unflushed_ = unflushed;
+  }
+  return flushed;
+}
+
 LogIndex SimJournal::durable_index(GroupId group) const {
   const auto found = groups_.find(group);
   return found == groups_.end() ? LogIndex() : found->second.durable_index;

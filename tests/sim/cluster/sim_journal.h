@@ -48,6 +48,9 @@ class SimJournal {
   void add(GroupId group, Change change);
   /// When this returns ok, everything added so far is durable.
   Status flush();
+  /// Adds a new state and flushes. If the disk is full, the group keeps its earlier changes
+  /// instead.
+  Status install(GroupId group, Change state);
   uint64_t unflushed() const { return unflushed_; }
   LogIndex durable_index(GroupId group) const;
 

@@ -31,8 +31,7 @@ class DiskWriter final : public SnapshotWriter {
   }
   Status finish() override {
     if (*closed_) return {StatusCode::kUnavailable, "the replica is being removed"};
-    journal_->add(group_, std::move(state_));
-    MR_RETURN_IF_ERROR(journal_->flush());
+    MR_RETURN_IF_ERROR(journal_->install(group_, std::move(state_)));
     return memory_->finish();
   }
 
