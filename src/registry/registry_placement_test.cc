@@ -167,6 +167,16 @@ TEST_F(RegistryPlacement, OnlyVoterMovesToWhereACancelledReplicaStillIs_IsRefuse
   EXPECT_TRUE(apply_(place(again)).changed);
 }
 
+TEST_F(RegistryPlacement, ExplicitGroup_WhoseNewVotersWouldAllWait_IsNotHandedOver) {
+  apply_(create(7, {3}));
+  apply_.settle_all();
+  const ChangeMembers to_four{GroupId(7), true, true, {{NodeId(4), Place::kVoter}}};
+  apply_(CancelOperation{apply_(to_four).operation});
+  EXPECT_EQ(apply_(to_four).code, RegistryCode::kConflict);
+  apply_.confirm_all();
+  EXPECT_TRUE(apply_(to_four).changed);
+}
+
 TEST_F(RegistryPlacement, OnlyVoterHasMoved_CancelIsRefused) {
   apply_(place({{NodeId(1), Place::kNone}, {NodeId(2), Place::kNone}}));
   apply_.confirm_all();
