@@ -40,11 +40,16 @@ NodeReport Planner::State::explain_node(NodeIndex index) {
   report.outgoing = node.outgoing;
   report.cpu_percent = node.facts.cpu_percent;
   report.is_full = node.facts.disk_total_bytes != 0 && node.is_full();
-  if (standing.is_silent && !options_.essentials_only) {
-    report.reasons.push_back("is silent for " +
-                             std::to_string((model_.now_ms() - node.facts.silent_since_ms) / 1000) +
-                             " s: its replicas are due for replacement after " +
-                             std::to_string(options_.dead_after_ms / 1000) + " s");
+  if (standing.is_silent) {
+    const uint64_t silent_ms = model_.now_ms() - node.facts.silent_since_ms;
+    const std::string silence = "it has been silent for " + std::to_string(silent_ms / 1000) + " s";
+    if (standing.presence == Presence::kDead) {
+      report.reasons.push_back("its replicas are due for replacement: " + silence);
+    } else if (!options_.essentials_only) {
+      report.reasons.push_back("keeps its replicas: " + silence + " of " +
+                               std::to_string(options_.dead_after_ms / 1000) +
+                               " s (-dead_after_s)");
+    }
   }
   if (standing.presence == Presence::kDeparting) {
     report.reasons.push_back("its replicas move away: it leaves the cluster");

@@ -195,7 +195,7 @@ def test_ManySilentNodes_HoldTheRepair_UntilItIsForced(new_cluster):
 
     def dead_nodes():
         nodes = send(node, "GET", "/v1/placement")["nodes"]
-        return {n["id"] for n in nodes if "its replicas are replaced" in str(n["reasons"])}
+        return {n["id"] for n in nodes if "due for replacement" in str(n["reasons"])}
 
     eventually(lambda: dead_nodes() == lost, "both nodes count as dead", DEADLINE_S)
     ctl(node, "placement", "resume")
