@@ -159,7 +159,8 @@ void ReplicaMoves::stop_registry(const Move& move) {
   for (const registry::MemberRecord& member : view->group(registry::kRegistryGroup)->members) {
     if (member.voter) voters.push_back(member.replica.node());
   }
-  std::ranges::stable_partition(voters, [&](NodeId id) { return !range->member_on(id); });
+  std::stable_partition(voters.begin(), voters.end(),
+                        [&](NodeId id) { return !range->member_on(id); });
   voters.resize(voters.size() / 2 + 1);
   const int64_t ns = 3 * settings_.election_ns() + elections(5);
   for (const NodeId id : voters) machines_.cut_off(id.value, ns);
