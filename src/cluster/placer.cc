@@ -137,11 +137,7 @@ void Placer::plan() {
   if (awaits_labels()) return;
   for (const Action& action : planner_.plan(planner_ms(context_.now()))) start(action);
   board_.set_summary(planner_.summary());
-  std::map<NodeId, double> scores;
-  for (const registry::NodeRecord& node : view_->nodes()) {
-    if (const auto report = planner_.explain(node.id)) scores[node.id] = report->score;
-  }
-  board_.set_scores(std::move(scores));
+  board_.set_scores(planner_.scores());
 }
 
 void Placer::force() {

@@ -261,6 +261,14 @@ void Planner::refused(GroupId id) { state_->refused(id); }
 void Planner::force() { state_->force(); }
 Summary Planner::summary() const { return state_->summary(); }
 
+std::map<NodeId, double> Planner::scores() const {
+  std::map<NodeId, double> scores;
+  for (const NodeState& node : state_->model().nodes()) {
+    if (node.facts.id) scores[node.facts.id] = node.score();
+  }
+  return scores;
+}
+
 std::optional<NodeReport> Planner::explain(NodeId id) const {
   const NodeIndex index = state_->model().find_node(id);
   if (index == kNowhere) return {};

@@ -3,6 +3,7 @@
 // demand, and evenly distributed. The result depends only on what the planner was told.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -91,6 +92,8 @@ class Planner {
   std::optional<NodeReport> explain(NodeId id) const;
   std::optional<RangeReport> explain(GroupId id) const;
   Summary summary() const;
+  /// NodeReport::score of every node, without the cost of explaining them.
+  std::map<NodeId, double> scores() const;
 
  private:
   class State;
