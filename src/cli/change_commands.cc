@@ -213,7 +213,7 @@ Exit run_node_drain(Session& session, const Arguments& arguments) {
     return session.refuse_usage("--watch and --no-wait exclude each other");
   }
   const Exit exit = change(session, arguments, "POST", node_target(arguments) + "/drain");
-  if (exit == Exit::kOk && arguments.has("watch")) {
+  if (exit == Exit::kOk && arguments.has("watch") && session.options().format == Format::kTable) {
     session.write("node " + arguments.text("NODE") + " is drained\n");
   }
   return exit;

@@ -65,7 +65,7 @@ Result<Constraint> Constraint::parse(std::string_view text) {
   const bool excludes = equals != std::string_view::npos && equals > 0 && text[equals - 1] == '!';
   const size_t name_bytes = excludes ? equals - 1 : equals;
   if (equals == std::string_view::npos || name_bytes == 0 || equals + 1 == text.size() ||
-      text.find(',') != std::string_view::npos) {
+      text[equals + 1] == '=' || text.find(',') != std::string_view::npos) {
     return Status(StatusCode::kInvalidArgument,
                   "\"" + std::string(text) + "\" is neither LABEL=VALUE nor LABEL!=VALUE");
   }

@@ -140,5 +140,7 @@ TEST(RuleSet, RangeUnderSeveralRules_HasABorder) {
   EXPECT_EQ(nested.border_within("a", "k"), "");
 }
 
+TEST(Constraint, WithTwoEqualsSigns_IsRefused) { EXPECT_FALSE(Constraint::parse("disk==ssd")); }
+
 }  // namespace
 }  // namespace multiraft::placement
