@@ -1,6 +1,6 @@
 #pragma once
-// Where the other nodes are. Word of an address can be out of date, whoever it comes from, so a
-// node has up to two of them, and everything that dials it tries both.
+// The addresses of the other nodes. The address that this node learnt last may be out of date, so
+// it keeps the one before as well. The transport and ask() try both.
 
 #include <cstdint>
 #include <map>

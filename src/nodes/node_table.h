@@ -42,7 +42,7 @@ class NodeTable {
 
   /// The addresses at which the node may be, the most recent one first. Not empty.
   void set_addresses(NodeId node, std::vector<env::Address> addresses);
-  /// Ignored if that is none of its addresses: the caller may not have heard of the new ones yet.
+  /// The node has accepted a connection there. Ignored if that is no longer one of its addresses.
   void answered_at(NodeId node, const env::Address& address);
   /// Of its addresses, the one at which the node has last answered, or else the first.
   std::optional<env::Address> address(NodeId node) const;

@@ -24,7 +24,7 @@ TEST_F(NodeTableTest, AddressThatHasAnswered_IsUsedWhileItIsAmongTheAddresses) {
   EXPECT_EQ(table_.address(node_), next_);
 }
 
-TEST_F(NodeTableTest, LateWordOfAnAnswer_BringsNoAddressBack) {
+TEST_F(NodeTableTest, AnswerAtAnAddressThatWasDropped_IsIgnored) {
   table_.set_addresses(node_, {current_});
   table_.answered_at(node_, old_);
   EXPECT_EQ(table_.address(node_), current_);

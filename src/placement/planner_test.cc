@@ -390,9 +390,11 @@ TEST(ExplicitGroups, ChangeTowardsADeadNode_IsCancelledOnlyIfItIsARepair) {
               ElementsAre("cancel_move 3>4 dead_node", "move_replica 3>5 dead_node"));
 }
 
-bool is_on_probation(SmallCluster& cluster, uint64_t node) {
-  const std::vector<std::string> reasons = cluster.planner().explain(NodeId(node))->reasons;
-  return std::ranges::count(reasons, "takes no replicas: it was silent not long ago") > 0;
+/// The reasons of node 4, except that these small clusters have too little data to balance.
+std::vector<std::string> refusals_of_node_4(SmallCluster& cluster) {
+  std::vector<std::string> reasons = cluster.planner().explain(NodeId(4))->reasons;
+  std::erase(reasons, "gets no replicas for balance: no node is fuller by more than 512 MiB");
+  return reasons;
 }
 
 TEST(FlappingNode, GetsNothingForLongerEachTime) {
@@ -404,7 +406,9 @@ TEST(FlappingNode, GetsNothingForLongerEachTime) {
     int minutes = 0;
     for (; minutes < 100; ++minutes) {
       cluster.plan();
-      if (!is_on_probation(cluster, 4)) break;
+      const std::vector<std::string> reasons = refusals_of_node_4(cluster);
+      if (reasons.empty()) break;
+      EXPECT_THAT(reasons, Contains(HasSubstr("it was silent not long ago")));
       cluster.pass(kMinuteMs - 1000);
     }
     return minutes;
@@ -423,10 +427,11 @@ TEST(FlappingNode, AfterItsReplicasWereReplaced_GetsNoneForHalfAnHour) {
   cluster.plan();
   cluster.pass(2 * kMinuteMs);
   cluster.plan();
-  EXPECT_TRUE(is_on_probation(cluster, 4));
+  EXPECT_THAT(refusals_of_node_4(cluster),
+              ElementsAre("takes no replicas: it was silent not long ago"));
   cluster.pass(28 * kMinuteMs);
   cluster.plan();
-  EXPECT_FALSE(is_on_probation(cluster, 4));
+  EXPECT_THAT(refusals_of_node_4(cluster), IsEmpty());
 }
 
 /// Reports this use of its processors for more than a minute, during which nothing is planned.

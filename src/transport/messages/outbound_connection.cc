@@ -280,7 +280,7 @@ void OutboundConnection::node_is_alive(uint64_t incarnation) {
 }
 
 void OutboundConnection::set_addresses(const std::vector<env::Address>& addresses) {
-  if (state_ == State::kClosed || addresses == addresses_) return;
+  if (addresses == addresses_ || state_ == State::kClosed) return;
   const auto current = std::find(addresses.begin(), addresses.end(), address());
   const bool stays = current != addresses.end() && state_ == State::kReady;
   const size_t next = stays ? static_cast<size_t>(current - addresses.begin()) : 0;
