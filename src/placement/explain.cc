@@ -45,7 +45,7 @@ NodeReport Planner::State::explain_node(NodeIndex index) {
     const std::string silence = "it has been silent for " + std::to_string(silent_ms / 1000) + " s";
     if (standing.presence == Presence::kDead) {
       report.reasons.push_back("its replicas are due for replacement: " + silence);
-    } else if (!options_.essentials_only) {
+    } else if (standing.presence == Presence::kLive && !options_.essentials_only) {
       report.reasons.push_back("keeps its replicas: " + silence + " of " +
                                std::to_string(options_.dead_after_ms / 1000) +
                                " s (-dead_after_s)");
@@ -125,6 +125,12 @@ Summary Planner::State::summary() const {
   const std::vector<const Labels*> labels = model_.lasting_labels();
   for (const Rule& rule : model_.rules().all()) {
     const std::string unmet = why_unmet(rule, labels);
+    if (!unmet.empty()) summary.unmet.push_back("rule " + rule.id + " " + unmet);
+  }
+  // Readers take this list for the cause of unmet ranges, which a preference never is.
+  if (summary.unmet.empty() && summary.unmet_ranges > 0) return summary;
+  for (const Rule& rule : model_.rules().all()) {
+    const std::string unmet = why_no_preferred_leader(rule, labels);
     if (!unmet.empty()) summary.unmet.push_back("rule " + rule.id + " " + unmet);
   }
   return summary;

@@ -56,5 +56,27 @@ TEST_F(Explain, PreferredLeaderWithoutAReplica_IsAFaultOfTheRange) {
               ElementsAre(HasSubstr("prefers for the leader")));
 }
 
+TEST_F(Explain, PreferenceThatNoNodeMeets_IsReported_ButNotAsTheCauseOfUnmetRanges) {
+  Rule rule = default_rule();
+  rule.leaders = {Constraint::parse("disk=tape").value()};
+  cluster_.planner().set_rules({rule});
+  cluster_.plan();
+  EXPECT_THAT(cluster_.planner().summary().unmet, ElementsAre(HasSubstr("prefers leaders")));
+  rule.voters = 4;
+  cluster_.planner().set_rules({rule});
+  cluster_.change_node(4, [](Node& node) { node.draining = true; });
+  cluster_.plan();
+  EXPECT_EQ(cluster_.planner().summary().unmet_ranges, 1u);
+  EXPECT_THAT(cluster_.planner().summary().unmet, IsEmpty());
+}
+
+TEST_F(Explain, SilentNodeThatLeaves_IsNotSaidToKeepItsReplicas) {
+  cluster_.silence(3);
+  cluster_.change_node(3, [](Node& node) { node.leaving = true; });
+  cluster_.plan();
+  EXPECT_THAT(cluster_.planner().explain(NodeId(3))->reasons,
+              ::testing::Not(Contains(HasSubstr("keeps its replicas"))));
+}
+
 }  // namespace
 }  // namespace multiraft::placement

@@ -131,13 +131,11 @@ std::string Fit::describe(const Rule& rule) const {
 
 std::string why_unmet(const Rule& rule, const std::vector<const Labels*>& nodes) {
   size_t admitted = 0;
-  bool one_may_lead = false;
   std::set<uint64_t> places;
   for (const Labels* labels : nodes) {
     const Site site = site_of(rule, *labels);
     if (!site.admitted) continue;
     ++admitted;
-    one_may_lead |= site.may_lead;
     if (site.isolated > 0) places.insert(site.places[site.isolated - 1]);
   }
   const std::string needs = "needs " + std::to_string(rule.members()) + " ";
@@ -150,11 +148,14 @@ std::string why_unmet(const Rule& rule, const std::vector<const Labels*>& nodes)
     return needs + "places that differ in \"" + rule.isolation + "\", there " +
            (places.size() == 1 ? "is 1" : "are " + std::to_string(places.size()));
   }
-  if (!one_may_lead) {
-    return "prefers leaders with " + to_string(rule.leaders) +
-           ", but no node that it allows has that";
-  }
   return {};
+}
+
+std::string why_no_preferred_leader(const Rule& rule, const std::vector<const Labels*>& nodes) {
+  const auto may_lead = [&](const Labels* labels) { return site_of(rule, *labels).may_lead; };
+  if (rule.leaders.empty() || std::ranges::any_of(nodes, may_lead)) return {};
+  return "prefers leaders with " + to_string(rule.leaders) +
+         ", but no node that it allows has that";
 }
 
 }  // namespace multiraft::placement

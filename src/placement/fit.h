@@ -86,5 +86,7 @@ Fit fit(const Rule& rule, const std::vector<Resident>& residents);
 /// Why nodes with these labels cannot meet the rule ("needs 3 nodes with disk=ssd, there are 2").
 /// Empty if they can.
 std::string why_unmet(const Rule& rule, const std::vector<const Labels*>& nodes);
+/// The same for the rule's preference of leaders. A range meets its rule without that.
+std::string why_no_preferred_leader(const Rule& rule, const std::vector<const Labels*>& nodes);
 
 }  // namespace multiraft::placement

@@ -89,7 +89,8 @@ TEST(WhyUnmet, NamesWhatIsMissing) {
   EXPECT_EQ(why_unmet(rule, {&a, &b, &c}), "needs 3 nodes with disk=ssd, there are 2");
   rule.voters = 2;
   rule.leaders = {Constraint::parse("zone=c").value()};
-  EXPECT_EQ(why_unmet(rule, {&a, &b, &c}),
+  EXPECT_EQ(why_unmet(rule, {&a, &b, &c}), "");
+  EXPECT_EQ(why_no_preferred_leader(rule, {&a, &b, &c}),
             "prefers leaders with zone=c, but no node that it allows has that");
 }
 
