@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/assert.h"
-#include "cluster/messages.h"
+#include "cluster/common/messages.h"
 #include "fuzz/input.h"
 #include "registry/command.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "fuzz/input.h"
-#include "host/propose_codec.h"
+#include "host/replica/propose_codec.h"
 
 using namespace multiraft;
 

@@ -11,7 +11,7 @@
 #include "base/crc32c.h"
 #include "env/sim/sim_file_system.h"
 #include "fuzz/input.h"
-#include "host/snapshot_file.h"
+#include "host/snapshot/snapshot_file.h"
 
 using namespace multiraft;
 

@@ -9,7 +9,7 @@
 #include "fuzz/input.h"
 #include "kv/idempotency.h"
 #include "kv/outcome.h"
-#include "kv/rocks_keys.h"
+#include "kv/rocks/rocks_keys.h"
 #include "kv/stored_value.h"
 
 using namespace multiraft;

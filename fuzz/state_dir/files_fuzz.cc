@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "cluster/registry_restore.h"
+#include "cluster/recovery/registry_restore.h"
 #include "fuzz/input.h"
 #include "state_dir/known_nodes.h"
 #include "state_dir/node_identity.h"

@@ -1,18 +1,24 @@
 mr_module(cluster
-  PUBLIC admin_operations.h change_requests.h controller.h group_recovery.h node_context.h
-         node_files.h range_stats.h rebuild_plan.h recovery_plan.h replica_reports.h
-         leader_fitness.h merge_meter.h merge_rules.h range_stats_query.h removal_check.h
-         placement_board.h placement_commands.h placement_messages.h placement_options.h
-  SOURCES admin_operations.cc change_requests.cc cluster_agent.cc controller.cc deletion_reporter.cc
-          flush_hints.cc former_leader.cc group_recovery.cc rebuild_plan.cc recovery_plan.cc
-          replica_reports.cc join.cc leader_hints.cc leadership_drain.cc membership_reconciler.cc
-          local_range.cc merge_meter.cc merge_rules.cc messages.cc range_merger.cc
-          node_context.cc node_files.cc node_search.cc plan.cc quorum_check.cc range_divider.cc
-          range_keeper.cc registration.cc registry_restore.cc registry_voters.cc
-          leader_fitness.cc range_stats_query.cc removal_check.cc removal_watcher.cc
-          replica_reconciler.cc request_server.cc roll_call.cc rollback_guard.cc
-          load_reporter.cc node_survey.cc placement_agent.cc placement_commands.cc
-          placement_messages.cc placer.cc address_publisher.cc
+  PUBLIC controller.h common/merge_meter.h common/merge_rules.h common/node_context.h
+         common/node_files.h common/range_stats.h common/range_stats_query.h
+         members/admin_operations.h members/change_requests.h members/leader_fitness.h
+         placer/placement_board.h placer/placement_commands.h placer/placement_messages.h
+         placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
+         recovery/rebuild_plan.h recovery/recovery_plan.h recovery/replica_reports.h
+  SOURCES cluster_agent.cc controller.cc request_server.cc common/address_publisher.cc
+          common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
+          common/node_context.cc common/node_files.cc common/range_stats_query.cc
+          common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc
+          lifecycle/removal_watcher.cc lifecycle/rollback_guard.cc members/admin_operations.cc
+          members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc
+          members/leader_fitness.cc members/leader_hints.cc members/leadership_drain.cc
+          members/membership_reconciler.cc members/plan.cc members/quorum_check.cc
+          members/registry_voters.cc members/replica_reconciler.cc placer/load_reporter.cc
+          placer/node_survey.cc placer/placement_agent.cc placer/placement_commands.cc
+          placer/placement_messages.cc placer/placer.cc placer/removal_check.cc
+          ranges/flush_hints.cc ranges/range_divider.cc ranges/range_keeper.cc
+          ranges/range_merger.cc recovery/group_recovery.cc recovery/rebuild_plan.cc
+          recovery/recovery_plan.cc recovery/registry_restore.cc recovery/replica_reports.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 
@@ -22,12 +28,14 @@ mr_testing(mr_cluster_testing
   DEPS mr_cluster mr_kv mr_env_sim)
 
 mr_test(cluster_plan_test
-  SOURCES merge_rules_test.cc plan_test.cc rebuild_plan_test.cc recovery_plan_test.cc
-          registry_voters_test.cc
+  SOURCES common/merge_rules_test.cc members/plan_test.cc members/registry_voters_test.cc
+          recovery/rebuild_plan_test.cc recovery/recovery_plan_test.cc
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(cluster_test
-  SOURCES change_requests_test.cc churn_test.cc controller_test.cc force_registry_test.cc former_leader_test.cc
-          group_zero_test.cc leader_hints_test.cc messages_test.cc range_divider_test.cc range_keeper_test.cc
-          placement_test.cc registry_restore_test.cc rollback_guard_test.cc trust_test.cc
+  SOURCES churn_test.cc controller_test.cc group_zero_test.cc common/messages_test.cc
+          lifecycle/rollback_guard_test.cc lifecycle/trust_test.cc members/change_requests_test.cc
+          members/former_leader_test.cc members/leader_hints_test.cc placer/placement_test.cc
+          ranges/range_divider_test.cc ranges/range_keeper_test.cc recovery/force_registry_test.cc
+          recovery/registry_restore_test.cc
   DEPS mr_cluster_testing)

@@ -14,12 +14,12 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "cluster/change_requests.h"
-#include "cluster/group_recovery.h"
-#include "cluster/merge_meter.h"
-#include "cluster/placement_board.h"
-#include "cluster/placement_options.h"
-#include "cluster/range_stats.h"
+#include "cluster/common/merge_meter.h"
+#include "cluster/common/range_stats.h"
+#include "cluster/members/change_requests.h"
+#include "cluster/placer/placement_board.h"
+#include "cluster/placer/placement_options.h"
+#include "cluster/recovery/group_recovery.h"
 #include "host/node_host.h"
 #include "registry/machine.h"
 #include "state_dir/node_identity.h"

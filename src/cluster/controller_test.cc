@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "cluster/messages.h"
+#include "cluster/common/messages.h"
 #include "cluster/testing/fake_cluster.h"
 #include "cluster/testing/fake_host.h"
 #include "registry/testing/commands.h"

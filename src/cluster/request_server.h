@@ -3,15 +3,15 @@
 
 #include <string>
 
-#include "cluster/address_publisher.h"
-#include "cluster/flush_hints.h"
-#include "cluster/join.h"
-#include "cluster/leader_hints.h"
-#include "cluster/node_context.h"
-#include "cluster/node_search.h"
-#include "cluster/placement_agent.h"
-#include "cluster/range_merger.h"
-#include "cluster/removal_watcher.h"
+#include "cluster/common/address_publisher.h"
+#include "cluster/common/node_context.h"
+#include "cluster/lifecycle/join.h"
+#include "cluster/lifecycle/node_search.h"
+#include "cluster/lifecycle/removal_watcher.h"
+#include "cluster/members/leader_hints.h"
+#include "cluster/placer/placement_agent.h"
+#include "cluster/ranges/flush_hints.h"
+#include "cluster/ranges/range_merger.h"
 
 namespace multiraft::cluster {
 

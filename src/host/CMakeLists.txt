@@ -1,15 +1,20 @@
 mr_module(host
-  PUBLIC compaction.h disk_guard.h listener.h log_retention.h node_host.h options.h results.h
-         snapshot_file.h stats.h succession.h
-  SOURCES admission.cc append_tracker.cc apply_queue.cc arrival_check.cc campaign_queue.cc
-          compaction.cc conf_history.cc disk_guard.cc disk_stall_detector.cc engine_lane.cc
-          engine_lanes.cc former_states.cc log_cutter.cc log_disk.cc log_retention.cc log_trimmer.cc
-          node_host.cc outgoing_snapshots.cc propose_codec.cc read_queue.cc replica.cc
-          replica_apply.cc replica_retire.cc replica_snapshot.cc replica_split.cc replica_stop.cc replica_table.cc replica_writes.cc
-          request_table.cc schedule.cc snapshot_file.cc snapshot_install.cc snapshot_store.cc
-          state_remover.cc stats.cc worker.cc worker_births.cc worker_count.cc worker_elections.cc
-          worker_messages.cc worker_replicas.cc
-          worker_requests.cc worker_snapshots.cc worker_takeovers.cc write_queue.cc
+  PUBLIC compaction.h listener.h log_retention.h node_host.h options.h results.h stats.h
+         succession.h disk/disk_guard.h snapshot/snapshot_file.h
+  SOURCES compaction.cc log_retention.cc node_host.cc stats.cc disk/disk_guard.cc
+          disk/disk_stall_detector.cc disk/log_disk.cc replica/admission.cc
+          replica/append_tracker.cc replica/apply_queue.cc replica/conf_history.cc
+          replica/propose_codec.cc replica/read_queue.cc replica/replica.cc replica/replica_apply.cc
+          replica/replica_retire.cc replica/replica_snapshot.cc replica/replica_split.cc
+          replica/replica_stop.cc replica/replica_writes.cc replica/request_table.cc
+          replica/write_queue.cc snapshot/outgoing_snapshots.cc snapshot/snapshot_file.cc
+          snapshot/snapshot_install.cc snapshot/snapshot_store.cc worker/arrival_check.cc
+          worker/campaign_queue.cc worker/engine_lane.cc worker/engine_lanes.cc
+          worker/former_states.cc worker/log_cutter.cc worker/log_trimmer.cc worker/replica_table.cc
+          worker/schedule.cc worker/state_remover.cc worker/worker.cc worker/worker_births.cc
+          worker/worker_count.cc worker/worker_elections.cc worker/worker_messages.cc
+          worker/worker_replicas.cc worker/worker_requests.cc worker/worker_snapshots.cc
+          worker/worker_takeovers.cc
   DEPS mr_raft mr_log mr_transport mr_env mr_base
   PRIVATE_DEPS mr_wire mr_nodes)
 
@@ -18,19 +23,21 @@ mr_testing(mr_host_testing
   DEPS mr_host mr_kv mr_env_posix mr_env_sim)
 
 mr_test(host_test REBINDS_PORTS
-  SOURCES admission_test.cc append_tracker_test.cc apply_queue_test.cc arrival_check_test.cc
-          birth_recovery_test.cc
-          campaign_queue_test.cc compaction_test.cc conf_history_test.cc core_log_test.cc
-          disk_guard_test.cc engine_stall_test.cc flush_pacer_test.cc leader_contact_test.cc
-          log_retention_test.cc node_host_test.cc nursery_test.cc outgoing_snapshots_test.cc
-          propose_codec_test.cc read_queue_test.cc
-          recent_max_test.cc removal_test.cc replica_admission_test.cc replica_checksum_test.cc
-          replica_prefetch_test.cc replica_read_back_test.cc replica_snapshot_test.cc
-          replica_split_test.cc replica_stop_test.cc replica_trim_test.cc replica_trouble_test.cc
-          request_table_test.cc
-          slow_engine_test.cc snapshot_file_test.cc snapshot_install_test.cc snapshot_store_test.cc
-          stall_test.cc state_remover_test.cc state_saver_test.cc worker_count_test.cc
-          write_queue_test.cc
+  SOURCES compaction_test.cc log_retention_test.cc node_host_test.cc removal_test.cc
+          disk/disk_guard_test.cc disk/stall_test.cc replica/admission_test.cc
+          replica/append_tracker_test.cc replica/apply_queue_test.cc replica/conf_history_test.cc
+          replica/core_log_test.cc replica/leader_contact_test.cc replica/propose_codec_test.cc
+          replica/read_queue_test.cc replica/recent_max_test.cc replica/replica_admission_test.cc
+          replica/replica_checksum_test.cc replica/replica_prefetch_test.cc
+          replica/replica_read_back_test.cc replica/replica_snapshot_test.cc
+          replica/replica_split_test.cc replica/replica_stop_test.cc replica/replica_trim_test.cc
+          replica/replica_trouble_test.cc replica/request_table_test.cc replica/write_queue_test.cc
+          snapshot/outgoing_snapshots_test.cc snapshot/snapshot_file_test.cc
+          snapshot/snapshot_install_test.cc snapshot/snapshot_store_test.cc
+          snapshot/state_saver_test.cc worker/arrival_check_test.cc worker/birth_recovery_test.cc
+          worker/campaign_queue_test.cc worker/engine_stall_test.cc worker/flush_pacer_test.cc
+          worker/nursery_test.cc worker/slow_engine_test.cc worker/state_remover_test.cc
+          worker/worker_count_test.cc
   DEPS mr_host_testing)
 
 # Whole hosts on simulated machines, whose processes end and start again.

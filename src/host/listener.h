@@ -6,7 +6,7 @@
 
 #include "base/task.h"
 #include "env/env.h"
-#include "host/disk_guard.h"
+#include "host/disk/disk_guard.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"

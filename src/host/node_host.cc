@@ -7,9 +7,9 @@
 #include <atomic>
 
 #include "base/coverage.h"
-#include "host/reply.h"
-#include "host/worker.h"
-#include "host/worker_count.h"
+#include "host/replica/reply.h"
+#include "host/worker/worker.h"
+#include "host/worker/worker_count.h"
 #include "raft/entry_checksum.h"
 
 namespace multiraft::host {

@@ -24,7 +24,7 @@
 #include "base/task.h"
 #include "env/blocking_pool.h"
 #include "env/env.h"
-#include "host/disk_guard.h"
+#include "host/disk/disk_guard.h"
 #include "host/listener.h"
 #include "host/options.h"
 #include "host/results.h"

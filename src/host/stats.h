@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "base/latency_buckets.h"
-#include "host/disk_guard.h"
+#include "host/disk/disk_guard.h"
 #include "log/log.h"
 #include "transport/transport.h"
 

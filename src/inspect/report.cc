@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "api/group_id.h"
-#include "host/snapshot_file.h"
+#include "host/snapshot/snapshot_file.h"
 #include "inspect/to_json.h"
-#include "kv/rocks_verify.h"
+#include "kv/rocks/rocks_verify.h"
 #include "kv/snapshot_format.h"
 #include "log/recovery.h"
 #include "raft/conf_change.h"

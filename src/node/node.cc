@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cluster/node_files.h"
+#include "cluster/common/node_files.h"
 
 namespace multiraft::node {
 

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
-#include "cluster/merge_meter.h"
-#include "cluster/placement_board.h"
+#include "cluster/common/merge_meter.h"
+#include "cluster/placer/placement_board.h"
 #include "host/node_host.h"
 #include "kv/kv_engine.h"
 #include "nodes/gossip/agent.h"

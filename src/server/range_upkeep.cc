@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "cluster/range_stats_query.h"
+#include "cluster/common/range_stats_query.h"
 #include "server/logging.h"
 
 namespace multiraft::server {

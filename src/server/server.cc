@@ -8,7 +8,7 @@
 
 #include "base/limits.h"
 #include "base/mutex.h"
-#include "cluster/leader_fitness.h"
+#include "cluster/members/leader_fitness.h"
 #include "env/posix/process.h"
 #include "host/node_host.h"
 #include "kv/command.h"

@@ -9,9 +9,9 @@
 #include <variant>
 #include <vector>
 
-#include "cluster/change_requests.h"
-#include "cluster/group_recovery.h"
-#include "cluster/placement_commands.h"
+#include "cluster/members/change_requests.h"
+#include "cluster/placer/placement_commands.h"
+#include "cluster/recovery/group_recovery.h"
 #include "env/event_history.h"
 #include "registry/command.h"
 #include "service/event_watch.h"

@@ -8,7 +8,7 @@ namespace multiraft::service {
 namespace {
 
 constexpr size_t kNamedMax = 5;
-/// See host/disk_guard.h: below this a node refuses writes that make the state grow.
+/// See host/disk/disk_guard.h: below this a node refuses writes that make the state grow.
 constexpr uint64_t kDiskLowBytes = uint64_t{768} << 20;
 
 /// Formats a list like "7, 8, 9 and 4 more".

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/removal_check.h"
+#include "cluster/placer/removal_check.h"
 #include "service/group_metrics.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
-#include "cluster/range_stats_query.h"
+#include "cluster/common/range_stats_query.h"
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"

@@ -17,7 +17,7 @@
 #include "base/memory_budget.h"
 #include "base/task.h"
 #include "base/version_range.h"
-#include "cluster/range_stats.h"
+#include "cluster/common/range_stats.h"
 #include "kv/kv_engine.h"
 #include "kv/outcome.h"
 #include "kv/types.h"

@@ -149,7 +149,7 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(env::Environment& env,
   ++facts.boot_count;
   Status saved = identity->save(facts);
   if (saved.code() == StatusCode::kNoSpace) {
-    // The disk is full: free the reserve file, which exists for such cases (host/disk_guard.h
+    // The disk is full: free the reserve file, which exists for such cases (host/disk/disk_guard.h
     // creates it again). If there is none, return the first error.
     if (fs.remove(state_dir + "/reserve")) saved = identity->save(facts);
   }

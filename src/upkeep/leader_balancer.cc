@@ -6,7 +6,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
-#include "cluster/leader_fitness.h"
+#include "cluster/members/leader_fitness.h"
 #include "host/succession.h"
 
 namespace multiraft::upkeep {

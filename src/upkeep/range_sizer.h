@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "cluster/range_stats.h"
+#include "cluster/common/range_stats.h"
 #include "env/clock.h"
 #include "host/node_host.h"
 #include "multiraft/types.h"

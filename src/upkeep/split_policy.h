@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "cluster/range_stats.h"
+#include "cluster/common/range_stats.h"
 #include "env/clock.h"
 #include "upkeep/range_load.h"
 #include "upkeep/split_border.h"

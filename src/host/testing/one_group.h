@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "env/sim/sim_environment.h"
-#include "host/replica.h"
+#include "host/replica/replica.h"
 #include "host/testing/quiet_listener.h"
 #include "log/log.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "cluster/leader_fitness.h"
+#include "cluster/members/leader_fitness.h"
 #include "kv/command.h"
 #include "state_dir/node_identity.h"
 #include "state_dir/repair.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "cluster/merge_rules.h"
+#include "cluster/common/merge_rules.h"
 #include "range_log.h"
 #include "registry/registry.h"
 

@@ -1,0 +1,87 @@
+// Merges that go as planned are tested by merge_sim. These are the cases after a registry was
+// restored or a range recovered, in which the two disagree.
+
+#include "cluster/common/merge_rules.h"
+
+#include <gtest/gtest.h>
+
+#include "base/range_groups.h"
+#include "kv/range_merge.h"
+#include "registry/testing/commands.h"
+
+namespace multiraft::cluster {
+namespace {
+
+using Kind = MergeDuty::Kind;
+
+constexpr GroupId kLeft = kFirstRangeGroup;
+
+/// Two ranges at version 2, with a border at "m".
+class MergeRules : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    apply_(registry::testing::bootstrap());
+    apply_(registry::EnableRanges{{NodeId(1)}});
+    apply_.settle_all();
+    apply_(registry::ReserveSplit{kLeft, 1, Term(1), {apply_.replica(kLeft.value, 1)}, {}});
+    right_ = apply_.group(kLeft.value).range->offspring;
+    apply_(registry::SplitDone{kLeft, right_, "m", 2});
+  }
+  static kv::RangeDescriptor state(uint64_t version, std::string start, std::string end) {
+    return {kv::RangeDescriptor::Kind::kRange, 0, version, std::move(start), std::move(end)};
+  }
+  static kv::RangeDescriptor frozen(uint64_t version) {
+    kv::RangeDescriptor range = state(version, "m", "");
+    range.frozen = kv::Freeze{kLeft, 2, kv::Revision(50)};
+    return range;
+  }
+  std::optional<Kind> duty(GroupId range, const kv::RangeDescriptor& truth) {
+    const std::optional<MergeDuty> found = merge_duty(apply_.view(), range, truth);
+    return found ? std::optional(found->kind) : std::nullopt;
+  }
+  void cancel_a_merge() {
+    apply_(registry::MergeRanges{kLeft});
+    apply_(registry::MergeDecided{kLeft, 2, false});
+    apply_(registry::RangeThawed{right_, 2});
+  }
+
+  registry::testing::Applied apply_;
+  GroupId right_;
+};
+
+// The registry would drop a range that holds keys, and its nodes would destroy it.
+TEST_F(MergeRules, LeftRangeThatHasGoneOnAfterACancellation_ReportsNoAbsorb) {
+  apply_(registry::MergeRanges{kLeft});
+  EXPECT_EQ(duty(kLeft, state(4, "", "")), Kind::kReportAbsorbed);
+  EXPECT_EQ(duty(kLeft, state(4, "", "m")), std::nullopt);
+  EXPECT_EQ(duty(kLeft, state(4, "", "f")), std::nullopt);
+}
+
+TEST_F(MergeRules, FrozenRange_OfAMergeThatTheRegistryLacks_ResumesIt) {
+  EXPECT_EQ(duty(right_, frozen(3)), Kind::kResume);
+  EXPECT_EQ(duty(right_, frozen(7)), std::nullopt) << "its record is corrected first";
+}
+
+TEST_F(MergeRules, RecoveredRanges_ThatLackTheEndOfACancelledMerge_RepeatIt) {
+  cancel_a_merge();
+  EXPECT_EQ(duty(right_, frozen(3)), Kind::kThaw);
+  EXPECT_EQ(duty(kLeft, state(2, "", "m")), Kind::kRaiseVersion);
+  EXPECT_EQ(duty(kLeft, state(3, "", "m")), std::nullopt);
+}
+
+TEST_F(MergeRules, Node_WithTooManyExtents_IsNeverReady) {
+  const kv::MergeStep step{kLeft, right_, 2, 2};
+  EXPECT_TRUE(judge_readiness(step, state(2, "", "m"), kv::kExtentsMax - 1, frozen(3), 1));
+  EXPECT_EQ(judge_readiness(step, state(2, "", "m"), kv::kExtentsMax, frozen(3), 1).code(),
+            StatusCode::kConflict);
+}
+
+TEST_F(MergeRules, State_IsSuperseded_OnlyIfAllItsKeysHaveNewerOwners) {
+  cancel_a_merge();  // Versions 3 and 4.
+  EXPECT_TRUE(is_superseded(apply_.view().ranges(), state(2, "c", "")));
+  EXPECT_TRUE(is_superseded(apply_.view().ranges(), state(3, "m", "t")));
+  EXPECT_FALSE(is_superseded(apply_.view().ranges(), state(3, "c", "t")));
+}
+
+}  // namespace
+}  // namespace multiraft::cluster

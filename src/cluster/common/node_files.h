@@ -1,0 +1,55 @@
+#pragma once
+// The small files of a node, written on a separate thread so that no worker waits for a disk.
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "cluster/common/node_context.h"
+#include "state_dir/known_nodes.h"
+#include "state_dir/node_identity.h"
+
+namespace multiraft::cluster {
+
+/// Reads the file `peers`; empty if there is none. Blocks.
+Result<state_dir::KnownNodes> read_known_nodes(env::FileSystem& fs, const std::string& state_dir);
+
+/// On the controller's executor. `identity` belongs to this object until close().
+class NodeFiles {
+ public:
+  /// `serial_floor` is a copy for other threads. `fatal` is called if the identity cannot be
+  /// written any more.
+  NodeFiles(NodeContext& context, state_dir::NodeIdentity& identity,
+            std::atomic<uint32_t>& serial_floor, std::function<void(const Status&)> fatal);
+  ~NodeFiles();
+
+  const state_dir::SavedIdentity& facts() const { return facts_; }
+  /// Changes the facts at once, and calls `durable` when they would survive a crash. In order.
+  void change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable);
+
+  /// Known addresses of other nodes, as loaded at start or passed to save_addresses().
+  const state_dir::KnownNodes& addresses() const { return addresses_; }
+  /// Saves them if they have changed. `tried` is called afterwards, even if saving has failed.
+  void save_addresses(state_dir::KnownNodes addresses, Task tried = nullptr);
+  /// Saves what the transport knows about other nodes' state directories, if it has changed.
+  void save_boots();
+
+  /// Writes everything that is queued. Blocks; not on the controller's executor.
+  void close();
+
+ private:
+  void load_addresses();
+  void write_addresses(Task tried);
+
+  NodeContext& context_;
+  state_dir::NodeIdentity& identity_;
+  std::atomic<uint32_t>& serial_floor_;
+  const std::string addresses_path_;
+  const std::function<void(const Status&)> fatal_;
+  state_dir::SavedIdentity facts_;
+  state_dir::KnownNodes addresses_;
+  std::unique_ptr<env::Executor> thread_;
+};
+
+}  // namespace multiraft::cluster

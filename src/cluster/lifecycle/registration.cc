@@ -1,0 +1,96 @@
+#include "cluster/lifecycle/registration.h"
+
+#include <algorithm>
+
+#include "base/coverage.h"
+
+namespace multiraft::cluster {
+
+bool Registration::check_version(const registry::RegistryView& view) {
+  const uint32_t version = view.cluster_version();
+  if (unsupported_) return false;
+  if (version == 0) return true;
+  if (!options_.versions.contains(version)) {
+    MR_COVERAGE("meta: the cluster's version is not supported");
+    unsupported_ = true;
+    listener_.on_unsupported(
+        {StatusCode::kUnsupported, version_conflict(context_.self, options_.versions, version)});
+    return false;
+  }
+  // An older program must refuse the state directory before it opens anything.
+  if (files_.facts().cluster_version < version) {
+    context_.log(raft::LogLevel::kInfo,
+                 "the cluster works with version " + std::to_string(version));
+    files_.change([version](state_dir::SavedIdentity& facts) { facts.cluster_version = version; },
+                  [] {});
+  }
+  return true;
+}
+
+void Registration::raise_version() {
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  if (raising_ || !context_.leads_registry() || view->nodes().empty()) return;
+  VersionRange common = view->nodes().front().versions;
+  for (const registry::NodeRecord& node : view->nodes()) {
+    common.min = std::max(common.min, node.versions.min);
+    common.max = std::min(common.max, node.versions.max);
+  }
+  if (!common.is_valid() || common.max <= view->cluster_version()) return;
+  raising_ = true;
+  context_.propose(registry::RaiseClusterVersion{common.max},
+                   [this](const Result<registry::RegistryOutcome>&) {
+                     context_.after(raise_backoff_.next_ns(context_.random), [this] {
+                       raising_ = false;
+                       raise_version();
+                     });
+                   });
+}
+
+/// The first command of a new cluster. If the log already contains it but it is not applied yet,
+/// this one is refused, which does no harm.
+void Registration::bootstrap() {
+  if (bootstrapping_ || !context_.leads_registry() || !context_.view()->empty()) return;
+  bootstrapping_ = true;
+  registry::Bootstrap command;
+  command.cluster = files_.facts().cluster;
+  command.node = context_.self;
+  command.uuid = context_.uuid;
+  command.raft_address = options_.raft_address;
+  command.api_address = options_.api_address;
+  command.initial_group = options_.initial_group;
+  command.versions = options_.versions;
+  context_.propose(command, [this](const Result<registry::RegistryOutcome>& outcome) {
+    bootstrapping_ = false;
+    if (outcome && outcome->code == registry::RegistryCode::kInvalid) {
+      listener_.on_refused(outcome->status());
+      return;
+    }
+    if (!outcome) {
+      context_.after(bootstrap_backoff_.next_ns(context_.random), [this] { bootstrap(); });
+    }
+  });
+}
+
+void Registration::publish() {
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  const registry::NodeRecord* self = view->node(context_.self);
+  if (publishing_ || !self || self->uuid != context_.uuid) return;
+  if (self->raft_address == options_.raft_address && self->api_address == options_.api_address &&
+      self->versions == options_.versions) {
+    publish_backoff_.reset();
+    return;
+  }
+  publishing_ = true;
+  const registry::UpdateNode command{context_.self, context_.uuid, options_.raft_address,
+                                     options_.api_address, options_.versions};
+  // Others learn this node's address from the connections that it makes. So the leader can be
+  // reached sooner or later and will register it.
+  context_.propose(command, [this](const Result<registry::RegistryOutcome>&) {
+    context_.after(publish_backoff_.next_ns(context_.random), [this] {
+      publishing_ = false;
+      publish();
+    });
+  });
+}
+
+}  // namespace multiraft::cluster

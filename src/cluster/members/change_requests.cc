@@ -1,0 +1,272 @@
+#include "cluster/members/change_requests.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+#include "cluster/common/roll_call.h"
+#include "cluster/members/quorum_check.h"
+
+namespace multiraft::cluster {
+namespace {
+
+constexpr size_t kWaitingMax = 4096;
+/// The time that group 0 has at least, even if the caller waits less for the operation.
+constexpr int64_t kProposalNs = 10 * env::kSecond;
+
+std::vector<NodeId> all_nodes(const registry::RegistryView& view) {
+  std::vector<NodeId> nodes;
+  for (const registry::NodeRecord& node : view.nodes()) nodes.push_back(node.id);
+  return nodes;
+}
+
+std::string_view reason_of(registry::RegistryCode code) {
+  if (code == registry::RegistryCode::kMerging) return "merging";
+  return code == registry::RegistryCode::kInProgress ? "change_in_progress" : "";
+}
+
+/// True if the command removes something from `node`, which has now left the cluster. Its copy of
+/// the registry may not show the end of the operation.
+bool removes(const registry::RegistryCommand& command, NodeId node) {
+  if (const auto* removal = std::get_if<registry::RemoveNode>(&command)) {
+    return removal->node == node;
+  }
+  const auto* change = std::get_if<registry::ChangeMembers>(&command);
+  return change && std::any_of(change->members.begin(), change->members.end(),
+                               [&](const registry::MemberPlace& member) {
+                                 return member.node == node &&
+                                        member.place == registry::Place::kNone;
+                               });
+}
+
+}  // namespace
+
+ChangeRequests::RequestPtr ChangeRequests::admit(int64_t wait_ns, env::Executor& reply_on,
+                                                 Done done) {
+  auto request = std::make_shared<Request>();
+  request->id = next_id_++;
+  request->deadline = context_.now() + wait_ns;
+  request->reply_on = &reply_on;
+  request->done = std::move(done);
+  const bool full = waiting_.size() >= kWaitingMax;
+  waiting_.push_back(request);
+  if (!full) return request;
+  refuse(request, Status(StatusCode::kOverloaded,
+                         "too many changes are being made at once; try again after a moment"));
+  return nullptr;
+}
+
+void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOptions& options,
+                           env::Executor& reply_on, Done done) {
+  const RequestPtr request = admit(options.wait_ns, reply_on, std::move(done));
+  if (!request) return;
+  request->command = std::move(command);
+  const auto now_ms = static_cast<uint64_t>(context_.env.clock().wall_ns() / env::kMillisecond);
+  if (auto* change = std::get_if<registry::ChangeMembers>(&request->command)) {
+    change->now_ms = now_ms;
+    if (!options.force) return judge_members(request, *change);
+  } else if (auto* removal = std::get_if<registry::RemoveNode>(&request->command)) {
+    removal->now_ms = now_ms;
+    call_roll(context_, all_nodes(*context_.view()), Patience::kElection,
+              [this, request, removal, force = options.force](const std::vector<NodeId>& answered) {
+                removal->successors = answered;
+                if (force) return propose(request);
+                judge_removal(request, *removal);
+              });
+    return;
+  } else if (auto* move = std::get_if<registry::PlaceReplicas>(&request->command)) {
+    move->now_ms = now_ms;
+  } else if (auto* merge = std::get_if<registry::MergeRanges>(&request->command)) {
+    merge->now_ms = now_ms;
+  } else if (auto* borders = std::get_if<registry::KeepBorders>(&request->command)) {
+    borders->now_ms = now_ms;
+  } else if (auto* deletion = std::get_if<registry::DeleteGroup>(&request->command)) {
+    deletion->now_ms = now_ms;
+  } else if (auto* drain = std::get_if<registry::DrainNode>(&request->command)) {
+    drain->now_ms = now_ms;
+  }
+  propose(request);
+}
+
+void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMembers& change) {
+  const registry::GroupRecord* group = context_.view()->group(change.group);
+  if (!group) return propose(request);  // The registry knows best.
+  std::vector<NodeId> voters = voters_after(*group, change);
+  call_roll(context_, voters, Patience::kElection,
+            [this, request, group = change.group, voters](const std::vector<NodeId>& answered) {
+              const std::string why = lost_quorum(group, voters, answered);
+              if (why.empty() || voters.empty()) return propose(request);
+              MR_COVERAGE("meta: change refused that would lose the quorum");
+              refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
+            });
+}
+
+void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNode& removal) {
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  const std::string why = lost_quorum_without(*view, removal.node, removal.successors);
+  if (why.empty()) return propose(request);
+  refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
+}
+
+void ChangeRequests::propose(const RequestPtr& request) {
+  if (!find(request->id)) return;  // Answered, as the node stops.
+  context_.after(kProposalNs, [this, id = request->id] {
+    const RequestPtr late = find(id);
+    // After group 0 has answered, the request waits for an operation or for leaders of new groups.
+    if (!late || late->operation || !late->result.groups.empty()) return;
+    refuse(late, Status(StatusCode::kUnknownOutcome,
+                        "group 0 did not answer in time; GET /v1/operations shows whether the "
+                        "change has begun"));
+  });
+  context_.propose(request->command,
+                   [this, request](const Result<registry::RegistryOutcome>& outcome) {
+                     if (find(request->id)) answered(request, outcome);
+                   });
+}
+
+void ChangeRequests::answered(const RequestPtr& request,
+                              const Result<registry::RegistryOutcome>& outcome) {
+  if (!outcome) return refuse(request, outcome.status());
+  request->result.operation = outcome->operation;
+  if (Status status = outcome->status(); !status) {
+    return refuse(request, std::move(status), reason_of(outcome->code));
+  }
+  for (const registry::NewGroupOutcome& group : outcome->groups) {
+    request->result.groups.push_back({group, false});
+  }
+  if (!request->result.groups.empty()) return await_leaders(request, 0);
+  const bool waits =
+      outcome->operation && !std::holds_alternative<registry::CancelOperation>(request->command);
+  if (!waits) return finish(request);
+  request->operation = outcome->operation;
+  if (look(request, *context_.view())) return;
+  const int64_t left_ns = std::max<int64_t>(request->deadline - context_.now(), 0);
+  context_.after(left_ns, [this, id = request->id] {
+    if (const RequestPtr late = find(id)) finish(late);
+  });
+  if (std::holds_alternative<registry::DeleteGroup>(request->command)) look_for_living(request->id);
+}
+
+void ChangeRequests::await(registry::OperationId operation, int64_t wait_ns,
+                           env::Executor& reply_on, Done done) {
+  const RequestPtr request = admit(wait_ns, reply_on, std::move(done));
+  if (!request) return;
+  // Another node may have started it a moment ago.
+  context_.read_barrier([this, request, operation](const Status& fresh) {
+    if (!find(request->id)) return;
+    if (!fresh) return refuse(request, fresh);
+    if (!context_.view()->operations().find(operation)) {
+      return refuse(request,
+                    Status(StatusCode::kNotFound, "there is no operation " + to_string(operation)));
+    }
+    registry::RegistryOutcome outcome;
+    outcome.operation = operation;
+    answered(request, outcome);
+  });
+}
+
+/// Waits for one leader after the other; most groups have one when their turn comes.
+void ChangeRequests::await_leaders(const RequestPtr& request, size_t next) {
+  std::vector<NewGroupResult>& groups = request->result.groups;
+  while (next < groups.size() && groups[next].outcome.code != registry::RegistryCode::kOk) ++next;
+  const int64_t left_ns = request->deadline - context_.now();
+  if (next == groups.size() || left_ns <= 0) return finish(request);
+  leaders_.await_leader(groups[next].outcome.group, left_ns,
+                        [this, request, next](const Status& status) {
+                          if (!find(request->id)) return;
+                          request->result.groups[next].has_leader = status.is_ok();
+                          await_leaders(request, next + 1);
+                        });
+}
+
+bool ChangeRequests::look(const RequestPtr& request, const registry::RegistryView& view) {
+  const registry::OperationRecord* operation = view.operations().find(request->operation);
+  if (!operation) {
+    // The view may be older than the operation. If it is not, the operation ended long ago.
+    if (view.version().value < request->operation.value) {
+      request->result.state = registry::OperationState::kRunning;
+      return false;
+    }
+    request->result.state = registry::OperationState::kDone;
+    finish(request);
+    return true;
+  }
+  request->result.state = operation->state;
+  if (operation->is_running()) return false;
+  if (operation->state != registry::OperationState::kDone) {
+    request->result.status =
+        Status(StatusCode::kConflict,
+               operation->state == registry::OperationState::kCancelled
+                   ? "operation " + to_string(operation->id) + " was cancelled"
+                   : "operation " + to_string(operation->id) + " failed: " + operation->detail);
+  }
+  finish(request);
+  return true;
+}
+
+void ChangeRequests::on_registry(const registry::RegistryView& view) {
+  const std::vector<RequestPtr> waiting = waiting_;
+  for (const RequestPtr& request : waiting) {
+    if (request->operation) (void)look(request, view);
+  }
+}
+
+void ChangeRequests::look_for_living(uint64_t id) {
+  context_.after(context_.timing.election_ns, [this, id] {
+    const RequestPtr request = find(id);
+    if (!request) return;
+    const GroupId group = std::get<registry::DeleteGroup>(request->command).group;
+    std::vector<NodeId> nodes;
+    for (const registry::RemainingReplica& replica : context_.view()->remaining()) {
+      if (replica.group == group) nodes.push_back(replica.replica.node());
+    }
+    call_roll(context_, nodes, Patience::kHeartbeats,
+              [this, id, nodes](const std::vector<NodeId>& answered) {
+                const RequestPtr late = find(id);
+                if (!late) return;
+                const bool any_lives = std::any_of(nodes.begin(), nodes.end(), [&](NodeId node) {
+                  return std::binary_search(answered.begin(), answered.end(), node);
+                });
+                if (any_lives || nodes.empty()) return look_for_living(id);
+                MR_COVERAGE("meta: group deleted while a member is dead");
+                late->result.state = registry::OperationState::kDone;
+                finish(late);
+              });
+  });
+}
+
+void ChangeRequests::on_removed() {
+  const std::vector<RequestPtr> waiting = waiting_;
+  for (const RequestPtr& request : waiting) {
+    if (!request->operation) continue;
+    if (removes(request->command, context_.self))
+      request->result.state = registry::OperationState::kDone;
+    finish(request);
+  }
+}
+
+void ChangeRequests::refuse(const RequestPtr& request, Status status, std::string_view reason) {
+  request->result.status = std::move(status);
+  request->result.reason = reason;
+  finish(request);
+}
+
+void ChangeRequests::finish(const RequestPtr& request) {
+  if (std::erase(waiting_, request) == 0) return;
+  request->reply_on->post(
+      [done = std::move(request->done), result = std::move(request->result)]() mutable {
+        done(std::move(result));
+      });
+}
+
+ChangeRequests::RequestPtr ChangeRequests::find(uint64_t id) const {
+  const auto found = std::find_if(waiting_.begin(), waiting_.end(),
+                                  [&](const RequestPtr& request) { return request->id == id; });
+  return found == waiting_.end() ? nullptr : *found;
+}
+
+void ChangeRequests::fail_all(const Status& status) {
+  while (!waiting_.empty()) refuse(RequestPtr(waiting_.back()), status);
+}
+
+}  // namespace multiraft::cluster

@@ -1,0 +1,35 @@
+#include "cluster/members/leader_fitness.h"
+
+#include <utility>
+
+#include "cluster/common/messages.h"
+#include "cluster/members/plan.h"
+
+namespace multiraft::cluster {
+
+bool may_lead(const registry::RegistryView& view, NodeId node) {
+  const registry::NodeRecord* const record = view.node(node);
+  return record && !record->draining && record->state == registry::NodeState::kMember;
+}
+
+bool keeps_up(const host::ReplicaStatus& leader, const raft::MemberProgress& member) {
+  // Each check of the quorum clears `recent_active` until the next answer, which is a heartbeat
+  // away in an idle group.
+  return (member.recent_active || member.match_index == leader.last_index) &&
+         member.state == raft::ProgressState::kReplicate &&
+         member.match_index + kCaughtUpEntries >= leader.last_index;
+}
+
+void ask_whether_fit_to_lead(host::NodeHost& host, NodeId node, env::Executor& reply_on,
+                             Callback<void(bool)> done) {
+  constexpr int64_t kTimeoutNs = 500 * env::kMillisecond;
+  host.ask(node, wire::RequestKind::kAdmin, encode(AdminRequest(LoadQuery{kAfterAllRanges, {}})),
+           kTimeoutNs, reply_on,
+           [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+             if (!answer) return done(false);
+             const Result<NodeLoad> load = decode_node_load(*answer);
+             done(load && !load->stopping && !load->disk_low && !load->stalled);
+           });
+}
+
+}  // namespace multiraft::cluster

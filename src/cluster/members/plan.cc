@@ -1,0 +1,301 @@
+#include "cluster/members/plan.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/range_groups.h"
+#include "base/sorted_ids.h"
+#include "host/succession.h"
+
+namespace multiraft::cluster {
+namespace {
+
+class Planner {
+ public:
+  Planner(std::span<const registry::MemberRecord> wanted, const GroupFacts& facts)
+      : wanted_(wanted), facts_(facts), conf_(facts.conf) {}
+
+  Step next() {
+    // A joint configuration ends by itself; before that nothing else may change.
+    if (!conf_.voters_outgoing.empty()) return {StepKind::kWait, {}, {}};
+    for (auto choose : {&Planner::confirm, &Planner::add, &Planner::change_voters,
+                        &Planner::remove_learner, &Planner::settle}) {
+      if (Step step = (this->*choose)(); step.kind != StepKind::kNothing) return step;
+    }
+    return {as_wanted() ? StepKind::kNothing : StepKind::kWait, {}, {}};
+  }
+
+ private:
+  static Step nothing() { return {}; }
+
+  bool in_conf(ReplicaId id) const {
+    return contains(conf_.voters, id) || contains(conf_.learners, id);
+  }
+  const registry::MemberRecord* record_of(ReplicaId id) const {
+    const auto at = std::find_if(wanted_.begin(), wanted_.end(),
+                                 [&](const registry::MemberRecord& m) { return m.replica == id; });
+    return at == wanted_.end() ? nullptr : &*at;
+  }
+  bool wanted_in(ReplicaId id) const {
+    const registry::MemberRecord* record = record_of(id);
+    return record && !record->leaving;
+  }
+  bool wanted_voter(ReplicaId id) const {
+    const registry::MemberRecord* record = record_of(id);
+    return record && !record->leaving && record->voter;
+  }
+  const raft::MemberProgress* progress_of(ReplicaId id) const {
+    for (const raft::MemberProgress& p : facts_.members) {
+      if (p.id == id) return &p;
+    }
+    return nullptr;
+  }
+  bool live(ReplicaId id) const {
+    if (id == facts_.leader) return true;
+    const raft::MemberProgress* progress = progress_of(id);
+    if (!progress || !progress->recent_active) return false;
+    return !facts_.answered || contains(*facts_.answered, id.node());
+  }
+  bool caught_up(ReplicaId id) const {
+    const raft::MemberProgress* progress = progress_of(id);
+    return progress && live(id) && progress->state == raft::ProgressState::kReplicate &&
+           progress->match_index + kCaughtUpEntries >= facts_.last_index;
+  }
+  size_t live_among(const std::vector<ReplicaId>& ids) const {
+    return static_cast<size_t>(
+        std::count_if(ids.begin(), ids.end(), [&](ReplicaId id) { return live(id); }));
+  }
+
+  /// A node has one replica of a group at a time, so this one cannot start before a voter has left.
+  bool waits_for_predecessor(ReplicaId replica) const {
+    return std::any_of(conf_.voters.begin(), conf_.voters.end(), [&](ReplicaId id) {
+      return !wanted_voter(id) && id.node() == replica.node();
+    });
+  }
+
+  /// How many voters must remain if a live one leaves: all wanted ones that vote or are on their
+  /// way; if these are dead, two.
+  size_t voters_needed() const {
+    size_t wanted = 0;
+    size_t coming = 0;
+    for (const registry::MemberRecord& m : wanted_) {
+      if (!wanted_voter(m.replica)) continue;
+      if (waits_for_predecessor(m.replica)) continue;
+      ++wanted;
+      if (contains(conf_.voters, m.replica) || live(m.replica)) ++coming;
+    }
+    return std::max(coming, std::min<size_t>(wanted, 2));
+  }
+
+  /// The new set of voters that `leader` may propose, sorted. Equals the current one if no change
+  /// is allowed.
+  std::vector<ReplicaId> target(ReplicaId leader) const {
+    std::vector<ReplicaId> next;
+    std::vector<ReplicaId> may_stay;  // Live voters to remove; first those to demote.
+    std::vector<ReplicaId> leavers;
+    for (ReplicaId id : conf_.voters) {
+      if (wanted_voter(id) || id == leader) {
+        next.push_back(id);
+      } else if (wanted_in(id)) {
+        may_stay.push_back(id);
+      } else if (live(id)) {
+        leavers.push_back(id);
+      }
+    }
+    for (ReplicaId id : conf_.learners) {
+      if (wanted_voter(id) && caught_up(id)) next.push_back(id);
+    }
+    if (live_among(next) < next.size()) {
+      next.insert(next.end(), may_stay.begin(), may_stay.end());
+      may_stay.clear();
+    }
+    // A dead voter that was to be demoted cannot fill a place of a live one.
+    std::erase_if(may_stay, [&](ReplicaId id) { return !live(id); });
+    may_stay.insert(may_stay.end(), leavers.begin(), leavers.end());
+    const size_t needed = voters_needed();
+    for (ReplicaId id : may_stay) {
+      if (next.size() >= needed && live_among(next) > next.size() / 2) break;
+      next.push_back(id);
+    }
+    std::sort(next.begin(), next.end());
+    if (live_among(next) <= next.size() / 2) return conf_.voters;
+    const bool more_to_come =
+        std::any_of(wanted_.begin(), wanted_.end(), [&](const registry::MemberRecord& m) {
+          return wanted_voter(m.replica) && !contains(next, m.replica);
+        });
+    const bool worse = next.size() == conf_.voters.size() + 1 && next.size() % 2 == 0;
+    if (worse && more_to_come && wanted_voter(leader)) return conf_.voters;
+    return next;
+  }
+
+  /// The new voter of a range's move that was cancelled after its joint change. It stays: its
+  /// predecessor is out of the configuration, and may never take the vote back.
+  ReplicaId cancelled_too_late() const {
+    const bool lacks_a_voter = std::ranges::any_of(wanted_, [&](const registry::MemberRecord& m) {
+      return wanted_voter(m.replica) && m.confirmed && !in_conf(m.replica);
+    });
+    if (!is_range_group(facts_.group) || !lacks_a_voter) return raft::kNoReplica;
+    for (const ReplicaId id : facts_.may_stay) {
+      if (contains(conf_.voters, id)) return id;
+    }
+    return raft::kNoReplica;
+  }
+
+  Step confirm() {
+    if (const ReplicaId stays = cancelled_too_late(); stays != raft::kNoReplica) {
+      return {StepKind::kSettle, stays, {}};
+    }
+    // The successor is reported first. Otherwise a cancellation between the two reports would
+    // remove it, although its predecessor is gone.
+    if (Step step = facts_.together ? settle() : nothing(); step.kind != StepKind::kNothing) {
+      return step;
+    }
+    for (const registry::MemberRecord& m : wanted_) {
+      if ((m.leaving || m.confirmed) && !in_conf(m.replica))
+        return {StepKind::kConfirmRemoved, m.replica, {}};
+    }
+    return nothing();
+  }
+  Step add() {
+    for (const registry::MemberRecord& m : wanted_) {
+      if (!m.leaving && !in_conf(m.replica)) return {StepKind::kAddLearner, m.replica, {}};
+    }
+    return nothing();
+  }
+  /// True if a future voter cannot vote yet, and waiting for it helps.
+  bool awaits_voters() const {
+    return std::any_of(wanted_.begin(), wanted_.end(), [&](const registry::MemberRecord& m) {
+      return wanted_voter(m.replica) && !contains(conf_.voters, m.replica) &&
+             !caught_up(m.replica) && !waits_for_predecessor(m.replica);
+    });
+  }
+
+  Step change_voters() {
+    if (facts_.together && awaits_voters()) return nothing();
+    if (const ReplicaId next = successor(); next != raft::kNoReplica) {
+      return {StepKind::kTransfer, next, {}};
+    }
+    const std::vector<ReplicaId> next = target(facts_.leader);
+    Step step;
+    for (ReplicaId id : next) {
+      if (!contains(conf_.voters, id)) {
+        step = {StepKind::kPromote, id, std::move(step.changes)};
+        step.changes.push_back({raft::ConfChangeOp::kAddVoter, id});
+      }
+    }
+    for (ReplicaId id : conf_.voters) {
+      if (contains(next, id)) continue;
+      const bool demoted = wanted_in(id);
+      step = {demoted ? StepKind::kDemote : StepKind::kRemove, id, std::move(step.changes)};
+      step.changes.push_back(
+          {demoted ? raft::ConfChangeOp::kAddLearner : raft::ConfChangeOp::kRemove, id});
+    }
+    if (step.changes.size() > 1) return {StepKind::kChangeVoters, {}, std::move(step.changes)};
+    step.changes.clear();
+    return step;
+  }
+  /// The voter that should take over because this leader must leave. None if the leader stays, or
+  /// if the next leader could not remove it.
+  ReplicaId successor() const {
+    if (wanted_voter(facts_.leader)) return raft::kNoReplica;
+    const raft::MemberProgress* best = nullptr;
+    for (ReplicaId id : conf_.voters) {
+      if (id == facts_.leader || !wanted_voter(id) || !caught_up(id)) continue;
+      if (contains(target(id), facts_.leader)) continue;
+      const raft::MemberProgress* progress = progress_of(id);
+      if (host::is_better_successor(facts_.group, *progress, best)) best = progress;
+    }
+    return best ? best->id : raft::kNoReplica;
+  }
+  Step remove_learner() {
+    for (ReplicaId id : conf_.learners) {
+      if (!wanted_in(id)) return {StepKind::kRemove, id, {}};
+    }
+    return nothing();
+  }
+  Step settle() {
+    for (const registry::MemberRecord& m : wanted_) {
+      if (m.leaving || m.confirmed) continue;
+      if (contains(m.voter ? conf_.voters : conf_.learners, m.replica)) {
+        return {StepKind::kSettle, m.replica, {}};
+      }
+    }
+    return nothing();
+  }
+  bool as_wanted() const {
+    return std::all_of(conf_.voters.begin(), conf_.voters.end(),
+                       [&](ReplicaId id) { return wanted_voter(id); }) &&
+           std::none_of(conf_.learners.begin(), conf_.learners.end(),
+                        [&](ReplicaId id) { return wanted_voter(id); });
+  }
+
+  std::span<const registry::MemberRecord> wanted_;
+  const GroupFacts& facts_;
+  const raft::ConfState& conf_;
+};
+
+}  // namespace
+
+std::string_view step_name(StepKind kind) {
+  switch (kind) {
+    case StepKind::kNothing:
+      return "nothing";
+    case StepKind::kWait:
+      return "wait";
+    case StepKind::kConfirmRemoved:
+      return "confirm removal";
+    case StepKind::kSettle:
+      return "settle";
+    case StepKind::kAddLearner:
+      return "add learner";
+    case StepKind::kPromote:
+      return "promote";
+    case StepKind::kRemove:
+      return "remove";
+    case StepKind::kDemote:
+      return "demote";
+    case StepKind::kChangeVoters:
+      return "change voters";
+    case StepKind::kTransfer:
+      return "transfer leadership";
+  }
+  MR_UNREACHABLE("step kind");
+}
+
+Step next_step(std::span<const registry::MemberRecord> wanted, const GroupFacts& facts) {
+  return Planner(wanted, facts).next();
+}
+
+bool changes_voters(const Step& step) {
+  // This includes the removal of a learner, for which the same treatment does no harm.
+  return step.kind == StepKind::kPromote || step.kind == StepKind::kDemote ||
+         step.kind == StepKind::kRemove || step.kind == StepKind::kChangeVoters;
+}
+
+raft::ConfChange change_for(const Step& step) {
+  raft::ConfChange change;
+  switch (step.kind) {
+    case StepKind::kAddLearner:
+    case StepKind::kDemote:
+      change.changes.push_back({raft::ConfChangeOp::kAddLearner, step.replica});
+      break;
+    case StepKind::kPromote:
+      change.changes.push_back({raft::ConfChangeOp::kAddVoter, step.replica});
+      break;
+    case StepKind::kRemove:
+      change.changes.push_back({raft::ConfChangeOp::kRemove, step.replica});
+      break;
+    case StepKind::kChangeVoters:
+      change.changes = step.changes;
+      break;
+    case StepKind::kNothing:
+    case StepKind::kWait:
+    case StepKind::kConfirmRemoved:
+    case StepKind::kSettle:
+    case StepKind::kTransfer:
+      break;
+  }
+  return change;
+}
+
+}  // namespace multiraft::cluster

@@ -1,0 +1,68 @@
+#include "cluster/members/quorum_check.h"
+
+#include <algorithm>
+
+#include "base/sorted_ids.h"
+
+namespace multiraft::cluster {
+
+std::vector<NodeId> voters_after(const registry::GroupRecord& group,
+                                 const registry::ChangeMembers& change) {
+  std::vector<NodeId> voters;
+  std::vector<NodeId> named;
+  for (const registry::MemberPlace& member : change.members) {
+    insert_id(named, member.node);
+    if (member.place == registry::Place::kVoter) insert_id(voters, member.node);
+  }
+  if (change.whole) return voters;
+  for (const registry::MemberRecord& member : group.members) {
+    const NodeId node = member.replica.node();
+    if (member.voter && !member.leaving && !contains(named, node)) insert_id(voters, node);
+  }
+  return voters;
+}
+
+std::string lost_quorum(GroupId group, const std::vector<NodeId>& voters,
+                        const std::vector<NodeId>& answered) {
+  std::string silent;
+  size_t live = 0;
+  for (const NodeId voter : voters) {
+    if (contains(answered, voter)) {
+      ++live;
+    } else {
+      silent += (silent.empty() ? "" : ", ") + to_string(voter);
+    }
+  }
+  if (live > voters.size() / 2) return {};
+  return "group " + to_string(group) + " would have " + std::to_string(voters.size()) +
+         (voters.size() == 1 ? " voter" : " voters") +
+         " and no majority of live ones: no answer from " +
+         (silent.empty() ? "anybody" : "node " + silent);
+}
+
+std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
+                                const std::vector<NodeId>& answered) {
+  for (const GroupId id : view.groups_of(node)) {
+    const registry::GroupRecord& group = *view.group(id);
+    const registry::MemberRecord* member = group.member_on(node);
+    if (!member || !member->voter) continue;
+    registry::ChangeMembers change;
+    change.members = {{node, registry::Place::kNone}};
+    const auto successor = std::find_if(answered.begin(), answered.end(), [&](NodeId other) {
+      const registry::NodeRecord* record = view.node(other);
+      return record && record->state == registry::NodeState::kMember && !record->draining &&
+             std::none_of(group.members.begin(), group.members.end(),
+                          [&](const auto& m) { return m.replica.node() == other; });
+    });
+    if (successor != answered.end()) {
+      change.members.push_back({*successor, registry::Place::kVoter});
+    }
+    const std::vector<NodeId> voters = voters_after(group, change);
+    // The registry refuses this with a better explanation.
+    if (voters.empty()) continue;
+    if (std::string why = lost_quorum(id, voters, answered); !why.empty()) return why;
+  }
+  return {};
+}
+
+}  // namespace multiraft::cluster

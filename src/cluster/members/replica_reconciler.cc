@@ -1,0 +1,375 @@
+#include "cluster/members/replica_reconciler.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/range_groups.h"
+#include "cluster/common/local_range.h"
+#include "cluster/common/merge_rules.h"
+
+namespace multiraft::cluster {
+namespace {
+
+/// The start of a founder's log, with the configuration that all founders begin with.
+raft::Snapshot founders_log_start(const registry::GroupRecord& record) {
+  raft::Snapshot log_start{LogIndex(1), Term(1), {}};
+  log_start.conf_state.voters = record.founders;
+  return log_start;
+}
+
+/// True if the member is in the configuration of a range that a split has made, whether or not its
+/// node has a replica yet.
+bool may_be_of_split(const registry::GroupRecord& record, const registry::MemberRecord& member) {
+  return record.range && record.founders.empty() && member.confirmed;
+}
+
+std::string replica_text(GroupId group, ReplicaId replica) {
+  return "group " + to_string(group) + ": replica " + std::to_string(replica.serial());
+}
+
+/// Limit for creations and destructions at the same time. A node that returns with an empty disk
+/// has thousands to create, and its worker has other work, too.
+constexpr size_t kParallelMax = 64;
+
+}  // namespace
+
+void ReplicaReconciler::recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas) {
+  for (const auto& [group, replica] : replicas) {
+    if (group != registry::kRegistryGroup) local_[group].hosted = replica;
+    if (is_range_group(group)) unlisted_.insert(group);
+  }
+}
+
+void ReplicaReconciler::update_unlisted(const registry::RegistryView& view) {
+  for (const GroupId range : std::exchange(unlisted_, {})) {
+    if (!view.group(range)) update(range, view);
+  }
+}
+
+ReplicaId ReplicaReconciler::hosted(GroupId group) const {
+  const auto found = local_.find(group);
+  return found == local_.end() ? ReplicaId{} : found->second.hosted;
+}
+
+bool ReplicaReconciler::holds(GroupId group, ReplicaId replica) const {
+  const auto found = local_.find(group);
+  return found != local_.end() && (found->second.busy || found->second.hosted == replica);
+}
+
+bool ReplicaReconciler::stays(GroupId group, ReplicaId replica) const {
+  const auto found = local_.find(group);
+  return replica && found != local_.end() && found->second.hosted == replica &&
+         !found->second.doomed && !found->second.inspected;
+}
+
+bool ReplicaReconciler::up_to_date() const {
+  // Replicas that wait for an older one to leave, or for a split, do not depend on this node alone.
+  return std::all_of(wanted_.begin(), wanted_.end(), [&](const auto& entry) {
+    return hosted(entry.second) || local_.at(entry.second).born_until;
+  });
+}
+
+/// The first replicas of a range are created by the split, on each node when it applies that entry
+/// of the parent's log. If that never happens, because the parent's replica here is gone or has
+/// received a later snapshot, an empty one is created and gets its state by a snapshot.
+bool ReplicaReconciler::awaits_birth(Local& local, const registry::GroupRecord& record) {
+  const registry::MemberRecord* member = record.member(local.wanted);
+  if (!member || !may_be_of_split(record, *member)) {
+    local.born_until.reset();
+    return false;
+  }
+  const int64_t patience_ns = 3 * context_.timing.election_ns;
+  if (record.is_reserved()) {
+    local.born_until = env::MonotonicTime{INT64_MAX};
+  } else if (!local.born_until || local.born_until->ns == INT64_MAX) {
+    local.born_until = context_.now() + patience_ns;
+    context_.after(patience_ns, [this] { advance(); });
+  }
+  return context_.now() < *local.born_until;
+}
+
+void ReplicaReconciler::born(GroupId group, ReplicaId replica, const registry::RegistryView& view) {
+  Local& local = local_[group];
+  local.hosted = replica;
+  local.born_until.reset();
+  update(group, view);
+  advance();
+  changed_();
+}
+
+/// The oldest replica of this node that may be created here. One that is leaving is not created,
+/// unless it was a member from the start: the others may need its vote, even to remove it.
+ReplicaId ReplicaReconciler::choose(const registry::GroupRecord& record,
+                                    const registry::RegistryView& view) const {
+  // The node was registered again with another state directory, so the new replicas belong there
+  // (trap 27).
+  const registry::NodeRecord* self = view.node(context_.self);
+  if (!self || self->uuid != context_.uuid) return {};
+  ReplicaId best;
+  for (const registry::MemberRecord& m : record.members) {
+    if (m.replica.node() != context_.self) continue;
+    if (m.replica.serial() <= files_.facts().serial_floor) continue;
+    if (m.leaving && !record.is_founder(m.replica) && !may_be_of_split(record, m)) continue;
+    if (!best || m.replica < best) best = m.replica;
+  }
+  return best;
+}
+
+void ReplicaReconciler::set_wanted(GroupId group, Local& local, ReplicaId wanted) {
+  if (local.wanted == wanted) return;
+  if (local.wanted) wanted_.erase(local.wanted.serial());
+  if (wanted) wanted_.emplace(wanted.serial(), group);
+  local.wanted = wanted;
+}
+
+void ReplicaReconciler::update(GroupId group, const registry::RegistryView& view) {
+  if (group == registry::kRegistryGroup) return;
+  const registry::GroupRecord* record = view.group(group);
+  const bool ours = record && std::any_of(record->members.begin(), record->members.end(),
+                                          [&](const registry::MemberRecord& m) {
+                                            return m.replica.node() == context_.self;
+                                          });
+  if (!ours && !local_.contains(group)) return;
+  Local& local = local_[group];
+  ReplicaId wanted;
+  if (record) {
+    wanted = local.hosted && record->member(local.hosted) ? local.hosted : choose(*record, view);
+    if (local.hosted && wanted == local.hosted) {
+      // It exists. A newer replica of this node may be waiting until it is gone.
+      wanted = {};
+      for (const registry::MemberRecord& m : record->members) {
+        if (m.replica.node() == context_.self && !m.leaving && m.replica > local.hosted) {
+          wanted = m.replica;
+        }
+      }
+    }
+  }
+  set_wanted(group, local, wanted);
+  if (local.hosted && !record && is_range_group(group)) unlisted_.insert(group);
+  if (!local.doomed && is_removed(group, local, view)) {
+    if (!is_range_group(group)) {
+      doom(group, local);
+    } else if (!std::exchange(local.inspected, true)) {
+      inspect(group);
+    }
+  }
+  if (!local.hosted && !local.wanted && !local.busy) local_.erase(group);
+}
+
+bool ReplicaReconciler::is_removed(GroupId group, const Local& local,
+                                   const registry::RegistryView& view) const {
+  // The claim of another node only counts if the registry here has at least assigned this serial
+  // number. Then it also lists all older replicas that have to be created here.
+  const bool is_reported =
+      local.told_removed == local.hosted && local.hosted.serial() < view.next_serial();
+  return local.hosted && (is_reported || view.is_removed(group, local.hosted));
+}
+
+void ReplicaReconciler::doom(GroupId group, Local& local) {
+  local.doomed = true;
+  doomed_.emplace(local.hosted.serial(), group);
+}
+
+void ReplicaReconciler::inspect(GroupId range) {
+  read_local_range(context_, range, [this, range](const Result<LocalRange>& state) {
+    const registry::RegistryView& view = *context_.followed;
+    const bool is_empty = !state && state.status().code() == StatusCode::kNotFound;
+    if (!view.group(range) && !is_empty &&
+        !(state && is_superseded(view.ranges(), state->descriptor))) {
+      // A range ends only by a merge. No newer range has the keys of this one, so the registry has
+      // lost it, and this replica may be needed to repair that.
+      MR_COVERAGE("meta: a range that the registry does not know is kept");
+      Local& local = local_.at(range);
+      if (!std::exchange(local.unknown, true)) {
+        context_.log(raft::LogLevel::kError, replica_text(range, local.hosted) +
+                                                 " is of a range that the registry does not have: "
+                                                 "it is kept");
+      }
+      return inspected(range, false);
+    }
+    if (state && state->descriptor.frozen) return inspect_frozen(range, *state->descriptor.frozen);
+    inspected(range, true);
+  });
+}
+
+void ReplicaReconciler::inspect_frozen(GroupId range, const kv::Freeze& frozen) {
+  if (!hosted(frozen.into)) return inspected(range, true);
+  read_local_range(context_, frozen.into, [this, range, frozen](const Result<LocalRange>& left) {
+    // A replica without a state was no member when the merge was decided: its first snapshot is
+    // from after that. One that is being destroyed is not found either, but may survive a crash.
+    const auto local = local_.find(frozen.into);
+    const bool is_going = local != local_.end() && local->second.doomed &&
+                          (local->second.busy || local->second.failed);
+    if (!left && left.status().code() == StatusCode::kNotFound && !is_going)
+      return inspected(range, true);
+    if (!left || may_absorb(left->descriptor, frozen)) {
+      MR_COVERAGE("meta: a merged range stays until its neighbour here has absorbed it");
+      return inspected(range, false);
+    }
+    context_.host.persist(frozen.into, context_.timing.election_ns, context_.executor,
+                          context_.guard_posted([this, range](const Status& durable) {
+                            inspected(range, durable.is_ok());
+                          }));
+  });
+}
+
+void ReplicaReconciler::inspected(GroupId range, bool may_go) {
+  Local& local = local_.at(range);
+  if (may_go && is_removed(range, local, *context_.followed)) {
+    local.inspected = false;
+    doom(range, local);
+    return advance();
+  }
+  const int64_t pause_ns =
+      local.unknown ? context_.timing.election_ns : context_.timing.heartbeat_ns;
+  context_.after(pause_ns, [this, range] {
+    local_.at(range).inspected = false;
+    update(range, *context_.followed);
+  });
+}
+
+void ReplicaReconciler::removed(GroupId group, ReplicaId replica,
+                                const registry::RegistryView& view) {
+  const auto found = local_.find(group);
+  if (found == local_.end() || found->second.hosted != replica) return;
+  found->second.told_removed = replica;
+  update(group, view);
+  advance();
+}
+
+void ReplicaReconciler::advance() {
+  const std::shared_ptr<const registry::RegistryView> view = context_.followed;
+  // Those in progress are at the front, so this need not look at all that wait behind them.
+  std::vector<GroupId> ready;
+  size_t under_way = 0;
+  for (const auto& [serial, group] : wanted_) {
+    Local& local = local_[group];
+    const registry::GroupRecord* record = view->group(group);
+    if (record && record->takeover && record->takeover->to == local.wanted) {
+      // Without the state of its predecessor it would be an empty group with an old name.
+      const bool here = local.hosted && record->takeover->from == local.hosted;
+      if (here && !local.busy && !local.failed) take_over(group, local);
+      continue;
+    }
+    if (local.hosted || local.failed) continue;
+    if (record && awaits_birth(local, *record)) continue;
+    if (!local.busy) ready.push_back(group);
+    if (++under_way == kParallelMax) break;
+  }
+  for (GroupId group : ready) create(group, local_[group], *view);
+  destroy_doomed();
+}
+
+void ReplicaReconciler::create(GroupId group, Local& local, const registry::RegistryView& view) {
+  const registry::GroupRecord* record = view.group(group);
+  const registry::NodeRecord* self = view.node(context_.self);
+  if (!record || !record->member(local.wanted)) return;  // An update will follow.
+  if (!self || self->uuid != context_.uuid) return;
+  const ReplicaId replica = local.wanted;
+  local.busy = true;
+  context_.log(raft::LogLevel::kInfo, replica_text(group, replica) + " is being created here");
+  context_.host.create_replica(
+      group, replica, record->is_founder(replica) ? founders_log_start(*record) : raft::Snapshot{},
+      context_.executor, context_.guard_posted([this, group, replica](const Status& status) {
+        created(group, replica, status);
+      }));
+}
+
+void ReplicaReconciler::take_over(GroupId group, Local& local) {
+  const ReplicaId replica = local.wanted;
+  local.busy = true;
+  context_.log(raft::LogLevel::kWarn, replica_text(group, replica) + " takes the place of " +
+                                          std::to_string(local.hosted.serial()) +
+                                          " with its state");
+  context_.host.take_over(group, local.hosted, replica, context_.executor,
+                          context_.guard_posted([this, group, replica](const Status& status) {
+                            created(group, replica, status);
+                          }));
+}
+
+void ReplicaReconciler::created(GroupId group, ReplicaId replica, const Status& status) {
+  Local& local = local_[group];
+  local.busy = false;
+  if (status) {
+    local.hosted = replica;
+    // The registry may have changed meanwhile.
+    update(group, *context_.followed);
+    advance();
+    changed_();
+    return;
+  }
+  context_.log(raft::LogLevel::kError,
+               replica_text(group, replica) + " cannot be created: " + status.to_string());
+  local.failed = true;
+  advance();  // Other groups may succeed.
+  if (std::exchange(retry_scheduled_, true)) return;
+  context_.after(context_.timing.election_ns, [this] {
+    retry_scheduled_ = false;
+    for (auto& [id, each] : local_) each.failed = false;
+    advance();
+  });
+}
+
+void ReplicaReconciler::destroy_doomed() {
+  const uint32_t limit = oldest_wanted();
+  std::vector<GroupId> now;
+  uint32_t floor = 0;
+  size_t under_way = 0;
+  for (const auto& [serial, group] : doomed_) {
+    if (local_[group].failed) continue;
+    if (++under_way > kParallelMax) break;
+    if (serial >= limit) {
+      MR_COVERAGE("meta: destruction waits for an older creation");
+      break;
+    }
+    Local& local = local_[group];
+    if (local.busy) continue;
+    local.busy = true;
+    now.push_back(group);
+    floor = serial;
+  }
+  if (now.empty()) return;
+  auto destroy_all = [this, now] {
+    for (GroupId group : now) destroy(group);
+  };
+  if (floor <= files_.facts().serial_floor) {
+    destroy_all();  // The same as after a restart.
+    return;
+  }
+  files_.change([floor](state_dir::SavedIdentity& facts) { facts.serial_floor = floor; },
+                destroy_all);
+}
+
+void ReplicaReconciler::destroy(GroupId group) {
+  const ReplicaId replica = local_[group].hosted;
+  context_.log(
+      raft::LogLevel::kInfo,
+      replica_text(group, replica) + " was removed from the group; its data here is being deleted");
+  context_.host.destroy_replica(
+      group, replica, context_.executor,
+      context_.guard_posted([this, group, replica](const Status& status) {
+        Local& local = local_[group];
+        local.busy = false;
+        if (!status) {
+          context_.log(raft::LogLevel::kError, replica_text(group, replica) +
+                                                   " cannot be destroyed: " + status.to_string());
+          local.failed = true;
+          context_.after(context_.timing.election_ns, [this, group] {
+            if (const auto found = local_.find(group); found != local_.end()) {
+              found->second.failed = false;
+            }
+            advance();
+          });
+          return;
+        }
+        doomed_.erase(replica.serial());
+        local.hosted = {};
+        local.doomed = false;
+        update(group, *context_.followed);
+        advance();
+        changed_();
+      }));
+}
+
+}  // namespace multiraft::cluster

@@ -1,0 +1,38 @@
+#pragma once
+// Creates the first range of the sharded keyspace.
+//
+//   leader of group 0        creates the first range when the cluster's version allows it
+//   leader of the            claims all keys, by an entry in the log of that range. Before that the
+//   first range              range owns no key and serves nobody.
+
+#include <cstdint>
+#include <vector>
+
+#include "base/backoff.h"
+#include "cluster/common/node_context.h"
+
+namespace multiraft::cluster {
+
+/// On the controller's executor. Idle once the range exists and owns its keys.
+class RangeKeeper {
+ public:
+  /// Stays idle if the cluster has no keyspace.
+  RangeKeeper(NodeContext& context, bool has_keyspace);
+
+  void on_registry() { look(); }
+  /// This node has become the leader of the group.
+  void on_leading(GroupId group);
+
+ private:
+  void look();
+  void create(const std::vector<NodeId>& live);
+  void look_again();
+  void claim(GroupId group);
+
+  NodeContext& context_;
+  const bool has_keyspace_;
+  bool busy_ = false;
+  Backoff backoff_;
+};
+
+}  // namespace multiraft::cluster

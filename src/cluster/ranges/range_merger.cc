@@ -1,0 +1,218 @@
+#include "cluster/ranges/range_merger.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/coverage.h"
+#include "cluster/common/local_range.h"
+#include "cluster/common/roll_call.h"
+
+namespace multiraft::cluster {
+namespace {
+
+/// Clients of the frozen range wait while its neighbour's leader pauses.
+constexpr int64_t kLookNs = 5 * env::kMillisecond;
+/// In election timeouts: how long a leader waits for all members.
+constexpr int64_t kPatience = 5;
+
+std::string pair_text(const kv::MergeStep& step) {
+  return "ranges " + to_string(step.left) + " and " + to_string(step.right);
+}
+
+}  // namespace
+
+void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again again) {
+  const kv::MergeStep& merge = duty.step;
+  if (facts.descriptor.frozen) {  // Perhaps by an earlier leader.
+    meter_.begin_pause(*context_.view(), merge.right, merge.right_version, context_.now());
+  }
+  switch (duty.kind) {
+    case MergeDuty::Kind::kWait:
+      return again(context_.timing.heartbeat_ns);
+    case MergeDuty::Kind::kFreeze:
+      return freeze(merge, facts, std::move(again));
+    case MergeDuty::Kind::kThaw:
+      return propose(merge.right, facts.term, kv::CommandKind::kThaw, merge, std::move(again));
+    case MergeDuty::Kind::kReportThawed:
+      return report(registry::RangeThawed{merge.right, merge.right_version}, {}, std::move(again));
+    case MergeDuty::Kind::kResume:
+      // Usually only this node's copy of the registry is behind, and the command is refused.
+      return report(
+          registry::ResumeMerge{merge.left, merge.right, merge.left_version, merge.right_version},
+          "the registry had lost the merge of " + pair_text(merge) + ": it goes on",
+          std::move(again));
+    case MergeDuty::Kind::kRaiseVersion:
+      return propose(merge.left, facts.term, kv::CommandKind::kCancelMerge, merge,
+                     std::move(again));
+    case MergeDuty::Kind::kDecide:
+      return decide(merge, facts, std::move(again));
+    case MergeDuty::Kind::kReportAbsorbed:
+    case MergeDuty::Kind::kReportCancelled:
+      return report_decision(merge, duty.kind == MergeDuty::Kind::kReportAbsorbed,
+                             std::move(again));
+  }
+}
+
+/// Without all members the merge will be cancelled, so the range keeps serving its keys meanwhile.
+void RangeMerger::freeze(const kv::MergeStep& step, const RangeFacts& facts, Again again) {
+  std::vector<NodeId> nodes;
+  for (const ReplicaId voter : facts.members.voters) nodes.push_back(voter.node());
+  call_roll(context_, nodes, Patience::kHeartbeats,
+            [this, step, facts, nodes,
+             again = std::move(again)](const std::vector<NodeId>& answered) mutable {
+              if (!std::ranges::includes(answered, nodes)) {
+                MR_COVERAGE("cluster: a range does not freeze without all its members");
+                return again(context_.timing.heartbeat_ns);
+              }
+              flush_hints_.send(facts.members, [this, step, term = facts.term,
+                                                again = std::move(again)]() mutable {
+                propose(step.right, term, kv::CommandKind::kFreeze, step, std::move(again));
+              });
+            });
+}
+
+void RangeMerger::decide(const kv::MergeStep& step, const RangeFacts& facts, Again again) {
+  Attempt& attempt = attempts_[step.left];
+  if (attempt.version != step.left_version) {
+    attempt = {step.left_version, context_.now() + kPatience * context_.timing.election_ns, {}};
+  }
+  if (context_.now() >= attempt.deadline) {
+    MR_COVERAGE("cluster: a merge is cancelled");
+    return propose(step.left, facts.term, kv::CommandKind::kCancelMerge, step, std::move(again));
+  }
+  ask_members(
+      step, facts, [this, step, facts, again = std::move(again)](const Status& ready) mutable {
+        if (ready) {
+          kv::MergeStep absorb = step;
+          absorb.voters = facts.members.voters;
+          return propose(step.left, facts.term, kv::CommandKind::kAbsorb, absorb, std::move(again));
+        }
+        Attempt& waiting = attempts_.at(step.left);
+        waiting.obstacle = ready.message();
+        if (ready.code() == StatusCode::kConflict)
+          waiting.deadline = context_.now();  // It will not pass.
+        // A merge that goes well is decided within an election timeout.
+        const bool is_fresh =
+            waiting.deadline - context_.now() > (kPatience - 1) * context_.timing.election_ns;
+        again(is_fresh ? kLookNs : context_.timing.heartbeat_ns);
+      });
+}
+
+/// Every member, not a majority: each applies the kAbsorb with the rows on its own node.
+void RangeMerger::ask_members(const kv::MergeStep& step, const RangeFacts& facts,
+                              Callback<void(Status)> done) {
+  const raft::ConfState& members = facts.members;
+  if (!members.learners.empty() || !members.voters_outgoing.empty()) {
+    return done(Status(StatusCode::kUnavailable, "the members of the left range are changing"));
+  }
+  struct Round {
+    size_t unanswered = 0;
+    Status status;
+    Callback<void(Status)> done;
+  };
+  const auto round = std::make_shared<Round>(Round{members.voters.size(), {}, std::move(done)});
+  for (const ReplicaId voter : members.voters) {
+    ask(voter, step, [round, node = voter.node()](const Status& ready) {
+      // The last answer is kept: a silent node says more than those that wait for it.
+      if (!ready) {
+        round->status =
+            Status(ready.code(), "node " + to_string(node) + " was not ready: " + ready.message());
+      }
+      if (--round->unanswered == 0) round->done(round->status);
+    });
+  }
+}
+
+void RangeMerger::ask(ReplicaId member, const kv::MergeStep& step, Callback<void(Status)> done) {
+  const MergeReadyQuery query{member, step.left, step.right, step.left_version, step.right_version};
+  if (member.node() == context_.self) return get_ready(query, std::move(done));
+  context_.host.ask(
+      member.node(), wire::RequestKind::kAdmin, encode(AdminRequest(query)),
+      context_.timing.election_ns, context_.executor,
+      context_.guard_posted([done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+        done(answer ? Status::ok() : answer.status());
+      }));
+}
+
+void RangeMerger::get_ready(const MergeReadyQuery& query, Callback<void(Status)> done) {
+  // Checked last: the frozen replica is only kept from a destruction that begins afterwards.
+  auto answer = [this, query, frozen = replicas_.hosted(query.right),
+                 done = std::move(done)](const Status& status) mutable {
+    if (!status) return done(status);
+    if (replicas_.stays(query.left, query.member) && replicas_.stays(query.right, frozen))
+      return done(status);
+    done(Status(StatusCode::kUnavailable, "one of its replicas is being replaced"));
+  };
+  judge_states(query,
+               [this, right = query.right, answer = std::move(answer)](const Status& fit) mutable {
+                 if (!fit) return answer(fit);
+                 context_.host.persist(right, context_.timing.election_ns, context_.executor,
+                                       context_.guard_posted(std::move(answer)));
+               });
+}
+
+void RangeMerger::judge_states(const MergeReadyQuery& query, Callback<void(Status)> done) {
+  const kv::MergeStep step{query.left, query.right, query.left_version, query.right_version};
+  read_local_range(context_, step.left,
+                   [this, step, done = std::move(done)](const Result<LocalRange>& left) mutable {
+                     if (!left) return done(left.status());
+                     read_local_range(context_, step.right,
+                                      [step, left = *left, done = std::move(done)](
+                                          const Result<LocalRange>& right) mutable {
+                                        if (!right) return done(right.status());
+                                        done(judge_readiness(step, left.descriptor, left.extents,
+                                                             right->descriptor, right->extents));
+                                      });
+                   });
+}
+
+void RangeMerger::propose(GroupId range, Term term, kv::CommandKind kind, const kv::MergeStep& step,
+                          Again again) {
+  context_.host.propose_admin(
+      range, term, kv::encode_merge_step(kind, step), context_.executor,
+      context_.guard_posted([this, kind, step, proposed = context_.now(),
+                             again = std::move(again)](const host::WriteResult& result) mutable {
+        const bool applied = result.status && result.result.code == 0;
+        if (applied) measure(kind, step, proposed);
+        again(applied ? 0 : context_.timing.heartbeat_ns);
+      }));
+}
+
+void RangeMerger::measure(kv::CommandKind applied, const kv::MergeStep& step,
+                          env::MonotonicTime proposed) {
+  if (applied == kv::CommandKind::kFreeze) {
+    return meter_.begin_pause(*context_.view(), step.right, step.right_version, proposed);
+  }
+  // A step with a single range only raises the version of that range.
+  if (applied != kv::CommandKind::kThaw && step.left != step.right) {
+    meter_.count_decision(applied == kv::CommandKind::kAbsorb);
+  }
+}
+
+void RangeMerger::report_decision(const kv::MergeStep& step, bool absorbed, Again again) {
+  if (absorbed) {
+    return report(registry::MergeDecided{step.left, step.left_version, true},
+                  pair_text(step) + " were merged", std::move(again));
+  }
+  const auto attempt = attempts_.find(step.left);
+  const bool is_known = attempt != attempts_.end() && !attempt->second.obstacle.empty();
+  const std::string why =
+      is_known ? attempt->second.obstacle : "not all members were ready in time";
+  report(registry::MergeDecided{step.left, step.left_version, false, why},
+         pair_text(step) + " are not merged: " + why, std::move(again));
+}
+
+void RangeMerger::report(const registry::RegistryCommand& command, std::string event, Again again) {
+  context_.propose(command, [this, event = std::move(event), again = std::move(again)](
+                                const Result<registry::RegistryOutcome>& outcome) mutable {
+    if (!outcome || outcome->code != registry::RegistryCode::kOk) {
+      return again(context_.timing.heartbeat_ns);
+    }
+    if (!event.empty()) context_.log(raft::LogLevel::kInfo, event);
+    // Otherwise the next look could find the same duty in this node's copy of the registry.
+    context_.read_barrier([again = std::move(again)](const Status&) mutable { again(0); });
+  });
+}
+
+}  // namespace multiraft::cluster

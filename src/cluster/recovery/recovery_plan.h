@@ -1,0 +1,39 @@
+#pragma once
+// Which groups have lost their majority for good, and what each can continue from. Pure.
+
+#include <vector>
+
+#include "cluster/recovery/replica_reports.h"
+#include "multiraft/types.h"
+#include "registry/view.h"
+
+namespace multiraft::cluster {
+
+struct RecoveryPlan {
+  struct Group {
+    GroupId group;
+    ReplicaId survivor;  ///< The replica with the newest log.
+    Term last_term;
+    LogIndex last_index;
+    std::vector<NodeId> lost;  ///< Nodes of its former voters, ascending.
+    friend bool operator==(const Group&, const Group&) = default;
+  };
+  std::vector<Group> groups;  ///< Ids ascend, also below.
+  std::vector<GroupId> gone;  ///< No replica is left of them.
+  /// Nodes that are neither lost nor answer, and may have a replica of one of these groups: nothing
+  /// can be decided without them.
+  std::vector<NodeId> silent;
+  friend bool operator==(const RecoveryPlan&, const RecoveryPlan&) = default;
+};
+
+/// `lost`: by an operator's word. `answered`: nodes whose replicas are in `reports`. Both ascend.
+/// A node that is not registered counts as lost.
+///
+/// A group is recovered only if the nodes that are not lost have no majority of it, in either half
+/// of a joint configuration. Its replica with the highest (term, index) at the end of its log has
+/// everything that was acknowledged and is left anywhere (thesis 3.6.1: up-to-date logs).
+RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector<NodeId>& lost,
+                           const std::vector<NodeId>& answered,
+                           const std::vector<ReplicaReport>& reports);
+
+}  // namespace multiraft::cluster

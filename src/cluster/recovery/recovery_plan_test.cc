@@ -1,0 +1,123 @@
+#include "cluster/recovery/recovery_plan.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <utility>
+
+#include "registry/testing/commands.h"
+
+namespace multiraft::cluster {
+namespace {
+
+using registry::testing::Applied;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+/// Five nodes, and group 7 on the first `members` of them.
+class RecoveryPlanTest : public ::testing::Test {
+ protected:
+  void make_group(uint64_t members) {
+    apply_(registry::testing::bootstrap());
+    for (uint64_t node = 2; node <= 5; ++node) apply_(registry::testing::join(node));
+    std::vector<uint64_t> nodes;
+    for (uint64_t node = 1; node <= members; ++node) nodes.push_back(node);
+    apply_(registry::testing::create(7, nodes));
+  }
+  std::vector<ReplicaId> voters() const { return apply_.group(7).founders; }
+  void report(uint64_t node, uint64_t term, uint64_t index) {
+    reports_.push_back({GroupId(7),
+                        apply_.replica(7, node),
+                        voters(),
+                        {},
+                        {},
+                        Term(term),
+                        LogIndex(index),
+                        0,
+                        {},
+                        {}});
+  }
+  /// The plan for group 7 alone.
+  RecoveryPlan plan(std::vector<uint64_t> lost, std::vector<uint64_t> answered) {
+    const auto ids = [](const std::vector<uint64_t>& numbers) {
+      std::vector<NodeId> out;
+      for (const uint64_t number : numbers) out.emplace_back(number);
+      return out;
+    };
+    apply_(registry::DeleteGroup{GroupId(1)});
+    return plan_recovery(apply_.view(), ids(lost), ids(answered), reports_);
+  }
+
+  Applied apply_;
+  std::vector<ReplicaReport> reports_;
+};
+
+TEST_F(RecoveryPlanTest, MajorityIsLeft_NothingIsRecovered) {
+  make_group(3);
+  report(1, 2, 10);
+  report(2, 2, 11);
+  EXPECT_EQ(plan({3}, {1, 2, 4, 5}), RecoveryPlan());
+}
+
+TEST_F(RecoveryPlanTest, MajorityIsLost_TheNewestLogWins) {
+  make_group(5);
+  report(1, 2, 50);
+  report(2, 3, 20);
+  const RecoveryPlan found = plan({3, 4, 5}, {1, 2});
+  ASSERT_EQ(found.groups.size(), 1u);
+  EXPECT_EQ(found.groups[0].survivor, apply_.replica(7, 2)) << "a later term before a longer log";
+  EXPECT_THAT(found.groups[0].lost, ElementsAre(NodeId(3), NodeId(4), NodeId(5)));
+}
+
+TEST_F(RecoveryPlanTest, HalfOfTheVoters_IsNoMajority) {
+  make_group(4);
+  report(1, 2, 10);
+  report(2, 2, 10);
+  EXPECT_EQ(plan({3, 4}, {1, 2, 5}).groups.size(), 1u);
+}
+
+TEST_F(RecoveryPlanTest, JointConfiguration_NeedsBothHalves) {
+  make_group(3);
+  report(1, 2, 10);
+  reports_[0].voters_outgoing = {apply_.replica(7, 2), apply_.replica(7, 3)};
+  reports_[0].voters = {apply_.replica(7, 1)};
+  EXPECT_EQ(plan({2, 3}, {1, 4, 5}).groups.size(), 1u);
+}
+
+TEST_F(RecoveryPlanTest, NodeThatIsSilentButNotLost_MayBringTheMajorityBack) {
+  make_group(3);
+  report(1, 2, 10);
+  EXPECT_EQ(plan({3}, {1, 4, 5}), RecoveryPlan());
+}
+
+TEST_F(RecoveryPlanTest, NodeThatIsSilentButNotLost_IsWaitedFor) {
+  make_group(5);
+  report(1, 2, 10);
+  const RecoveryPlan found = plan({3, 4, 5}, {1});
+  EXPECT_THAT(found.silent, ElementsAre(NodeId(2)));
+  EXPECT_THAT(found.groups, IsEmpty());
+}
+
+TEST_F(RecoveryPlanTest, NoCopyLeft_IsSaid) {
+  make_group(3);
+  const RecoveryPlan found = plan({1, 2, 3}, {4, 5});
+  EXPECT_THAT(found.gone, ElementsAre(GroupId(7)));
+}
+
+TEST_F(RecoveryPlanTest, ReplicaWithoutItsState_IsNoCopy) {
+  make_group(3);
+  report(1, 0, 0);
+  reports_[0].voters.clear();
+  report(2, 1, 2);
+  EXPECT_EQ(plan({1, 3}, {2, 4, 5}).groups.at(0).survivor, apply_.replica(7, 2));
+}
+
+TEST_F(RecoveryPlanTest, RecoveryUnderWay_IsNotBegunAgain) {
+  make_group(3);
+  report(1, 2, 10);
+  apply_(registry::RecoverGroups{{{GroupId(7), apply_.replica(7, 1)}}});
+  EXPECT_EQ(plan({2, 3}, {1, 4, 5}), RecoveryPlan());
+}
+
+}  // namespace
+}  // namespace multiraft::cluster

@@ -1,0 +1,99 @@
+#pragma once
+// Creates group 0 again on a surviving node after the majority of its voters was lost forever
+// (docs/adr/0017-a-lost-group-zero.md).
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cluster/common/address_publisher.h"
+#include "cluster/common/messages.h"
+#include "cluster/common/node_context.h"
+
+namespace multiraft::cluster {
+
+/// The plan, stored in `state_dir/new_registry`. Written before anything is given up, and removed
+/// when the new group 0 has its state.
+struct RestorePlan {
+  ReplicaId replica;  ///< The node's replica in the new group 0.
+  std::string state;  ///< The registry, encoded as in snapshots.
+  // If the node becomes a cluster of its own: its id, and the replicas that it begins with.
+  ClusterId new_cluster = {};
+  std::vector<registry::RemainingReplica> survivors = {};
+  friend bool operator==(const RestorePlan&, const RestorePlan&) = default;
+};
+
+std::string encode_plan(const RestorePlan& plan);
+/// kCorruption, or kUnsupported if a newer program has written it.
+Result<RestorePlan> decode_plan(std::string_view bytes);
+/// nullopt if no restoration is under way.
+Result<std::optional<RestorePlan>> read_plan(env::FileSystem& fs, const std::string& state_dir);
+
+/// Checks whether a node with the position `own` may create group 0 again; an error says why not.
+/// `answers`: the positions of all other nodes that are alive. `voters`: the nodes that vote in
+/// group 0, as far as known; both halves of a joint configuration.
+Status judge_restore(NodeId self, const RegistryPosition& own,
+                     const std::vector<std::vector<NodeId>>& voters,
+                     const std::vector<std::pair<NodeId, RegistryPosition>>& answers);
+
+/// On the controller's executor.
+class RegistryRestore {
+ public:
+  struct Callbacks {
+    std::function<void(const Status&)> refused;  ///< Nothing was changed.
+    std::function<void(const Status&)> fatal;
+    std::function<void()> done;
+  };
+
+  /// `new_cluster`: of a node that becomes a cluster of its own; it asks nobody. Else 0.
+  RegistryRestore(NodeContext& context, const AddressPublisher& addresses, std::string state_dir,
+                  ClusterId new_cluster, Callbacks callbacks);
+  ~RegistryRestore();
+  /// Waits for a file that is being written. Needs the host's executor, so call it before that is
+  /// gone. Blocks; not on the controller's executor.
+  void close();
+
+  /// Asks the other nodes, and begins if there is no objection.
+  void start();
+  /// Continues what an earlier process has begun.
+  void resume(RestorePlan plan);
+  /// This node leads group 0: either the old one or the new one.
+  void on_leadership();
+  /// True while the new group 0 is being created: nothing else may propose to it yet.
+  bool under_way() const { return plan_.has_value() || (new_cluster_ && !is_done_); }
+  /// Until this is true the node is not ready: the restoration may still be refused.
+  bool is_done() const { return is_done_; }
+
+ private:
+  struct Inquiry;
+
+  void ask(const host::ReplicaStatus& status);
+  void answered(const std::shared_ptr<Inquiry>& inquiry, NodeId node,
+                const Result<wire::Response>& response);
+  void judge(const Inquiry& inquiry);
+  void begin_new_cluster(const host::ReplicaStatus& status);
+  void read_tail();
+  void refuse(const std::string& why) const;
+  void write_plan();
+  void failed(const Status& status, void (RegistryRestore::*step)());
+  void replace_replica();
+  void propose();
+  void finish();
+
+  NodeContext& context_;
+  const AddressPublisher& addresses_;
+  const std::string path_;
+  const ClusterId new_cluster_;
+  const Callbacks callbacks_;
+  std::unique_ptr<env::Executor> thread_;  ///< Writes the file.
+  std::optional<RestorePlan> plan_;
+  std::vector<registry::RemainingReplica> survivors_;
+  bool created_ = false;
+  bool proposing_ = false;
+  bool is_done_ = false;
+};
+
+}  // namespace multiraft::cluster

@@ -1,0 +1,63 @@
+#pragma once
+// What a node tells about its replicas when groups have to be recovered.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/field_codec.h"
+#include "base/task.h"
+#include "cluster/common/node_context.h"
+#include "multiraft/types.h"
+
+namespace multiraft::cluster {
+
+struct ReplicaReport {
+  GroupId group;
+  ReplicaId replica;
+  // The configuration that is applied; the outgoing voters of a joint one.
+  std::vector<ReplicaId> voters;
+  std::vector<ReplicaId> voters_outgoing;
+  std::vector<ReplicaId> learners;
+  Term last_term;  ///< Of the last entry in its log.
+  LogIndex last_index;
+  /// The borders of a range, as in the replica's state. Version 0: not known.
+  uint64_t version = 0;
+  std::string start;
+  std::string end;
+
+  static constexpr size_t kEncodedBytesMin = 60;
+  friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
+};
+
+template <class Io, class T>
+requires std::is_same_v<std::remove_const_t<T>, ReplicaReport>
+void fields(Io& io, T& report) {
+  io(report.group);
+  io(report.replica);
+  io(report.voters);
+  io(report.voters_outgoing);
+  io(report.learners);
+  io(report.last_term);
+  io(report.last_index);
+  io(report.version);
+  io(report.start);
+  io(report.end);
+}
+
+/// A page of them, group ids ascending.
+struct ReplicaReports {
+  std::vector<ReplicaReport> replicas;
+  bool more = false;
+  friend bool operator==(const ReplicaReports&, const ReplicaReports&) = default;
+};
+
+/// Reports this node's replicas, except that of group 0, from group `from` on.
+void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaReports)> done);
+
+/// Asks all of these nodes, which may include this one. `done`, on the controller's executor, gets
+/// the nodes that answered to the end, ascending, with what they reported.
+void collect_reports(NodeContext& context, std::vector<NodeId> nodes,
+                     Callback<void(std::vector<NodeId>, std::vector<ReplicaReport>)> done);
+
+}  // namespace multiraft::cluster

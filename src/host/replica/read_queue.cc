@@ -1,0 +1,121 @@
+#include "host/replica/read_queue.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/coverage.h"
+
+namespace multiraft::host {
+namespace {
+
+/// While this many rounds are under way, new reads wait and share the next one.
+constexpr size_t kRoundsMax = 2;
+
+void append(std::vector<PendingRead>& to, std::vector<PendingRead> reads) {
+  if (to.empty()) {
+    to = std::move(reads);
+    return;
+  }
+  to.insert(to.end(), std::make_move_iterator(reads.begin()), std::make_move_iterator(reads.end()));
+}
+
+void move_late(std::vector<PendingRead>& reads, env::MonotonicTime now,
+               std::vector<PendingRead>& late) {
+  const auto kept = std::stable_partition(
+      reads.begin(), reads.end(), [&](const PendingRead& read) { return read.deadline > now; });
+  late.insert(late.end(), std::make_move_iterator(kept), std::make_move_iterator(reads.end()));
+  reads.erase(kept, reads.end());
+}
+
+}  // namespace
+
+std::vector<ReadQueue::Round> ReadQueue::start_rounds(env::MonotonicTime now) {
+  std::vector<Round> started;
+  if (rounds_.size() >= kRoundsMax) return started;
+  std::vector<PendingRead> gathered = std::exchange(gathered_, {});
+  for (const raft::ReadMode mode : {raft::ReadMode::kLease, raft::ReadMode::kConfirmed}) {
+    std::vector<PendingRead> reads;
+    for (PendingRead& read : gathered) {
+      if (read.mode == mode) reads.push_back(std::move(read));
+    }
+    if (reads.empty()) continue;
+    const raft::ReadId id(next_id_++);
+    rounds_.push_back({id, now, std::move(reads)});
+    started.push_back({id, mode});
+  }
+  return started;
+}
+
+std::vector<PendingRead> ReadQueue::take_round(raft::ReadId id) {
+  const auto round = std::find_if(rounds_.begin(), rounds_.end(),
+                                  [&](const RoundUnderWay& r) { return r.id == id; });
+  if (round == rounds_.end()) return {};
+  std::vector<PendingRead> reads = std::move(round->reads);
+  rounds_.erase(round);
+  return reads;
+}
+
+std::optional<env::MonotonicTime> ReadQueue::started(raft::ReadId id) const {
+  for (const RoundUnderWay& round : rounds_) {
+    if (round.id == id) return round.started;
+  }
+  return std::nullopt;
+}
+
+void ReadQueue::gather_again(std::vector<PendingRead> reads) {
+  append(gathered_, std::move(reads));
+}
+
+std::vector<PendingRead> ReadQueue::confirmed(raft::ReadId id) { return take_round(id); }
+
+void ReadQueue::failed(raft::ReadId id) {
+  std::vector<PendingRead> reads = take_round(id);
+  if (reads.empty()) return;
+  MR_COVERAGE("read round failed");
+  gather_again(std::move(reads));
+}
+
+void ReadQueue::wait_for(LogIndex index, std::vector<PendingRead> reads) {
+  const auto at = std::find_if(waiting_.begin(), waiting_.end(),
+                               [&](const Waiting& waiting) { return waiting.index > index; });
+  waiting_.insert(at, {index, std::move(reads)});
+}
+
+std::vector<PendingRead> ReadQueue::take_ready(LogIndex applied) {
+  std::vector<PendingRead> ready;
+  while (!waiting_.empty() && waiting_.front().index <= applied) {
+    append(ready, std::move(waiting_.front().reads));
+    waiting_.pop_front();
+  }
+  return ready;
+}
+
+std::vector<PendingRead> ReadQueue::take_waiting() {
+  std::vector<PendingRead> all;
+  for (Waiting& waiting : std::exchange(waiting_, {})) append(all, std::move(waiting.reads));
+  return all;
+}
+
+std::vector<PendingRead> ReadQueue::take_all() {
+  std::vector<PendingRead> all = std::exchange(gathered_, {});
+  for (RoundUnderWay& round : std::exchange(rounds_, {})) append(all, std::move(round.reads));
+  append(all, take_waiting());
+  return all;
+}
+
+std::vector<PendingRead> ReadQueue::take_late(env::MonotonicTime now, int64_t round_timeout_ns) {
+  // They are asked again under a new id: an old answer must not confirm a newer read (trap 15).
+  while (!rounds_.empty() && now - rounds_.front().started > round_timeout_ns) {
+    MR_COVERAGE("read round repeated");
+    gather_again(take_round(rounds_.front().id));
+  }
+  std::vector<PendingRead> late;
+  move_late(gathered_, now, late);
+  for (RoundUnderWay& round : rounds_) move_late(round.reads, now, late);
+  std::erase_if(rounds_, [](const RoundUnderWay& round) { return round.reads.empty(); });
+  for (Waiting& waiting : waiting_) move_late(waiting.reads, now, late);
+  return late;
+}
+
+}  // namespace multiraft::host

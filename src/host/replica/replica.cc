@@ -1,0 +1,489 @@
+#include "host/replica/replica.h"
+
+#include <algorithm>
+
+#include "base/coverage.h"
+#include "base/sorted_ids.h"
+#include "host/succession.h"
+#include "raft/conf_change.h"
+
+namespace multiraft::host {
+namespace {
+
+/// After this many rounds of processing one replica, the turn goes on to the next.
+constexpr int kReadyRoundsPerTurn = 4;
+
+}  // namespace
+
+Replica::Replica(ReplicaContext& services, log::GroupLog& log,
+                 std::unique_ptr<StateMachine> state_machine)
+    : services_(services),
+      log_(log),
+      state_machine_(std::move(state_machine)),
+      core_logger_(services, log.group()),
+      account_(services.admission().open_account()),
+      reads_(services.random_u64() >> 1),
+      log_cutter_(services, log, *state_machine_, outgoing_) {}
+
+Replica::~Replica() {
+  if (stop_.why.code() == StatusCode::kUnsupported) services_.count_to_upgrade(-1);
+}
+
+ReplicaStatus Replica::status() const {
+  ReplicaStatus status;
+  status.group = id();
+  status.raft = core_->status();
+  status.first_index = log_.first_index();
+  status.last_index = core_->last_index();
+  if (const auto term = log_.term(log_.last_index())) status.last_term = *term;
+  status.log_bytes = log_.bytes();
+  status.change_pending = core_->pending_conf_change();
+  status.stopped = stop_.why.message();
+  return status;
+}
+
+Result<std::vector<raft::Entry>> Replica::unapplied_entries() const {
+  const LogIndex first = std::max(state_machine_->applied_index() + 1, log_.first_index());
+  const LogIndex end = log_.last_index() + 1;
+  if (first >= end) return std::vector<raft::Entry>();
+  // All entries, including those on disk. The caller asks once in the life of a cluster, to repair
+  // a lost group 0, and must not mistake a part of the log for the whole.
+  return log_.entries_now(first, end, SIZE_MAX);
+}
+
+bool Replica::idle() const {
+  return writes_.size() == 0 && !has_apply() && !scheduling.applying && !install_.under_way() &&
+         appends_.idle();
+}
+
+bool Replica::transfer_leadership_away() {
+  if (core_->role() != raft::Role::kLeader) return idle();
+  const raft::RaftStatus status = core_->status();
+  if (status.transfer_target != raft::kNoReplica) return false;
+  const raft::MemberProgress* best = nullptr;
+  for (const raft::MemberProgress& member : status.members) {
+    if (member.learner || member.id == replica() || !member.recent_active) continue;
+    if (is_better_successor(id(), member, best)) best = &member;
+  }
+  if (best == nullptr) return idle();
+  transfer_leadership(best->id);
+  return false;
+}
+
+void Replica::step(raft::Message message) {
+  if (silent()) return;
+  const ReplicaId from = message.from;
+  const raft::MessageType type = message.type;
+  const Term term = message.term;
+  const LogIndex committed = message.reject_hint;
+  const Status stepped = core_->step(std::move(message));
+  if (type == raft::MessageType::kHeartbeat && committed && from == core_->leader() &&
+      term == core_->term()) {
+    contact_.heard(services_.now(), committed, readable_index());
+  }
+  // Other errors are messages that do not concern this replica, for example from a member that it
+  // does not know yet or any more. Raft repeats what matters.
+  if (stepped.code() == StatusCode::kCorruption) stop_taking_part(from, type, stepped);
+  services_.activate(*this);
+}
+
+void Replica::tick() {
+  if (stopped()) tick_stopped();
+  if (silent()) return;
+  // The log may be cuttable although no entry arrives to be applied.
+  if (services_.disk_low()) cut_log();
+  const env::MonotonicTime now = services_.now();
+  const bool stalled = this->stalled();
+  // While the disk hangs its own vote does not become durable, so it could not win.
+  core_->set_electable(!stalled && !stopped());
+  if (stalled) handle_disk_stall();
+  core_->tick();
+  // Most of ten thousand groups have nobody waiting.
+  if (busy() || !reads_.empty()) expire(now);
+  if (!stalled) announced_.yielded = false;
+  if (!services_.disk_stalled()) save_commit();
+  if (core_->has_ready() || writes_.waiting() || reads_.gathering()) services_.activate(*this);
+}
+
+bool Replica::needs_ticks() const {
+  return core_->needs_ticks() || scheduling.active || !idle() || busy() || !reads_.empty();
+}
+
+void Replica::stood_still() {
+  if (lease_) lease_->drop();
+  contact_.stood_still(services_.now() + services_.options().heartbeat_ns);
+}
+
+bool Replica::only_voter() const {
+  const raft::ConfState& conf = core_->conf_state();
+  return conf.voters_outgoing.empty() && conf.voters == std::vector<ReplicaId>{replica()};
+}
+
+void Replica::handle_disk_stall() {
+  // The only voter of a group keeps its leadership and goes on serving reads.
+  if (core_->role() == raft::Role::kLeader && !only_voter()) {
+    if (!announced_.yielded) {
+      // The member that has the whole log campaigns at once, without an election timeout.
+      MR_COVERAGE("leadership offered over a stalled disk");
+      announced_.yielded = true;
+      (void)transfer_leadership_away();
+    } else {
+      MR_COVERAGE("leader stepped down over a stalled disk");
+      core_->step_down();
+    }
+  }
+  if (!stall_lasts()) return;
+  const std::string why = stall_status().message();
+  // These reads wait for entries that cannot be applied before they are durable here.
+  fail_reads(reads_.take_waiting(), Status(StatusCode::kUnavailable, why));
+  writes_.give_up_proposed(why);
+  writes_.give_up_applied(why);
+}
+
+bool Replica::stalled() const {
+  return services_.disk_stalled() || (lane != nullptr && lane->stalled());
+}
+
+bool Replica::stall_lasts() const {
+  return services_.disk_stall_is_long() || (lane != nullptr && lane->stall_lasts());
+}
+
+Status Replica::stall_status() const {
+  if (services_.disk_stalled() || lane == nullptr || !(lane->refusing() || lane->stalled())) {
+    return {StatusCode::kUnavailable,
+            services_.disk_stalled() ? services_.disk_stall_message() : ""};
+  }
+  const StatusCode code = lane->refusal().code() == StatusCode::kNoSpace ? StatusCode::kNoSpace
+                                                                         : StatusCode::kUnavailable;
+  return {code, services_.engine_stall_text(*lane)};
+}
+
+void Replica::change_membership(Term term, raft::ConfChange change, Callback<void(Status)> done) {
+  if (stopped()) {
+    done(stop_status());
+    return;
+  }
+  if (core_->role() != raft::Role::kLeader || core_->term() != term) {
+    done(Status(StatusCode::kNotLeader, "this replica does not lead in that term"));
+    return;
+  }
+  if (conf_change_ || core_->pending_conf_change()) {
+    done(Status(StatusCode::kConflict, "another membership change is in progress"));
+    return;
+  }
+  auto position = core_->propose_conf_change(change);
+  services_.activate(*this);
+  if (!position) {
+    done(position.status());
+    return;
+  }
+  conf_change_ = PendingConfChange{position->index, position->term, std::move(done)};
+}
+
+void Replica::transfer_leadership(ReplicaId to) {
+  core_->transfer_leadership(to);
+  services_.activate(*this);
+}
+
+void Replica::retry_reads() {
+  if (stopped() && !retirement_) return;
+  core_->retry_reads();
+  services_.activate(*this);
+}
+
+void Replica::member_down(NodeId node) {
+  if (core_->role() != raft::Role::kLeader) return;
+  const raft::ConfState& conf = core_->conf_state();
+  for (const auto* ids : {&conf.voters, &conf.voters_outgoing, &conf.learners}) {
+    for (const ReplicaId member : *ids) {
+      // Messages on their way to it are lost: send again from what it is known to have.
+      if (member.node() == node && member != replica()) core_->report_unreachable(member);
+    }
+  }
+}
+
+void Replica::leader_down(NodeId node) {
+  const ReplicaId leader = core_->leader();
+  if (leader == raft::kNoReplica || leader == replica() || leader.node() != node) return;
+  // The leader's process has ended, or at least its connection: do not wait for the election
+  // timeout. A false alarm is harmless: with pre-vote, members that still hear the leader refuse.
+  MR_COVERAGE("leader's node went down");
+  core_->forget_leader();
+  services_.activate(*this);
+}
+
+bool Replica::leader_silent() {
+  services_.activate(*this);
+  return core_->give_up_silent_leader();
+}
+
+bool Replica::relies_on(NodeId node) const {
+  if (core_->role() != raft::Role::kLeader) return core_->leader().node() == node;
+  const raft::ConfState& conf = core_->conf_state();
+  const auto is_there = [node](ReplicaId member) { return member.node() == node; };
+  return std::ranges::any_of(conf.voters, is_there) || std::ranges::any_of(conf.learners, is_there);
+}
+
+std::optional<size_t> Replica::rank_as_heir(NodeId gone) const {
+  const std::vector<ReplicaId>& voters = core_->conf_state().voters;
+  if (!contains(voters, replica())) return std::nullopt;
+  return succession_rank(id(), voters, replica(), gone);
+}
+
+void Replica::campaign_later(int64_t delay_ns) {
+  services_.run_later(id(), replica(), delay_ns,
+                      [](Replica& group) { group.services_.campaign(group); });
+}
+
+bool Replica::campaign() {
+  if (stopped() || core_->leader() != raft::kNoReplica) return false;
+  if (core_->role() != raft::Role::kFollower) return false;
+  core_->campaign();
+  services_.activate(*this);
+  return core_->role() != raft::Role::kFollower;
+}
+
+bool Replica::busy() const {
+  return writes_.size() > 0 || writes_.applied_any() || reads_.unconfirmed();
+}
+
+// -- A turn.
+
+void Replica::begin_turn() {
+  if (writes_.waiting()) propose_gathered();
+  if (reads_.gathering()) start_read_rounds();
+}
+
+void Replica::process_ready() {
+  if (restarting_) return;
+  // While the engine refuses batches, or its disk is read, entries taken out of the core would pile
+  // up here without a common limit.
+  core_->hold_applying((stopped() && !retirement_) || to_apply_.reading() ||
+                       (lane != nullptr && lane->refusing()));
+  for (int round = 0; round < kReadyRoundsPerTurn; ++round) {
+    if (!core_->has_ready()) break;
+    if (lease_) lease_->about_to_send(*core_);
+    raft::Ready ready = core_->ready();
+    if (ready.soft_state && !retirement_) handle_soft_state(*ready.soft_state);
+    for (const raft::ReadState& state : ready.read_states) handle_read_state(state);
+    for (raft::Message& message : ready.messages) handle_message(std::move(message));
+    if (ready.append) handle_append(std::move(*ready.append));
+    if (ready.apply) to_apply_.add(std::move(*ready.apply));
+  }
+  if (core_->term() != announced_.term && !retirement_) handle_soft_state(announced_.state);
+  note_uncommitted();
+  announce_commit_soon();
+  if (core_->has_ready()) services_.activate(*this);
+}
+
+/// Soon tells followers the new commit index, unless the next append has done so by then, or a
+/// newer index is about to come.
+void Replica::announce_commit_soon() {
+  if (announced_.commit_soon || writes_.commit_is_near() || !core_->commit_is_news()) return;
+  announced_.commit_soon = true;
+  services_.run_later(id(), replica(), writes_.commit_news_delay_ns(), [](Replica& self) {
+    self.announced_.commit_soon = false;
+    if (self.silent() || self.writes_.commit_is_near()) return;
+    self.core_->announce_commit();
+    self.services_.activate(self);
+  });
+}
+
+void Replica::handle_soft_state(const raft::SoftState& state) {
+  const ReplicaId leader_before = std::exchange(announced_.state, state).leader;
+  services_.leadership_changed(*this, leader_before);
+  announced_.term = core_->term();
+  if (state.leader != leader_before) write_pace_.begin(services_.now());
+  if (conf_change_ && state.role != raft::Role::kLeader && conf_change_->term != core_->term()) {
+    // Now another leader decides whether the entry survives.
+    PendingConfChange change = std::move(*conf_change_);
+    conf_change_.reset();
+    change.done(
+        Status(StatusCode::kUnknownOutcome, "leadership was lost before the change was committed"));
+  }
+  services_.listener().on_leadership(id(), state, announced_.term);
+  if (state.leader != raft::kNoReplica && (writes_.waiting() || reads_.gathering())) {
+    services_.activate(*this);
+  }
+}
+
+void Replica::handle_message(raft::Message message) {
+  if (silent()) return;
+  if (message.type != raft::MessageType::kSnap) {
+    services_.send(id(), std::move(message));
+    return;
+  }
+  auto reader = state_machine_->snapshot();
+  if (!reader || (*reader)->applied_index() != message.snapshot->index) {
+    core_->report_snapshot(message.to, false);
+    return;
+  }
+  const uint64_t stream = services_.random_u64();
+  outgoing_.sent(message.to, message.snapshot->index, stream);
+  services_.send_snapshot(*this, message, stream, std::move(*reader));
+}
+
+// -- Durability.
+
+void Replica::handle_append(raft::StorageAppend append) {
+  if (install_.under_way()) {
+    hold(std::move(append));
+    return;
+  }
+  if (append.hard_state) appends_.set_hard_state(*append.hard_state);
+  if (append.snapshot) {
+    install(std::make_shared<raft::StorageAppend>(std::move(append)));
+    return;
+  }
+  if (!append.must_sync) {
+    // Only the commit index changed. The responses may still assert appends under way.
+    release(appends_.hold_back(std::move(append.responses)));
+    return;
+  }
+  std::vector<raft::Message> responses = std::move(append.responses);
+  stage(append, std::move(responses));
+}
+
+void Replica::hold(raft::StorageAppend append) {
+  if (append.hard_state) {
+    const LogIndex commit = appends_.hard_state().commit;
+    appends_.set_hard_state({append.hard_state->term, append.hard_state->vote, commit});
+  }
+  std::vector<raft::Message> votes = install_.hold(std::move(append), replica());
+  // Not the commit index: on disk the log does not reach that far until it has the snapshot.
+  if (const auto vote = appends_.take_unwritten_vote()) {
+    MR_COVERAGE("term and vote made durable while a snapshot is installed");
+    log::GroupAppend record;
+    record.group = id();
+    record.must_sync = true;
+    record.hard_state = *vote;
+    stage_record(record, std::move(votes));
+  } else {
+    release(appends_.hold_back(std::move(votes)));
+  }
+}
+
+void Replica::release_held() {
+  for (raft::StorageAppend& append : install_.take_held()) {
+    // Term and vote may have changed since, also on disk. Only the commit index is taken from here.
+    if (append.hard_state) {
+      append.hard_state->term = appends_.hard_state().term;
+      append.hard_state->vote = appends_.hard_state().vote;
+    }
+    append.must_sync = !append.entries.empty();
+    handle_append(std::move(append));
+  }
+}
+
+void Replica::stage(const raft::StorageAppend& append, std::vector<raft::Message> responses) {
+  log::GroupAppend record;
+  record.group = id();
+  record.snapshot = append.snapshot;
+  record.entries = append.entries;
+  record.must_sync = append.must_sync || append.snapshot != nullptr;
+  record.hard_state = appends_.take_unwritten();
+  stage_record(record, std::move(responses));
+}
+
+void Replica::stage_record(const log::GroupAppend& record, std::vector<raft::Message> responses) {
+  // The replica may have been destroyed when the write completes, so the callback looks it up.
+  services_.log().stage(
+      record, [&services = services_, group = id(), replica = replica(), number = appends_.staged(),
+               responses = std::move(responses)]() mutable {
+        if (Replica* self = services.find(group, replica))
+          self->on_durable(number, std::move(responses));
+      });
+}
+
+void Replica::on_durable(uint64_t append, std::vector<raft::Message> responses) {
+  std::vector<raft::Message> behind = appends_.durable(append);
+  release(std::move(responses));
+  release(std::move(behind));
+}
+
+void Replica::release(std::vector<raft::Message> responses) {
+  if (responses.empty()) return;
+  for (raft::Message& message : responses) {
+    if (message.to == replica()) {
+      (void)core_->step(std::move(message));
+    } else if (!silent()) {
+      services_.send(id(), std::move(message));
+    }
+  }
+  services_.activate(*this);
+}
+
+void Replica::save_commit() {
+  // Becomes durable with some later write. If it is lost, a restarted group knows an older commit
+  // index and learns the newer one from its leader.
+  if (install_.under_way()) return;
+  log::GroupAppend record;
+  record.hard_state = appends_.take_unwritten();
+  if (!record.hard_state) return;
+  record.group = id();
+  record.must_sync = false;
+  services_.log().stage(record, nullptr);
+}
+
+void Replica::state_saved(LogIndex index, bool ok, uint64_t bytes) {
+  StateSaver& saver = log_cutter_.saver();
+  if (!ok || services_.disk_low()) saver.pause(services_.now());
+  if (!ok) {
+    MR_COVERAGE("state found no room to be saved");
+    saver.failed();
+    return;
+  }
+  saver.saved(index, bytes);
+  cut_log();
+}
+
+void Replica::cut_log() {
+  if (may_cut()) log_cutter_.cut(*core_);
+}
+
+void Replica::cut_for_space() {
+  if (may_cut()) log_cutter_.cut_for_space(*core_);
+}
+
+void Replica::trim_if_idle() {
+  if (may_cut()) log_cutter_.trim_if_idle(*core_);
+}
+
+void Replica::fail_all(const Status& not_applied) {
+  writes_.give_up_applied(not_applied.message());
+  fail_waiting(not_applied);
+}
+
+void Replica::fail_waiting(const Status& not_applied) {
+  writes_.fail_all(not_applied);
+  fail_reads(reads_.take_all(), not_applied);
+  if (conf_change_) {
+    PendingConfChange change = std::move(*conf_change_);
+    conf_change_.reset();
+    change.done(Status(StatusCode::kUnknownOutcome, "the replica is being stopped"));
+  }
+}
+
+void Replica::expire_applied(env::MonotonicTime now) {
+  if (writes_.applied_any()) writes_.expire_applied(now, stall_status().message());
+}
+
+void Replica::expire(env::MonotonicTime now) {
+  writes_.expire(now, no_leader_text());
+  expire_applied(now);
+  // A late answer is ignored, so with a short limit no round would ever succeed on a slow network.
+  std::vector<PendingRead> late = reads_.take_late(now, services_.options().election_ns);
+  if (!late.empty()) {
+    fail_reads(std::move(late), Status(StatusCode::kUnavailable, no_leader_text()));
+  }
+}
+
+std::string Replica::no_leader_text() const {
+  if (stalled() || (lane != nullptr && lane->refusing())) return stall_status().message();
+  return core_->leader() == raft::kNoReplica
+             ? "group " + to_string(id()) +
+                   " has no leader: a majority of its voters is not reachable"
+             : "group " + to_string(id()) + " could not confirm its leader in time";
+}
+
+}  // namespace multiraft::host

@@ -1,0 +1,315 @@
+#pragma once
+// A replica of a group: joins the Raft core, the log, the state machine and waiting clients.
+//
+// Owned by a Worker and used only on its thread. In each turn the worker calls, in this order,
+// begin_turn(), process_ready(), apply(), and after the engine's commit finish_apply().
+
+#include <memory>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "host/replica/append_tracker.h"
+#include "host/replica/apply_queue.h"
+#include "host/replica/core_log.h"
+#include "host/replica/leader_contact.h"
+#include "host/replica/read_queue.h"
+#include "host/replica/replica_context.h"
+#include "host/replica/replica_lease.h"
+#include "host/replica/replica_storage.h"
+#include "host/replica/requests.h"
+#include "host/replica/write_pace.h"
+#include "host/replica/write_queue.h"
+#include "host/results.h"
+#include "host/snapshot/outgoing_snapshots.h"
+#include "host/snapshot/snapshot_install.h"
+#include "host/worker/engine_lane.h"
+#include "host/worker/log_cutter.h"
+#include "multiraft/state_machine.h"
+#include "raft/raft.h"
+
+namespace multiraft::host {
+
+class Replica {
+ public:
+  /// Starts a replica whose log and state machine are open. `saved`: the last saved position of a
+  /// state in memory. kCorruption if log and state do not fit together; the message says what is
+  /// missing and how to repair it.
+  static Result<std::unique_ptr<Replica>> start(ReplicaContext& services, log::GroupLog& log,
+                                                std::unique_ptr<StateMachine> state_machine,
+                                                LogIndex saved);
+  /// Replaces a replica that cannot install the snapshot its core has accepted by one that starts
+  /// from what is on disk, as after a restart of the process. Requests that wait in `stuck` fail.
+  static Result<std::unique_ptr<Replica>> restart_from_disk(std::unique_ptr<Replica> stuck);
+  ~Replica();
+
+  GroupId id() const { return log_.group(); }
+  ReplicaId replica() const { return log_.replica(); }
+  const raft::Raft& core() const { return *core_; }
+  StateMachine& state_machine() { return *state_machine_; }
+  ReplicaStatus status() const;
+  Result<std::vector<raft::Entry>> unapplied_entries() const;
+  /// True if this replica serves nobody any more: it received an impossible message, or reached a
+  /// command that this program does not know.
+  bool stopped() const { return !stop_.why.is_ok(); }
+
+  // -- Input.
+  void step(raft::Message message);
+  void tick();
+  void write(PendingWrite write);
+  /// Takes back a forwarded write that was not applied. It waits for the next tick or leader.
+  void write_again(PendingWrite write);
+  void read(ReadMode mode, PendingRead read);
+  /// The worker was paused for a while. Reads by lease need another round first, and messages may
+  /// have been waiting.
+  void stood_still();
+  void change_membership(Term term, raft::ConfChange change, Callback<void(Status)> done);
+  /// See NodeHost::propose_admin().
+  void propose_admin(Term term, PendingWrite write);
+  void transfer_leadership(ReplicaId to);
+  /// Campaigns after `delay_ns` if no leader is known by then, without waiting for the election
+  /// timeout. Pre-vote keeps this from disturbing an existing leader.
+  void campaign_later(int64_t delay_ns);
+  /// The process of a node ended. A leader sends its member there again what was on the way.
+  void member_down(NodeId node);
+  /// Entries that the core asked for, and that had to be read from the disk, are now in memory.
+  void retry_reads();
+  /// The process of a node ended. Forgets the leader if it was there.
+  void leader_down(NodeId node);
+  /// The leader's node sends no pulses any more. True if the replica has given that leader up.
+  bool leader_silent();
+  /// The rank of this replica among those that may succeed a leader on node `gone`, if it may.
+  std::optional<size_t> rank_as_heir(NodeId gone) const;
+  /// True if its leader is on that node, or if it leads a member there.
+  bool relies_on(NodeId node) const;
+  void wake() { core_->wake(); }
+  /// False while it hibernates with nothing left to do: until it is activated again.
+  bool needs_ticks() const;
+  /// Starts an election unless there is a leader or an election is under way. True if it did.
+  bool campaign();
+  /// True if clients are waiting for it.
+  bool busy() const;
+  /// The leader that was last reported to the worker.
+  ReplicaId known_leader() const { return announced_.state.leader; }
+  /// True for a new member that has no configuration yet and waits for its first snapshot.
+  bool unfilled() const { return core_->conf_state().empty(); }
+  LogTail log_tail() const { return log_cutter_.tail(); }
+  /// Calls LogCutter::cut() if the log may be cut now.
+  void cut_log();
+  void cut_for_space();
+  void trim_if_idle();
+  /// True if the state is durable up to this index. Otherwise asks for that.
+  bool persist(LogIndex through);
+  /// A snapshot stream ended. Only the newest one to each member counts.
+  void snapshot_sent(ReplicaId to, uint64_t stream, const Status& status);
+  /// Saving the state ended. `ok` is false if there was no space: the last saved state stays, and
+  /// so does the log after it. `bytes`: how much was written.
+  void state_saved(LogIndex index, bool ok, uint64_t bytes = 0);
+  /// Decides whether to accept a snapshot that a leader of `term` wants to send.
+  Status judge_snapshot(Term term, const raft::Snapshot& snapshot) const;
+  // See SnapshotInstall.
+  void expect_snapshot(uint64_t stream) { install_.expect(stream); }
+  bool expects_snapshot(uint64_t stream) const { return install_.expects(stream); }
+  /// A snapshot of this group was received completely; `writer` has all of its chunks. Ok means
+  /// that it is being installed.
+  Status snapshot_received(raft::Message message, std::unique_ptr<SnapshotWriter> writer);
+
+  // -- A turn.
+  void begin_turn();
+  void process_ready();
+  bool has_apply() const { return !to_apply_.empty(); }
+  /// True if apply() has something to do that does not wait for the disk. While data for the next
+  /// entries is being read this returns false; the replica is activated afterwards.
+  bool begin_apply();
+  /// Applies the entries that begin_apply() found ready until `bytes_left` is used up, at least
+  /// one. The rest waits for a later call.
+  void apply(size_t& bytes_left);
+  void finish_apply();
+
+  /// Fails all waiting requests, because the replica is destroyed or the node stops.
+  void fail_all(const Status& not_applied);
+  /// Prepares for `successor`, which will replace this replica on this node and continue with its
+  /// state. From now on the replica takes no part in the group, and applies everything in its log,
+  /// committed or not. kUnsupported if the log contains a command that this program does not know.
+  Status retire(ReplicaId successor);
+  /// True once all of that is applied and durable in the log, and nothing is in progress.
+  bool retired() const;
+  /// Moves the state of a retired replica to this position, beyond everything in the log.
+  void skip_to(LogIndex index, Term term);
+  static std::unique_ptr<StateMachine> take_state(std::unique_ptr<Replica> retired);
+  /// True if nothing is in progress.
+  bool idle() const;
+  /// True while a replica that was split off on this node does not take part in its group yet.
+  bool dividing() const { return !births_.pending.empty(); }
+  /// The replica that was split off has started.
+  void birth_done(GroupId offspring);
+  /// True if no callback of the log is pending, which might reach a successor of this replica.
+  bool all_durable() const { return appends_.all_durable(); }
+  /// For a node that stops: transfers leadership to the member that has caught up furthest. True
+  /// once this replica is idle and not the leader, or if no member can take over.
+  bool transfer_leadership_away();
+
+  /// The index of the state that readers see, which lacks what the engine has only buffered.
+  LogIndex readable_index() const {
+    return scheduling.applying ? scheduling.applying_after : state_machine_->applied_index();
+  }
+
+  /// Its place in the lists of its worker and its lane, which maintain these fields.
+  struct Scheduling {
+    bool ticking = true;            ///< Is in a slice of ReplicaTable.
+    bool active = false;            ///< To be visited in the next turn.
+    bool waiting_to_apply = false;  ///< Has entries to apply.
+    bool applying = false;          ///< Has effects that the engine has not committed.
+    LogIndex applying_after;        ///< The applied index before those effects.
+  };
+  Scheduling scheduling;
+  EngineLane* lane = nullptr;  ///< The lane of its engine; null in some tests.
+
+ private:
+  struct PendingConfChange {
+    LogIndex index;
+    Term term;
+    Callback<void(Status)> done;
+  };
+
+  /// A replica that a split of this one has created on this node.
+  struct PendingBirth {
+    StateMachineEngine::Birth birth;
+    LogIndex index;  ///< Index of the entry that split the group.
+    bool delivered = false;
+  };
+
+  Replica(ReplicaContext& services, log::GroupLog& log,
+          std::unique_ptr<StateMachine> state_machine);
+  Status recover();
+  Status complete_announced_install(LogIndex applied);
+  Status recover_configuration(LogIndex applied);
+  Result<std::shared_ptr<const raft::Snapshot>> offer_snapshot();
+
+  void stop_taking_part(ReplicaId from, raft::MessageType type, const Status& why);
+  /// Stops before an entry whose command the state machine does not know.
+  void stop_before(const raft::Entry& entry, const Status& why);
+  void tick_stopped();
+  /// True if it ignores all messages and sends none.
+  bool silent() const { return stopped() && !stop_.handing_over; }
+  const Status& stop_status() const { return stop_.why; }
+  bool refuse_if_stopped(PendingWrite& write);
+  Status admit_backlog(size_t bytes);
+  /// Fails all requests except writes that are applied but not committed to the engine.
+  void fail_waiting(const Status& not_applied);
+  /// True if each member of this group shares its node with a member of `offspring` in its role.
+  bool is_beside(const Offspring& offspring) const;
+  void propose_gathered();
+  /// The writes to propose in this turn: as many as there is room for.
+  std::vector<PendingWrite> take_proposals();
+  raft::Payload payload_of(PendingWrite& write) const;
+  void note_uncommitted();
+  void announce_commit_soon();
+  void refuse_stalled(std::vector<PendingWrite> writes);
+  void start_read_rounds();
+  /// Returns the writes that are not refused.
+  std::vector<PendingWrite> refuse_overload(std::vector<PendingWrite> writes, const Status& why);
+  void handle_soft_state(const raft::SoftState& state);
+  void handle_read_state(const raft::ReadState& state);
+  void handle_message(raft::Message message);
+  void handle_append(raft::StorageAppend append);
+  void stage(const raft::StorageAppend& append, std::vector<raft::Message> responses);
+  void stage_record(const log::GroupAppend& record, std::vector<raft::Message> responses);
+  void hold(raft::StorageAppend append);
+  void release_held();
+  void on_durable(uint64_t append, std::vector<raft::Message> responses);
+  void release(std::vector<raft::Message> responses);
+  void save_commit();
+  void install(std::shared_ptr<raft::StorageAppend> append);
+  void replace_state(std::shared_ptr<raft::StorageAppend> append);
+  void finish_install(const std::shared_ptr<raft::StorageAppend>& append, const Status& status);
+  void restart_from_disk_when_durable();
+  void abort_install(const raft::Snapshot& snapshot, const Status& why);
+
+  void postpone_apply();
+  void apply_entries(std::span<const raft::Entry> entries);
+  bool stalled() const;
+  bool stall_lasts() const;
+  /// The error for clients while the disk of the log, or the engine, is stalled.
+  Status stall_status() const;
+  void flush_commands(LogIndex last_index, Term last_term);
+  void answer_applied(const raft::Entry& entry, ApplyResult result);
+  ApplyResult apply_split(const raft::Entry& entry, Offspring offspring);
+  void deliver_births();
+  void apply_conf_change(const raft::Entry& entry);
+  void resolve_conf_change(const raft::Entry& entry);
+  void serve_reads();
+  void serve(PendingRead read);
+  void fail_read(PendingRead read, StatusCode code, std::string_view why);
+  void fail_reads(std::vector<PendingRead> reads, const Status& why);
+  void expire(env::MonotonicTime now);
+  void expire_applied(env::MonotonicTime now);
+  void handle_disk_stall();
+  bool only_voter() const;
+  /// True if the log may be cut now.
+  bool may_cut() const {
+    return !install_.under_way() && !scheduling.applying && !dividing() && !retirement_;
+  }
+  std::string no_leader_text() const;
+
+  ReplicaContext& services_;
+  log::GroupLog& log_;
+  std::unique_ptr<StateMachine> state_machine_;
+  std::unique_ptr<ReplicaStorage> storage_;
+  std::unique_ptr<ReplicaLease> lease_;  ///< Null unless HostOptions::leases is set.
+  CoreLogger<ReplicaContext> core_logger_;
+  std::unique_ptr<raft::Raft> core_;
+  struct Stop {
+    /// Why this replica serves nobody any more; ok if it does. kUnsupported: upgrade the node.
+    Status why;
+    bool handing_over = false;  ///< Stopped while leading: leads on until another takes over.
+  };
+  Stop stop_;
+  struct Retirement {
+    /// Where to move the state, with the term there; index 0: nowhere.
+    LogIndex skip_to;
+    Term term;
+  };
+  std::optional<Retirement> retirement_;
+
+  /// What others have heard from this replica, or will hear soon.
+  struct Announced {
+    raft::SoftState state;  ///< To the listener, with the term.
+    Term term;
+    bool commit_soon = false;  ///< The members will soon hear the new commit index.
+    bool yielded = false;      ///< During a disk stall: leadership was offered to another member.
+  };
+  Announced announced_;
+
+  std::shared_ptr<Admission::Account> account_;
+  WritePace write_pace_;  ///< For writes that were proposed here.
+  WriteQueue writes_;
+  std::optional<PendingConfChange> conf_change_;
+
+  ReadQueue reads_;
+  LeaderContact contact_;
+
+  AppendTracker appends_;
+
+  ApplyQueue to_apply_;
+  bool apply_postponed_ = false;  ///< The next command waits for the state of another group.
+  struct Batch {
+    std::vector<Command> commands;
+    std::vector<ApplyResult> results;
+  };
+  Batch batch_;  ///< For apply_entries(); a member to reuse its memory.
+  struct Births {
+    std::vector<PendingBirth> pending;
+    bool check_scheduled = false;
+  };
+  Births births_;
+
+  SnapshotInstall install_;
+  bool restarting_ = false;  ///< A successor will replace it: it must do nothing more.
+  OutgoingSnapshots outgoing_;
+  LogCutter log_cutter_;
+};
+
+}  // namespace multiraft::host

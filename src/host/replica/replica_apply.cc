@@ -1,0 +1,253 @@
+// Applies committed entries to the state machine, and serves the reads that wait for them.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "host/replica/replica.h"
+#include "raft/conf_change.h"
+#include "raft/entry_checksum.h"
+
+namespace multiraft::host {
+
+bool Replica::begin_apply() {
+  if (to_apply_.empty() || to_apply_.reading()) return false;
+  Task reads = to_apply_.prepare(*state_machine_);
+  if (!reads) {
+    if (to_apply_.ready() == 0) postpone_apply();
+    return to_apply_.ready() > 0;
+  }
+  MR_COVERAGE("application waits for keys that are read in");
+  services_.run_blocking(*this, std::move(reads), [](Replica& self) {
+    if (!self.to_apply_.reading()) return;  // It started over.
+    self.to_apply_.read_done();
+    self.services_.activate(self);
+  });
+  return false;
+}
+
+void Replica::postpone_apply() {
+  MR_COVERAGE("application waits for the state of another group");
+  if (std::exchange(apply_postponed_, true)) return;
+  services_.run_later(id(), replica(), services_.options().heartbeat_ns / 4, [](Replica& self) {
+    self.apply_postponed_ = false;
+    self.services_.activate(self);
+  });
+}
+
+bool Replica::persist(LogIndex through) {
+  if (log_cutter_.durable_index() >= through) return true;
+  if (!state_machine_->in_memory()) {
+    services_.options().engine(id()).request_flush();
+  } else if (may_cut()) {
+    log_cutter_.make_state_durable(state_machine_->applied_index());
+  }
+  return false;
+}
+
+void Replica::apply(size_t& bytes_left) {
+  if (retirement_ && retirement_->skip_to) {
+    return flush_commands(std::exchange(retirement_->skip_to, LogIndex()), retirement_->term);
+  }
+  while (to_apply_.ready() > 0 && bytes_left > 0) {
+    const ApplyQueue::Piece piece = to_apply_.next(bytes_left);
+    bytes_left -= std::min(bytes_left, piece.bytes);
+    log_cutter_.saver().applied(piece.bytes);
+    apply_entries(piece.entries);
+    if (to_apply_.empty()) return;  // Stopped at an entry.
+    services_.count_applied(piece.entries.size());
+    to_apply_.applied(piece.entries.size());
+  }
+}
+
+void Replica::apply_entries(std::span<const raft::Entry> entries) {
+  const uint32_t seed = raft::group_checksum_seed(id());
+  for (const raft::Entry& entry : entries) {
+    if (raft::is_intact(seed, entry)) continue;
+    MR_COVERAGE("entry failed its checksum before it was applied");
+    services_.fatal(Status(StatusCode::kCorruption,
+                           "entry " + to_string(entry.index) + " of group " + to_string(id()) +
+                               " was changed in memory before it was applied: the memory of this "
+                               "machine is faulty, or a program error overwrote it. Nothing of it "
+                               "was stored: test the memory, then start the node again"));
+    return;
+  }
+  size_t first_in_batch = 0;
+  auto flush = [&](size_t end) {
+    if (first_in_batch == end) return;
+    flush_commands(entries[end - 1].index, entries[end - 1].term);
+    size_t result = 0;
+    for (size_t i = first_in_batch; i < end; ++i) {
+      const raft::Entry& entry = entries[i];
+      const bool command = entry.type == raft::EntryType::kNormal && !entry.data.empty();
+      answer_applied(entry, command ? std::move(batch_.results[result++]) : ApplyResult{});
+    }
+    first_in_batch = end;
+  };
+  for (size_t i = 0; i < entries.size(); ++i) {
+    const raft::Entry& entry = entries[i];
+    if (entry.type == raft::EntryType::kNormal) {
+      if (entry.data.empty()) continue;
+      if (const Status known = state_machine_->check(entry.data.view()); !known) {
+        flush(i);
+        return stop_before(entry, known);
+      }
+      if (auto offspring = state_machine_->offspring_of(entry.data.view())) {
+        flush(i);
+        answer_applied(entry, apply_split(entry, std::move(*offspring)));
+        first_in_batch = i + 1;
+        continue;
+      }
+      batch_.commands.push_back({entry.index, entry.term, entry.data.view()});
+      continue;
+    }
+    flush(i);
+    apply_conf_change(entry);
+    flush(i + 1);
+  }
+  flush(entries.size());
+}
+
+void Replica::answer_applied(const raft::Entry& entry, ApplyResult result) {
+  PendingWrite write;
+  if (!writes_.applied(entry.index, entry.term, write)) return;
+  MR_ASSERT_MSG(write.command.empty() == entry.data.empty(),
+                "the write of a client became an entry without a command");
+  writes_.note_latency(services_.now() - write.proposed_at);
+  services_.count_committed(write.proposed_at);
+  writes_.answer_at_commit(std::move(write), std::move(result));
+}
+
+void Replica::flush_commands(LogIndex last_index, Term last_term) {
+  batch_.results.assign(batch_.commands.size(), ApplyResult{});
+  const Status status =
+      state_machine_->apply(batch_.commands, last_index, last_term, batch_.results);
+  batch_.commands.clear();
+  if (!status) services_.fatal(status);
+}
+
+void Replica::apply_conf_change(const raft::Entry& entry) {
+  auto change = raft::decode_conf_change(entry.type, entry.data);
+  if (!change) {
+    services_.fatal(change.status());
+    return;
+  }
+  // The core may know a newer configuration, from a snapshot that is being installed. A change that
+  // is not allowed has no effect, here as on all members.
+  (void)log_cutter_.configurations().apply(entry.index, *change);
+  services_.listener().on_conf_state(id(), core_->apply_conf_change(*change));
+  resolve_conf_change(entry);
+}
+
+void Replica::resolve_conf_change(const raft::Entry& entry) {
+  if (!conf_change_ || conf_change_->index > entry.index) return;
+  PendingConfChange change = std::move(*conf_change_);
+  conf_change_.reset();
+  if (change.index == entry.index && change.term == entry.term) {
+    change.done(Status::ok());
+  } else {
+    change.done(Status(StatusCode::kNotLeader, "an entry of another leader replaced the change"));
+  }
+}
+
+void Replica::finish_apply() {
+  for (raft::Message& response : to_apply_.take_responses()) {
+    (void)core_->step(std::move(response));
+  }
+  const size_t bytes_done = writes_.committed(core_->leader());
+  if (bytes_done > 0) write_pace_.finished(bytes_done, services_.now());
+  serve_reads();
+  services_.listener().on_applied(id(), state_machine_->applied_index());
+  if (dividing()) deliver_births();
+  cut_log();
+  note_uncommitted();
+  announce_commit_soon();
+  if (core_->has_ready() || writes_.waiting()) services_.activate(*this);
+}
+
+// -- Reads.
+
+void Replica::read(ReadMode mode, PendingRead read) {
+  if (stopped()) {
+    fail_read(std::move(read), stop_.why.code(), stop_.why.message());
+    return;
+  }
+  // This replica waits for its first snapshot: only other nodes can serve the read. Group 0 has
+  // members on all nodes, so there the read waits.
+  if (id() != GroupId{} && unfilled()) {
+    MR_COVERAGE("read at a replica without its state");
+    fail_read(std::move(read), StatusCode::kNotFound,
+              "this node's replica of the group has not received its state yet");
+    return;
+  }
+  if (mode == ReadMode::kLocal) {
+    serve(std::move(read));
+    return;
+  }
+  auto ticket = services_.admission().admit_read(account_);
+  if (!ticket) {
+    fail_read(std::move(read), ticket.status().code(), ticket.status().message());
+    return;
+  }
+  read.ticket = std::move(*ticket);
+  // Without a lease, as in group 0, the core confirms by a round of messages.
+  read.mode = mode == ReadMode::kLease ? raft::ReadMode::kLease : raft::ReadMode::kConfirmed;
+  reads_.add(std::move(read));
+  services_.activate(*this);
+}
+
+void Replica::start_read_rounds() {
+  if (core_->leader() == raft::kNoReplica) return;
+  for (const ReadQueue::Round& round : reads_.start_rounds(services_.now())) {
+    core_->read_index(round.id, round.mode);
+  }
+}
+
+void Replica::handle_read_state(const raft::ReadState& state) {
+  // A failed round is repeated at the next tick, or when there is a leader.
+  if (state.failed) return reads_.failed(state.id);
+  if (const auto asked_at = reads_.started(state.id)) {
+    contact_.heard(*asked_at, state.index, readable_index());
+  }
+  std::vector<PendingRead> reads = reads_.confirmed(state.id);
+  if (reads.empty()) return;
+  if (reads_.gathering()) services_.activate(*this);
+  if (!scheduling.applying && state.index <= state_machine_->applied_index()) {
+    for (PendingRead& read : reads) serve(std::move(read));
+  } else if (stall_lasts()) {
+    fail_reads(std::move(reads), Status(StatusCode::kUnavailable, stall_status().message()));
+  } else {
+    reads_.wait_for(state.index, std::move(reads));
+  }
+}
+
+void Replica::serve_reads() {
+  for (PendingRead& read : reads_.take_ready(state_machine_->applied_index())) {
+    serve(std::move(read));
+  }
+}
+
+void Replica::serve(PendingRead read) {
+  ReadPermit permit;
+  permit.state_machine = state_machine_.get();
+  permit.applied_index = readable_index();
+  permit.current_at = contact_.current_at(permit.applied_index);
+  permit.term = core_->term();
+  permit.leader = core_->leader();
+  read.done(permit);
+}
+
+void Replica::fail_read(PendingRead read, StatusCode code, std::string_view why) {
+  ReadPermit permit;
+  permit.status = Status(code, std::string(why));
+  permit.leader = core_->leader();
+  permit.term = core_->term();
+  read.done(permit);
+}
+
+void Replica::fail_reads(std::vector<PendingRead> reads, const Status& why) {
+  for (PendingRead& read : reads) fail_read(std::move(read), why.code(), why.message());
+}
+
+}  // namespace multiraft::host

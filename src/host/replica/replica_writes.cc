@@ -1,0 +1,243 @@
+// Writes of clients on their way into the log: admitted, collected, then proposed or forwarded.
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+#include <vector>
+
+#include "base/coverage.h"
+#include "host/replica/replica.h"
+#include "raft/entry_checksum.h"
+
+namespace multiraft::host {
+
+void Replica::write(PendingWrite write) {
+  if (refuse_if_stopped(write)) return;
+  const auto refuse = [&](const Status& why) {
+    WriteResult result;
+    result.status = why;
+    write.done(std::move(result));
+  };
+  if (const Status admitted = admit_backlog(write.command.size()); !admitted) {
+    return refuse(admitted);
+  }
+  auto ticket = services_.admission().admit_write(account_, write.command.size());
+  if (!ticket) return refuse(ticket.status());
+  write.ticket = std::move(*ticket);
+  writes_.add(std::move(write));
+  services_.activate(*this);
+}
+
+/// A client gives up after the request timeout. A write that would wait for half of it is refused
+/// at once, so that those accepted before it are finished in time.
+Status Replica::admit_backlog(size_t bytes) {
+  const Load& load = account_->load();
+  if (load.writes == 0) write_pace_.begin(services_.now());
+  if (load.writes == 0 || core_->role() != raft::Role::kLeader ||
+      !write_pace_.is_behind(load.write_bytes + bytes,
+                             services_.options().request_timeout_ns / 2)) {
+    return Status::ok();
+  }
+  MR_COVERAGE("write refused: those before it take too long");
+  return {StatusCode::kOverloaded,
+          "the writes that are already waiting in this group will take seconds: the write was not "
+          "accepted; try again after a moment"};
+}
+
+void Replica::write_again(PendingWrite write) {
+  if (refuse_if_stopped(write)) return;
+  // Not activated: the next tick or leader change tries again. Otherwise two nodes that each
+  // believe the other leads would send a write back and forth at full speed.
+  writes_.add(std::move(write));
+  if (!scheduling.ticking) services_.activate(*this);
+}
+
+bool Replica::refuse_if_stopped(PendingWrite& write) {
+  if (!stopped()) return false;
+  WriteResult result;
+  // The node that forwarded the write may find another one that can serve it.
+  result.status = write.forwarded ? Status(StatusCode::kNotLeader, stop_.why.message()) : stop_.why;
+  write.done(std::move(result));
+  return true;
+}
+
+bool Replica::is_beside(const Offspring& offspring) const {
+  const auto nodes_of = [](const std::vector<ReplicaId>& members) {
+    std::vector<NodeId> nodes;
+    for (const ReplicaId member : members) nodes.push_back(member.node());
+    std::sort(nodes.begin(), nodes.end());
+    return nodes;
+  };
+  const raft::ConfState& conf = core_->conf_state();
+  return nodes_of(offspring.voters) == nodes_of(conf.voters) &&
+         nodes_of(offspring.learners) == nodes_of(conf.learners);
+}
+
+void Replica::propose_admin(Term term, PendingWrite write) {
+  if (refuse_if_stopped(write)) return;
+  const auto refuse = [&](Status why) {
+    WriteResult result;
+    result.status = std::move(why);
+    result.leader = core_->leader();
+    write.done(std::move(result));
+  };
+  if (core_->role() != raft::Role::kLeader || core_->term() != term) {
+    return refuse({StatusCode::kNotLeader, "this replica does not lead in that term"});
+  }
+  if (stalled()) return refuse(stall_status());
+  const std::optional<Offspring> offspring = state_machine_->offspring_of(write.command.view());
+  const std::vector<ReplicaId> voters = state_machine_->voters_assumed(write.command.view());
+  const raft::ConfState& conf = core_->conf_state();
+  const bool as_assumed = voters.empty() || (conf.voters == voters && conf.learners.empty() &&
+                                             conf.voters_outgoing.empty());
+  if (!as_assumed || (offspring && !is_beside(*offspring))) {
+    return refuse({StatusCode::kConflict, "the members of the group have changed"});
+  }
+  const auto position = core_->propose_between_changes(payload_of(write));
+  if (!position) return refuse(position.status());
+  write.proposed_at = services_.now();
+  std::vector<PendingWrite> writes;
+  writes.push_back(std::move(write));
+  writes_.proposed(std::move(writes), position->index, position->term);
+  note_uncommitted();
+  services_.activate(*this);
+}
+
+void Replica::propose_gathered() {
+  const ReplicaId leader = core_->leader();
+  if (leader == raft::kNoReplica) return;
+  if (core_->role() != raft::Role::kLeader) {
+    core_->wake();  // If the leader's replica is gone from a live node, only a timeout shows it.
+    std::vector<PendingWrite> writes = writes_.take_waiting();
+    for (PendingWrite& write : writes) {
+      if (write.forwarded) {
+        WriteResult result;
+        result.status = Status(StatusCode::kNotLeader, "this replica does not lead");
+        write.done(std::move(result));
+      } else {
+        services_.forward(id(), leader.node(), std::move(write));
+      }
+    }
+    return;
+  }
+  if (stalled()) {
+    refuse_stalled(writes_.take_waiting());
+    return;
+  }
+  if (lane != nullptr) {
+    if (const Status behind = lane->engine().keeps_up(); !behind) {
+      for (PendingWrite& write : refuse_overload(writes_.take_waiting(), behind)) {
+        writes_.add(std::move(write));
+      }
+      if (lane->take_probe(services_.now())) {
+        const uint32_t checksum = raft::payload_checksum(raft::group_checksum_seed(id()), {});
+        (void)core_->propose(std::vector<raft::Payload>{{SharedBytes(), checksum}});
+      }
+    }
+  }
+  const env::MonotonicTime now = services_.now();
+  if (writes_.should_gather()) {
+    MR_COVERAGE("writes gather under load");
+    return;  // finish_apply() and tick() come back here.
+  }
+  std::vector<PendingWrite> writes = take_proposals();
+  if (writes.empty()) return;
+  std::vector<raft::Payload> payloads;
+  payloads.reserve(writes.size());
+  for (PendingWrite& write : writes) {
+    write.proposed_at = now;
+    payloads.push_back(payload_of(write));
+  }
+  auto position = core_->propose(std::move(payloads));
+  if (position) {
+    writes_.proposed(std::move(writes), position->index, position->term);
+    note_uncommitted();
+    return;
+  }
+  for (PendingWrite& write : writes) {
+    if (position.status().code() == StatusCode::kUnavailable && !write.forwarded) {
+      writes_.add(std::move(write));  // Leadership is being transferred.
+    } else {
+      WriteResult result;
+      result.status = position.status().code() == StatusCode::kUnavailable
+                          ? Status(StatusCode::kNotLeader, "the leadership is being transferred")
+                          : position.status();
+      result.leader = leader;
+      write.done(std::move(result));
+    }
+  }
+}
+
+/// The payload of the log entry: the command, plus this leader's time if the command takes one.
+raft::Payload Replica::payload_of(PendingWrite& write) const {
+  if (write.command.empty() || !state_machine_->takes_time(write.command.view())) {
+    return {write.command, write.checksum};
+  }
+  const uint64_t now_ms = services_.wall_ms();
+  const size_t size = write.command.size();
+  SharedBytes timed = SharedBytes::make(size + sizeof now_ms, [&](char* out) {
+    std::memcpy(out, write.command.data(), size);
+    std::memcpy(out + size, &now_ms, sizeof now_ms);
+  });
+  // One buffer for both: without the time, for another leader that may have to propose it.
+  write.command = timed.slice(0, size);
+  // The command is not read again, so a bit that flipped in memory is detected (trap 38).
+  const uint32_t checksum = raft::payload_checksum(write.checksum, timed.view().substr(size));
+  return {std::move(timed), checksum};
+}
+
+std::vector<PendingWrite> Replica::take_proposals() {
+  note_uncommitted();
+  TurnBudget& turn = services_.turn_budget();
+  const size_t room = services_.admission().proposal_room(*account_);
+  const size_t bytes_max = std::min(room, turn.proposals());
+  const bool one_at_least = turn.proposals() > 0 && core_->uncommitted_bytes() == 0;
+  std::vector<PendingWrite> writes = writes_.take_waiting(bytes_max, one_at_least);
+  for (const PendingWrite& write : writes) turn.proposed(write.command.size());
+  if (!writes_.waiting()) return writes;
+  if (room > bytes_max) {
+    MR_COVERAGE("writes wait for the next turn");
+    services_.activate(*this);
+  } else {
+    // The rest is proposed by finish_apply() or tick().
+    MR_COVERAGE("writes wait until others are committed");
+  }
+  return writes;
+}
+
+void Replica::note_uncommitted() {
+  services_.admission().note_uncommitted(*account_, core_->uncommitted_bytes());
+}
+
+void Replica::refuse_stalled(std::vector<PendingWrite> writes) {
+  const bool nobody_else = only_voter();
+  const Status why = stall_status();
+  for (PendingWrite& write : writes) {
+    if (!write.forwarded && !(nobody_else && stall_lasts())) {
+      writes_.add(std::move(write));  // The next leader takes it, or this one later.
+      continue;
+    }
+    WriteResult result;
+    result.status = write.forwarded ? Status(StatusCode::kNotLeader, why.message()) : why;
+    write.done(std::move(result));
+  }
+}
+
+std::vector<PendingWrite> Replica::refuse_overload(std::vector<PendingWrite> writes,
+                                                   const Status& why) {
+  MR_COVERAGE("writes refused over an engine that falls behind");
+  std::vector<PendingWrite> barriers;
+  for (PendingWrite& write : writes) {
+    if (write.command.empty()) {
+      barriers.push_back(std::move(write));  // An empty entry stores nothing.
+      continue;
+    }
+    WriteResult result;
+    result.status = why;
+    result.leader = core_->leader();
+    write.done(std::move(result));
+  }
+  return barriers;
+}
+
+}  // namespace multiraft::host

@@ -1,0 +1,37 @@
+#pragma once
+// Requests of clients that wait inside a replica, with their deadlines.
+
+#include <vector>
+
+#include "base/task.h"
+#include "env/clock.h"
+#include "host/replica/admission.h"
+#include "host/results.h"
+#include "multiraft/bytes.h"
+#include "multiraft/types.h"
+
+namespace multiraft::host {
+
+struct PendingWrite {
+  SharedBytes command;
+  /// raft::payload_checksum() of the command, computed where the command entered the system.
+  uint32_t checksum = 0;
+  env::MonotonicTime deadline;
+  Callback<void(WriteResult)> done;
+  /// Position of the proposed entry; zero while the write waits for a leader.
+  LogIndex index;
+  Term term;
+  env::MonotonicTime proposed_at;
+  /// True if another node forwarded it: it is proposed here or refused, but never forwarded again.
+  bool forwarded = false;
+  Admission::Ticket ticket;
+};
+
+struct PendingRead {
+  raft::ReadMode mode = raft::ReadMode::kConfirmed;
+  env::MonotonicTime deadline;
+  Callback<void(ReadPermit)> done;
+  Admission::Ticket ticket = {};
+};
+
+}  // namespace multiraft::host

@@ -1,0 +1,183 @@
+#include "host/replica/write_queue.h"
+
+#include <algorithm>
+#include <iterator>
+#include <string>
+#include <type_traits>
+
+#include "base/coverage.h"
+
+namespace multiraft::host {
+namespace {
+
+void answer(PendingWrite& write, StatusCode code, std::string_view message) {
+  WriteResult result;
+  result.status = Status(code, std::string(message));
+  write.done(std::move(result));
+}
+
+constexpr std::string_view kUnknownText =
+    "the write may or may not be applied: it was proposed but not confirmed; read the key to find "
+    "out";
+
+/// With fewer writes under way the group has no load worth a delay.
+constexpr size_t kGatherFromWrites = 4;
+/// If commits take longer, as between distant nodes, waiting for one costs more than it saves.
+constexpr int64_t kQuickCommitNs = 10 * env::kMillisecond;
+constexpr int64_t kCommitNewsNsMin = env::kMillisecond;
+
+}  // namespace
+
+bool WriteQueue::commit_is_near() const {
+  return !proposed_.empty() && last_latency_ns_ < kQuickCommitNs;
+}
+
+/// When the load is spread over many groups, each gets its next write about one commit later. An
+/// earlier announcement would cost as many messages as the write itself.
+int64_t WriteQueue::commit_news_delay_ns() const {
+  if (last_latency_ns_ == INT64_MAX) return kCommitNewsNsMin;  // No write yet.
+  return std::clamp(last_latency_ns_, kCommitNewsNsMin, kQuickCommitNs);
+}
+
+bool WriteQueue::should_gather() const {
+  return commit_is_near() && proposed_.size() >= kGatherFromWrites &&
+         waiting_.size() < proposed_.size();
+}
+
+std::vector<PendingWrite> WriteQueue::take_waiting(size_t bytes_max, bool one_at_least) {
+  size_t bytes = 0;
+  auto end = waiting_.begin();
+  for (; end != waiting_.end(); ++end) {
+    const size_t more = end->command.size();
+    const bool fits = more <= bytes_max - bytes;
+    if (!fits && !(one_at_least && end == waiting_.begin())) break;
+    bytes += std::min(more, bytes_max - bytes);
+  }
+  if (end == waiting_.end()) return take_waiting();
+  std::vector<PendingWrite> taken(std::make_move_iterator(waiting_.begin()),
+                                  std::make_move_iterator(end));
+  waiting_.erase(waiting_.begin(), end);
+  return taken;
+}
+
+void WriteQueue::proposed(std::vector<PendingWrite> writes, LogIndex index, Term term) {
+  for (PendingWrite& write : writes) {
+    write.index = index;
+    write.term = term;
+    ++index;
+    proposed_.push_back(std::move(write));
+  }
+}
+
+void WriteQueue::lost(PendingWrite write) {
+  MR_COVERAGE("write of a deposed leader certainly lost");
+  if (write.forwarded) {
+    answer(write, StatusCode::kNotLeader, "leadership changed before the write was replicated");
+  } else {
+    add(std::move(write));
+  }
+}
+
+bool WriteQueue::applied(LogIndex index, Term term, PendingWrite& out) {
+  while (!proposed_.empty()) {
+    PendingWrite& front = proposed_.front();
+    if (front.index == index && front.term == term) {
+      out = std::move(front);
+      proposed_.pop_front();
+      return true;
+    }
+    if (front.index > index && front.term >= term) return false;
+    PendingWrite write = std::move(front);
+    proposed_.pop_front();
+    lost(std::move(write));
+  }
+  return false;
+}
+
+void WriteQueue::skipped_to(LogIndex index) {
+  while (!proposed_.empty() && proposed_.front().index <= index) {
+    PendingWrite write = std::move(proposed_.front());
+    proposed_.pop_front();
+    answer(write, StatusCode::kUnknownOutcome, kUnknownText);
+  }
+}
+
+size_t WriteQueue::committed(ReplicaId leader) {
+  size_t bytes = 0;
+  for (auto& [write, applied] : std::exchange(applied_, {})) {
+    bytes += write.command.size();
+    WriteResult result;
+    result.result = std::move(applied);
+    result.index = write.index;
+    result.term = write.term;
+    result.leader = leader;
+    write.done(std::move(result));
+  }
+  return bytes;
+}
+
+void WriteQueue::expire_applied(env::MonotonicTime now, std::string_view text) {
+  const auto late = std::stable_partition(applied_.begin(), applied_.end(), [&](const auto& item) {
+    return item.first.deadline > now;
+  });
+  std::vector<std::pair<PendingWrite, ApplyResult>> kept(std::make_move_iterator(applied_.begin()),
+                                                         std::make_move_iterator(late));
+  applied_.erase(applied_.begin(), late);
+  give_up_applied(text);
+  applied_ = std::move(kept);
+}
+
+void WriteQueue::give_up_applied(std::string_view text) {
+  for (auto& [write, applied] : std::exchange(applied_, {})) {
+    MR_COVERAGE("applied write given up: the engine does not commit");
+    answer(write, StatusCode::kUnknownOutcome,
+           "the write was replicated, but this node could not store it in time: read the key to "
+           "find out. " +
+               std::string(text));
+  }
+}
+
+void WriteQueue::give_up_proposed(std::string_view text) {
+  std::string message(kUnknownText);
+  message.append(". ").append(text);
+  for (PendingWrite& write : std::exchange(proposed_, {})) {
+    answer(write, StatusCode::kUnknownOutcome, message);
+  }
+}
+
+void WriteQueue::expire(env::MonotonicTime now, std::string_view no_leader_text) {
+  // Not sorted by deadline: a write that waits again is older than those that arrived
+  // meanwhile.
+  auto take_late = [&](auto& writes) {
+    const auto late = [&](const PendingWrite& write) { return write.deadline <= now; };
+    std::vector<PendingWrite> taken;
+    if (std::none_of(writes.begin(), writes.end(), late)) return taken;
+    std::remove_reference_t<decltype(writes)> kept;
+    for (PendingWrite& write : writes) {
+      if (late(write)) {
+        taken.push_back(std::move(write));
+      } else {
+        kept.push_back(std::move(write));
+      }
+    }
+    writes = std::move(kept);
+    return taken;
+  };
+  for (PendingWrite& write : take_late(waiting_)) {
+    answer(write, write.forwarded ? StatusCode::kNotLeader : StatusCode::kUnavailable,
+           no_leader_text);
+  }
+  for (PendingWrite& write : take_late(proposed_)) {
+    answer(write, StatusCode::kUnknownOutcome, kUnknownText);
+  }
+}
+
+void WriteQueue::fail_all(const Status& not_applied) {
+  for (PendingWrite& write : take_waiting())
+    answer(write, not_applied.code(), not_applied.message());
+  for (PendingWrite& write : std::exchange(proposed_, {})) {
+    answer(write, StatusCode::kUnknownOutcome, kUnknownText);
+  }
+}
+
+}  // namespace multiraft::host

@@ -1,0 +1,280 @@
+#include "host/worker/worker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/limits.h"
+
+namespace multiraft::host {
+namespace {
+
+/// With this many groups or more, they tick in slices.
+constexpr size_t kGroupsToSpread = 64;
+
+std::string log_directory(const HostOptions& options, uint32_t worker) {
+  return options.state_dir + "/log/" + std::to_string(worker);
+}
+
+AdmissionLimits admission_limits(const HostOptions& options) {
+  const uint64_t bytes = options.worker_buffer_bytes();
+  AdmissionLimits limits;
+  limits.write_bytes = limits.uncommitted_bytes = limits.inflight_bytes = bytes;
+  limits.write_bytes_of_group = std::min(limits.write_bytes_of_group, bytes / 2);
+  limits.uncommitted_bytes_of_group = std::min(limits.uncommitted_bytes_of_group, bytes / 2);
+  return limits;
+}
+
+}  // namespace
+
+Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
+    : index_(index),
+      executor_(executor),
+      node_(node),
+      random_(node.env().random_u64()),
+      admission_(admission_limits(node.options())),
+      lanes_(index, node.options(), node.env().clock(), node.listener()),
+      disk_(node.options().identity.node, log_directory(node.options(), index),
+            node.options().election_ns, node.listener()),
+      log_trimmer_(node.options()),
+      liveness_(static_cast<uint32_t>(node.options().election_ns / node.options().heartbeat_ns)),
+      former_states_(node.remover(), node.options(), node.env(), executor, node.listener(),
+                     [this](const Status& status) { fatal(status); }),
+      campaigns_(3 * node.options().heartbeat_ns),
+      schedule_(executor, node.env().clock(), {[this] { turn(); }, [this] { tick(); }}),
+      starting_(node.options()),
+      mail_(node.options().workers),
+      arrival_([this](const std::string& text) { warn(text); }),
+      requests_(index, random_.next(),
+                [this](GroupId group, PendingWrite write) {
+                  if (Replica* replica = replicas_.find(group)) {
+                    replica->write_again(std::move(write));
+                  } else {
+                    WriteResult result;
+                    result.status =
+                        Status(StatusCode::kUnavailable, "the replica was removed from this node");
+                    write.done(std::move(result));
+                  }
+                }),
+      core_log_(node.listener()) {}
+
+Worker::~Worker() { lifetime_.end(); }
+
+// -- Start and end.
+
+Status Worker::open() {
+  log::LogOptions log_options;
+  log_options.directory = log_directory(options(), index_);
+  log_options.writer = options().log_writer;
+  log_options.segment_bytes = options().log_segment_bytes;
+  log_options.segments_kept = options().log_segments_kept;
+  log_options.spares_max = options().log_spares_max;
+  log_options.cache_bytes = options().worker_buffer_bytes();
+  log_options.thread_name = "log-" + std::to_string(index_);
+  auto opened =
+      log::Log::open(log_options, node_.env(), executor_, [this](Status status) { fatal(status); });
+  if (!opened) return opened.status();
+  log_ = std::move(*opened);
+  log_->notify_when_read([this](GroupId group) {
+    if (Replica* replica = replicas_.find(group)) replica->retry_reads();
+  });
+  warn_of(log_->stats());
+  MR_RETURN_IF_ERROR(recover_births());
+  for (GroupId group : log_->groups()) {
+    MR_RETURN_IF_ERROR(open_group(group));
+    const Replica& replica = *replicas_.find(group);
+    (void)node_.nursery().occupy(group, replica.replica(), replica.unfilled());
+  }
+  recovered_any_ = replicas_.size() > 0;
+  return Status::ok();
+}
+
+void Worker::warn_of(const log::LogStats& stats) {
+  const std::string where = log_directory(options(), index_);
+  if (stats.torn_bytes_cut > 0) {
+    warn(where + ": removed an incomplete write of " + std::to_string(stats.torn_bytes_cut) +
+         " bytes at offset " + std::to_string(stats.torn_offset) + " of " + stats.torn_file +
+         ": the process ended while it was being written, so it was never confirmed to anybody");
+  }
+  if (!stats.writer_note.empty()) {
+    warn(where +
+         ": using pwrite and fdatasync, because io_uring does not work: " + stats.writer_note);
+  }
+}
+
+void Worker::start() {
+  transport_ = &node_.transport().worker(index_);
+  schedule_.start(options().heartbeat_ns);
+  // After a restart of all nodes no group has a leader. Elect soon, but at different times, so that
+  // ten thousand groups do not campaign at once (trap 48).
+  const int64_t spread_ns =
+      3 * options().heartbeat_ns + static_cast<int64_t>(replicas_.size()) * env::kMillisecond / 4;
+  for (Replica* replica : replicas_.in_order()) {
+    replica->campaign_later(static_cast<int64_t>(random_.below(static_cast<uint64_t>(spread_ns))));
+  }
+}
+
+void Worker::close() {
+  if (closed_) return;
+  closed_ = true;
+  schedule_.stop();
+  const Status stopping(StatusCode::kUnavailable, "this node is shutting down");
+  former_states_.fail_all(stopping);
+  for (Replica* replica : replicas_.in_order()) replica->fail_all(stopping);
+  requests_.fail_all();
+  if (log_) log_->close();
+  replicas_.clear();
+  starting_.newborns.clear();
+  while (!starting_.requests.empty()) release_held(starting_.requests.begin()->first);
+  for (auto& [group, takeover] : std::exchange(starting_.takeovers, {})) takeover.done(stopping);
+  while (!answers_.empty()) run_answers();
+}
+
+std::vector<std::pair<GroupId, ReplicaId>> Worker::replicas() const {
+  std::vector<std::pair<GroupId, ReplicaId>> out;
+  for (const Replica* replica : replicas_.in_order()) {
+    out.emplace_back(replica->id(), replica->replica());
+  }
+  return out;
+}
+
+void Worker::fatal(const Status& status) {
+  if (failed_) return;
+  failed_ = true;
+  listener().on_fatal(status);
+}
+
+// -- Turns and ticks.
+
+void Worker::turn() {
+  if (closed_ || failed_) return;
+  const env::MonotonicTime began = now();
+  ++counts_.sums.turns;
+  if (disk_.stalled()) disk_.watch(*log_, began);  // A stall may be over before anybody is refused.
+  turn_budget_.begin_turn();
+  schedule_.visit_active([this](Replica& replica) {
+    ++counts_.sums.groups_visited;
+    replica.begin_turn();
+    replica.process_ready();
+    if (!replica.scheduling.applying && replica.begin_apply()) replica.lane->add(replica);
+  });
+  log_->flush();
+  transport_->flush();
+  apply_phase();
+  run_answers();
+  note_pause(began);
+}
+
+void Worker::note_pause(env::MonotonicTime since) { counts_.pauses.note(now() - since, now()); }
+
+void Worker::apply_phase() {
+  if (!lanes_.has_work() && !lanes_.retry_at()) return;
+  const uint64_t applied_before = counts_.sums.entries_applied;
+  counts_.apply_began = now();
+  if (const Status status = lanes_.run(); !status) return fatal(status);
+  if (counts_.sums.entries_applied != applied_before) {
+    counts_.sums.apply_latency.record(now() - counts_.apply_began);
+  }
+  while (const EngineLane* lane = lanes_.take_resumed()) {
+    // Notices the end of a stall before anybody is refused; held-back entries can then be applied.
+    lanes_.watch();
+    for (Replica* replica : replicas_.in_order()) {
+      if (replica->lane == lane) activate(*replica);
+    }
+  }
+  if (lanes_.has_work()) schedule_.turn_soon();
+  if (const auto retry = lanes_.retry_at()) schedule_.turn_at(*retry);
+  transport_->flush();  // Sends answers to forwarded writes.
+}
+
+void Worker::answer(Answers::Write write) {
+  answers_.add(std::move(write));
+  run_answers_soon();
+}
+
+void Worker::answer(Answers::Read read) {
+  answers_.add(std::move(read));
+  run_answers_soon();
+}
+
+void Worker::run_answers_soon() {
+  if (!closed_) return schedule_.turn_soon();
+  // No more turns will run, but a late request still needs an answer.
+  executor_.post([this, watch = lifetime_.watch()] {
+    if (!watch.ended()) run_answers();
+  });
+}
+
+void Worker::run_answers() {
+  answers_.run([this](Answers::Read& read) {
+    Replica* const replica = find(read.group, read.replica);
+    read.permit.state_machine = replica ? &replica->state_machine() : nullptr;
+    if (!replica) {
+      read.permit.status = Status(StatusCode::kNotFound, "the replica was removed from this node");
+    } else {
+      read.permit.applied_index = replica->readable_index();
+    }
+  });
+  // Callbacks may have added answers, for example by a local read.
+  if (!answers_.empty()) run_answers_soon();
+}
+
+void Worker::tick() {
+  if (closed_ || failed_) return;
+  const int64_t heartbeat_ns = options().heartbeat_ns;
+  note_pause(schedule_.tick_time());
+  if (replicas_.interval_begins()) {
+    disk_.watch(*log_, now());
+    exchange_pulses();
+    if (disk_.stalled() || lanes_.stalled_since() || disk_low()) {
+      // It is at their ticks that replicas hand over leadership and free disk space.
+      for (Replica* replica : replicas_.in_order()) replicas_.resume_ticks(*replica);
+    }
+    log_trimmer_.tick(replicas_, *log_, now());
+    requests_.expire(now(),
+                     [this](NodeId node, uint64_t id) { return transport_->take_back(node, id); });
+  }
+  if (now() - schedule_.tick_time() > heartbeat_ns) {
+    // This thread, or the whole machine, was paused. The clock of the leases should show that, but
+    // a clock may have stopped as well, so leases are dropped here explicitly.
+    for (Replica* replica : replicas_.in_order()) replica->stood_still();
+  }
+  lanes_.watch();
+  // A few groups tick all at once: waking up more often would cost more than spreading them saves.
+  constexpr size_t kSlices = ReplicaTable::kTickSlices;
+  const size_t slices =
+      replicas_.interval_begins() && replicas_.ticking() < kGroupsToSpread ? kSlices : 1;
+  for (size_t i = 0; i < slices; ++i) replicas_.tick_next_slice();
+  if (!campaigns_.empty()) start_campaigns();
+  schedule_.turn_soon();
+  schedule_.tick_after(heartbeat_ns / static_cast<int64_t>(kSlices) * static_cast<int64_t>(slices));
+}
+
+// -- Work for replicas.
+
+void Worker::run_later(GroupId group, ReplicaId id, int64_t delay_ns,
+                       Callback<void(Replica&)> task) {
+  executor_.run_at(now() + delay_ns,
+                   [this, watch = lifetime_.watch(), group, id, task = std::move(task)]() mutable {
+                     if (watch.ended() || closed_) return;
+                     if (Replica* replica = find(group, id)) task(*replica);
+                   });
+}
+
+void Worker::run_blocking(Replica& replica, Task work, Callback<void(Replica&)> done) {
+  replica.lane->read_began(replica, now());
+  node_.pool().post(
+      env::BlockingPool::Lane::kUrgent,
+      [this, &executor = executor_, watch = lifetime_.watch(), group = replica.id(),
+       id = replica.replica(), work = std::move(work), done = std::move(done)]() mutable {
+        work();
+        executor.post([this, watch, group, id, done = std::move(done)]() mutable {
+          if (watch.ended() || closed_) return;
+          Replica* const waiting = find(group, id);
+          if (!waiting) return;
+          waiting->lane->read_ended(*waiting);
+          done(*waiting);
+        });
+      });
+}
+
+}  // namespace multiraft::host

@@ -1,0 +1,108 @@
+// What a worker does when other nodes die, fall silent or return: it wakes groups that hibernate,
+// and lets them elect in an orderly way (trap 48).
+
+#include <map>
+#include <utility>
+
+#include "base/coverage.h"
+#include "host/worker/worker.h"
+
+namespace multiraft::host {
+
+void Worker::on_pulse(NodeId from, const wire::Pulse& pulse) {
+  node_.pulses().received(from, pulse);
+}
+
+void Worker::exchange_pulses() {
+  nodes::PulseBoard& board = node_.pulses();
+  if (!disk_.stalled()) board.worker_is_well(index_);
+  if (index_ == 0) {
+    if (const auto pulse = board.next_pulse()) transport_->send_to_all(*pulse);
+  }
+  const nodes::PulseWatch::Changes changes = liveness_.tick(board.heard());
+  for (const NodeId node : changes.silent) {
+    leaders_silent(node);
+    wake_groups_with(node);
+  }
+  for (const NodeId node : changes.fresh) wake_groups_with(node);
+}
+
+void Worker::wake_groups_with(NodeId node) {
+  for (Replica* replica : replicas_.in_order()) {
+    if (!replica->relies_on(node)) continue;
+    replica->wake();
+    replicas_.resume_ticks(*replica);
+  }
+}
+
+void Worker::note_stopped(const Replica& replica) {
+  replicas_.note_stopped(replica.id());
+  // The replica sends nothing any more, and its followers may hibernate.
+  node_.pulses().begin_new_epoch();
+}
+
+void Worker::leaders_down(NodeId node) {
+  const std::vector<Replica*> orphans = replicas_.led_by(node);
+  for (Replica* replica : orphans) replica->leader_down(node);
+  // The other members must notice the failure, too, before they vote.
+  call_heirs(orphans, node, options().heartbeat_ns / 10);
+}
+
+void Worker::leaders_silent(NodeId node) {
+  std::vector<Replica*> orphans;
+  for (Replica* replica : replicas_.led_by(node)) {
+    if (replica->core().hibernates()) MR_COVERAGE("hibernating group woken by a silent node");
+    if (replica->leader_silent()) orphans.push_back(replica);
+  }
+  // The other members notice the silence at their own ticks, up to one interval later.
+  call_heirs(orphans, node, options().heartbeat_ns * 5 / 4);
+}
+
+/// In each group one member campaigns after `delay_ns`. The next ones follow only if that had no
+/// result in the time that this number of elections may take.
+void Worker::call_heirs(const std::vector<Replica*>& orphans, NodeId gone, int64_t delay_ns) {
+  std::map<size_t, std::vector<CampaignQueue::Entry>> heirs;
+  for (const Replica* replica : orphans) {
+    if (const auto rank = replica->rank_as_heir(gone)) {
+      heirs[*rank].push_back({replica->id(), replica->replica()});
+    }
+  }
+  const int64_t step_ns =
+      3 * options().heartbeat_ns + static_cast<int64_t>(orphans.size()) * env::kMillisecond / 4;
+  for (auto& [rank, entries] : heirs) {
+    executor_.run_at(now() + delay_ns + static_cast<int64_t>(rank) * step_ns,
+                     [this, watch = lifetime_.watch(), entries = std::move(entries)] {
+                       if (watch.ended() || closed_) return;
+                       for (const CampaignQueue::Entry& entry : entries) {
+                         Replica* const replica = find(entry.group, entry.replica);
+                         if (replica && replica->core().leader() == raft::kNoReplica) {
+                           campaigns_.add(entry, replica->busy());
+                         }
+                       }
+                       start_campaigns();
+                     });
+  }
+}
+
+void Worker::leadership_changed(Replica& replica, ReplicaId leader_before) {
+  replicas_.leader_changed(replica, leader_before);
+  if (replica.known_leader() != raft::kNoReplica ||
+      replica.core().role() == raft::Role::kFollower) {
+    campaigns_.ended(replica.id());
+    start_campaigns();
+  }
+}
+
+void Worker::campaign(Replica& replica) {
+  campaigns_.add({replica.id(), replica.replica()}, replica.busy());
+  start_campaigns();
+}
+
+void Worker::start_campaigns() {
+  while (auto next = campaigns_.next(now())) {
+    Replica* const replica = find(next->group, next->replica);
+    if (!replica || !replica->campaign()) campaigns_.ended(next->group);
+  }
+}
+
+}  // namespace multiraft::host

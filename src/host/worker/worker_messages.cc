@@ -1,0 +1,222 @@
+// Messages from and to other nodes.
+
+#include <algorithm>
+
+#include "base/coverage.h"
+#include "base/limits.h"
+#include "base/sorted_ids.h"
+#include "host/replica/propose_codec.h"
+#include "host/worker/worker.h"
+
+namespace multiraft::host {
+namespace {
+
+/// True if the leader or candidate that receives it counts the sender as a working member.
+bool counts_as_ack(raft::MessageType type) {
+  return type == raft::MessageType::kAppResp || type == raft::MessageType::kHeartbeatResp ||
+         type == raft::MessageType::kVoteResp || type == raft::MessageType::kPreVoteResp;
+}
+
+}  // namespace
+
+/// A member whose disk hangs (trap 37) must neither count as working nor be elected.
+bool Worker::is_withheld(const raft::Message& message) {
+  if (!counts_as_ack(message.type)) return false;
+  // The write that was just completed may have ended the stall.
+  disk_.watch(*log_, now());
+  return disk_.stalled();
+}
+
+void Worker::send(GroupId group, raft::Message message) {
+  if (disk_.stalled() && is_withheld(message)) return;
+  const NodeId to = message.to.node();
+  transport_->send(to, wire::GroupMessage{group, std::move(message)});
+}
+
+void Worker::on_message(NodeId from, wire::GroupMessage message) {
+  if (!running()) return;
+  const uint32_t owner = node_.worker_of(message.group);
+  if (owner == index_) {
+    deliver(from, std::move(message));
+  } else {
+    mail_[owner].push_back({from, std::move(message)});
+  }
+}
+
+void Worker::on_batch_end(NodeId) {
+  for (uint32_t owner = 0; owner < mail_.size(); ++owner) {
+    if (mail_[owner].empty()) continue;
+    Worker& other = node_.worker(owner);
+    other.executor().post([&other, watch = other.lifetime_.watch(),
+                           mail = std::exchange(mail_[owner], {})]() mutable {
+      if (watch.ended() || !other.running()) return;
+      for (Mail& m : mail) other.deliver(m.from, std::move(m.message));
+    });
+  }
+}
+
+void Worker::deliver(NodeId from, wire::GroupMessage message) {
+  raft::Message& inner = message.message;
+  Replica* to = find(message.group, inner.to);
+  // A replica id contains its node, which must match the connection that the message came on.
+  if (inner.from.node() != from) {
+    MR_COVERAGE("message of a replica that is not the sender's");
+    return;
+  }
+  if (!to) {
+    ++counts_.sums.stray_messages;
+    listener().on_stray_message(message.group, from, inner.from, inner.to);
+    starting_.messages.add(from, std::move(message), now());
+    return;
+  }
+  const raft::ConfState& conf = to->core().conf_state();
+  auto has = [&](const std::vector<ReplicaId>& ids) { return contains(ids, inner.from); };
+  if (!conf.empty() && !has(conf.voters) && !has(conf.learners) && !has(conf.voters_outgoing)) {
+    // Not a member as far as known here: removed, or too new for this replica to know.
+    listener().on_stray_message(message.group, from, inner.from, inner.to);
+  }
+  if (disk_.stalled() && !inner.entries.empty() &&
+      log_->bytes_pending() > limits::kLogPendingBytesStalledMax) {
+    MR_COVERAGE("entries dropped while the disk hangs");
+    return;  // The leader repeats them when this disk works again.
+  }
+  if (!arrival_.accept(from, message, now())) return;
+  to->step(std::move(inner));
+}
+
+void Worker::deliver_early(GroupId group) {
+  for (EarlyMessages::Early& early : starting_.messages.take(group, now())) {
+    deliver(early.from, std::move(early.message));
+  }
+}
+
+void Worker::on_request(const transport::Process& from, wire::Request request) {
+  if (!running()) return;
+  if (request.kind == wire::RequestKind::kPropose) {
+    Worker& owner = node_.worker(node_.worker_of(request.group));
+    if (&owner == this) {
+      propose_for(from, std::move(request));
+      return;
+    }
+    owner.executor().post(
+        [&owner, watch = owner.lifetime_.watch(), from, request = std::move(request)]() mutable {
+          if (!watch.ended() && owner.running()) {
+            owner.propose_for(from, std::move(request));
+          }
+        });
+    return;
+  }
+  const uint64_t id = request.id;
+  listener().on_request(
+      from.node, std::move(request),
+      [this, watch = lifetime_.watch(), from, id](StatusCode code, SharedBytes payload) {
+        executor_.post([this, watch, from, id, code, payload = std::move(payload)]() mutable {
+          if (!watch.ended()) respond(from, id, code, std::move(payload));
+        });
+      });
+}
+
+void Worker::propose_for(const transport::Process& from, wire::Request request) {
+  const GroupId id = request.group;
+  auto answer = [this, watch = lifetime_.watch(), from,
+                 request_id = request.id](WriteResult result) {
+    if (watch.ended()) return;
+    const StatusCode code = result.status.code();
+    respond(from, request_id, code, encode_write_result(result));
+  };
+  Replica* owner = replicas_.find(id);
+  if (!owner || owner->core().role() != raft::Role::kLeader) {
+    MR_COVERAGE("forwarded write refused");
+    WriteResult result;
+    result.status = Status(StatusCode::kNotLeader, "this node does not lead the group");
+    answer(std::move(result));
+    return;
+  }
+  if (request.payload.empty() || request.payload.size() > limits::kProposalBytesMax) {
+    // The sending node has checked this, but it is another process that may be wrong.
+    MR_COVERAGE("forwarded write beyond the limit refused");
+    WriteResult result;
+    result.status =
+        Status(StatusCode::kTooLarge, "the command is empty or larger than a proposal may be");
+    answer(std::move(result));
+    return;
+  }
+  if (!arrival_.accept(from.node, request, now())) {
+    WriteResult result;
+    result.status = Status(StatusCode::kUnavailable, "the command failed its checksum on arrival");
+    answer(std::move(result));
+    return;
+  }
+  if (node_.disk().low() && options().increases_state_size &&
+      options().increases_state_size(id, request.payload.view())) {
+    MR_COVERAGE("forwarded write refused over a full disk");
+    WriteResult result;
+    result.status = node_.disk().no_space_status();
+    answer(std::move(result));
+    return;
+  }
+  ++counts_.sums.writes;
+  PendingWrite write;
+  write.command = std::move(request.payload);
+  write.checksum = request.checksum;
+  // Nobody waits for it longer than the node that forwarded it.
+  const int64_t awaited_ns = request.timeout_ms * env::kMillisecond;
+  write.deadline = now() + (awaited_ns > 0 ? std::min(awaited_ns, options().request_timeout_ns)
+                                           : options().request_timeout_ns);
+  write.done = std::move(answer);
+  write.forwarded = true;
+  owner->write(std::move(write));
+}
+
+void Worker::respond(const transport::Process& to, uint64_t request_id, StatusCode code,
+                     SharedBytes payload) {
+  if (!running()) return;
+  transport_->send(to, wire::Response{request_id, code, std::move(payload)});
+  schedule_.turn_soon();
+}
+
+void Worker::forward(GroupId group, NodeId leader, PendingWrite write) {
+  ++counts_.sums.writes_forwarded;
+  wire::Request request;
+  request.kind = wire::RequestKind::kPropose;
+  request.group = group;
+  request.payload = write.command;
+  request.checksum = write.checksum;
+  request.timeout_ms = static_cast<uint32_t>(
+      std::clamp<int64_t>((write.deadline - now()) / env::kMillisecond, 1, UINT32_MAX));
+  const uint64_t id = requests_.add_write(group, leader, std::move(write));
+  request.id = id;
+  if (const Status sent = transport_->send(leader, std::move(request)); !sent) {
+    // If the leader is unreachable the write waits. A full send queue is answered at once.
+    if (sent.code() == StatusCode::kUnavailable) {
+      requests_.not_sent(id);
+    } else {
+      requests_.refused(id, sent);
+    }
+  }
+}
+
+void Worker::on_response(NodeId from, wire::Response response) {
+  const uint32_t asker = worker_of_request(response.id);
+  if (asker == index_) {
+    requests_.answered(from, response);
+    return;
+  }
+  if (asker >= options().workers) return;
+  Worker& other = node_.worker(asker);
+  other.executor().post(
+      [&other, watch = other.lifetime_.watch(), from, response = std::move(response)] {
+        if (!watch.ended() && !other.closed_) other.requests_.answered(from, response);
+      });
+}
+
+void Worker::on_disconnected(NodeId node, bool ever_connected) {
+  if (!running()) return;
+  requests_.disconnected(node, ever_connected);
+  if (!ever_connected) return;
+  for (Replica* replica : replicas_.led_by(options().identity.node)) replica->member_down(node);
+  leaders_down(node);
+  listener().on_node_down(node);
+}
+
+}  // namespace multiraft::host

@@ -1,0 +1,200 @@
+// Requests of the host to its workers (node_host.h).
+
+#include <utility>
+
+#include "host/worker/worker.h"
+#include "raft/entry_checksum.h"
+
+namespace multiraft::host {
+namespace {
+
+/// How often compact() checks whether the state is durable.
+constexpr int64_t kCompactAgainNs = 20 * env::kMillisecond;
+/// A flush takes some ms, and clients of a frozen range wait for it.
+constexpr int64_t kPersistAgainNs = 2 * env::kMillisecond;
+
+Status no_replica(StatusCode code) { return {code, "this node has no replica of the group"}; }
+
+}  // namespace
+
+void Worker::write(GroupId group, SharedBytes command, uint32_t checksum,
+                   Callback<void(WriteResult)> done) {
+  if (!is_unborn(group)) return write_now(group, std::move(command), checksum, std::move(done));
+  hold_until_born(group, [this, group, command = std::move(command), checksum,
+                          done = std::move(done)]() mutable {
+    write_now(group, std::move(command), checksum, std::move(done));
+  });
+}
+
+void Worker::write_now(GroupId group, SharedBytes command, uint32_t checksum,
+                       Callback<void(WriteResult)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) {
+    WriteResult result;
+    result.status = no_replica(StatusCode::kNotFound);
+    return answer(Answers::Write{std::move(done), std::move(result)});
+  }
+  ++counts_.sums.writes;
+  PendingWrite write;
+  write.command = std::move(command);
+  write.checksum = checksum;
+  write.deadline = now() + options().request_timeout_ns;
+  write.done = [this, done = std::move(done)](WriteResult result) mutable {
+    answer(Answers::Write{std::move(done), std::move(result)});
+  };
+  replica->write(std::move(write));
+}
+
+void Worker::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
+  if (!is_unborn(group)) return read_now(group, mode, std::move(done));
+  hold_until_born(group, [this, group, mode, done = std::move(done)]() mutable {
+    read_now(group, mode, std::move(done));
+  });
+}
+
+void Worker::read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) {
+    ReadPermit permit;
+    permit.status = no_replica(StatusCode::kNotFound);
+    return answer(Answers::Read{group, {}, std::move(permit), std::move(done)});
+  }
+  ++counts_.sums.reads;
+  PendingRead read;
+  read.deadline = now() + options().request_timeout_ns;
+  read.done = [this, group, id = replica->replica(),
+               done = std::move(done)](ReadPermit permit) mutable {
+    answer(Answers::Read{group, id, std::move(permit), std::move(done)});
+  };
+  replica->read(mode, std::move(read));
+}
+
+void Worker::change_membership(GroupId group, Term term, raft::ConfChange change,
+                               Callback<void(Status)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) return done(no_replica(StatusCode::kNotLeader));
+  replica->change_membership(term, std::move(change), std::move(done));
+}
+
+void Worker::propose_admin(GroupId group, Term term, SharedBytes command, uint32_t checksum,
+                           Callback<void(WriteResult)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) {
+    WriteResult result;
+    result.status = no_replica(StatusCode::kNotLeader);
+    return done(std::move(result));
+  }
+  PendingWrite write;
+  write.command = std::move(command);
+  write.checksum = checksum;
+  write.deadline = now() + options().request_timeout_ns;
+  write.forwarded = true;  // Propose here or refuse; never forward.
+  write.done = std::move(done);
+  replica->propose_admin(term, std::move(write));
+}
+
+void Worker::barrier(GroupId group, Callback<void(Status)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) return done(no_replica(StatusCode::kNotLeader));
+  PendingWrite write;
+  write.checksum = raft::payload_checksum(raft::group_checksum_seed(group), {});
+  write.deadline = now() + options().request_timeout_ns;
+  write.forwarded = true;  // Propose here or refuse; never forward.
+  write.done = [done = std::move(done)](WriteResult result) mutable {
+    done(std::move(result.status));
+  };
+  replica->write(std::move(write));
+}
+
+void Worker::transfer_leadership(GroupId group, ReplicaId to) {
+  if (Replica* const replica = replicas_.find(group)) replica->transfer_leadership(to);
+}
+
+Result<ReplicaStatus> Worker::status(GroupId group) const {
+  const Replica* const replica = replicas_.find(group);
+  if (!replica) return no_replica(StatusCode::kNotFound);
+  return replica->status();
+}
+
+Result<std::vector<raft::Entry>> Worker::unapplied_entries(GroupId group) const {
+  const Replica* const replica = replicas_.find(group);
+  if (!replica) return no_replica(StatusCode::kNotFound);
+  return replica->unapplied_entries();
+}
+
+void Worker::compact(GroupId group, LogIndex through, env::MonotonicTime deadline,
+                     Callback<void(Result<LogIndex>)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) return done(no_replica(StatusCode::kNotFound));
+  if (!through) through = replica->status().raft.applied_index;
+  replica->cut_for_space();
+  if (replica->status().first_index > through) return done(through);
+  if (now() >= deadline) {
+    return done(Status(StatusCode::kUnavailable,
+                       "the log was not shortened: the state could not be stored durably in time, "
+                       "or a member that is catching up still needs the log"));
+  }
+  executor_.run_at(now() + kCompactAgainNs, [this, watch = lifetime_.watch(), group, through,
+                                             deadline, done = std::move(done)]() mutable {
+    if (!watch.ended()) return compact(group, through, deadline, std::move(done));
+    done(Status(StatusCode::kCancelled, "this node is shutting down"));
+  });
+}
+
+void Worker::persist(GroupId group, LogIndex through, env::MonotonicTime deadline,
+                     Callback<void(Status)> done) {
+  Replica* const replica = replicas_.find(group);
+  if (!replica) return done(no_replica(StatusCode::kNotFound));
+  if (!through) through = replica->state_machine().applied_index();
+  if (replica->persist(through)) return done(Status::ok());
+  if (now() >= deadline) {
+    return done(Status(StatusCode::kUnavailable, "the state could not be stored durably in time"));
+  }
+  executor_.run_at(now() + kPersistAgainNs, [this, watch = lifetime_.watch(), group, through,
+                                             deadline, done = std::move(done)]() mutable {
+    if (!watch.ended()) return persist(group, through, deadline, std::move(done));
+    done(Status(StatusCode::kCancelled, "this node is shutting down"));
+  });
+}
+
+void Worker::list(std::vector<ReplicaStatus>& out) const {
+  for (const Replica* replica : replicas_.in_order()) out.push_back(replica->status());
+}
+
+size_t Worker::transfer_leadership_away() {
+  size_t busy = 0;
+  for (Replica* replica : replicas_.in_order()) busy += replica->transfer_leadership_away() ? 0 : 1;
+  return busy;
+}
+
+void Worker::ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
+                 Callback<void(Result<SharedBytes>)> done) {
+  const uint64_t id = requests_.add_request(node, now() + timeout_ns, std::move(done));
+  wire::Request request;
+  request.id = id;
+  request.kind = kind;
+  request.payload = std::move(payload);
+  if (const Status sent = transport_->send(node, std::move(request)); !sent) {
+    requests_.refused(id, sent);
+    return;
+  }
+  schedule_.turn_soon();
+}
+
+HostStats Worker::stats() {
+  HostStats stats = counts_.sums;
+  stats.worker_pause_ns_max = counts_.pauses.max(now());
+  replicas_.count(options().identity.node, stats);
+  lanes_.count(stats);
+  stats.writes_waiting = admission_.load().writes;
+  stats.write_bytes_waiting = admission_.load().write_bytes;
+  stats.reads_waiting = admission_.load().reads;
+  stats.replicas_to_upgrade = replicas_to_upgrade();
+  stats.checksum_failures = arrival_.failures();
+  stats.disk_stalls = disk_.stalls();
+  stats.disk_stalled_ns = disk_.stalled_ns();
+  if (log_) stats.log = log_->stats();
+  return stats;
+}
+
+}  // namespace multiraft::host

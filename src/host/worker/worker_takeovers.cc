@@ -1,0 +1,113 @@
+// Replaces a replica by another one of the same group that continues with its state: the group has
+// lost its majority for good and goes on with what this node has (replica_retire.cc).
+//
+//   retire -> its whole log is applied -> announce -> state moves ahead, durably -> new log
+//
+// After a crash before the last step the old replica is still there, and the controller tries
+// again.
+
+#include <utility>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "host/worker/worker.h"
+
+namespace multiraft::host {
+namespace {
+
+/// More entries than the lost members can have appended beyond this log. Revisions are derived from
+/// indexes: a client that saw a revision of a lost write never meets it again on another value.
+constexpr uint64_t kIndexesSkipped = uint64_t{1} << 32;
+/// Interval between two checks whether the state is durable, and checks per requested flush.
+constexpr int64_t kLookNs = 2 * env::kMillisecond;
+constexpr int kLooksPerFlush = 25;
+
+}  // namespace
+
+void Worker::take_over(GroupId group, ReplicaId from, ReplicaId to, Callback<void(Status)> done) {
+  if (closed_) return done(Status(StatusCode::kUnavailable, "this node stops"));
+  Replica* const former = replicas_.find(group);
+  if (former && former->replica() == to) return done(Status::ok());
+  if (!former || former->replica() != from) {
+    return done(Status(StatusCode::kNotFound, "this node has no such replica"));
+  }
+  if (starting_.takeovers.contains(group)) {
+    return done(Status(StatusCode::kConflict, "the replica is already being replaced"));
+  }
+  if (Status status = former->retire(to); !status) return done(std::move(status));
+  starting_.takeovers[group] = {from, to, std::move(done), {}, 0};
+  await_retired(group);
+}
+
+void Worker::await_retired(GroupId group) {
+  Takeover& takeover = starting_.takeovers.at(group);
+  Replica* const former = find(group, takeover.from);
+  MR_ASSERT_MSG(former != nullptr, "a replica was removed while it was being replaced");
+  former->retry_reads();
+  if (!former->retired()) {
+    return after(options().heartbeat_ns / 10, group, &Worker::await_retired);
+  }
+  takeover.log_start.index = former->core().last_index() + kIndexesSkipped;
+  takeover.log_start.term = former->core().term();
+  takeover.log_start.conf_state.voters = {takeover.to};
+  // After a crash the state may be ahead of the log. The announcement tells the restart why.
+  log_->announce_install(group, takeover.log_start, [this, watch = lifetime_.watch(), group] {
+    if (watch.ended() || closed_) return;
+    const Takeover& announced = starting_.takeovers.at(group);
+    find(group, announced.from)->skip_to(announced.log_start.index, announced.log_start.term);
+    await_skipped(group);
+  });
+  schedule_.turn_soon();
+}
+
+void Worker::await_skipped(GroupId group) {
+  Takeover& takeover = starting_.takeovers.at(group);
+  Replica& former = *find(group, takeover.from);
+  if (former.scheduling.waiting_to_apply || former.scheduling.applying) {
+    return after(kLookNs, group, &Worker::await_skipped);
+  }
+  StateMachine& state = former.state_machine();
+  MR_ASSERT(state.applied_index() == takeover.log_start.index);
+  if (state.in_memory()) return save_taken_over(group);
+  if (state.durable_index() >= takeover.log_start.index) return begin_successor(group);
+  if (takeover.looks++ % kLooksPerFlush == 0) options().engine(group).request_flush();
+  after(kLookNs, group, &Worker::await_skipped);
+}
+
+void Worker::save_taken_over(GroupId group) {
+  const Takeover& takeover = starting_.takeovers.at(group);
+  auto reader = find(group, takeover.from)->state_machine().snapshot();
+  if (!reader) return fatal(reader.status());
+  node_.snapshots().save_state(group, takeover.to, takeover.log_start, std::move(*reader),
+                               [this, watch = lifetime_.watch(), group](Status saved) {
+                                 executor_.post([this, watch, group, saved = std::move(saved)] {
+                                   if (watch.ended() || closed_) return;
+                                   if (saved) return begin_successor(group);
+                                   if (saved.code() != StatusCode::kNoSpace) return fatal(saved);
+                                   after(StateSaver::kPauseNs, group, &Worker::save_taken_over);
+                                 });
+                               });
+}
+
+void Worker::begin_successor(GroupId group) {
+  MR_COVERAGE("replica replaced by one that continues with its state");
+  Takeover takeover = std::move(starting_.takeovers.extract(group).mapped());
+  std::unique_ptr<StateMachine> state = Replica::take_state(remove(group));
+  const LogIndex saved = state->in_memory() ? takeover.log_start.index : LogIndex{};
+  log::GroupLog* const log = log_->replace_group(group, takeover.to, takeover.log_start);
+  auto successor = Replica::start(*this, *log, std::move(state), saved);
+  if (!successor) return fatal(successor.status());
+  add(std::move(*successor));
+  (void)node_.nursery().occupy(group, takeover.to, /*empty=*/false);
+  log::GroupAppend nothing;
+  nothing.group = group;
+  log_->stage(nothing, [this, watch = lifetime_.watch(), group, from = takeover.from,
+                        done = std::move(takeover.done)]() mutable {
+    if (watch.ended() || closed_) return;
+    node_.snapshots().forget(group, from);
+    done(Status::ok());
+  });
+  schedule_.turn_soon();
+}
+
+}  // namespace multiraft::host

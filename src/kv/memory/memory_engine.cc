@@ -1,0 +1,408 @@
+#include <absl/container/flat_hash_map.h>
+
+#include <algorithm>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "base/assert.h"
+#include "kv/command.h"
+#include "kv/kv_engine.h"
+#include "kv/memory/memory_state.h"
+#include "kv/range_merge.h"
+#include "kv/range_split.h"
+#include "kv/rocks/thread_tag.h"
+#include "kv/row_keys.h"
+#include "kv/snapshot_stream.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// A copy of a range that is about to be absorbed.
+struct FrozenRange {
+  GroupId group;
+  RangeDescriptor descriptor;
+  RowMaps rows;
+};
+
+/// Accesses the maps of a state. Its mutex must be held.
+class MemoryRows final : public RowStore {
+ public:
+  MemoryRows(MemoryState& state, CheckpointSink* sink, const std::optional<FrozenRange>& neighbour)
+      : state_(state), sink_(sink), neighbour_(neighbour) {}
+
+  Result<std::string_view> find(Space space, std::string_view key) override {
+    const CowMap::Entry* entry = state_.rows.of(space).find(key);
+    return entry == nullptr ? std::string_view() : entry->value.view();
+  }
+  void put(Space space, std::string_view key, const ValueHead& head,
+           std::string_view value) override {
+    state_.rows.put(space, key, head.view(), value);
+    if (space == Space::kExpiry) state_.schedule.expect(state_.group, decode_expiry_row(key)->at);
+    if (space != Space::kData || !state_.watched) return;
+    const CowMap::Entry* entry = state_.rows.of(space).find(key);
+    state_.changes.push_back({decode_stored(head.view())->revision, entry->key, entry->value});
+  }
+  void erase(Space space, std::string_view key, Revision at) override {
+    const bool there = state_.rows.of(space).erase(key);
+    if (there && space == Space::kData) note_removed(SharedBytes::copy_of(key), at);
+  }
+  Status erase_range(std::string_view start, std::string_view end, Revision at) override {
+    CowMap& map = state_.rows.of(Space::kData);
+    std::vector<SharedBytes> keys;
+    for (auto it = map.lower_bound(start); !it.at_end() && (end.empty() || it->key.view() < end);
+         it.advance()) {
+      keys.push_back(it->key);
+    }
+    for (const SharedBytes& key : keys) map.erase(key.view());
+    if (keys.size() > kRangeChangesMax) {
+      forget_changes(at);
+      return Status::ok();
+    }
+    for (SharedBytes& key : keys) note_removed(std::move(key), at);
+    return Status::ok();
+  }
+  void forget_changes(Revision at) override {
+    state_.changes.clear();
+    state_.changed_after = at;
+  }
+  Result<RangeDescriptor> take_rows(const MergeStep& step) override {
+    if (!neighbour_ || !is_frozen_for(step, neighbour_->descriptor)) return neighbour_missing(step);
+    state_.rows.append(neighbour_->rows);
+    return neighbour_->descriptor;
+  }
+  void note(const StateReport& report) override {
+    if (sink_ != nullptr) sink_->on_report(state_.group, report);
+  }
+  Status for_each(Space space, const std::function<Status(const Record&)>& take) override {
+    for (auto at = state_.rows.of(space).begin(); !at.at_end(); at.advance()) {
+      MR_RETURN_IF_ERROR(take({space, at->key.view(), at->value.view()}));
+    }
+    return Status::ok();
+  }
+
+ private:
+  void note_removed(SharedBytes key, Revision at) {
+    if (state_.watched) state_.changes.push_back({at, std::move(key), {}});
+  }
+  MemoryState& state_;
+  CheckpointSink* const sink_;
+  const std::optional<FrozenRange>& neighbour_;
+};
+
+class MemoryWriter final : public SnapshotWriter {
+ public:
+  MemoryWriter(std::shared_ptr<MemoryState> state, ChangeFeed* feed, LogIndex index, Term term)
+      : state_(std::move(state)), feed_(feed), index_(index), term_(term), decoder_(index, term) {}
+
+  Status append(std::string_view chunk) override {
+    return decoder_.append(chunk, [this](const Record& record) {
+      staged_.put(record.space, record.key, record.stored, {});
+      return Status::ok();
+    });
+  }
+
+  Status finish() override {
+    MR_RETURN_IF_ERROR(decoder_.finish());
+    const std::lock_guard lock(state_->mutex);
+    if (state_->closed) return {StatusCode::kUnavailable, "the replica is being removed"};
+    std::swap(state_->rows, staged_);
+    state_->position = {index_, term_, decoder_.descriptor()};
+    ++state_->restores;
+    state_->changes.clear();
+    state_->changed_after = state_->revision();
+    state_->schedule.forget(state_->group);
+    const auto first = state_->rows.of(Space::kExpiry).begin();
+    if (!first.at_end()) {
+      state_->schedule.expect(state_->group, decode_expiry_row(first->key.view())->at);
+    }
+    if (feed_ != nullptr) feed_->replaced(state_->group, state_->revision());
+    return Status::ok();
+  }
+
+ private:
+  std::shared_ptr<MemoryState> state_;
+  ChangeFeed* feed_;
+  LogIndex index_;
+  Term term_;
+  SnapshotDecoder decoder_;
+  RowMaps staged_;
+};
+
+class MemoryEngine final : public KvEngine {
+ public:
+  explicit MemoryEngine(const KvListeners& listeners) : listeners_(listeners) {}
+  ~MemoryEngine() override { MR_ASSERT_MSG(open_groups_.empty(), "state machines outlive it"); }
+
+  Result<std::unique_ptr<KvStateMachine>> open_kv(GroupId group) override;
+  Status destroy(std::span<const GroupId> groups) override {
+    const std::lock_guard lock(mutex_);
+    for (const GroupId group : groups) {
+      if (!open_groups_.contains(group)) continue;
+      return {StatusCode::kConflict, "group " + to_string(group) + " is open"};
+    }
+    for (const GroupId group : groups) offspring_.erase(group);
+    return Status::ok();
+  }
+  Status commit(uint32_t) override;
+  void request_flush() override {}
+  Status flush() override { return Status::ok(); }
+  KvEngineStats stats() const override { return {}; }
+  std::vector<GroupId> groups_with_expired(WallTime now) const override {
+    return schedule_.due(now);
+  }
+
+  const KvListeners& listeners() const { return listeners_; }
+  /// Call this before the first command since the last commit.
+  void will_change(const std::shared_ptr<MemoryState>& state);
+  void closed(GroupId group);
+  /// The right range of the step, if it is open and frozen.
+  std::optional<FrozenRange> frozen_range(const MergeStep& step);
+  /// Keeps a state until open_kv() takes it.
+  void add_offspring(std::shared_ptr<MemoryState> state) {
+    const std::lock_guard lock(mutex_);
+    offspring_[state->group] = std::move(state);
+  }
+  ExpirySchedule& schedule() { return schedule_; }
+
+ private:
+  const KvListeners listeners_;
+  ExpirySchedule schedule_;
+  std::mutex mutex_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> open_groups_;
+  /// States made by splits, until they are opened.
+  absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> offspring_;
+  /// Watched groups with uncommitted changes, by the thread that has applied them.
+  absl::flat_hash_map<const void*, std::vector<std::shared_ptr<MemoryState>>> changed_;
+};
+
+class MemoryStateMachine final : public KvStateMachine {
+ public:
+  MemoryStateMachine(MemoryEngine& engine, std::shared_ptr<MemoryState> state)
+      : engine_(engine), state_(std::move(state)) {}
+  ~MemoryStateMachine() override {
+    {
+      const std::lock_guard lock(state_->mutex);
+      state_->closed = true;
+    }
+    engine_.closed(state_->group);
+  }
+
+  Status check(std::string_view command) const override { return check_known(command); }
+  bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
+  Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
+               std::span<ApplyResult> results) override;
+  std::optional<Offspring> offspring_of(std::string_view command) const override {
+    return kv::offspring_of(command);
+  }
+  Status apply_split(const Command& command, ReplicaId newborn, ApplyResult& result) override;
+  Prefetch prefetch(std::span<const Command> commands) override;
+
+  LogIndex applied_index() const override {
+    const std::lock_guard lock(state_->mutex);
+    return state_->position.index;
+  }
+  Term applied_term() const override {
+    const std::lock_guard lock(state_->mutex);
+    return state_->position.term;
+  }
+  LogIndex durable_index() const override { return LogIndex(0); }
+  bool in_memory() const override { return true; }
+
+  Result<std::unique_ptr<SnapshotReader>> snapshot() override {
+    const std::lock_guard lock(state_->mutex);
+    return make_snapshot_reader(state_->position, make_memory_cursor(state_->rows.freeze()));
+  }
+  Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
+    std::unique_ptr<SnapshotWriter> writer =
+        std::make_unique<MemoryWriter>(state_, engine_.listeners().changes, index, term);
+    return writer;
+  }
+  Result<uint64_t> hash() override {
+    const std::lock_guard lock(state_->mutex);
+    return hash_of(state_->position, make_memory_cursor(state_->rows.freeze()));
+  }
+  std::shared_ptr<const KvReader> reader() const override { return state_; }
+
+ private:
+  /// False if the command absorbs a range that is not frozen here.
+  bool find_neighbour(const Command& command);
+
+  MemoryEngine& engine_;
+  std::shared_ptr<MemoryState> state_;
+  Applier applier_;
+  uint64_t restores_ = 0;                 ///< The state's count when the applier was last loaded.
+  std::optional<FrozenRange> neighbour_;  ///< For the next apply().
+};
+
+bool MemoryStateMachine::find_neighbour(const Command& command) {
+  const std::optional<MergeStep> step = absorb_of(command.data);
+  if (!step || !is_undecided(*step, state_->descriptor())) return true;
+  if (!neighbour_ || !is_frozen_for(*step, neighbour_->descriptor)) {
+    neighbour_ = engine_.frozen_range(*step);
+  }
+  return neighbour_.has_value();
+}
+
+/// Nothing has to be read. But a checkpoint must be the last command of its batch, and so must a
+/// split, which is committed first. A step of a merge is applied alone.
+StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> commands) {
+  if (is_merge_step(commands.front().data)) {
+    return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
+  }
+  size_t covered = 0;
+  while (covered < commands.size() && !is_merge_step(commands[covered].data)) {
+    const std::string_view command = commands[covered++].data;
+    if (is_checkpoint(command) || is_split(command)) break;
+  }
+  return {nullptr, covered};
+}
+
+Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
+                                 Term last_term, std::span<ApplyResult> results) {
+  if (engine_.listeners().changes != nullptr) engine_.will_change(state_);
+  if (!commands.empty()) (void)find_neighbour(commands.front());
+  const std::optional<FrozenRange> neighbour = std::exchange(neighbour_, std::nullopt);
+  const std::lock_guard lock(state_->mutex);
+  MR_ASSERT_MSG(last_index > state_->position.index, "applied twice");
+  MR_ASSERT(commands.empty() || (commands.front().index > state_->position.index &&
+                                 commands.back().index <= last_index));
+  if (std::exchange(restores_, state_->restores) != state_->restores) applier_.forget();
+  MemoryRows rows(*state_, engine_.listeners().checkpoints, neighbour);
+  RangeDescriptor& descriptor = state_->position.descriptor;
+  const uint64_t version = descriptor.version;
+  MR_RETURN_IF_ERROR(applier_.apply(commands, descriptor, rows, results));
+  if (descriptor.version != version) {
+    // Keys that expire may have come with a merge, or have been left alone during one.
+    if (state_->rows.of(Space::kExpiry).size() > 0)
+      state_->schedule.expect(state_->group, WallTime(1));
+    if (neighbour && state_->watched && descriptor.contains(neighbour->descriptor.start)) {
+      engine_.listeners().changes->absorbed(state_->group, state_->changed_after, neighbour->group,
+                                            neighbour->descriptor,
+                                            descriptor.revision_at(commands.front().index));
+    }
+  }
+  state_->position.index = last_index;
+  state_->position.term = last_term;
+  if (!commands.empty() && applier_.checkpoint() && engine_.listeners().checkpoints != nullptr) {
+    Position position = state_->position;
+    position.index = applier_.checkpoint();
+    engine_.listeners().checkpoints->on_checkpoint(
+        state_->group, position.index,
+        std::make_unique<StateHash>(position, make_memory_cursor(state_->rows.freeze())));
+  }
+  return Status::ok();
+}
+
+Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn,
+                                       ApplyResult& result) {
+  if (engine_.listeners().changes != nullptr) engine_.will_change(state_);
+  CommandView view;
+  MR_ASSERT(decode_command(command.data, view) == ResultCode::kApplied);
+  const SplitRange& split = view.split;
+  auto child = std::make_shared<MemoryState>(split.child.group, engine_.schedule());
+  {
+    const std::lock_guard lock(state_->mutex);
+    MR_ASSERT_MSG(command.index > state_->position.index, "applied twice");
+    RangeDescriptor& descriptor = state_->position.descriptor;
+    const bool divides = fits(split, descriptor);
+    result = {static_cast<uint64_t>(divides ? ResultCode::kApplied : ResultCode::kStaleRange), {}};
+    state_->position.index = command.index;
+    state_->position.term = command.term;
+    if (!divides) return Status::ok();
+    child->position = {kOffspringIndex, kOffspringTerm,
+                       offspring_descriptor(descriptor, split, command.index)};
+    child->rows = state_->rows.split_off(split.key);
+    divide(split, descriptor);
+    applier_.forget();
+    if (state_->watched) {
+      engine_.listeners().changes->divided(state_->group, state_->changed_after, split.child.group,
+                                           child->position.descriptor);
+    }
+  }
+  if (newborn) engine_.add_offspring(std::move(child));
+  return Status::ok();
+}
+
+Result<std::unique_ptr<KvStateMachine>> MemoryEngine::open_kv(GroupId group) {
+  const std::lock_guard lock(mutex_);
+  if (open_groups_.contains(group)) {
+    return Status(StatusCode::kConflict, "group " + to_string(group) + " is open already");
+  }
+  std::shared_ptr<MemoryState> state;
+  if (const auto born = offspring_.find(group); born != offspring_.end()) {
+    state = std::move(born->second);
+    offspring_.erase(born);
+    // The first search will find out when the first key expires.
+    if (state->rows.of(Space::kExpiry).size() > 0) schedule_.expect(group, WallTime(1));
+  } else {
+    state = std::make_shared<MemoryState>(group, schedule_);
+  }
+  open_groups_[group] = state;
+  std::unique_ptr<KvStateMachine> machine =
+      std::make_unique<MemoryStateMachine>(*this, std::move(state));
+  return machine;
+}
+
+std::optional<FrozenRange> MemoryEngine::frozen_range(const MergeStep& step) {
+  std::shared_ptr<MemoryState> state;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto found = open_groups_.find(step.right);
+    if (found == open_groups_.end()) return std::nullopt;
+    state = found->second;
+  }
+  const std::lock_guard lock(state->mutex);
+  if (!is_frozen_for(step, state->position.descriptor)) return std::nullopt;
+  return FrozenRange{step.right, state->position.descriptor, state->rows.freeze()};
+}
+
+void MemoryEngine::will_change(const std::shared_ptr<MemoryState>& state) {
+  if (state->watched) return;
+  if (!listeners_.changes->wants(state->group)) return;
+  state->watched = true;
+  state->changed_after = state->revision();
+  const std::lock_guard lock(mutex_);
+  changed_[this_thread()].push_back(state);
+}
+
+Status MemoryEngine::commit(uint32_t) {
+  if (listeners_.changes == nullptr) return Status::ok();
+  std::vector<std::shared_ptr<MemoryState>> changed;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto it = changed_.find(this_thread());
+    if (it == changed_.end()) return Status::ok();
+    changed = std::exchange(it->second, {});
+  }
+  std::vector<Change> changes;
+  for (const auto& state : changed) {
+    state->watched = false;
+    if (state->closed) continue;
+    changes.clear();
+    for (const OwnedChange& change : state->changes) {
+      const bool removed = change.stored.empty();
+      changes.push_back({change.revision, change.key.view(),
+                         removed ? std::string_view() : decode_stored(change.stored.view())->value,
+                         removed});
+    }
+    listeners_.changes->committed(state->group, state->changed_after, state->revision(), changes);
+    state->changes.clear();
+  }
+  return Status::ok();
+}
+
+void MemoryEngine::closed(GroupId group) {
+  schedule_.forget(group);
+  if (listeners_.changes != nullptr) listeners_.changes->closed(group);
+  const std::lock_guard lock(mutex_);
+  open_groups_.erase(group);
+}
+
+}  // namespace
+
+std::unique_ptr<KvEngine> make_memory_engine(const KvListeners& listeners) {
+  return std::make_unique<MemoryEngine>(listeners);
+}
+
+}  // namespace multiraft::kv

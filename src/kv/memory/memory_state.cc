@@ -1,0 +1,184 @@
+#include "kv/memory/memory_state.h"
+
+#include <cstring>
+#include <utility>
+
+#include "base/assert.h"
+#include "kv/range_split.h"
+#include "kv/row_keys.h"
+#include "kv/scan_page.h"
+#include "kv/stored_value.h"
+
+namespace multiraft::kv {
+namespace {
+
+constexpr std::array<Space, 3> kSpaces{Space::kData, Space::kIdempotency, Space::kExpiry};
+
+Status closed_status() { return {StatusCode::kUnavailable, "the replica is being removed"}; }
+
+/// Cannot fail, because this program wrote the bytes.
+StoredValue decode(const CowMap::Entry& entry) {
+  const std::optional<StoredValue> stored = decode_stored(entry.value.view());
+  MR_ASSERT(stored);
+  return *stored;
+}
+
+/// The value, in the same buffer as the row.
+SharedBytes value_of(const CowMap::Entry& entry, const StoredValue& stored) {
+  return entry.value.slice(entry.value.size() - stored.value.size(), stored.value.size());
+}
+
+class FrozenCursor final : public RecordCursor {
+ public:
+  explicit FrozenCursor(RowMaps rows) : rows_(std::move(rows)), at_(rows_.of(kSpaces[0]).begin()) {}
+
+  Result<bool> next(Record& out) override {
+    while (at_.at_end()) {
+      if (space_ + 1 == kSpaces.size()) return false;
+      at_ = rows_.of(kSpaces[++space_]).begin();
+    }
+    out = {kSpaces[space_], at_->key.view(), at_->value.view()};
+    at_.advance();
+    return true;
+  }
+
+ private:
+  const RowMaps rows_;
+  size_t space_ = 0;
+  CowMap::Iterator at_;
+};
+
+}  // namespace
+
+void RowMaps::put(Space space, std::string_view key, std::string_view head,
+                  std::string_view value) {
+  of(space).put(SharedBytes::copy_of(key),
+                SharedBytes::make(head.size() + value.size(), [&](char* out) {
+                  std::memcpy(out, head.data(), head.size());
+                  if (!value.empty()) std::memcpy(out + head.size(), value.data(), value.size());
+                }));
+}
+
+RowMaps RowMaps::freeze() {
+  RowMaps copy;
+  for (size_t i = 0; i < maps_.size(); ++i) copy.maps_[i] = maps_[i].freeze();
+  return copy;
+}
+
+RowMaps RowMaps::split_off(std::string_view key) {
+  RowMaps right;
+  right.of(Space::kData) = of(Space::kData).split_off(key);
+  right.of(Space::kIdempotency) = of(Space::kIdempotency).split_off(idempotency_bound(key));
+  // Sorted by time.
+  CowMap& expiring = of(Space::kExpiry);
+  std::vector<CowMap::Entry> leaving;
+  for (auto at = expiring.begin(); !at.at_end(); at.advance()) {
+    if (decode_expiry_row(at->key.view())->key >= key) leaving.push_back(*at);
+  }
+  for (CowMap::Entry& entry : leaving) {
+    expiring.erase(entry.key.view());
+    right.of(Space::kExpiry).put(std::move(entry.key), std::move(entry.value));
+  }
+  return right;
+}
+
+void RowMaps::append(const RowMaps& frozen) {
+  of(Space::kData).append(frozen.of(Space::kData));
+  of(Space::kIdempotency).append(frozen.of(Space::kIdempotency));
+  for (auto at = frozen.of(Space::kExpiry).begin(); !at.at_end(); at.advance()) {
+    of(Space::kExpiry).put(at->key, at->value);
+  }
+}
+
+Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) const {
+  const std::lock_guard lock(mutex);
+  if (closed) return closed_status();
+  if (valid_key(key) && !position.descriptor.owns(key)) return not_owned_status(group);
+  const CowMap::Entry* entry = rows.of(Space::kData).find(key);
+  if (entry == nullptr) return std::optional<KvValue>();
+  const StoredValue stored = decode(*entry);
+  return std::optional<KvValue>(
+      KvValue{value_of(*entry, stored), stored.revision, stored.expires_at});
+}
+
+Result<ScanPage> MemoryState::scan(const ScanRequest& request) const {
+  const std::lock_guard lock(mutex);
+  if (closed) return closed_status();
+  if (!position.descriptor.owns(request.start, request.end)) return not_owned_status(group);
+  const CowMap& map = rows.of(Space::kData);
+  const CowMap::Iterator begin = map.lower_bound(request.start);
+  const CowMap::Iterator end = request.end.empty() ? map.end() : map.lower_bound(request.end);
+  PageBuilder page(request);
+  if (!request.end.empty() && request.start >= request.end) return page.take(revision());
+  if (request.count_only) {
+    ScanPage counted = page.take(revision());
+    counted.count = map.count(begin, end);
+    return counted;
+  }
+  const auto take = [&](const CowMap::Entry& entry) {
+    if (!page.has_room_for(entry.key)) return false;
+    const StoredValue stored = decode(entry);
+    page.add(entry.key, request.keys_only ? SharedBytes() : value_of(entry, stored), stored);
+    return true;
+  };
+  if (request.reverse) {
+    for (auto at = end; at.retreat() && at->key.view() >= request.start && take(*at);) {
+    }
+  } else {
+    for (auto at = begin;
+         !at.at_end() && (request.end.empty() || at->key.view() < request.end) && take(*at);) {
+      at.advance();
+    }
+  }
+  return page.take(revision());
+}
+
+Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) const {
+  const std::lock_guard lock(mutex);
+  if (closed) return closed_status();
+  if (!owns_all(position.descriptor, transaction)) return not_owned_status(group);
+  return run_reads(transaction, revision(), [&](std::string_view key) {
+    const CowMap::Entry* entry = rows.of(Space::kData).find(key);
+    return Result<std::string_view>(entry == nullptr ? std::string_view() : entry->value.view());
+  });
+}
+
+Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_max) const {
+  const std::lock_guard lock(mutex);
+  if (closed) return closed_status();
+  schedule.begin_check(group);
+  WallTime first;
+  std::vector<ExpiredKey> keys;
+  for (auto at = rows.of(Space::kExpiry).begin();
+       !position.descriptor.frozen && !at.at_end() && keys.size() < keys_max; at.advance()) {
+    const std::optional<ExpiryRow> row = decode_expiry_row(at->key.view());
+    MR_ASSERT(row);
+    if (!first) first = row->at;
+    if (row->at > now) break;
+    keys.push_back({row->at, std::string(row->key)});
+  }
+  schedule.end_check(group, first);
+  return keys;
+}
+
+Result<uint64_t> MemoryState::approximate_bytes() const {
+  const std::lock_guard lock(mutex);
+  if (closed) return closed_status();
+  return rows.of(Space::kData).approximate_bytes();
+}
+
+Result<std::optional<std::string>> MemoryState::split_key() const {
+  const std::lock_guard lock(mutex);
+  if (closed) return closed_status();
+  const CowMap::Entry* middle = rows.of(Space::kData).middle();
+  if (middle == nullptr) return std::optional<std::string>();
+  CowMap::Iterator before = rows.of(Space::kData).lower_bound(middle->key.view());
+  MR_ASSERT(before.retreat());
+  return std::optional<std::string>(shortest_border(before->key.view(), middle->key.view()));
+}
+
+std::unique_ptr<RecordCursor> make_memory_cursor(RowMaps frozen) {
+  return std::make_unique<FrozenCursor>(std::move(frozen));
+}
+
+}  // namespace multiraft::kv

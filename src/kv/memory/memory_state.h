@@ -1,0 +1,82 @@
+#pragma once
+// The state of one group in the memory engine; only memory_*.cc include this.
+
+#include <array>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "kv/applier.h"
+#include "kv/expiry_schedule.h"
+#include "kv/kv_engine.h"
+#include "kv/memory/cow_map.h"
+#include "kv/record.h"
+#include "kv/snapshot_format.h"
+
+namespace multiraft::kv {
+
+/// One map for each Space.
+class RowMaps {
+ public:
+  CowMap& of(Space space) { return maps_[static_cast<size_t>(space) - 1]; }
+  const CowMap& of(Space space) const { return maps_[static_cast<size_t>(space) - 1]; }
+  void put(Space space, std::string_view key, std::string_view head, std::string_view value);
+  /// Returns a copy that never changes.
+  RowMaps freeze();
+  /// Removes and returns the rows about this key and later ones.
+  RowMaps split_off(std::string_view key);
+  /// Adds rows that are about later keys.
+  void append(const RowMaps& frozen);
+
+ private:
+  std::array<CowMap, 3> maps_;
+};
+
+/// A change with the data that its views point to.
+struct OwnedChange {
+  Revision revision;
+  SharedBytes key;
+  SharedBytes stored;  ///< Empty if the key was removed.
+};
+
+/// Shared by a state machine, its readers and its snapshot writers.
+///
+/// The mutex is only contended by reads and restores on other threads.
+class MemoryState final : public KvReader {
+ public:
+  MemoryState(GroupId the_group, ExpirySchedule& the_schedule)
+      : group(the_group), schedule(the_schedule) {
+    position.descriptor = RangeDescriptor::initial(group);
+  }
+
+  RangeDescriptor descriptor() const override {
+    const std::lock_guard lock(mutex);
+    return position.descriptor;
+  }
+  Result<std::optional<KvValue>> get(std::string_view key, ReadTier) const override;
+  Result<ScanPage> scan(const ScanRequest& request) const override;
+  Result<Outcome> read(const Transaction& transaction, ReadTier) const override;
+  Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
+  Result<uint64_t> approximate_bytes() const override;
+  Result<std::optional<std::string>> split_key() const override;
+  Revision revision() const { return position.revision(); }
+
+  const GroupId group;
+  ExpirySchedule& schedule;  ///< Belongs to the engine.
+  mutable std::mutex mutex;
+  RowMaps rows;
+  Position position;
+  bool closed = false;
+  uint64_t restores = 0;
+
+  /// For watchers: changes applied but not committed. Used on the worker's thread.
+  bool watched = false;
+  Revision changed_after;
+  std::vector<OwnedChange> changes;
+};
+
+std::unique_ptr<RecordCursor> make_memory_cursor(RowMaps frozen);
+
+}  // namespace multiraft::kv

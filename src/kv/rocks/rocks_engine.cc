@@ -1,0 +1,489 @@
+#include "kv/rocks/rocks_engine.h"
+
+#include <rocksdb/env.h>
+#include <rocksdb/sst_file_manager.h>
+#include <rocksdb/table_properties.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "kv/range_merge.h"
+#include "kv/rocks/thread_tag.h"
+
+namespace multiraft::kv {
+namespace {
+
+constexpr std::string_view kStagingDirectory = "/staging";
+
+Status open_conflict(GroupId group) {
+  return {StatusCode::kConflict, "group " + to_string(group) + " is open"};
+}
+
+/// A former state machine of the group has uncommitted effects in its worker's batch.
+Status uncommitted(GroupId group) {
+  return {StatusCode::kOverloaded,
+          "group " + to_string(group) + " has effects that are not committed"};
+}
+
+}  // namespace
+
+Status from_rocks(const rocksdb::Status& status, std::string_view what) {
+  if (status.ok()) return Status::ok();
+  StatusCode code = StatusCode::kInternal;
+  if (status.IsNoSpace()) {
+    code = StatusCode::kNoSpace;
+  } else if (status.IsCorruption()) {
+    code = StatusCode::kCorruption;
+  } else if (status.IsIncomplete() || status.IsBusy() || status.IsTryAgain()) {
+    code = StatusCode::kOverloaded;
+  } else if (status.IsIOError()) {
+    code = passes(status) ? StatusCode::kOverloaded : StatusCode::kIoError;
+  } else if (status.IsShutdownInProgress() || status.IsAborted()) {
+    code = StatusCode::kCancelled;
+  }
+  return {code, std::string(what) + ": " + status.ToString()};
+}
+
+RocksEngine::RocksEngine(const RocksOptions& options)
+    : options_(options),
+      env_(with_passing_errors(options.env ? *options.env : *rocksdb::Env::Default())),
+      rocks_options_(make_rocks_options(options, listener_)),
+      room_(std::make_shared<CompactionRoom>(env_->GetFileSystem())) {
+  rocks_options_.env = env_.get();
+  // Monitors the disk space: continues by itself after the disk was full, and does not start
+  // compactions that might not fit.
+  rocks_options_.sst_file_manager.reset(
+      rocksdb::NewSstFileManager(rocks_options_.env, room_, rocks_options_.info_log));
+  rocks_options_.sst_file_manager->SetCompactionBufferSize(2 * options.table_bytes_target);
+}
+
+RocksEngine::~RocksEngine() { MR_ASSERT_MSG(open_groups_.empty(), "state machines outlive it"); }
+
+Result<std::unique_ptr<KvEngine>> RocksEngine::open_database(const RocksOptions& options) {
+  auto engine = std::make_unique<RocksEngine>(options);
+  MR_RETURN_IF_ERROR(engine->start());
+  return std::unique_ptr<KvEngine>(std::move(engine));
+}
+
+Status RocksEngine::start() {
+  rocksdb::Env& env = *rocks_options_.env;
+  const std::string staging = options_.directory + std::string(kStagingDirectory);
+  MR_RETURN_IF_ERROR(
+      from_rocks(env.CreateDirIfMissing(options_.directory), "create " + options_.directory));
+  rocksdb::DB* db = nullptr;
+  const rocksdb::Status opened = rocksdb::DB::Open(rocks_options_, options_.directory, &db);
+  MR_RETURN_IF_ERROR(from_rocks(opened, "open " + options_.directory));
+  db_.reset(db);
+  // Only now, because opening took the lock: existing files are from an earlier process.
+  MR_RETURN_IF_ERROR(from_rocks(env.CreateDirIfMissing(staging), "create " + staging));
+  std::vector<std::string> leftovers;
+  MR_RETURN_IF_ERROR(from_rocks(env.GetChildren(staging, &leftovers), "list " + staging));
+  for (const std::string& name : leftovers) {
+    if (name == "." || name == "..") continue;
+    MR_COVERAGE("kv: staged file of a crashed restore removed");
+    const std::string path = staging + "/" + name;
+    MR_RETURN_IF_ERROR(from_rocks(env.DeleteFile(path), "remove " + path));
+  }
+  return find_tablets();
+}
+
+/// Finds the first unused tablet: after those in positions and those that contain rows. Reading all
+/// positions also caches them for the groups that are opened next.
+Status RocksEngine::find_tablets() {
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(rocksdb::ReadOptions()));
+  TabletId last;
+  absl::flat_hash_set<TabletId> tablets;
+  for (it->SeekToFirst(); it->Valid(); it->Next()) {
+    if (follows_positions(to_view(it->key()))) break;
+    std::optional<StatePosition> position = decode_position(to_view(it->value()));
+    if (!group_of_position(to_view(it->key())) || !position) {
+      return {StatusCode::kCorruption, "a position in " + options_.directory + " is malformed"};
+    }
+    last = std::max(last, position->tablet);
+    if (position->position.descriptor.frozen) {
+      Result<StatePosition> frozen = read_position(it->key().ToString(), rocksdb::ReadOptions());
+      if (!frozen) return frozen.status();
+      position = std::move(*frozen);
+    }
+    for (const StatePosition& extent : extents_of(*position)) {
+      last = std::max(last, extent.tablet);
+      if (!tablets.insert(extent.tablet).second) shared_tablets_.join(extent.tablet);
+    }
+  }
+  if (it->Valid() && !last) {
+    return {
+        StatusCode::kUnsupported,
+        options_.directory + " was written by a version of multiraft that this one cannot read"};
+  }
+  it->SeekToLast();
+  if (it->Valid()) last = std::max(last, tablet_of(to_view(it->key())));
+  MR_RETURN_IF_ERROR(from_rocks(it->status(), "read " + options_.directory));
+  next_tablet_ = last.value + 1;
+  return Status::ok();
+}
+
+Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
+  // Before reading the position: no installation can begin for a closed state machine.
+  if (is_installing(group)) {
+    return Status(StatusCode::kConflict,
+                  "a snapshot is being installed for group " + to_string(group));
+  }
+  Result<StatePosition> position = read_position(position_key(group), rocksdb::ReadOptions());
+  if (!position) return position.status();
+  if (!position->tablet) position->tablet = new_tablet();
+
+  const std::lock_guard lock(mutex_);
+  if (open_groups_.contains(group)) return open_conflict(group);
+  if (erasing_.contains(group)) {
+    return Status(StatusCode::kOverloaded,
+                  "the removal of group " + to_string(group) + " is not durable");
+  }
+  // Everything found at the start is durable, but later writes may not be.
+  Durability durability(position->position.index);
+  if (const auto it = closed_groups_.find(group); it != closed_groups_.end()) {
+    const std::shared_ptr<RocksState> former = it->second;
+    const std::lock_guard former_lock(former->mutex);
+    if (former->pending) return uncommitted(group);
+    durability = former->durability;
+    closed_groups_.erase(it);
+  }
+  auto state = std::make_shared<RocksState>(*this, group, *position, std::move(durability));
+  open_groups_[group] = state;
+  // The first search will find out when the first key expires.
+  if (position->expires) schedule_.expect(group, WallTime(1));
+  return make_rocks_state_machine(std::move(state));
+}
+
+void RocksEngine::closed(const std::shared_ptr<RocksState>& state) {
+  state->closed = true;
+  schedule_.forget(state->group);
+  if (listeners().changes != nullptr) listeners().changes->closed(state->group);
+  const std::lock_guard lock(mutex_);
+  open_groups_.erase(state->group);
+  if (closed_groups_.size() >= closed_groups_swept_at_) {
+    absl::erase_if(closed_groups_, [](auto& entry) {
+      return !entry.second->installing && !entry.second->has_unflushed();
+    });
+    closed_groups_swept_at_ = 2 * closed_groups_.size() + 1;
+  }
+  // An installation sets `installing` before it reads `closed`; this does the reverse.
+  if (state->installing || state->has_unflushed()) closed_groups_[state->group] = state;
+}
+
+std::optional<StatePosition> RocksEngine::frozen_range(const MergeStep& step) {
+  const std::lock_guard lock(mutex_);
+  const auto found = open_groups_.find(step.right);
+  if (found == open_groups_.end()) return std::nullopt;
+  const RocksState& state = *found->second;
+  const std::lock_guard state_lock(state.mutex);
+  const bool frozen = is_frozen_for(step, *state.committed_) &&
+                      is_frozen_for(step, state.applied.position.descriptor);
+  return frozen ? std::optional(state.applied) : std::nullopt;
+}
+
+bool RocksEngine::is_installing(GroupId group) {
+  const std::lock_guard lock(mutex_);
+  const auto former = closed_groups_.find(group);
+  return former != closed_groups_.end() && former->second->installing;
+}
+
+void RocksEngine::wait_for_installation(GroupId group) {
+  std::shared_ptr<RocksState> state;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto it = closed_groups_.find(group);
+    if (it == closed_groups_.end()) return;
+    state = it->second;
+  }
+  const std::lock_guard install(state->install_mutex);
+}
+
+Status RocksEngine::destroy(std::span<const GroupId> groups) {
+  std::vector<GroupId> present;
+  MR_RETURN_IF_ERROR(prepare_destroy(groups, present));
+  if (present.empty()) return Status::ok();
+  {
+    const std::lock_guard lock(mutex_);
+    erasing_.insert(present.begin(), present.end());
+  }
+  MR_RETURN_IF_ERROR(erase_groups(*this, present));
+  const std::lock_guard lock(mutex_);
+  for (const GroupId group : present) {
+    erasing_.erase(group);
+    closed_groups_.erase(group);
+  }
+  return Status::ok();
+}
+
+Status RocksEngine::prepare_destroy(std::span<const GroupId> groups,
+                                    std::vector<GroupId>& present) {
+  for (const GroupId group : groups) {
+    wait_for_installation(group);
+    const std::lock_guard lock(mutex_);
+    if (open_groups_.contains(group)) return open_conflict(group);
+    const auto closed = closed_groups_.find(group);
+    if (closed == closed_groups_.end()) continue;
+    const std::lock_guard state_lock(closed->second->mutex);
+    if (!closed->second->pending) continue;
+    // The worker will still write them, which must not happen after the group was deleted.
+    MR_COVERAGE("kv: removal waits for effects that are not committed");
+    return uncommitted(group);
+  }
+  for (const GroupId group : groups) {
+    const Result<bool> found = has_state(group);
+    if (!found) return found.status();
+    if (*found) present.push_back(group);
+  }
+  return Status::ok();
+}
+
+Result<bool> RocksEngine::has_state(GroupId group) {
+  const Result<StatePosition> position = read_position(position_key(group), rocksdb::ReadOptions());
+  if (!position) return position.status();
+  if (position->tablet) return true;
+  // Hidden until the tombstone is durable, because a crash could bring all of it back.
+  const std::lock_guard lock(mutex_);
+  return erasing_.contains(group);
+}
+
+Result<std::vector<GroupId>> RocksEngine::groups() {
+  std::vector<GroupId> groups;
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options));
+  for (it->SeekToFirst(); it->Valid(); it->Next()) {
+    const std::optional<GroupId> group = group_of_position(to_view(it->key()));
+    if (!group) break;
+    groups.push_back(*group);
+  }
+  MR_RETURN_IF_ERROR(from_rocks(it->status(), "list the groups of " + options_.directory));
+  return groups;
+}
+
+RocksBatch& RocksEngine::batch_of_thread() {
+  const std::lock_guard lock(mutex_);
+  auto& batch = batches_[this_thread()];
+  if (batch == nullptr) batch = std::make_unique<RocksBatch>();
+  return *batch;
+}
+
+Status RocksEngine::commit(uint32_t) { return write(batch_of_thread(), /*no_slowdown=*/true); }
+
+Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
+  MR_RETURN_IF_ERROR(batch.failure);
+  if (batch.dirty.empty()) return Status::ok();
+  // Positions are written last, once per turn, in the same batch as the effects (trap 41).
+  rocksdb::WriteBatch& writes = batch.rows.batch();
+  writes.SetSavePoint();
+  for (const auto& state : batch.dirty) writes.Put(state->position_key, state->stored_position);
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  options.no_slowdown = no_slowdown;
+  for (const auto& state : batch.dirty) state->begin_reshape();
+  const rocksdb::Status written = db_->Write(options, &writes);
+  for (const auto& state : batch.dirty) state->end_reshape(written.ok());
+  if (!written.ok()) {
+    writes.RollbackToSavePoint();
+    if (written.IsIncomplete()) {
+      MR_COVERAGE("kv: commit met a write stall");
+      batches_refused_.fetch_add(1, std::memory_order_relaxed);
+    }
+    return from_rocks(written, "write to " + options_.directory);
+  }
+  committed(batch);
+  return Status::ok();
+}
+
+void RocksEngine::committed(RocksBatch& batch) {
+  const uint64_t epoch = tracker().open_epoch();
+  for (const auto& state : batch.dirty) {
+    const std::lock_guard lock(state->mutex);
+    state->durability.written(epoch, state->applied.position.index,
+                              std::exchange(state->pending_bytes, 0));
+    state->pending = false;
+    if (state->closed) continue;
+    // Only now, because the search for the first expired key sees committed rows only.
+    if (state->expires_first) schedule_.expect(state->group, state->expires_first);
+    if (state->checkpoint && listeners().checkpoints != nullptr) take_checkpoint(*state);
+  }
+  if (!batch.watched.empty()) tell_watchers(batch);
+  batch.dirty.clear();
+  batch.watched.clear();
+  batch.rows.clear();
+}
+
+/// The state is still at the checkpoint, since the worker applies nothing before this returns.
+void RocksEngine::take_checkpoint(const RocksState& state) {
+  Position position = state.applied.position;
+  position.index = state.checkpoint;
+  listeners().checkpoints->on_checkpoint(
+      state.group, state.checkpoint,
+      std::make_unique<StateHash>(position,
+                                  make_rocks_cursor(*this, state.applied, db_->GetSnapshot())));
+}
+
+void RocksEngine::tell_watchers(const RocksBatch& batch) {
+  std::vector<Change> changes;
+  for (const RocksBatch::Segment& segment : batch.watched) {
+    if (segment.state->closed) continue;
+    changes.clear();
+    for (size_t i = segment.begin; i < segment.end; ++i) {
+      const PendingRows::Row row = batch.rows.row(i);
+      if (row.key[kTabletPrefixBytes - 1] != static_cast<char>(Space::kData)) continue;
+      const std::string_view key = row.key.substr(kTabletPrefixBytes);
+      if (row.stored.empty()) {
+        changes.push_back({row.removed_at, key, {}, true});
+        continue;
+      }
+      const std::optional<StoredValue> stored = decode_stored(row.stored);
+      MR_ASSERT(stored);
+      changes.push_back({stored->revision, key, stored->value, false});
+    }
+    listeners().changes->committed(segment.state->group, segment.after, segment.through, changes);
+  }
+}
+
+Status RocksEngine::settle(RocksState& state) {
+  {
+    const std::lock_guard lock(state.mutex);
+    if (!state.pending) return Status::ok();
+  }
+  RocksBatch& batch = batch_of_thread();
+  const bool ours = std::any_of(batch.dirty.begin(), batch.dirty.end(),
+                                [&](const auto& dirty) { return dirty.get() == &state; });
+  if (!ours) {
+    return {StatusCode::kUnavailable,
+            "group " + to_string(state.group) + " has effects that are not committed"};
+  }
+  return write(batch, /*no_slowdown=*/false);
+}
+
+Result<StatePosition> RocksEngine::read_position(const std::string& key,
+                                                 const rocksdb::ReadOptions& options) {
+  std::string bytes;
+  const rocksdb::Status read = db_->Get(options, key, &bytes);
+  const std::optional<GroupId> group = group_of_position(key);
+  MR_ASSERT(group);
+  if (read.IsNotFound()) {
+    StatePosition nothing;
+    nothing.position.descriptor = RangeDescriptor::initial(*group);
+    return nothing;
+  }
+  if (read.IsIncomplete()) return Status(StatusCode::kUnavailable, "not in memory");
+  MR_RETURN_IF_ERROR(from_rocks(read, "read the position of group " + to_string(*group)));
+  std::optional<StatePosition> position = decode_position(bytes);
+  if (!position) {
+    return Status(StatusCode::kCorruption, "the position of group " + to_string(*group) + " in " +
+                                               options_.directory + " does not decode");
+  }
+  if (const RangeDescriptor& range = position->position.descriptor; range.frozen) {
+    const rocksdb::Status marked = db_->Get(options, absorbed_key(*group), &bytes);
+    if (!marked.IsNotFound()) MR_RETURN_IF_ERROR(read_status(marked, *group));
+    position->absorbed = marked.ok() && bytes == encode_absorbed(range);
+  }
+  return std::move(*position);
+}
+
+std::string encode_absorbed(const RangeDescriptor& frozen) {
+  std::string bytes;
+  ByteWriter(bytes).u64(frozen.version);
+  return bytes;
+}
+
+void RocksEngine::request_flush() {
+  // Each flush seals a memtable. Keep one free for writes and one for the next request.
+  if (tracker().sealed_count() + 2 >= static_cast<size_t>(options_.write_buffers_max)) return;
+  rocksdb::FlushOptions options;
+  options.wait = false;
+  options.allow_write_stall = true;  // False would mean to wait until a stall is over.
+  // After a failed flush the database stops, and the next commit reports it.
+  db_->Flush(options).PermitUncheckedError();
+}
+
+Status RocksEngine::keeps_up() const {
+  if (!listener_->pressure().high()) return Status::ok();
+  return {StatusCode::kOverloaded,
+          "RocksDB's compactions fall behind the writes: write more slowly"};
+}
+
+bool RocksEngine::worth_compacting() {
+  rocksdb::TablePropertiesCollection tables;
+  if (!db_->GetPropertiesOfAllTables(&tables).ok()) return false;
+  uint64_t entries = 0;
+  uint64_t deletions = 0;
+  for (const auto& [path, table] : tables) {
+    entries += table->num_entries;
+    deletions += table->num_deletions + table->num_range_deletions;
+  }
+  // New tables are complete before old ones are deleted. Without many deletions they have the same
+  // size, and creating them would use the space that is missing.
+  return 5 * deletions >= entries && deletions > 0;
+}
+
+void RocksEngine::reclaim() {
+  // A flush allows logs to be compacted, and deleted data leaves the disk when its tables are
+  // rewritten. A failure is not a new problem: the next commit reports it.
+  if (!flush() || !worth_compacting()) return;
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.allow_write_stall = true;
+  const CompactionRoom::Vouched vouched(*room_);
+  db_->CompactRange(options, nullptr, nullptr).PermitUncheckedError();
+}
+
+Status RocksEngine::flush() {
+  const uint64_t epoch = tracker().open_epoch();
+  rocksdb::FlushOptions options;
+  options.allow_write_stall = true;
+  MR_RETURN_IF_ERROR(from_rocks(db_->Flush(options), "flush " + options_.directory));
+  // The database may return a moment before its listeners are notified.
+  tracker().wait_for(epoch);
+  return Status::ok();
+}
+
+KvEngineStats RocksEngine::stats() const {
+  const auto property = [this](const std::string& name) {
+    uint64_t value = 0;
+    return db_->GetIntProperty(name, &value) ? value : 0;
+  };
+  KvEngineStats stats;
+  stats.memtable_bytes = property(rocksdb::DB::Properties::kSizeAllMemTables);
+  stats.block_cache_bytes = property(rocksdb::DB::Properties::kBlockCacheUsage);
+  stats.table_reader_bytes = property(rocksdb::DB::Properties::kEstimateTableReadersMem);
+  stats.disk_bytes = property(rocksdb::DB::Properties::kTotalSstFilesSize);
+  stats.compaction_bytes_pending =
+      property(rocksdb::DB::Properties::kEstimatePendingCompactionBytes);
+  stats.l0_files = level0_files(*db_);
+  stats.keeps_up = !listener_->pressure().high();
+  stats.batches_refused = batches_refused_.load(std::memory_order_relaxed);
+  return stats;
+}
+
+std::string RocksEngine::staging_path() {
+  const uint64_t number = staged_files_.fetch_add(1, std::memory_order_relaxed);
+  return options_.directory + std::string(kStagingDirectory) + "/" + std::to_string(number) +
+         ".sst";
+}
+
+Status RocksEngine::ingest(const std::vector<std::string>& paths) {
+  rocksdb::IngestExternalFileOptions options;
+  options.move_files = true;            // A link instead of a copy, on one file system.
+  options.snapshot_consistency = true;  // Readers with a snapshot keep the old state.
+  options.write_global_seqno = false;   // Do not change the synced files; the manifest has it.
+  return from_rocks(db_->IngestExternalFile(paths, options), "ingest into " + options_.directory);
+}
+
+void RocksEngine::remove_files(const std::vector<std::string>& paths) {
+  for (const std::string& path : paths) {
+    // If this fails the next start deletes them.
+    rocks_options_.env->DeleteFile(path).PermitUncheckedError();
+  }
+}
+
+Result<std::unique_ptr<KvEngine>> make_rocksdb_engine(const RocksOptions& options) {
+  return RocksEngine::open_database(options);
+}
+
+}  // namespace multiraft::kv

@@ -1,0 +1,300 @@
+#pragma once
+// The parts of the RocksDB engine; only rocks_*.cc include this.
+
+#include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
+#include <absl/hash/hash.h>
+#include <rocksdb/db.h>
+#include <rocksdb/options.h>
+#include <rocksdb/write_batch.h>
+
+#include <array>
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "kv/applier.h"
+#include "kv/durability.h"
+#include "kv/expiry_schedule.h"
+#include "kv/kv_engine.h"
+#include "kv/record.h"
+#include "kv/rocks/compaction_room.h"
+#include "kv/rocks/passing_errors.h"
+#include "kv/rocks/pending_rows.h"
+#include "kv/rocks/rocks_extent.h"
+#include "kv/rocks/rocks_keys.h"
+#include "kv/rocks/rocks_listener.h"
+
+namespace multiraft::kv {
+
+class RocksEngine;
+
+/// Converts an error; `what` describes the attempted operation.
+Status from_rocks(const rocksdb::Status& status, std::string_view what);
+/// Without the environment and the manager for table files, which the engine adds.
+rocksdb::Options make_rocks_options(const RocksOptions& options,
+                                    std::shared_ptr<rocksdb::EventListener> listener);
+
+/// Shared by a state machine, its readers and its snapshot writers.
+class RocksState final : public KvReader {
+ public:
+  RocksState(RocksEngine& engine, GroupId group, const StatePosition& position,
+             Durability durability);
+
+  RangeDescriptor descriptor() const override { return *committed_descriptor(); }
+  Result<std::optional<KvValue>> get(std::string_view key, ReadTier tier) const override;
+  Result<ScanPage> scan(const ScanRequest& request) const override;
+  Result<Outcome> read(const Transaction& transaction, ReadTier tier) const override;
+  Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
+  Result<uint64_t> approximate_bytes() const override;
+  Result<std::optional<std::string>> split_key() const override;
+  size_t extents() const override { return extent_count; }
+
+  /// True if some writes of the group are not durable yet.
+  bool has_unflushed();
+  /// The group has committed up to this position.
+  void set_applied(const StatePosition& position);
+  /// The descriptor in `applied` has changed. Readers get the new one with the commit, between
+  /// begin_reshape() and end_reshape(). Both do nothing if there is no change. Worker's thread.
+  void begin_reshape();
+  void end_reshape(bool committed);
+  /// The descriptor that readers see.
+  std::shared_ptr<const RangeDescriptor> committed_descriptor() const {
+    const std::lock_guard lock(mutex);
+    return committed_;
+  }
+  /// kConflict if the range does not own the key.
+  Status check_owner(std::string_view key) const;
+
+  RocksEngine& engine;
+  const GroupId group;
+  const std::string position_key;
+
+  /// Held during an installation. Closing the state machine does not wait for it, since a worker
+  /// never waits for the disk, but destroying does. Opening it again is refused meanwhile, so that
+  /// nothing is installed for a group that no longer exists.
+  std::mutex install_mutex;
+  std::atomic<bool> closed = false;
+  std::atomic<bool> installing = false;
+
+  /// Odd while an installation moves the rows to another tablet, or a commit changes the owned
+  /// keys. Then only the database itself knows where the state is (RocksView).
+  std::atomic<uint64_t> moves = 0;
+  std::atomic<TabletId> tablet;  ///< Of the first extent.
+  std::atomic<size_t> extent_count = 1;
+  /// The group is a range, so keys may belong to others.
+  std::atomic<bool> bounded = false;
+
+  /// Protects the next fields against restores on other threads; otherwise the worker never waits.
+  mutable std::mutex mutex;
+  StatePosition applied;        ///< Including buffered effects.
+  std::string stored_position;  ///< The same, encoded.
+  Durability durability;
+  bool pending = false;  ///< A batch of the worker's thread has effects.
+  std::shared_ptr<const RangeDescriptor> committed_;
+
+  /// Rows of Space::kData that were read in advance for commands. Valid while the state is at this
+  /// index; applied commands remove the keys that they change. Protected by `mutex`.
+  struct Hash {
+    using is_transparent = void;
+    size_t operator()(std::string_view v) const { return absl::HashOf(v); }
+  };
+  struct Equal {
+    using is_transparent = void;
+    bool operator()(std::string_view a, std::string_view b) const { return a == b; }
+  };
+  /// Key -> contents of its row; empty if there is none.
+  using Rows = absl::flat_hash_map<std::string, std::string, Hash, Equal>;
+  struct Prefetched {
+    LogIndex at;
+    Rows rows;
+    std::optional<IdempotencyTable> executed;
+  };
+  Prefetched prefetched;
+
+  // About effects that are not committed. Worker's thread.
+  bool reshaped = false;  ///< The descriptor has changed.
+  bool watched = false;
+  size_t first_pending_row = 0;
+  uint64_t pending_bytes = 0;  ///< Of keys and values that are put.
+  WallTime expires_first;      ///< Earliest new expiry time; 0: none.
+  LogIndex checkpoint;         ///< Set if the last entry is a checkpoint.
+};
+
+/// A consistent view of one group's state. Used by one thread; must not outlive the engine.
+class RocksView {
+ public:
+  explicit RocksView(const RocksState& state);
+  ~RocksView();
+  RocksView(const RocksView&) = delete;
+  RocksView& operator=(const RocksView&) = delete;
+
+  /// Finds the current state. Must be called first. kUnavailable as for reads.
+  Status open(ReadTier tier);
+  /// The position of the view.
+  const StatePosition& at() const { return at_; }
+  rocksdb::ReadOptions options(ReadTier tier) const;
+  /// Passes the database's snapshot to the caller, who must release it.
+  const rocksdb::Snapshot* take() { return std::exchange(snapshot_, nullptr); }
+
+ private:
+  const RocksState& state_;
+  const rocksdb::Snapshot* snapshot_;
+  StatePosition at_;
+};
+
+/// Builds a key of the database without allocating memory.
+class DataKey {
+ public:
+  /// `key` is the row's key.
+  DataKey(std::string_view prefix, std::string_view key);
+  rocksdb::Slice slice() const { return {bytes_.data(), size_}; }
+
+ private:
+  std::array<char, kTabletPrefixBytes + kRowKeyBytesMax> bytes_;
+  size_t size_;
+};
+
+/// The status of a read of this group. kUnavailable if a kCached read would need the disk.
+Status read_status(const rocksdb::Status& status, GroupId group);
+Status damaged_value(GroupId group);
+Status closed_status();
+
+/// What one worker's thread has applied but not committed.
+struct RocksBatch {
+  PendingRows rows;
+  std::vector<std::shared_ptr<RocksState>> dirty;
+  /// Rows of watched groups, in log order.
+  struct Segment {
+    std::shared_ptr<RocksState> state;
+    size_t begin;
+    size_t end;
+    Revision after;
+    Revision through;
+  };
+  std::vector<Segment> watched;
+  /// A read failed during apply(), so the batch is incomplete and must never be written.
+  Status failure;
+};
+
+class RocksEngine final : public KvEngine {
+ public:
+  static Result<std::unique_ptr<KvEngine>> open_database(const RocksOptions& options);
+  explicit RocksEngine(const RocksOptions& options);
+  ~RocksEngine() override;
+
+  Result<std::unique_ptr<KvStateMachine>> open_kv(GroupId group) override;
+  Status destroy(std::span<const GroupId> groups) override;
+  Result<std::vector<GroupId>> groups() override;
+  Result<std::vector<Birth>> births() override;
+  void forget_birth(GroupId group) override;
+  Status commit(uint32_t worker) override;
+  void request_flush() override;
+  Status keeps_up() const override;
+  void reclaim() override;
+  Status flush() override;
+  KvEngineStats stats() const override;
+  std::vector<GroupId> groups_with_expired(WallTime now) const override {
+    return schedule_.due(now);
+  }
+
+  rocksdb::DB& db() { return *db_; }
+  const rocksdb::Options& rocks_options() const { return rocks_options_; }
+  FlushTracker& tracker() { return listener_->tracker(); }
+  RocksListener& events() { return *listener_; }
+  /// The batch of the calling thread.
+  RocksBatch& batch_of_thread();
+  /// Writes the group's pending effects, waiting for a write stall to end. kUnavailable if they
+  /// belong to another thread, which must call commit() first.
+  Status settle(RocksState& state);
+  /// `key` is that of the position. The result has no tablet if the database has no position.
+  Result<StatePosition> read_position(const std::string& key, const rocksdb::ReadOptions& options);
+  /// The right range of the step, if it is open and frozen. Never blocks.
+  std::optional<StatePosition> frozen_range(const MergeStep& step);
+  /// A new, empty tablet.
+  TabletId new_tablet() { return TabletId(next_tablet_.fetch_add(1, std::memory_order_relaxed)); }
+  const KvListeners& listeners() const { return options_.listeners; }
+  ExpirySchedule& schedule() { return schedule_; }
+  SharedTablets& shared_tablets() { return shared_tablets_; }
+  /// A name for a new file that is not part of the database yet.
+  std::string staging_path();
+  /// Adds table files to the database, all or none. They replace existing rows.
+  Status ingest(const std::vector<std::string>& paths);
+  void remove_files(const std::vector<std::string>& paths);
+  /// The state machine no longer exists. Never blocks.
+  void closed(const std::shared_ptr<RocksState>& state);
+
+ private:
+  /// True if a snapshot is being installed for a closed state machine of the group.
+  bool is_installing(GroupId group);
+  void wait_for_installation(GroupId group);
+  bool worth_compacting();
+  Result<bool> has_state(GroupId group);
+  Status find_tablets();
+  void committed(RocksBatch& batch);
+  void take_checkpoint(const RocksState& state);
+  void tell_watchers(const RocksBatch& batch);
+  /// kOverloaded if a worker's batch has effects of one of the groups; kConflict if one is open.
+  /// Waits for installations. `present` gets the groups that have a state.
+  Status prepare_destroy(std::span<const GroupId> groups, std::vector<GroupId>& present);
+  Status start();
+  Status write(RocksBatch& batch, bool no_slowdown);
+
+  const RocksOptions options_;
+  const std::shared_ptr<RocksListener> listener_ = std::make_shared<RocksListener>();
+  const std::unique_ptr<rocksdb::Env> env_;
+  rocksdb::Options rocks_options_;
+  std::shared_ptr<CompactionRoom> room_;
+  std::unique_ptr<rocksdb::DB> db_;
+  std::atomic<uint64_t> next_tablet_{1};
+  SharedTablets shared_tablets_;
+  ExpirySchedule schedule_;
+  std::atomic<uint64_t> staged_files_{0};
+  std::atomic<uint64_t> batches_refused_{0};
+
+  std::mutex mutex_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> open_groups_;
+  /// Closed before their last effects were durable, or even written.
+  absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> closed_groups_;
+  /// Their tombstones (deletion marks) are written but perhaps not durable.
+  absl::flat_hash_set<GroupId> erasing_;
+  size_t closed_groups_swept_at_ = 1;  ///< Doubles, so that closing many groups is not quadratic.
+  absl::flat_hash_map<const void*, std::unique_ptr<RocksBatch>> batches_;
+};
+
+/// A cursor over all rows of a group at `snapshot`, which it releases.
+std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, const StatePosition& state,
+                                                const rocksdb::Snapshot* snapshot);
+std::unique_ptr<SnapshotWriter> make_rocks_writer(std::shared_ptr<RocksState> state, LogIndex index,
+                                                  Term term);
+std::unique_ptr<KvStateMachine> make_rocks_state_machine(std::shared_ptr<RocksState> state);
+/// The contents of the row birth_key().
+std::string encode_birth(const StateMachineEngine::Birth& birth);
+/// The key ranges to delete with a state of one extent. `shared`: others use the tablet as well.
+std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared);
+/// The rows of states that are removed or replaced.
+class Erasure {
+ public:
+  explicit Erasure(RocksEngine& engine) : engine_(engine) {}
+  void add(const StatePosition& state);
+  /// To be covered by range tombstones.
+  const std::vector<KeySpan>& spans() const { return spans_; }
+  /// Once these are written: deletes the remaining rows. May read the disk.
+  void leave_shared_tablets();
+
+ private:
+  RocksEngine& engine_;
+  std::vector<KeySpan> spans_;
+  std::vector<StatePosition> sharing_;  ///< Extents in tablets that others use as well.
+};
+/// The contents of the row absorbed_key() for this frozen range.
+std::string encode_absorbed(const RangeDescriptor& frozen);
+/// Deletes everything of the groups, durably.
+Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups);
+
+}  // namespace multiraft::kv

@@ -1,0 +1,102 @@
+#include <rocksdb/cache.h>
+#include <rocksdb/filter_policy.h>
+#include <rocksdb/table.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdarg>
+#include <cstdio>
+#include <utility>
+
+#include "kv/rocks/rocks_engine.h"
+#include "kv/rocks/rocks_memtable.h"
+#include "kv/rocks/write_pressure.h"
+
+namespace multiraft::kv {
+namespace {
+
+constexpr double kBloomBitsPerKey = 10;
+constexpr size_t kWarningBytesMax = 512;
+constexpr uint64_t kManifestBytesMax = 16 * limits::kMiB;
+/// Disk space to allocate in advance. RocksDB's 4 MiB are too much for a small disk.
+constexpr size_t kManifestBytesAhead = 64 * limits::kKiB;
+
+/// A thread that finds a memtable full also logs. With a log file on a disk that hangs it would
+/// block, even with no_slowdown (trap 37).
+class WarningLogger final : public rocksdb::Logger {
+ public:
+  explicit WarningLogger(std::function<void(std::string_view)> sink)
+      : rocksdb::Logger(rocksdb::WARN_LEVEL), sink_(std::move(sink)) {}
+  using rocksdb::Logger::Logv;
+  void Logv(const char* format, va_list arguments) override {
+    if (!sink_) return;
+    std::array<char, kWarningBytesMax> text;
+    const int length = std::vsnprintf(text.data(), text.size(), format, arguments);
+    if (length > 0) {
+      sink_({text.data(), std::min(static_cast<size_t>(length), text.size() - 1)});
+    }
+  }
+
+ private:
+  const std::function<void(std::string_view)> sink_;
+};
+
+std::shared_ptr<rocksdb::TableFactory> table_factory(const RocksOptions& options) {
+  rocksdb::BlockBasedTableOptions table;
+  table.block_cache = rocksdb::NewLRUCache(options.block_cache_bytes);
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(kBloomBitsPerKey));
+  // Indexes and filters use the block cache, or memory would grow with the data. They are split
+  // into parts, because those of a whole table have hundreds of KiB, too much to read for one key.
+  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+  table.partition_filters = true;
+  table.metadata_block_size = 4 * limits::kKiB;
+  table.pin_top_level_index_and_filter = true;
+  table.cache_index_and_filter_blocks = true;
+  table.cache_index_and_filter_blocks_with_high_priority = true;
+  table.pin_l0_filter_and_index_blocks_in_cache = true;
+  table.format_version = 5;
+  return std::shared_ptr<rocksdb::TableFactory>(rocksdb::NewBlockBasedTableFactory(table));
+}
+
+}  // namespace
+
+rocksdb::Options make_rocks_options(const RocksOptions& options,
+                                    std::shared_ptr<rocksdb::EventListener> listener) {
+  rocksdb::Options out;
+  out.create_if_missing = true;
+  out.paranoid_checks = true;
+  out.listeners.push_back(std::move(listener));
+
+  out.memtable_factory = make_memtable_factory();
+  out.write_buffer_size = options.write_buffer_bytes;
+  out.max_write_buffer_number = options.write_buffers_max;
+  out.max_background_jobs = options.background_jobs_max;
+  out.max_open_files = options.open_files_max;
+  out.target_file_size_base = options.table_bytes_target;
+  out.max_bytes_for_level_base = 4 * options.write_buffer_bytes;
+  out.level_compaction_dynamic_level_bytes = true;
+  // Write background data to disk gradually, so that it does not delay the log's syncs.
+  out.bytes_per_sync = 1 * limits::kMiB;
+
+  // It accepts or refuses a batch but never slows writers down; see write_pressure.h.
+  out.level0_slowdown_writes_trigger = kLevel0FilesStop;
+  out.level0_stop_writes_trigger = kLevel0FilesStop;
+  out.soft_pending_compaction_bytes_limit = 0;
+
+  // Unused files are deleted in the background, not by the last reader.
+  out.avoid_unnecessary_blocking_io = true;
+
+  out.compression = rocksdb::kLZ4Compression;
+  out.bottommost_compression = rocksdb::kZSTD;
+  out.table_factory = table_factory(options);
+
+  out.info_log_level = rocksdb::WARN_LEVEL;
+  out.info_log = std::make_shared<WarningLogger>(options.on_warning);
+  out.max_manifest_file_size = kManifestBytesMax;
+  out.manifest_preallocation_size = kManifestBytesAhead;
+  out.stats_dump_period_sec = 0;
+  out.stats_persist_period_sec = 0;
+  return out;
+}
+
+}  // namespace multiraft::kv

@@ -1,0 +1,268 @@
+// Reads committed state. Single keys are read directly from their known tablet, everything else
+// from a consistent view of the database.
+
+#include <rocksdb/iterator.h>
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "kv/command.h"
+#include "kv/rocks/rocks_engine.h"
+#include "kv/scan_page.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// How many deleted keys a scan on a worker skips at a time; this takes some hundred us.
+constexpr uint64_t kDeletedKeysAtOnce = 1'000;
+/// How many keys a worker counts at a time.
+constexpr uint64_t kKeysCountedAtOnce = 10'000;
+
+rocksdb::ReadOptions read_options(ReadTier tier) {
+  rocksdb::ReadOptions options;
+  options.read_tier = tier == ReadTier::kCached ? rocksdb::kBlockCacheTier : rocksdb::kReadAllTier;
+  return options;
+}
+
+}  // namespace
+
+Status closed_status() { return {StatusCode::kUnavailable, "the replica is being removed"}; }
+
+Status damaged_value(GroupId group) {
+  return {StatusCode::kCorruption, "a value of group " + to_string(group) + " does not decode"};
+}
+
+Status read_status(const rocksdb::Status& status, GroupId group) {
+  if (status.ok()) return Status::ok();
+  if (status.IsIncomplete()) {
+    MR_COVERAGE("kv: cached read needs the disk");
+    return {StatusCode::kUnavailable, "not in memory"};
+  }
+  return from_rocks(status, "read of group " + to_string(group));
+}
+
+DataKey::DataKey(std::string_view prefix, std::string_view key)
+    : size_(prefix.size() + key.size()) {
+  MR_ASSERT(size_ <= bytes_.size());
+  std::memcpy(bytes_.data(), prefix.data(), prefix.size());
+  if (!key.empty()) std::memcpy(bytes_.data() + prefix.size(), key.data(), key.size());
+}
+
+RocksView::RocksView(const RocksState& state)
+    : state_(state), snapshot_(state.engine.db().GetSnapshot()) {}
+
+RocksView::~RocksView() {
+  if (snapshot_ != nullptr) state_.engine.db().ReleaseSnapshot(snapshot_);
+}
+
+Status RocksView::open(ReadTier tier) {
+  Result<StatePosition> position = state_.engine.read_position(state_.position_key, options(tier));
+  // Check this after the read, so that a group that is deleted meanwhile does not look empty.
+  if (state_.closed) return closed_status();
+  if (!position) return position.status();
+  at_ = std::move(*position);
+  // Nothing was written yet, so its future tablet is empty.
+  if (!at_.tablet) at_.tablet = state_.tablet;
+  return Status::ok();
+}
+
+rocksdb::ReadOptions RocksView::options(ReadTier tier) const {
+  rocksdb::ReadOptions options = read_options(tier);
+  options.snapshot = snapshot_;
+  return options;
+}
+
+RocksState::RocksState(RocksEngine& the_engine, GroupId the_group, const StatePosition& position,
+                       Durability the_durability)
+    : engine(the_engine),
+      group(the_group),
+      position_key(kv::position_key(the_group)),
+      durability(std::move(the_durability)) {
+  set_applied(position);
+}
+
+void RocksState::set_applied(const StatePosition& position) {
+  applied = position;
+  stored_position = encode_position(position);
+  tablet = position.tablet;
+  extent_count = 1 + position.further.size();
+  committed_ = std::make_shared<const RangeDescriptor>(position.position.descriptor);
+  bounded = committed_->kind == RangeDescriptor::Kind::kRange;
+}
+
+void RocksState::begin_reshape() {
+  if (reshaped) ++moves;
+}
+
+void RocksState::end_reshape(bool done) {
+  if (!reshaped) return;
+  if (done) {
+    reshaped = false;
+    const std::lock_guard lock(mutex);
+    committed_ = std::make_shared<const RangeDescriptor>(applied.position.descriptor);
+    extent_count = 1 + applied.further.size();
+  }
+  ++moves;
+}
+
+Status RocksState::check_owner(std::string_view key) const {
+  return !bounded || committed_descriptor()->owns(key) ? Status::ok() : not_owned_status(group);
+}
+
+bool RocksState::has_unflushed() {
+  const std::lock_guard lock(mutex);
+  durability.advance(engine.tracker().durable_epoch());
+  return pending || !durability.complete();
+}
+
+namespace {
+
+/// Reads one row of Space::kData.
+Result<std::optional<KvValue>> read_value(const RocksState& state, TabletId tablet,
+                                          std::string_view key,
+                                          const rocksdb::ReadOptions& options) {
+  rocksdb::PinnableSlice stored;
+  rocksdb::DB& db = state.engine.db();
+  const rocksdb::Status read =
+      db.Get(options, db.DefaultColumnFamily(),
+             DataKey(TabletPrefix(tablet, Space::kData).view(), key).slice(), &stored);
+  if (state.closed) return closed_status();
+  if (read.IsNotFound()) return std::optional<KvValue>();
+  MR_RETURN_IF_ERROR(read_status(read, state.group));
+  const std::optional<StoredValue> value = decode_stored(to_view(stored));
+  if (!value) return damaged_value(state.group);
+  return std::optional<KvValue>(
+      KvValue{SharedBytes::copy_of(value->value), value->revision, value->expires_at});
+}
+
+/// Fills one page of a scan from the spans of successive extents.
+class SpanScanner {
+ public:
+  SpanScanner(const RocksState& state, const RocksView& view, const ScanRequest& request)
+      : state_(state), view_(view), request_(request), page_(request) {}
+
+  bool full() const { return full_; }
+  Status add(const KeySpan& span) {
+    if (span.begin >= span.end) return Status::ok();
+    const rocksdb::Slice lower_bound = to_slice(span.begin);
+    const rocksdb::Slice upper_bound = to_slice(span.end);
+    const bool cached = request_.tier == ReadTier::kCached;
+    rocksdb::ReadOptions options = view_.options(request_.tier);
+    if (cached) options.max_skippable_internal_keys = kDeletedKeysAtOnce;
+    options.iterate_lower_bound = &lower_bound;
+    options.iterate_upper_bound = &upper_bound;
+    const std::unique_ptr<rocksdb::Iterator> it(state_.engine.db().NewIterator(options));
+    request_.reverse ? it->SeekToLast() : it->Seek(lower_bound);
+    for (; it->Valid(); request_.reverse ? it->Prev() : it->Next()) {
+      if (request_.count_only) {
+        if (++counted_ <= kKeysCountedAtOnce || !cached) continue;
+        return {StatusCode::kUnavailable, "too many keys to count at once"};
+      }
+      const std::string_view key = to_view(it->key()).substr(kTabletPrefixBytes);
+      full_ = !page_.has_room_for(key);
+      if (full_) break;
+      const std::optional<StoredValue> value = decode_stored(to_view(it->value()));
+      if (!value) return damaged_value(state_.group);
+      page_.add(key, request_.keys_only ? SharedBytes() : SharedBytes::copy_of(value->value),
+                *value);
+    }
+    return read_status(it->status(), state_.group);
+  }
+  ScanPage take() {
+    ScanPage page = page_.take(view_.at().position.revision());
+    if (request_.count_only) page.count = counted_;
+    return page;
+  }
+
+ private:
+  const RocksState& state_;
+  const RocksView& view_;
+  const ScanRequest& request_;
+  PageBuilder page_;
+  uint64_t counted_ = 0;
+  bool full_ = false;
+};
+
+}  // namespace
+
+Result<std::optional<KvValue>> RocksState::get(std::string_view key, ReadTier tier) const {
+  if (!valid_key(key)) return std::optional<KvValue>();
+  const uint64_t moves_before = moves;
+  if (moves_before % 2 == 0 && extent_count == 1) {
+    MR_RETURN_IF_ERROR(check_owner(key));
+    Result<std::optional<KvValue>> value = read_value(*this, tablet, key, read_options(tier));
+    if (moves == moves_before) return value;
+  }
+  if (extent_count == 1) MR_COVERAGE("kv: read while another state takes the place");
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(tier));
+  if (!view.at().position.descriptor.owns(key)) return not_owned_status(group);
+  return read_value(*this, tablet_of_row(view.at(), Space::kData, key), key, view.options(tier));
+}
+
+Result<ScanPage> RocksState::scan(const ScanRequest& request) const {
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(request.tier));
+  if (!view.at().position.descriptor.owns(request.start, request.end)) {
+    return not_owned_status(group);
+  }
+  std::vector<StatePosition> extents = extents_of(view.at());
+  if (request.reverse) std::reverse(extents.begin(), extents.end());
+  SpanScanner scanner(*this, view, request);
+  Status status;
+  for (size_t i = 0; i < extents.size() && status && !scanner.full(); ++i) {
+    status = scanner.add(data_span(extents[i], request.start, request.end));
+  }
+  if (closed) return closed_status();
+  MR_RETURN_IF_ERROR(status);
+  return scanner.take();
+}
+
+Result<Outcome> RocksState::read(const Transaction& transaction, ReadTier tier) const {
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(tier));
+  if (!owns_all(view.at().position.descriptor, transaction)) return not_owned_status(group);
+  rocksdb::PinnableSlice stored;
+  Result<Outcome> outcome = run_reads(
+      transaction, view.at().position.revision(),
+      [&](std::string_view key) -> Result<std::string_view> {
+        stored.Reset();
+        const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
+        rocksdb::DB& db = engine.db();
+        const rocksdb::Status read = db.Get(view.options(tier), db.DefaultColumnFamily(),
+                                            DataKey(prefix.view(), key).slice(), &stored);
+        if (read.IsNotFound()) return std::string_view();
+        MR_RETURN_IF_ERROR(read_status(read, group));
+        return to_view(stored);
+      });
+  if (closed) return closed_status();
+  return outcome;
+}
+
+Result<std::vector<ExpiredKey>> RocksState::expired(WallTime now, size_t keys_max) const {
+  // Keys committed from now on may be missing in the view; earlier ones are in it.
+  engine.schedule().begin_check(group);
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+  RowWalker rows(engine.db(), view.options(ReadTier::kAny), view.at(), Space::kExpiry);
+  const bool frozen = view.at().position.descriptor.frozen.has_value();
+  std::vector<ExpiredKey> keys;
+  WallTime first;
+  for (; !frozen && rows.valid() && keys.size() < keys_max; rows.next()) {
+    const std::optional<ExpiryRow> row = decode_expiry_row(rows.row().key);
+    if (!row) return damaged_value(group);
+    if (!first) first = row->at;
+    if (row->at > now) break;
+    keys.push_back({row->at, std::string(row->key)});
+  }
+  if (closed) return closed_status();
+  MR_RETURN_IF_ERROR(read_status(rows.status(), group));
+  engine.schedule().end_check(group, first);
+  return keys;
+}
+
+}  // namespace multiraft::kv

@@ -1,0 +1,63 @@
+#pragma once
+// The rows of a group in the database, combined with what a worker has applied but not committed.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/applier.h"
+#include "kv/rocks/rocks_engine.h"
+
+namespace multiraft::kv {
+
+/// Used for one apply(). `prefetched` contains rows of Space::kData that were read in advance; a
+/// row is removed from it when it is written. `layout` says where rows are; take_rows() adds the
+/// extents of `neighbour` to it.
+class RocksRows final : public RowStore {
+ public:
+  RocksRows(RocksState& state, RocksBatch& batch, RocksState::Rows& prefetched,
+            StatePosition& layout, const std::optional<StatePosition>& neighbour);
+
+  Result<std::string_view> find(Space space, std::string_view key) override;
+  void put(Space space, std::string_view key, const ValueHead& head,
+           std::string_view value) override;
+  void erase(Space space, std::string_view key, Revision at) override;
+  Status erase_range(std::string_view start, std::string_view end, Revision at) override;
+  void forget_changes(Revision) override { untold_ = true; }
+  Result<RangeDescriptor> take_rows(const MergeStep& step) override;
+  void note(const StateReport& report) override;
+  Status for_each(Space space, const std::function<Status(const Record&)>& take) override;
+
+  /// The earliest new expiry time; 0: none.
+  WallTime expires_first() const { return expires_first_; }
+  /// Returns true if not all changes can be reported to watchers.
+  bool is_untold() const { return untold_; }
+
+ private:
+  TabletPrefix prefix_of(Space space, std::string_view key) const {
+    return {layout_.further.empty() ? layout_.tablet : tablet_of_row(layout_, space, key), space};
+  }
+  /// Keys that exist in the span, with pending effects: at most `keys_max` and one more.
+  Result<std::vector<std::string>> keys_in(const KeySpan& span, size_t keys_max);
+  Status erase_span(const KeySpan& span, Revision at);
+
+  RocksState& state_;
+  RocksBatch& batch_;
+  RocksState::Rows& prefetched_;
+  StatePosition& layout_;
+  const std::optional<StatePosition>& neighbour_;
+  rocksdb::PinnableSlice found_;
+  WallTime expires_first_;
+  bool untold_ = false;
+};
+
+/// The committed contents of a key's row; empty if there is none.
+Result<std::string_view> find_committed(const RocksState& state, std::string_view prefix,
+                                        std::string_view key, ReadTier tier,
+                                        rocksdb::PinnableSlice& found);
+
+/// Visits all committed rows of a space.
+Status for_each_row(const RocksState& state, Space space,
+                    const std::function<Status(const Record&)>& take);
+
+}  // namespace multiraft::kv

@@ -1,0 +1,151 @@
+// Estimates the size of a range, and finds its middle.
+
+#include <rocksdb/iterator.h>
+
+#include <algorithm>
+#include <numeric>
+#include <vector>
+
+#include "kv/range_split.h"
+#include "kv/rocks/rocks_engine.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// Each step halves the remaining keys. More steps would be finer than the database's estimates.
+constexpr int kStepsMax = 40;
+
+/// In table files only. The database's estimate for memtables depends on the random shape of a skip
+/// list: it can be zero for megabytes of rows, and stays so until the next write.
+Result<uint64_t> bytes_between(rocksdb::DB& db, std::string_view begin, std::string_view end) {
+  const rocksdb::Range range(to_slice(begin), to_slice(end));
+  rocksdb::SizeApproximationOptions options;
+  options.include_memtables = false;
+  uint64_t bytes = 0;
+  const rocksdb::Status status =
+      db.GetApproximateSizes(options, db.DefaultColumnFamily(), &range, 1, &bytes);
+  MR_RETURN_IF_ERROR(from_rocks(status, "estimate the size of a range"));
+  return bytes;
+}
+
+Result<std::vector<uint64_t>> sizes_of(rocksdb::DB& db, const std::vector<StatePosition>& extents) {
+  std::vector<uint64_t> sizes;
+  for (const StatePosition& extent : extents) {
+    const KeySpan span = span_of(extent, Space::kData);
+    const Result<uint64_t> bytes = bytes_between(db, span.begin, span.end);
+    if (!bytes) return bytes.status();
+    sizes.push_back(*bytes);
+  }
+  return sizes;
+}
+
+/// The eight bytes of the key after the first `common` bytes, as a number.
+uint64_t digits(std::string_view key, size_t common) {
+  uint64_t number = 0;
+  for (size_t i = common; i < common + sizeof number; ++i) {
+    number = number << 8 | (i < key.size() ? static_cast<unsigned char>(key[i]) : 0);
+  }
+  return number;
+}
+
+/// A key about half way between the two, by the value of their bytes.
+std::string between(std::string_view low, std::string_view high) {
+  const auto [at, unused] = std::mismatch(low.begin(), low.end(), high.begin(), high.end());
+  const auto common = static_cast<size_t>(at - low.begin());
+  const uint64_t from = digits(low, common);
+  std::string key(low.substr(0, common));
+  append_big_endian(from + (digits(high, common) - from) / 2, key);
+  return key;
+}
+
+/// Searches the row before which about so many bytes are stored.
+class Bisection {
+ public:
+  Bisection(rocksdb::DB& db, const KeySpan& span)
+      : db_(db), span_(span), end_(to_slice(span_.end)) {
+    rocksdb::ReadOptions options;
+    options.iterate_upper_bound = &end_;
+    it_.reset(db_.NewIterator(options));
+  }
+
+  /// Empty if there is only one row.
+  Result<std::string> run(uint64_t bytes_before) {
+    it_->Seek(to_slice(span_.begin));
+    if (!it_->Valid()) return done(std::string());
+    const std::string first = it_->key().ToString();
+    it_->Next();
+    if (!it_->Valid()) return done(std::string());
+    std::string low = it_->key().ToString();  // Only later rows can be the border.
+    it_->SeekToLast();
+    if (!it_->Valid()) return done(std::move(low));
+    // Both are existing rows, so the common beginning of all keys in between is known.
+    std::string high = it_->key().ToString();
+    for (int step = 0; step < kStepsMax && low < high; ++step) {
+      const std::string middle = between(low, high);
+      if (middle <= low) break;
+      it_->Seek(to_slice(middle));
+      if (!it_->Valid()) break;
+      std::string row = it_->key().ToString();
+      const Result<uint64_t> before = bytes_between(db_, span_.begin, row);
+      if (!before) return before.status();
+      if (*before <= bytes_before) {
+        low = std::move(row);
+        continue;
+      }
+      it_->SeekForPrev(to_slice(middle));
+      if (!it_->Valid()) break;
+      high = it_->key().ToString();
+    }
+    it_->SeekForPrev(to_slice(low));
+    if (it_->Valid()) it_->Prev();
+    if (!it_->Valid()) return done(std::move(low));
+    return done(shortest_border(to_view(it_->key()), low));
+  }
+
+ private:
+  Result<std::string> done(std::string row) const {
+    MR_RETURN_IF_ERROR(from_rocks(it_->status(), "look for the middle of a range"));
+    return row;
+  }
+
+  rocksdb::DB& db_;
+  const KeySpan span_;
+  const rocksdb::Slice end_;
+  std::unique_ptr<rocksdb::Iterator> it_;
+};
+
+}  // namespace
+
+Result<uint64_t> RocksState::approximate_bytes() const {
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+  const Result<std::vector<uint64_t>> sizes = sizes_of(engine.db(), extents_of(view.at()));
+  if (!sizes) return sizes.status();
+  const std::lock_guard lock(mutex);
+  return std::accumulate(sizes->begin(), sizes->end(),
+                         durability.bytes_after(engine.tracker().durable_epoch()));
+}
+
+Result<std::optional<std::string>> RocksState::split_key() const {
+  // The search sees only table files. The split needs a flush anyway, which will then be short.
+  MR_RETURN_IF_ERROR(engine.flush());
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+  const std::vector<StatePosition> extents = extents_of(view.at());
+  if (extents.empty()) return std::optional<std::string>();
+  const Result<std::vector<uint64_t>> sizes = sizes_of(engine.db(), extents);
+  if (!sizes) return sizes.status();
+  // The extent in which the middle lies.
+  uint64_t wanted = std::accumulate(sizes->begin(), sizes->end(), uint64_t{0}) / 2;
+  size_t middle = 0;
+  while (middle + 1 < extents.size() && (*sizes)[middle] <= wanted) wanted -= (*sizes)[middle++];
+  const Result<std::string> row =
+      Bisection(engine.db(), span_of(extents[middle], Space::kData)).run(wanted);
+  if (closed) return closed_status();
+  if (!row) return row.status();
+  if (!row->empty()) return std::optional<std::string>(row->substr(kTabletPrefixBytes));
+  if (extents.size() == 1) return std::optional<std::string>();
+  return std::optional(extents[std::max<size_t>(middle, 1)].position.descriptor.start);
+}
+
+}  // namespace multiraft::kv

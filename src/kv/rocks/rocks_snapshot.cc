@@ -1,0 +1,251 @@
+// Reads a group's state for a snapshot, and replaces a state by a received one.
+//
+// A restore writes table files beside the database. finish() adds them in a single ingestion: the
+// rows in a new tablet, the position that names it, and a range tombstone for the old tablet. All
+// entries of an ingested file have one sequence number, newer than everything in the database, and
+// a tombstone hides only older entries. So the old state disappears and the new one appears with
+// the single manifest record that names the files.
+
+#include <rocksdb/iterator.h>
+#include <rocksdb/sst_file_writer.h>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "kv/rocks/rocks_engine.h"
+#include "kv/snapshot_format.h"
+
+namespace multiraft::kv {
+namespace {
+
+class RocksCursor final : public RecordCursor {
+ public:
+  RocksCursor(RocksEngine& engine, const StatePosition& state, const rocksdb::Snapshot* snapshot)
+      : engine_(engine), state_(state), snapshot_(snapshot) {}
+  ~RocksCursor() override {
+    rows_.reset();
+    engine_.db().ReleaseSnapshot(snapshot_);
+  }
+  RocksCursor(const RocksCursor&) = delete;
+  RocksCursor& operator=(const RocksCursor&) = delete;
+
+  Result<bool> next(Record& out) override {
+    while (!ended_) {
+      rows_ ? rows_->next() : resume();
+      if (!rows_->valid()) {
+        const Status status = from_rocks(rows_->status(), "read a group's state");
+        rows_.reset();
+        from_.clear();
+        ended_ = !status || space_ == Space::kExpiry;
+        MR_RETURN_IF_ERROR(status);
+        if (!ended_) space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
+        continue;
+      }
+      out = rows_->row();
+      if (decode_stored(out.stored)) return true;
+      return Status(StatusCode::kCorruption, "a value of a group's state does not decode");
+    }
+    return false;
+  }
+
+  // An iterator prevents memtables and table files from being freed; a snapshot does not.
+  void pause() override {
+    if (rows_) from_ = std::string(rows_->row().key) + '\0';  // The next possible key.
+    rows_.reset();
+  }
+
+ private:
+  void resume() {
+    rocksdb::ReadOptions options;
+    options.snapshot = snapshot_;
+    options.fill_cache = false;  // Reading everything must not evict hot data.
+    rows_.emplace(engine_.db(), options, state_, space_, from_);
+  }
+
+  RocksEngine& engine_;
+  const StatePosition state_;
+  Space space_ = Space::kData;
+  std::string from_;  ///< Where to go on in the current space.
+  const rocksdb::Snapshot* snapshot_;
+  std::optional<RowWalker> rows_;
+  bool ended_ = false;
+};
+
+/// The table files that will replace a state.
+class Replacement {
+ public:
+  explicit Replacement(RocksEngine& engine) : engine_(engine) {}
+  ~Replacement() {
+    writer_.reset();
+    engine_.remove_files(paths_);
+  }
+  Replacement(const Replacement&) = delete;
+  Replacement& operator=(const Replacement&) = delete;
+
+  /// Keys must be sorted. Starts a new file when the current one is large enough.
+  Status add(const std::string& key, std::string_view value) {
+    if (writer_ != nullptr &&
+        writer_->FileSize() >= engine_.rocks_options().target_file_size_base) {
+      MR_COVERAGE("kv: restore into several files");
+      MR_RETURN_IF_ERROR(end_file());
+    }
+    MR_RETURN_IF_ERROR(begin_file());
+    return put(key, value);
+  }
+  /// Replaces the state; the last step. Removes the rows in the old spans. `in_memtable`: some of
+  /// them are not flushed. The ingestion would flush them too, but block all writers meanwhile.
+  Status install(const std::string& position_key, const std::string& position,
+                 const std::vector<KeySpan>& old_spans, bool in_memtable) {
+    MR_RETURN_IF_ERROR(end_file());
+    // Use separate files: one from the positions up to a tablet would overlap with all
+    // groups.
+    MR_RETURN_IF_ERROR(begin_file());
+    MR_RETURN_IF_ERROR(put(position_key, position));
+    MR_RETURN_IF_ERROR(end_file());
+    for (const KeySpan& span : old_spans) {
+      MR_RETURN_IF_ERROR(begin_file());
+      const rocksdb::Status erased = writer_->DeleteRange(to_slice(span.begin), to_slice(span.end));
+      MR_RETURN_IF_ERROR(from_rocks(erased, "write " + paths_.back()));
+      empty_ = false;
+      MR_RETURN_IF_ERROR(end_file());
+    }
+    if (in_memtable) MR_RETURN_IF_ERROR(engine_.flush());
+    MR_RETURN_IF_ERROR(engine_.ingest(paths_));
+    paths_.clear();
+    return Status::ok();
+  }
+
+ private:
+  Status put(const std::string& key, std::string_view value) {
+    empty_ = false;
+    return from_rocks(writer_->Put(key, to_slice(value)), "write " + paths_.back());
+  }
+  Status begin_file() {
+    if (writer_ != nullptr) return Status::ok();
+    empty_ = true;
+    paths_.push_back(engine_.staging_path());
+    writer_ =
+        std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), engine_.rocks_options());
+    return from_rocks(writer_->Open(paths_.back()), "create " + paths_.back());
+  }
+  Status end_file() {
+    if (writer_ == nullptr) return Status::ok();
+    if (empty_) {
+      // There are no rows, and tables cannot be empty.
+      writer_.reset();
+      engine_.remove_files({paths_.back()});
+      paths_.pop_back();
+      return Status::ok();
+    }
+    const rocksdb::Status status = writer_->Finish();
+    writer_.reset();
+    return from_rocks(status, "write " + paths_.back());
+  }
+
+  RocksEngine& engine_;
+  std::unique_ptr<rocksdb::SstFileWriter> writer_;
+  bool empty_ = true;  ///< Refers to the current file.
+  std::vector<std::string> paths_;
+};
+
+class RocksWriter final : public SnapshotWriter {
+ public:
+  RocksWriter(std::shared_ptr<RocksState> state, LogIndex index, Term term)
+      : state_(std::move(state)),
+        index_(index),
+        term_(term),
+        tablet_(state_->engine.new_tablet()),
+        decoder_(index, term),
+        replacement_(state_->engine) {}
+
+  Status append(std::string_view chunk) override {
+    return decoder_.append(chunk, [this](const Record& record) {
+      if (record.space == Space::kExpiry) expires_ = true;
+      return replacement_.add(TabletPrefix(tablet_, record.space).with(record.key), record.stored);
+    });
+  }
+
+  Status finish() override;
+
+ private:
+  std::shared_ptr<RocksState> state_;
+  const LogIndex index_;
+  const Term term_;
+  const TabletId tablet_;
+  bool expires_ = false;
+  SnapshotDecoder decoder_;
+  Replacement replacement_;
+};
+
+/// Sets RocksState::installing while it exists.
+class InstallingFlag {
+ public:
+  explicit InstallingFlag(std::atomic<bool>& flag) : flag_(flag) { flag_ = true; }
+  ~InstallingFlag() { flag_ = false; }
+  InstallingFlag(const InstallingFlag&) = delete;
+  InstallingFlag& operator=(const InstallingFlag&) = delete;
+
+ private:
+  std::atomic<bool>& flag_;
+};
+
+Status RocksWriter::finish() {
+  MR_RETURN_IF_ERROR(decoder_.finish());
+  RocksEngine& engine = state_->engine;
+  const std::lock_guard install(state_->install_mutex);
+  const InstallingFlag installing(state_->installing);
+  if (state_->closed) return closed_status();
+  MR_RETURN_IF_ERROR(engine.settle(*state_));
+  Result<StatePosition> old = engine.read_position(state_->position_key, rocksdb::ReadOptions());
+  if (!old) return old.status();
+  StatePosition position{{index_, term_, decoder_.descriptor()}, expires_, tablet_};
+  // While a range is frozen its rows do not change. They stay where they are, because its
+  // neighbour may take them over at any moment.
+  const bool keeps_rows = position.position.descriptor.frozen &&
+                          position.position.descriptor == old->position.descriptor;
+  Erasure erasure(engine);
+  if (keeps_rows) {
+    MR_COVERAGE("kv: a snapshot of a frozen range leaves its rows alone");
+    old->position = position.position;
+    position = std::move(*old);
+  } else if (old->tablet) {
+    erasure.add(*old);
+  }
+  const bool in_memtable = state_->has_unflushed();
+  Replacement no_rows(engine);
+  // From now on readers ask the database where the state is.
+  ++state_->moves;
+  const Status installed =
+      (keeps_rows ? no_rows : replacement_)
+          .install(state_->position_key, encode_position(position), erasure.spans(), in_memtable);
+  if (installed) {
+    const std::lock_guard lock(state_->mutex);
+    state_->set_applied(position);
+    state_->durability = Durability(index_);
+    state_->prefetched = {};
+  }
+  ++state_->moves;
+  MR_RETURN_IF_ERROR(installed);
+  erasure.leave_shared_tablets();
+  for (const KeySpan& span : erasure.spans()) engine.events().span_erased(engine.db(), span);
+  engine.schedule().forget(state_->group);
+  if (expires_) engine.schedule().expect(state_->group, WallTime(1));
+  if (ChangeFeed* feed = engine.listeners().changes) {
+    feed->replaced(state_->group, position.position.revision());
+  }
+  return Status::ok();
+}
+
+}  // namespace
+
+std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, const StatePosition& state,
+                                                const rocksdb::Snapshot* snapshot) {
+  return std::make_unique<RocksCursor>(engine, state, snapshot);
+}
+
+// Called on a worker's thread, so the first file is created with the first chunk.
+std::unique_ptr<SnapshotWriter> make_rocks_writer(std::shared_ptr<RocksState> state, LogIndex index,
+                                                  Term term) {
+  return std::make_unique<RocksWriter>(std::move(state), index, term);
+}
+
+}  // namespace multiraft::kv

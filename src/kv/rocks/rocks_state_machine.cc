@@ -1,0 +1,390 @@
+#include <absl/container/flat_hash_set.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "base/task.h"
+#include "kv/command.h"
+#include "kv/range_merge.h"
+#include "kv/range_split.h"
+#include "kv/rocks/rocks_engine.h"
+#include "kv/rocks/rocks_rows.h"
+#include "kv/snapshot_stream.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// Limit for keys that commands need. The worker looks them up together, and those on disk are also
+/// read together, which takes milliseconds each.
+constexpr size_t kKeysAtOnce = 1'024;
+constexpr size_t kColdKeysAtOnce = 64;
+/// Larger values are not kept but read again from the cache when they are needed.
+constexpr size_t kStoredBytesKept = 4 * limits::kKiB;
+
+/// The data that commands will need, as far as that is known before they are applied.
+struct Wanted {
+  RocksState::Rows known;
+  std::vector<std::pair<TabletPrefix, std::string>> cold;
+  std::vector<std::pair<std::string, std::string>> ranges;  ///< To be deleted.
+  bool executed = false;                                    ///< The table of idempotency keys.
+
+  bool enough() const {
+    return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || !ranges.empty() ||
+           executed;
+  }
+  bool needs_disk() const { return !cold.empty() || !ranges.empty() || executed; }
+};
+
+/// Calls `want` for each key whose row the command needs.
+template <class Want>
+void for_each_key(const CommandView& command, const Want& want) {
+  switch (command.kind) {
+    case CommandKind::kPut:
+      if (command.options.ttl_seconds > 0 ||
+          command.options.condition.kind != Condition::Kind::kNone) {
+        want(command.key);
+      }
+      return;
+    case CommandKind::kDelete:
+      want(command.key);
+      return;
+    case CommandKind::kTransaction:
+      for (const Compare& compare : command.transaction.compares) want(compare.key);
+      for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
+        for (const Operation& operation : *branch) {
+          if (operation.kind != Operation::Kind::kPut || operation.ttl_seconds > 0) {
+            want(operation.key);
+          }
+        }
+      }
+      return;
+    case CommandKind::kExpire:
+      for (const ExpiringKey& expiring : command.expiring) want(expiring.key);
+      return;
+    case CommandKind::kLoad:
+      for (const LoadedRow& row : command.load.rows) want(row.key);
+      return;
+    case CommandKind::kDeleteRange:
+    case CommandKind::kCheckpoint:
+    case CommandKind::kReport:
+    case CommandKind::kClaim:
+    case CommandKind::kSplit:
+    case CommandKind::kFreeze:
+    case CommandKind::kAbsorb:
+    case CommandKind::kCancelMerge:
+    case CommandKind::kThaw:
+      return;
+  }
+}
+
+void keep(std::string_view key, std::string_view stored, RocksState::Rows& rows) {
+  if (stored.size() <= kStoredBytesKept) rows.insert_or_assign(key, std::string(stored));
+}
+
+class RocksStateMachine final : public KvStateMachine {
+ public:
+  explicit RocksStateMachine(std::shared_ptr<RocksState> state)
+      : state_(std::move(state)), engine_(state_->engine), layout_(state_->applied) {}
+  ~RocksStateMachine() override { engine_.closed(state_); }
+
+  Status check(std::string_view command) const override { return check_known(command); }
+  bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
+  Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
+               std::span<ApplyResult> results) override;
+
+  std::optional<Offspring> offspring_of(std::string_view command) const override {
+    return kv::offspring_of(command);
+  }
+  Status apply_split(const Command& command, ReplicaId newborn, ApplyResult& result) override;
+  Prefetch prefetch(std::span<const Command> commands) override;
+
+  LogIndex applied_index() const override {
+    const std::lock_guard lock(state_->mutex);
+    return state_->applied.position.index;
+  }
+  Term applied_term() const override {
+    const std::lock_guard lock(state_->mutex);
+    return state_->applied.position.term;
+  }
+  LogIndex durable_index() const override {
+    const std::lock_guard lock(state_->mutex);
+    return state_->durability.advance(engine_.tracker().durable_epoch());
+  }
+
+  Result<std::unique_ptr<SnapshotReader>> snapshot() override {
+    RocksView view(*state_);
+    MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+    if (view.at().absorbed) {
+      return Status(StatusCode::kUnavailable, "the range was merged into its neighbour");
+    }
+    return make_snapshot_reader(view.at().position,
+                                make_rocks_cursor(engine_, view.at(), view.take()));
+  }
+  Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
+    return make_rocks_writer(state_, index, term);
+  }
+  Result<uint64_t> hash() override {
+    RocksView view(*state_);
+    MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+    return hash_of(view.at().position, make_rocks_cursor(engine_, view.at(), view.take()));
+  }
+  std::shared_ptr<const KvReader> reader() const override { return state_; }
+
+ private:
+  void begin_pending(const RocksBatch& batch);
+  /// The state was replaced since the last apply().
+  void look_again();
+  /// False if the command absorbs a range that is not frozen here.
+  bool find_neighbour(const Command& command);
+  Status write_offspring(const StatePosition& child, const StateMachineEngine::Birth& birth,
+                         RocksBatch& batch);
+  static Status drop_offspring(const StatePosition& child, RocksBatch& batch);
+  void want(std::string_view key, Wanted& wanted) const;
+
+  std::shared_ptr<RocksState> state_;
+  RocksEngine& engine_;
+  Applier applier_;
+  StatePosition layout_;  ///< Descriptor and extents, with uncommitted effects.
+  RangeDescriptor& descriptor_ = layout_.position.descriptor;
+  std::optional<StatePosition> neighbour_;  ///< For the next apply().
+  uint64_t moves_ = 0;                      ///< The state's count when the applier was last loaded.
+  RocksState::Rows prefetched_;             ///< For the current apply().
+};
+
+/// The batch contains nothing of this state yet.
+void RocksStateMachine::begin_pending(const RocksBatch& batch) {
+  ChangeFeed* feed = engine_.listeners().changes;
+  state_->watched = feed != nullptr && feed->wants(state_->group);
+  state_->first_pending_row = batch.rows.size();
+  state_->expires_first = {};
+  state_->checkpoint = {};
+}
+
+void RocksStateMachine::look_again() {
+  applier_.forget();
+  const std::lock_guard lock(state_->mutex);
+  layout_ = state_->applied;
+}
+
+bool RocksStateMachine::find_neighbour(const Command& command) {
+  const std::optional<MergeStep> step = absorb_of(command.data);
+  if (!step || !is_undecided(*step, descriptor_)) return true;
+  if (!neighbour_ || !is_frozen_for(*step, neighbour_->position.descriptor)) {
+    neighbour_ = engine_.frozen_range(*step);
+  }
+  return neighbour_.has_value();
+}
+
+Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
+                                Term last_term, std::span<ApplyResult> results) {
+  RocksBatch& batch = engine_.batch_of_thread();
+  MR_RETURN_IF_ERROR(batch.failure);
+  LogIndex before;
+  bool pending = false;
+  {
+    const std::lock_guard lock(state_->mutex);
+    before = state_->applied.position.index;
+    pending = state_->pending;
+    RocksState::Prefetched prefetched = std::exchange(state_->prefetched, {});
+    prefetched_.clear();
+    if (prefetched.at == before) {
+      prefetched_ = std::move(prefetched.rows);
+      if (prefetched.executed) applier_.set_executed(std::move(*prefetched.executed));
+    }
+  }
+  MR_ASSERT_MSG(last_index > before, "applied twice");
+  MR_ASSERT(commands.empty() ||
+            (commands.front().index > before && commands.back().index <= last_index));
+  if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
+  if (!pending) begin_pending(batch);
+
+  const size_t first_row = batch.rows.size();
+  const Revision after = descriptor_.revision_at(before);
+  if (!commands.empty()) (void)find_neighbour(commands.front());
+  const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
+  RocksRows rows(*state_, batch, prefetched_, layout_, neighbour);
+  batch.failure = applier_.apply(commands, descriptor_, rows, results);
+  if (batch.failure.code() == StatusCode::kOverloaded) {
+    // A refused batch would be tried again forever, but this one is incomplete.
+    batch.failure = Status(StatusCode::kIoError, batch.failure.message());
+  }
+  MR_RETURN_IF_ERROR(batch.failure);
+  if (rows.expires_first() &&
+      (!state_->expires_first || rows.expires_first() < state_->expires_first)) {
+    state_->expires_first = rows.expires_first();
+  }
+  if (!commands.empty()) state_->checkpoint = applier_.checkpoint();
+  if (state_->watched && rows.is_untold()) {
+    // Watchers find a gap, and history begins again behind it.
+    const Revision now = descriptor_.revision_at(last_index);
+    batch.watched.push_back({state_, first_row, first_row, now, now});
+  } else if (state_->watched) {
+    batch.watched.push_back(
+        {state_, first_row, batch.rows.size(), after, descriptor_.revision_at(last_index)});
+  }
+  if (neighbour && state_->watched && descriptor_.contains(neighbour->position.descriptor.start)) {
+    engine_.listeners().changes->absorbed(
+        state_->group, after, absorb_of(commands.front().data)->right,
+        neighbour->position.descriptor, descriptor_.revision_at(commands.front().index));
+  }
+
+  const std::lock_guard lock(state_->mutex);
+  state_->applied.position.index = last_index;
+  state_->applied.position.term = last_term;
+  const RangeDescriptor& before_it = state_->applied.position.descriptor;
+  const bool reshaped =
+      descriptor_.version != before_it.version || descriptor_.base != before_it.base;
+  if (reshaped) {
+    state_->applied.position.descriptor = descriptor_;
+    state_->applied.further = layout_.further;
+    state_->applied.expires |= layout_.expires;
+    state_->reshaped = true;
+    // Keys that expire may have come with a merge, or have been left alone during one.
+    if (state_->applied.expires) state_->expires_first = WallTime(1);
+  }
+  if (reshaped || (rows.expires_first() && !state_->applied.expires)) {
+    state_->applied.expires = state_->applied.expires || bool(rows.expires_first());
+    state_->stored_position = encode_position(state_->applied);
+  } else {
+    move_position(last_index, last_term, state_->stored_position);
+  }
+  // The commands for which it was read may come in several calls.
+  if (!prefetched_.empty()) state_->prefetched = {last_index, std::exchange(prefetched_, {}), {}};
+  if (!state_->pending) batch.dirty.push_back(state_);
+  state_->pending = true;
+  return Status::ok();
+}
+
+Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
+                                      ApplyResult& result) {
+  CommandView view;
+  MR_ASSERT(decode_command(command.data, view) == ResultCode::kApplied);
+  const SplitRange& split = view.split;
+  StatePosition child;
+  {
+    const std::lock_guard lock(state_->mutex);
+    state_->prefetched = {};  // It was read for the whole range.
+    child = state_->applied;
+  }
+  moves_ = state_->moves;
+  look_again();
+  const bool divides = fits(split, descriptor_);
+  result = {static_cast<uint64_t>(divides ? ResultCode::kApplied : ResultCode::kStaleRange), {}};
+  if (divides) {
+    RocksBatch& batch = engine_.batch_of_thread();
+    MR_RETURN_IF_ERROR(batch.failure);
+    child.position = {kOffspringIndex, kOffspringTerm,
+                      offspring_descriptor(descriptor_, split, command.index)};
+    const bool cuts = divide_extents(split.key, layout_, child);
+    if (cuts && newborn) engine_.shared_tablets().join(child.tablet);
+    if (ChangeFeed* feed = engine_.listeners().changes; feed && feed->wants(state_->group)) {
+      feed->divided(state_->group, layout_.position.revision(), split.child.group,
+                    child.position.descriptor);
+    }
+    batch.failure = newborn ? write_offspring(child, {newborn, split.child}, batch)
+                            : drop_offspring(child, batch);
+    divide(split, descriptor_);
+  }
+  return apply({}, command.index, command.term, {});
+}
+
+/// Its rows are not moved.
+Status RocksStateMachine::write_offspring(const StatePosition& child,
+                                          const StateMachineEngine::Birth& birth,
+                                          RocksBatch& batch) {
+  const GroupId group = birth.group.group;
+  rocksdb::WriteBatch& writes = batch.rows.batch();
+  rocksdb::Status buffered = writes.Put(position_key(group), encode_position(child));
+  if (buffered.ok()) buffered = writes.Put(birth_key(group), encode_birth(birth));
+  return from_rocks(buffered, "buffer a split");
+}
+
+/// This node has no replica that would use them.
+Status RocksStateMachine::drop_offspring(const StatePosition& child, RocksBatch& batch) {
+  MR_COVERAGE("kv: a split drops the part that leaves");
+  for (const StatePosition& extent : extents_of(child)) {
+    for (const KeySpan& span : erasable_spans(extent, /*shared=*/true)) {
+      const rocksdb::Status buffered =
+          batch.rows.batch().DeleteRange(to_slice(span.begin), to_slice(span.end));
+      MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a split"));
+    }
+  }
+  return Status::ok();
+}
+
+void RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
+  rocksdb::PinnableSlice found;
+  const TabletPrefix prefix(tablet_of_row(layout_, Space::kData, key), Space::kData);
+  const Result<std::string_view> stored =
+      find_committed(*state_, prefix.view(), key, ReadTier::kCached, found);
+  if (stored) {
+    keep(key, *stored, wanted.known);
+  } else if (stored.status().code() == StatusCode::kUnavailable) {
+    wanted.cold.emplace_back(prefix, key);
+  }
+}
+
+StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> commands) {
+  if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
+  // A step of a merge is applied alone: it changes which rows the other commands see.
+  if (is_merge_step(commands.front().data)) {
+    return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
+  }
+  Wanted wanted;
+  absl::flat_hash_set<std::string_view> asked;  // Including values too large to keep.
+  CommandView view;
+  size_t covered = 0;
+  while (covered < commands.size() && !wanted.enough() && !is_merge_step(commands[covered].data)) {
+    if (decode_command(commands[covered++].data, view) != ResultCode::kApplied) continue;
+    for_each_key(view, [&](std::string_view key) {
+      if (asked.insert(key).second) want(key, wanted);
+    });
+    if (!view.options.token.empty() && applier_.executed() == nullptr) wanted.executed = true;
+    if (view.kind == CommandKind::kDeleteRange) wanted.ranges.emplace_back(view.key, view.end);
+    // The state is read at this command, so nothing may be applied together with it.
+    if (view.kind == CommandKind::kCheckpoint) break;
+    // Later commands are for half of the state and need the committed split.
+    if (view.kind == CommandKind::kSplit) break;
+  }
+  const LogIndex at = applied_index();
+  if (!wanted.needs_disk()) {
+    const std::lock_guard lock(state_->mutex);
+    state_->prefetched = {at, std::move(wanted.known), {}};
+    return {nullptr, covered};
+  }
+  Task reads = [state = state_, at, wanted = std::move(wanted)]() mutable {
+    // Errors are ignored here: apply() meets and reports them again.
+    rocksdb::PinnableSlice found;
+    for (const auto& [prefix, key] : wanted.cold) {
+      const Result<std::string_view> stored =
+          find_committed(*state, prefix.view(), key, ReadTier::kAny, found);
+      if (stored) keep(key, *stored, wanted.known);
+    }
+    for (const auto& [start, end] : wanted.ranges) {
+      // The scan leaves what it reads in the cache.
+      (void)state->scan(
+          {.start = start, .end = end, .items_max = kRangeChangesMax, .keys_only = true});
+    }
+    std::optional<IdempotencyTable> executed;
+    if (wanted.executed) {
+      IdempotencyLoader loader;
+      const Status loaded = for_each_row(*state, Space::kIdempotency,
+                                         [&](const Record& record) { return loader.add(record); });
+      if (loaded) executed = loader.take();
+    }
+    const std::lock_guard lock(state->mutex);
+    state->prefetched = {at, std::move(wanted.known), std::move(executed)};
+  };
+  return {std::move(reads), covered};
+}
+
+}  // namespace
+
+std::unique_ptr<KvStateMachine> make_rocks_state_machine(std::shared_ptr<RocksState> state) {
+  return std::make_unique<RocksStateMachine>(std::move(state));
+}
+
+}  // namespace multiraft::kv

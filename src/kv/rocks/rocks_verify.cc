@@ -1,0 +1,57 @@
+#include "kv/rocks/rocks_verify.h"
+
+#include <rocksdb/db.h>
+#include <rocksdb/options.h>
+
+#include <cstdarg>
+#include <memory>
+
+#include "kv/rocks/rocks_keys.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// Without this RocksDB would create a log file, even in a database that is only read.
+class NoLines final : public rocksdb::Logger {
+ public:
+  using rocksdb::Logger::Logv;
+  void Logv(const char*, va_list) override {}
+};
+
+Status failure(const std::string& directory, const rocksdb::Status& status) {
+  const StatusCode code = status.IsCorruption() ? StatusCode::kCorruption : StatusCode::kIoError;
+  return {code, directory + ": " + status.ToString()};
+}
+
+}  // namespace
+
+Result<std::vector<StoredPosition>> verify_rocks(const std::string& directory, bool every_byte) {
+  rocksdb::Options options;
+  options.paranoid_checks = true;
+  options.info_log = std::make_shared<NoLines>();
+  rocksdb::DB* opened = nullptr;
+  rocksdb::Status status = rocksdb::DB::OpenForReadOnly(options, directory, &opened);
+  if (!status.ok()) return failure(directory, status);
+  const std::unique_ptr<rocksdb::DB> db(opened);
+  if (every_byte) {
+    status = db->VerifyChecksum();
+    if (!status.ok()) return failure(directory, status);
+  }
+  std::vector<StoredPosition> positions;
+  rocksdb::ReadOptions read;
+  read.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> at(db->NewIterator(read));
+  for (at->SeekToFirst(); at->Valid() && !tablet_of(to_view(at->key())); at->Next()) {
+    if (follows_positions(to_view(at->key()))) break;
+    const std::optional<GroupId> group = group_of_position(to_view(at->key()));
+    const std::optional<StatePosition> stored = decode_position(to_view(at->value()));
+    if (!group || !stored) {
+      return Status(StatusCode::kCorruption, directory + ": a group's position is malformed");
+    }
+    positions.push_back({*group, stored->position.index, stored->position.term});
+  }
+  if (!at->status().ok()) return failure(directory, at->status());
+  return positions;
+}
+
+}  // namespace multiraft::kv
