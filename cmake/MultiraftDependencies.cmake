@@ -1,10 +1,9 @@
-# Third-party libraries, all from Debian 12 packages (scripts/deps installs them). Those without a
+# Third-party libraries; scripts/deps installs them, all but RocksDB from Debian. Those without a
 # CMake config come from pkg-config as PkgConfig::NAME.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 find_package(absl REQUIRED)
-find_package(RocksDB REQUIRED)
 find_package(spdlog REQUIRED)
 find_package(prometheus-cpp REQUIRED)
 find_package(OpenSSL REQUIRED)
@@ -13,6 +12,7 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
+include(MultiraftRocksDB)
 if(NOT MR_SANITIZED) # Sanitizers bring their own.
   set(MR_ALLOCATOR PkgConfig::JEMALLOC)
 endif()

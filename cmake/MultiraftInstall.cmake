@@ -16,12 +16,27 @@ set_target_properties(libmultiraft PROPERTIES OUTPUT_NAME multiraft EXPORT_NAME 
 target_compile_features(libmultiraft INTERFACE cxx_std_20)
 target_link_libraries(libmultiraft INTERFACE
   absl::any_invocable absl::flat_hash_map absl::flat_hash_set absl::btree absl::function_ref
-  RocksDB::rocksdb-shared OpenSSL::Crypto PkgConfig::ISAL PkgConfig::URING PkgConfig::ZSTD
+  multiraft::rocksdb OpenSSL::Crypto PkgConfig::ISAL PkgConfig::URING PkgConfig::ZSTD
   Threads::Threads)
+
+# A RocksDB that is not the system's is installed with the library, under a name of its own.
+if(MR_ROCKSDB_DIR)
+  install(FILES ${MR_ROCKSDB_DIR}/lib/librocksdb.a RENAME libmultiraft_rocksdb.a
+          DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library)
+  install(DIRECTORY ${MR_ROCKSDB_DIR}/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/rocksdb COMPONENT library
+          FILES_MATCHING PATTERN "LICENSE*" PATTERN include EXCLUDE PATTERN lib EXCLUDE)
+  set(MR_ROCKSDB_BUNDLED ON)
+  set(MR_ROCKSDB_PACKAGE liblz4)
+  set(MR_ROCKSDB_LIBS "-lmultiraft_rocksdb -ldl")
+else()
+  set(MR_ROCKSDB_BUNDLED OFF)
+  set(MR_ROCKSDB_PACKAGE "rocksdb >= ${MR_ROCKSDB_MIN}")
+endif()
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/multiraft)
 configure_package_config_file(${CMAKE_SOURCE_DIR}/cmake/multiraft-config.cmake.in
-  ${CMAKE_BINARY_DIR}/package/multiraft-config.cmake INSTALL_DESTINATION ${package})
+  ${CMAKE_BINARY_DIR}/package/multiraft-config.cmake INSTALL_DESTINATION ${package}
+  PATH_VARS CMAKE_INSTALL_LIBDIR)
 # Before 1.0 any version may change the interface.
 write_basic_package_version_file(${CMAKE_BINARY_DIR}/package/multiraft-config-version.cmake
   COMPATIBILITY SameMinorVersion)

@@ -41,7 +41,7 @@ else()
   add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
   target_link_libraries(fuzz_seeds PRIVATE
     mr_fuzz_support mr_backup mr_log_testing mr_host mr_kv mr_cluster mr_raft mr_transport
-    RocksDB::rocksdb-shared mr_flags)
+    multiraft::rocksdb mr_flags)
 endif()
 
 add_subdirectory(api)

@@ -1,4 +1,4 @@
 mr_binary(bench_log
   SOURCES log_bench.cc
-  DEPS mr_log mr_env_posix RocksDB::rocksdb-shared PkgConfig::LMDB)
+  DEPS mr_log mr_env_posix multiraft::rocksdb PkgConfig::LMDB)
 mr_see_inside(bench_log)

@@ -9,12 +9,12 @@ mr_module(kv
           rocks/rocks_reader.cc rocks/rocks_removal.cc rocks/rocks_rows.cc rocks/rocks_sizes.cc
           rocks/rocks_snapshot.cc rocks/rocks_state_machine.cc rocks/rocks_verify.cc
   DEPS mr_base absl::btree absl::flat_hash_map absl::flat_hash_set
-  PRIVATE_DEPS PkgConfig::ISAL RocksDB::rocksdb-shared)
+  PRIVATE_DEPS PkgConfig::ISAL multiraft::rocksdb)
 
 # Tests put a failing disk under RocksDB.
 mr_testing(mr_kv_testing
   SOURCES testing/faulty_disk.cc
-  DEPS mr_kv RocksDB::rocksdb-shared)
+  DEPS mr_kv multiraft::rocksdb)
 
 mr_test(kv_test
   SOURCES command_test.cc commands_test.cc kv_engine_test.cc merges_test.cc model_test.cc
