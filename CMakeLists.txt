@@ -11,6 +11,7 @@ list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(MultiraftToolchain)    # warnings, sanitizers, linker, ccache
 include(MultiraftDependencies) # every third-party library, found once
 include(MultiraftPrecompiled)  # third-party headers, parsed once
+include(MultiraftUnity)        # several sources compiled as one
 include(MultiraftModule)       # mr_module(), mr_test(), mr_binary()
 
 enable_testing()

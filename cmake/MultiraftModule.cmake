@@ -15,7 +15,7 @@ set(MULTIRAFT_INSTRUMENTED "" CACHE PATH "Instrumented copies of sources, for sc
 
 # mr_instrument(VARIABLE): replaces the sources in this list that have an instrumented copy. Copies
 # of headers are seen by those, and by sources that include them directly. All other sources are
-# compiled as for the release, so that ccache has them already.
+# compiled as they are.
 function(mr_instrument variable)
   if(NOT MULTIRAFT_INSTRUMENTED)
     return()
@@ -64,6 +64,7 @@ function(mr_module name)
   file(MAKE_DIRECTORY ${MR_PRIVATE_ROOT}/${name})
   file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR} ${MR_PRIVATE_ROOT}/${name}/${name} SYMBOLIC)
   mr_instrument(ARG_SOURCES)
+  mr_unite(mr_${name} ARG_SOURCES)
   add_library(mr_${name} STATIC ${ARG_SOURCES})
   target_include_directories(mr_${name} PRIVATE ${MR_PRIVATE_ROOT}/${name}
                              INTERFACE ${MR_PUBLIC_ROOT}/${name})
@@ -79,6 +80,7 @@ endfunction()
 # mr_testing(NAME SOURCES ... DEPS ...): a library for tests: it sees inside, and so do its users.
 function(mr_testing name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
+  mr_unite(${name} ARG_SOURCES)
   add_library(${name} STATIC ${ARG_SOURCES})
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
   target_link_libraries(${name} PUBLIC ${ARG_DEPS} PRIVATE mr_flags)
@@ -96,6 +98,7 @@ function(mr_test name)
   endif()
   cmake_parse_arguments(ARG "REBINDS_PORTS" "RC_PARAMS" "SOURCES;DEPS;DEFINES" ${ARGN})
   mr_instrument(ARG_SOURCES)
+  mr_unite(${name} ARG_SOURCES)
   add_executable(${name} ${ARG_SOURCES})
   target_compile_definitions(${name} PRIVATE ${ARG_DEFINES})
   mr_see_inside(${name})
@@ -113,6 +116,7 @@ endfunction()
 # mr_binary(NAME SOURCES ... DEPS ...): an executable in build/<preset>/bin.
 function(mr_binary name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
+  mr_unite(${name} ARG_SOURCES)
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_DEPS} mr_flags)
   target_precompile_headers(${name} REUSE_FROM mr_common_headers)

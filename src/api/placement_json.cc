@@ -100,7 +100,7 @@ std::string take_field(std::string_view name, const json::value& value, Placemen
 }
 
 template <class T>
-std::string parse_object(std::string_view text, T& out) {
+std::string parse_placement_object(std::string_view text, T& out) {
   json::value document;
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
   if (!document.is_object()) return "the body is not a JSON object";
@@ -140,7 +140,7 @@ void put_key(json::object& out, const std::string& name, const std::string& key)
 std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule) {
   rule = placement::default_rule();
   rule.id = id;
-  if (std::string wrong = parse_object(text, rule); !wrong.empty()) return wrong;
+  if (std::string wrong = parse_placement_object(text, rule); !wrong.empty()) return wrong;
   if (rule.id != id) return "\"id\" differs from the id in the path";
   const Status valid = placement::validate(rule);
   return valid ? std::string() : valid.message();
@@ -148,7 +148,7 @@ std::string parse_rule_body(std::string_view id, std::string_view text, placemen
 
 std::string parse_placement_body(std::string_view text, PlacementChange& change) {
   change = {};
-  if (std::string wrong = parse_object(text, change); !wrong.empty()) return wrong;
+  if (std::string wrong = parse_placement_object(text, change); !wrong.empty()) return wrong;
   if (change.paused.has_value() == change.force.has_value()) {
     return "the body needs either the field \"paused\" or the field \"force\"";
   }
@@ -156,7 +156,7 @@ std::string parse_placement_body(std::string_view text, PlacementChange& change)
 }
 
 std::string parse_move_body(std::string_view text, service::MoveReplica& move) {
-  if (std::string wrong = parse_object(text, move); !wrong.empty()) return wrong;
+  if (std::string wrong = parse_placement_object(text, move); !wrong.empty()) return wrong;
   if (!move.from || !move.to) return "a move needs the nodes \"from\" and \"to\"";
   return move.from == move.to ? "\"from\" and \"to\" are the same node" : "";
 }

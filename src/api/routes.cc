@@ -44,7 +44,7 @@ Route named(Resource resource) {
   return route;
 }
 
-bool take_group(std::string_view text, Route& route) {
+bool take_group_id(std::string_view text, Route& route) {
   uint64_t number = 0;
   if (!parse_number(text, number)) return false;
   route.group = GroupId(number);
@@ -54,7 +54,7 @@ bool take_group(std::string_view text, Route& route) {
 
 Route group_route(const Segment& path) {
   Route route;
-  if (!take_group(path.first, route)) return none(kBadGroup);
+  if (!take_group_id(path.first, route)) return none(kBadGroup);
   if (route.group == GroupId(0)) return none(kInternalGroup);
   if (!path.more) {
     route.resource = Resource::kGroupRoot;
@@ -91,7 +91,7 @@ Route keyspace_route(std::string_view path) {
     const Segment range = take_segment(area.rest);
     if (range.more && range.rest != "move" && range.rest != "merge")
       return none("there is no such path below a range");
-    if (!take_group(range.first, route))
+    if (!take_group_id(range.first, route))
       return none("a range is named by its number; GET /v1/ranges lists the ranges");
     route.resource = Resource::kRange;
     if (range.more)
@@ -139,7 +139,7 @@ Route v1_route(std::string_view path) {
   if (area.first != "groups" || !area.more) return cluster_route(path);
   const Segment group = take_segment(area.rest);
   Route route;
-  if (!take_group(group.first, route)) return none(kBadGroup);
+  if (!take_group_id(group.first, route)) return none(kBadGroup);
   if (!group.more) {
     route.resource = Resource::kV1Group;
     return route;

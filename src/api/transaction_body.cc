@@ -15,7 +15,7 @@ namespace {
 
 namespace json = boost::json;
 
-std::string_view view(json::string_view text) { return {text.data(), text.size()}; }
+std::string_view as_view(json::string_view text) { return {text.data(), text.size()}; }
 
 /// Parsing stops at the first error.
 class TransactionParser {
@@ -108,7 +108,7 @@ class TransactionParser {
   void take_etag(const json::value& value, kv::Compare& compare) {
     compare.kind = kv::Compare::Kind::kRevision;
     uint64_t number = 0;
-    std::string_view text = value.is_string() ? view(value.get_string()) : std::string_view();
+    std::string_view text = value.is_string() ? as_view(value.get_string()) : std::string_view();
     // Accept an entity tag with or without its quotes.
     if (text.size() >= 2 && text.front() == '"' && text.back() == '"') {
       text = text.substr(1, text.size() - 2);
@@ -161,7 +161,7 @@ class TransactionParser {
   /// True if the field is `name` or `name`_base64.
   bool take_bytes(const json::key_value_pair& field, std::string_view name,
                   std::optional<std::string_view>& bytes) {
-    const std::string_view key = view(field.key());
+    const std::string_view key = as_view(field.key());
     const bool encoded = key.size() == name.size() + 7 && key.substr(0, name.size()) == name &&
                          key.ends_with("_base64");
     if (key != name && !encoded) return false;
@@ -170,7 +170,7 @@ class TransactionParser {
       return true;
     }
     if (bytes) fail("has \"" + std::string(name) + "\" twice");
-    const std::string_view text = view(field.value().get_string());
+    const std::string_view text = as_view(field.value().get_string());
     if (encoded) {
       std::optional<std::string> decoded = decode_base64(text);
       if (!decoded) fail("has a \"" + std::string(key) + "\" that is not base64");
@@ -187,7 +187,7 @@ class TransactionParser {
   }
   void unknown(json::string_view field) {
     std::string name;
-    for (const char c : view(field).substr(0, 40))
+    for (const char c : as_view(field).substr(0, 40))
       name += c >= ' ' && c < 0x7f && c != '"' ? c : '?';
     fail("has the unknown field \"" + name + "\"");
   }
@@ -255,7 +255,7 @@ std::string parse_keys_body(std::string_view text, std::vector<std::string>& key
     if (!field.value().is_array()) return "\"keys\" is not a list";
     for (const json::value& key : field.value().get_array()) {
       std::optional<std::string> bytes;
-      if (key.is_string()) bytes.emplace(view(key.get_string()));
+      if (key.is_string()) bytes.emplace(as_view(key.get_string()));
       if (bytes && encoded) bytes = decode_base64(*bytes);
       if (!bytes || !kv::valid_key(*bytes)) {
         return "\"keys\" must hold only keys of 1 to " + std::to_string(limits::kKeyBytesMax) +

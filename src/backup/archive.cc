@@ -10,7 +10,7 @@ namespace multiraft::backup {
 namespace {
 
 constexpr std::string_view kTitle = "multiraft backup ";
-constexpr std::string_view kVersion = "1";
+constexpr std::string_view kManifestVersion = "1";
 
 Status corrupt(const std::string& what) { return {StatusCode::kCorruption, what}; }
 
@@ -61,7 +61,7 @@ bool is_file_name(std::string_view name) {
 }  // namespace
 
 std::string encode(const Archive& archive) {
-  std::string text = std::string(kTitle).append(kVersion).append("\n");
+  std::string text = std::string(kTitle).append(kManifestVersion).append("\n");
   text += "cluster " + to_string(archive.cluster) + "\n";
   text += "taken " + std::to_string(archive.taken_ms) + "\n";
   for (const ArchiveFile& file : archive.files) {
@@ -80,7 +80,7 @@ Result<Archive> decode_archive(std::string_view text) {
       text.substr(last + 1) != checksum_line(text.substr(0, last + 1))) {
     return corrupt("offset 0: the list fails its checksum");
   }
-  if (version != kVersion) {
+  if (version != kManifestVersion) {
     return Status(StatusCode::kUnsupported, "offset " + std::to_string(kTitle.size()) +
                                                 ": a newer version of multiraft has written it");
   }

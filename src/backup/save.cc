@@ -13,7 +13,7 @@ namespace multiraft::backup {
 namespace {
 
 /// Attempts per file before its group counts as unreachable. Each may take as long as a call.
-constexpr int kAttempts = 5;
+constexpr int kSaveAttempts = 5;
 constexpr uint64_t kReportBytes = 4 * limits::kMiB;  ///< Between two reports.
 
 /// A file that is written from its beginning to its end.
@@ -73,7 +73,7 @@ Status Saver::save_ranges() {
     // without the version growing, so that it is found sooner or later.
     if (!*saved || !(*saved)->descriptor.owns(key)) {
       if (*saved) MR_RETURN_IF_ERROR(drop_last_file());
-      if (++attempts < kAttempts) continue;
+      if (++attempts < kSaveAttempts) continue;
       return {StatusCode::kUnavailable, "no range is found that holds the next key"};
     }
     attempts = 0;
@@ -108,7 +108,7 @@ Result<std::optional<StateSummary>> Saver::save(GroupId group, const std::string
                                                 StateReader& reader) {
   const std::string path = directory_ + "/" + name;
   Status last;
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+  for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
     auto opened = env_.file_system().open(path, env::OpenMode::kCreate);
     if (!opened) return opened.status();
     NewFile file(std::move(*opened));

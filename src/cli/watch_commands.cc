@@ -22,7 +22,7 @@ namespace {
 namespace json = boost::json;
 using Clock = std::chrono::steady_clock;
 
-std::string text_of(const json::value& document, std::string_view field) {
+std::string text_field(const json::value& document, std::string_view field) {
   const json::value* value = document.is_object()
                                  ? document.as_object().if_contains({field.data(), field.size()})
                                  : nullptr;
@@ -66,12 +66,12 @@ class Top {
   };
 
   void add_numbers(json::object& node, const std::string& asked) {
-    std::string address = text_of(node, "api_address");
+    std::string address = text_field(node, "api_address");
     // An address without a host is on the machine that answered.
     if (address.starts_with(':')) address = asked.substr(0, asked.rfind(':')) + address;
     Seen& seen = seen_[json::serialize(node["id"])];
     if (seen.address != address) seen = {client_for(session_, address), address, {}, {}};
-    if (text_of(node, "state") == "dead" || !seen.client) return;
+    if (text_field(node, "state") == "dead" || !seen.client) return;
     client::Request request;
     request.target = "/metrics";
     request.retry = false;
@@ -135,15 +135,15 @@ Exit run_top(Session& session, const Arguments& arguments) {
 
 // -- events
 
-void print_event(Session& session, const json::value& event) {
+void print_cluster_event(Session& session, const json::value& event) {
   if (session.options().format != Format::kTable) return session.show_item(event);
-  std::string line = text_of(event, "time") + "  " + text_of(event, "severity");
-  line.resize(std::max(line.size(), text_of(event, "time").size() + 10), ' ');
-  line += " " + printable(text_of(event, "text"));
+  std::string line = text_field(event, "time") + "  " + text_field(event, "severity");
+  line.resize(std::max(line.size(), text_field(event, "time").size() + 10), ' ');
+  line += " " + printable(text_field(event, "text"));
   const json::value* fields = event.as_object().if_contains("fields");
   if (fields != nullptr && fields->is_object()) {
     for (const auto& field : fields->as_object()) {
-      line += " " + std::string(field.key()) + "=" + printable(text_of(*fields, field.key()));
+      line += " " + std::string(field.key()) + "=" + printable(text_field(*fields, field.key()));
     }
   }
   session.write(line + "\n");
@@ -162,7 +162,7 @@ Exit follow_events(Session& session, const std::string& endpoint, std::string la
       last_id = event.id;
       boost::system::error_code error;
       const json::value data = json::parse(event.data, error);
-      if (!error && data.is_object()) print_event(session, data);
+      if (!error && data.is_object()) print_cluster_event(session, data);
       session.flush();
     });
     const auto response = client->call(std::move(request), [&](std::string_view bytes) {
@@ -195,8 +195,8 @@ Exit run_events(Session& session, const Arguments& arguments) {
   }
   std::string last_id = since;
   for (const json::value& event : events->as_array()) {
-    print_event(session, event);
-    last_id = text_of(event, "id");
+    print_cluster_event(session, event);
+    last_id = text_field(event, "id");
   }
   session.flush();
   return goes_on ? follow_events(session, answer.response.endpoint, last_id) : Exit::kOk;

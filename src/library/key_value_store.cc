@@ -14,7 +14,7 @@ Status check_key(std::string_view key) {
   return {StatusCode::kInvalidArgument, "a key has 1 byte to 4 KiB"};
 }
 
-Status status_of(kv::ResultCode code) {
+Status status_of_code(kv::ResultCode code) {
   switch (code) {
     case kv::ResultCode::kApplied:
     case kv::ResultCode::kNotFound:
@@ -32,7 +32,7 @@ Result<kv::Outcome> write(NodeHost& host, GroupId group, const SharedBytes& comm
   if (!proposed.status) return proposed.status;
   auto outcome = kv::decode_outcome(proposed.result, proposed.index);
   if (!outcome) return outcome.status();
-  MR_RETURN_IF_ERROR(status_of(outcome->code));
+  MR_RETURN_IF_ERROR(status_of_code(outcome->code));
   return outcome;
 }
 

@@ -19,10 +19,10 @@ enum Flags : uint8_t {
   kCreated = 32,
   kNoAnnounced = 64,
 };
-constexpr uint8_t kAllFlags =
+constexpr uint8_t kAllFooterFlags =
     kHasHardState | kHasLogStart | kHasAnnounced | kRemoved | kCreated | kNoAnnounced;
 
-uint8_t flags_of(const FooterGroup& group) {
+uint8_t footer_flags_of(const FooterGroup& group) {
   return static_cast<uint8_t>(
       (group.hard_state ? kHasHardState : 0) | (group.log_start ? kHasLogStart : 0) |
       (group.announced ? kHasAnnounced : 0) | (group.removed ? kRemoved : 0) |
@@ -55,7 +55,7 @@ void encode(const FooterGroup& group, std::string& out) {
   ByteWriter writer(out);
   const size_t start = writer.size();
   writer.u32(0);
-  writer.u8(flags_of(group));
+  writer.u8(footer_flags_of(group));
   writer.u8(0);
   writer.u16(0);
   writer.u64(group.group.value);
@@ -88,7 +88,7 @@ bool decode_footer_group(std::string_view body, size_t& position, FooterGroup& g
   const uint8_t flags = in.u8();
   const uint8_t reserved8 = in.u8();
   const uint16_t reserved16 = in.u16();
-  if (reserved8 != 0 || reserved16 != 0 || (flags & ~kAllFlags) != 0) return false;
+  if (reserved8 != 0 || reserved16 != 0 || (flags & ~kAllFooterFlags) != 0) return false;
   group.group = GroupId(in.u64());
   group.removed = (flags & kRemoved) != 0;
   group.created = (flags & kCreated) != 0;

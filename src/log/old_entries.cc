@@ -12,7 +12,7 @@ namespace {
 /// Reads at a time. A disk serves two almost as fast as one, and the pool has other work.
 constexpr size_t kReadsMax = 2;
 /// The approximate size of one read; a single large entry may exceed it.
-constexpr size_t kReadBytesMax = limits::kMiB;
+constexpr size_t kOldReadBytesMax = limits::kMiB;
 /// Limit for entries that nobody has fetched. Normally they are fetched at once; what stays longer
 /// is no longer needed.
 constexpr uint64_t kKeptBytesMax = 16 * limits::kMiB;
@@ -45,7 +45,7 @@ size_t OldEntries::take(const GroupState& group, LogIndex low, LogIndex high,
 void OldEntries::request(GroupId group, LogIndex low, LogIndex high, size_t bytes_max) {
   const Key key{group, low};
   if (failed_ || !asked_.insert(key).second) return;
-  waiting_.push_back({key, high, std::min(bytes_max, kReadBytesMax)});
+  waiting_.push_back({key, high, std::min(bytes_max, kOldReadBytesMax)});
   start_next();
 }
 

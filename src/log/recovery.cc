@@ -13,7 +13,7 @@ std::string segment_path(const std::string& directory, uint64_t id) {
   return directory + "/" + segment_file_name(id);
 }
 
-std::shared_ptr<const raft::Snapshot> share(const raft::Snapshot& snapshot) {
+std::shared_ptr<const raft::Snapshot> shared_copy(const raft::Snapshot& snapshot) {
   return std::make_shared<const raft::Snapshot>(snapshot);
 }
 
@@ -236,23 +236,23 @@ bool Recovery::replay_record(uint64_t id, uint64_t batch_offset, const RecordVie
   switch (record.type) {
     case RecordType::kCreate:
       group.set_created(record.replica, id);
-      group.reset(share(*record.log_start), id);
+      group.reset(shared_copy(*record.log_start), id);
       return true;
     case RecordType::kAppend:
-      if (record.log_start) group.reset(share(*record.log_start), id);
+      if (record.log_start) group.reset(shared_copy(*record.log_start), id);
       if (!record.entries.empty()) group.truncate_from(record.entries.front().index);
       return replay_entries(group, id, batch_offset, record);
     case RecordType::kAnnounce:
-      group.set_announced(share(*record.announced), id);
+      group.set_announced(shared_copy(*record.announced), id);
       return true;
     case RecordType::kCompact:
       group.drop_through(record.log_start->index);
-      group.set_log_start(share(*record.log_start), id);
+      group.set_log_start(shared_copy(*record.log_start), id);
       return true;
     case RecordType::kRewrite:
       group.drop_through(record.log_start->index);
-      group.set_log_start(share(*record.log_start), id);
-      group.set_announced(record.announced ? share(*record.announced) : nullptr,
+      group.set_log_start(shared_copy(*record.log_start), id);
+      group.set_announced(record.announced ? shared_copy(*record.announced) : nullptr,
                           record.announced ? id : 0);
       return replay_entries(group, id, batch_offset, record);
     case RecordType::kRemove:

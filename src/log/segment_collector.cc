@@ -14,7 +14,7 @@ constexpr uint64_t kStateBytes = 128;
 /// How much is copied before waiting for the disk, ...
 constexpr uint64_t kStepBytes = 256 * limits::kKiB;
 /// ... and how many places are read for it.
-constexpr size_t kReadsMax = 256;
+constexpr size_t kCollectorReadsMax = 256;
 
 bool has_states_in(const GroupState& group, uint64_t segment) {
   const StateSegments& states = group.state_segments();
@@ -91,7 +91,7 @@ void SegmentCollector::next_step() {
   Collection& collection = *collection_;
   auto step = std::make_shared<Step>();
   while (collection.next < collection.groups.size() && step->bytes < kStepBytes &&
-         step->to_read < kReadsMax && !lifetime_.ended()) {
+         step->to_read < kCollectorReadsMax && !lifetime_.ended()) {
     GroupState* group = find_group(groups_, collection.groups[collection.next]);
     if (group && plan(*group, *step)) continue;
     ++collection.next;

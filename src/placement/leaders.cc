@@ -10,7 +10,7 @@ namespace multiraft::placement {
 namespace {
 
 /// Number of a node's replicas that one round looks at. It leads about a third of them.
-constexpr size_t kSampleCount = 60;
+constexpr size_t kLeaderSampleCount = 60;
 
 bool may_transfer(const Round& round, RangeIndex index) {
   const RangeState& range = round.model().ranges()[index];
@@ -84,7 +84,7 @@ void relieve_leaders(Round& round) {
   for (const NodeState& node : model.nodes()) {
     if (!node.facts.id || !node.standing.gives_up_leaders || node.leaders == 0) continue;
     const bool is_slow = node.standing.leaders == Refusal::kSlow;
-    for (const RangeIndex index : round.sample(node, 3 * kSampleCount)) {
+    for (const RangeIndex index : round.sample(node, 3 * kLeaderSampleCount)) {
       const RangeState& range = model.ranges()[index];
       if (range.leader != node.facts.id || !may_transfer(round, index)) continue;
       const Replica* to = next_leader(model, range);
@@ -122,7 +122,7 @@ void balance_leaders(Round& round) {
     const RangeState* chosen = nullptr;
     const Replica* to = nullptr;
     uint64_t most = 0;
-    for (const RangeIndex index : round.sample(model.nodes()[giver], kSampleCount)) {
+    for (const RangeIndex index : round.sample(model.nodes()[giver], kLeaderSampleCount)) {
       const RangeState& range = model.ranges()[index];
       if (range.leader != model.nodes()[giver].facts.id || !may_transfer(round, index)) continue;
       if (!has_rested(round, range)) continue;

@@ -10,7 +10,7 @@ namespace multiraft::placement {
 namespace {
 
 /// Number of ranges that one round looks at.
-constexpr size_t kChecksMax = 1'000;
+constexpr size_t kMergeChecksMax = 1'000;
 /// The load must have been low for this long, unless Options::merge_after_ms is shorter.
 constexpr uint64_t kColdMs = 600'000;
 
@@ -207,7 +207,7 @@ void merge_ranges(Round& round, RangeIndex& cursor) {
   if (!round.options().merge) return;
   const Model& model = round.model();
   const size_t all = model.ranges().size();
-  for (size_t i = 0; i < std::min(all, kChecksMax); ++i) {
+  for (size_t i = 0; i < std::min(all, kMergeChecksMax); ++i) {
     cursor = static_cast<RangeIndex>((cursor + 1) % all);
     if (hindrance_of(round, cursor) != Hindrance::kNone) continue;
     const RangeState& left = model.ranges()[cursor];

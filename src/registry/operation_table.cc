@@ -7,7 +7,7 @@
 namespace multiraft::registry {
 namespace {
 
-auto position(const OperationTable::Records& records, OperationId id) {
+auto operation_position(const OperationTable::Records& records, OperationId id) {
   return std::lower_bound(
       records.begin(), records.end(), id,
       [](const auto& record, OperationId wanted) { return record->id < wanted; });
@@ -31,7 +31,7 @@ bool is_in_order(const std::vector<OperationTarget>& targets) {
 }
 
 const OperationRecord* OperationTable::find(OperationId id) const {
-  const auto at = position(*records_, id);
+  const auto at = operation_position(*records_, id);
   return at != records_->end() && (*at)->id == id ? at->get() : nullptr;
 }
 
@@ -89,7 +89,7 @@ void OperationTable::put(OperationRecord record) {
   Records records = *records_;
   const OperationId id = record.id;
   auto shared = std::make_shared<const OperationRecord>(std::move(record));
-  const auto known = position(records, id);
+  const auto known = operation_position(records, id);
   const size_t at = static_cast<size_t>(known - records.begin());
   if (at < records.size() && records[at]->id == id) {
     running_ -= records[at]->is_running() ? 1 : 0;

@@ -9,7 +9,7 @@
 namespace multiraft::registry {
 namespace {
 
-auto position(std::vector<placement::Rule>& rules, const std::string& id) {
+auto rule_position(std::vector<placement::Rule>& rules, const std::string& id) {
   return std::partition_point(rules.begin(), rules.end(),
                               [&](const placement::Rule& rule) { return rule.id < id; });
 }
@@ -57,7 +57,7 @@ RegistryOutcome Registry::run(const PutRule& c) {
   if (view_->empty()) return no_cluster();
   if (const Status status = placement::validate(c.rule); !status) return invalid(status.message());
   std::vector<placement::Rule> rules = view_->rules();
-  const auto at = position(rules, c.rule.id);
+  const auto at = rule_position(rules, c.rule.id);
   if (at != rules.end() && at->id == c.rule.id) {
     if (*at == c.rule) return nothing_to_do();
     *at = c.rule;
@@ -72,7 +72,7 @@ RegistryOutcome Registry::run(const PutRule& c) {
 
 RegistryOutcome Registry::run(const DeleteRule& c) {
   std::vector<placement::Rule> rules = view_->rules();
-  const auto at = position(rules, c.id);
+  const auto at = rule_position(rules, c.id);
   if (at == rules.end() || at->id != c.id) {
     return c.id == placement::kDefaultRule ? nothing_to_do()
                                            : not_found("there is no rule with this id");

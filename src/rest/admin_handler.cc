@@ -16,8 +16,8 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr uint64_t kPageDefault = 100;
-constexpr uint64_t kPageMax = 10'000;
+constexpr uint64_t kOperationsPageDefault = 100;
+constexpr uint64_t kOperationsPageMax = 10'000;
 
 /// The registry here has seen the change end, but the replica here may not have applied it yet.
 std::vector<service::MemberInfo> members_after_change(const service::GroupInfo& group) {
@@ -237,9 +237,9 @@ void AdminHandler::drain(http::ExchangePtr exchange, const api::Route& route,
 // -- Operations.
 
 void AdminHandler::list_operations(http::ExchangePtr exchange, const api::Query& query) {
-  uint64_t limit = kPageDefault;
+  uint64_t limit = kOperationsPageDefault;
   uint64_t from = 0;
-  std::string wrong = query.take_number("limit", 1, kPageMax, limit);
+  std::string wrong = query.take_number("limit", 1, kOperationsPageMax, limit);
   if (wrong.empty()) wrong = query.take_number("page_token", 1, UINT64_MAX, from);
   if (!wrong.empty()) return refuse(*exchange, std::move(wrong));
   admin_.list_operations(

@@ -16,8 +16,8 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr int kAttemptsMax = 5;  ///< For each part.
-constexpr int64_t kPauseNs = 5 * env::kMillisecond;
+constexpr int kBatchAttemptsMax = 5;  ///< For each part.
+constexpr int64_t kBatchPauseNs = 5 * env::kMillisecond;
 
 /// {"status":204,"etag":"7"}
 std::string result_text(const kv::OperationResult& result) {
@@ -198,9 +198,9 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
   }
 
   bool again_later(const Places& places, int attempts) {
-    if (attempts >= kAttemptsMax) return false;
+    if (attempts >= kBatchAttemptsMax) return false;
     MR_COVERAGE("part of a batch is tried again: its range has moved");
-    context_.forwarder.retry_after(kPauseNs << attempts,
+    context_.forwarder.retry_after(kBatchPauseNs << attempts,
                                    [self = shared_from_this(), places, attempts] {
                                      if (self->exchange_->is_abandoned()) return;
                                      self->divide(places, attempts + 1);

@@ -10,8 +10,8 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr size_t kPageDefault = 100;
-constexpr size_t kPageMax = 10'000;
+constexpr size_t kGroupsPageDefault = 100;
+constexpr size_t kGroupsPageMax = 10'000;
 /// After this many items the worker does other work that is ready.
 constexpr size_t kSliceItems = 128;
 constexpr size_t kListingsMax = 4;
@@ -94,15 +94,16 @@ bool RestHandler::take_list_query(http::Exchange& exchange, std::string_view que
     fill_problem(exchange, api::bad_request(std::move(detail)));
     return false;
   };
-  limit = kPageDefault;
+  limit = kGroupsPageDefault;
   after = 0;
   http::QueryParameter parameter;
   while (http::next_parameter(query, parameter)) {
     uint64_t number = 0;
     const bool is_number = api::parse_number(parameter.value, number);
     if (parameter.name == "limit") {
-      if (!is_number || number == 0 || number > kPageMax) {
-        return refuse_with("\"limit\" must be a number from 1 to " + std::to_string(kPageMax));
+      if (!is_number || number == 0 || number > kGroupsPageMax) {
+        return refuse_with("\"limit\" must be a number from 1 to " +
+                           std::to_string(kGroupsPageMax));
       }
       limit = static_cast<size_t>(number);
     } else if (parameter.name == "page_token") {

@@ -16,10 +16,10 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr int kAttemptsMax = 5;  ///< For each part.
-constexpr int64_t kPauseNs = 5 * env::kMillisecond;
+constexpr int kWalkAttemptsMax = 5;  ///< For each part.
+constexpr int64_t kWalkPauseNs = 5 * env::kMillisecond;
 
-std::string text_of(const service::ReadOptions& options) {
+std::string query_of(const service::ReadOptions& options) {
   switch (options.consistency) {
     case service::Consistency::kLinearizable:
       return "consistency=linearizable";
@@ -130,9 +130,9 @@ class KeyWalk : public std::enable_shared_from_this<KeyWalk> {
   }
 
   bool again_later() {
-    if (++attempts_ > kAttemptsMax) return false;
+    if (++attempts_ > kWalkAttemptsMax) return false;
     MR_COVERAGE("part of a request is tried again: its range has moved");
-    context_.forwarder.retry_after(kPauseNs << attempts_,
+    context_.forwarder.retry_after(kWalkPauseNs << attempts_,
                                    [self = shared_from_this()] { self->next(); });
     return true;
   }
@@ -177,7 +177,7 @@ class KeyCount final : public KeyWalk {
   }
   client::Request request_there() const override {
     client::Request request;
-    request.target = "/v1/kv?count_only=true&" + text_of(options_);
+    request.target = "/v1/kv?count_only=true&" + query_of(options_);
     return request;
   }
   bool take_answer(const client::Response& response) override {

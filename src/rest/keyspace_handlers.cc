@@ -18,7 +18,7 @@ namespace {
 /// A range that was just split soon has a leader and its record in the registry. The pause doubles
 /// with each repetition.
 constexpr int kRepetitionsMax = 8;
-constexpr int64_t kPauseNs = env::kMillisecond;
+constexpr int64_t kSplitPauseNs = env::kMillisecond;
 
 void name_range(http::Exchange& exchange, const service::KeyRange& range) {
   exchange.response.add_header("Multiraft-Range",
@@ -231,7 +231,7 @@ bool RestHandler::serve_later(http::ExchangePtr& exchange) {
   RequestState& state = state_of(*exchange);
   if (state.repetitions >= kRepetitionsMax) return false;
   MR_COVERAGE("request is served again: its range has moved");
-  const int64_t pause_ns = kPauseNs << state.repetitions++;
+  const int64_t pause_ns = kSplitPauseNs << state.repetitions++;
   forwarder_.retry_after(pause_ns, [this, exchange = std::move(exchange)]() mutable {
     if (!exchange->is_abandoned()) serve_again(std::move(exchange));
   });

@@ -17,8 +17,8 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr uint64_t kPageDefault = 100;
-constexpr uint64_t kPageMax = 1'000;
+constexpr uint64_t kRangesPageDefault = 100;
+constexpr uint64_t kRangesPageMax = 1'000;
 
 /// Describes one range after the other, so that a long list does not send all requests at
 /// once.
@@ -247,11 +247,11 @@ void RestHandler::split_ranges(http::ExchangePtr exchange, std::string_view body
 void RestHandler::list_ranges(http::ExchangePtr exchange) {
   std::optional<std::string> key;
   std::optional<std::string> start;
-  uint64_t limit = kPageDefault;
+  uint64_t limit = kRangesPageDefault;
   uint64_t node = 0;
   std::string wrong = query_.take_bytes("key", key);
   if (wrong.empty()) wrong = query_.take_bytes("start", start);
-  if (wrong.empty()) wrong = query_.take_number("limit", 1, kPageMax, limit);
+  if (wrong.empty()) wrong = query_.take_number("limit", 1, kRangesPageMax, limit);
   if (wrong.empty()) wrong = query_.take_number("node", 1, limits::kNodeIdMax, node);
   KeyBounds bounds;
   bounds.start = start.value_or("");

@@ -8,9 +8,10 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr int64_t kConnectNs = 2 * env::kSecond;
+constexpr int64_t kStreamConnectNs = 2 * env::kSecond;
 /// A watch sends a sign of life at least every 10 seconds.
-constexpr client::Connection::Limits kLimits{3 * env::kSecond, 12 * env::kSecond, limits::kMiB};
+constexpr client::Connection::Limits kStreamLimits{3 * env::kSecond, 12 * env::kSecond,
+                                                   limits::kMiB};
 constexpr size_t kUnreadBytesMax = limits::kMiB;
 
 }  // namespace
@@ -31,10 +32,10 @@ void RemoteStream::connect() {
     client::Request request;
     request.target = where->target;
     connection_->exchange(
-        request, [this](std::string_view bytes) { return receive(bytes); }, kLimits,
+        request, [this](std::string_view bytes) { return receive(bytes); }, kStreamLimits,
         [this](const Result<client::Response>& response) { end(response ? response->status : 0); });
   };
-  env_.network().connect(executor_, where->address, kConnectNs,
+  env_.network().connect(executor_, where->address, kStreamConnectNs,
                          if_alive(lifetime_, std::move(send)));
 }
 

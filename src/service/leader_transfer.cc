@@ -13,7 +13,7 @@ constexpr int64_t kTimeoutNs = 5 * env::kSecond;
 /// How long a voter has to show that it is fit. The leader forgets who was active at each check of
 /// its quorum, so a healthy voter looks silent until it answers the next heartbeat.
 constexpr int64_t kChoiceNs = 2 * env::kSecond;
-constexpr int64_t kLookNs = 10 * env::kMillisecond;
+constexpr int64_t kTransferLookNs = 10 * env::kMillisecond;
 /// Entries that the next leader may lack: they are sent during the transfer.
 constexpr uint64_t kBehindMax = 10'000;
 
@@ -90,7 +90,7 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
   }
 
   void look_later() {
-    executor_.run_at(clock_.now() + kLookNs, [self = shared_from_this()] { self->look(); });
+    executor_.run_at(clock_.now() + kTransferLookNs, [self = shared_from_this()] { self->look(); });
   }
 
   host::NodeHost& host_;

@@ -8,16 +8,16 @@
 namespace multiraft::state_dir {
 namespace {
 
-constexpr uint64_t kMagic = 0x5245455054464d52;  // "RMFTPEER"
-constexpr uint32_t kVersion = 3;
+constexpr uint64_t kPeersMagic = 0x5245455054464d52;  // "RMFTPEER"
+constexpr uint32_t kPeersVersion = 3;
 
 }  // namespace
 
 std::string encode_known_nodes(const KnownNodes& book) {
   std::string bytes;
   ByteWriter out(bytes);
-  out.u64(kMagic);
-  out.u32(kVersion);
+  out.u64(kPeersMagic);
+  out.u32(kPeersVersion);
   out.u64(book.version.value);
   out.u32(static_cast<uint32_t>(book.nodes.size()));
   for (const NodeAddress& address : book.nodes) {
@@ -35,8 +35,8 @@ std::string encode_known_nodes(const KnownNodes& book) {
 Result<KnownNodes> decode_known_nodes(std::string_view bytes) {
   const auto corrupt = [](const char* why) { return Status(StatusCode::kCorruption, why); };
   ByteReader in(bytes);
-  if (in.u64() != kMagic) return corrupt("offset 0: not a list of addresses");
-  if (in.u32() != kVersion) return corrupt("offset 8: unknown version");
+  if (in.u64() != kPeersMagic) return corrupt("offset 0: not a list of addresses");
+  if (in.u32() != kPeersVersion) return corrupt("offset 8: unknown version");
   KnownNodes book;
   book.version.value = in.u64();
   const uint32_t count = in.u32();

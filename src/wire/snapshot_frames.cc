@@ -8,7 +8,7 @@
 namespace multiraft::wire {
 namespace {
 
-Status malformed(std::string_view what) {
+Status malformed_snapshot(std::string_view what) {
   return {StatusCode::kCorruption, "a malformed snapshot " + std::string(what)};
 }
 
@@ -34,7 +34,7 @@ Status decode(std::string_view payload, SnapshotHeader& header) {
   header.term = Term(in.u64());
   header.stream = in.u64();
   const bool ok = raft::decode(in, header.snapshot);
-  return ok && in.complete() ? Status::ok() : malformed("header");
+  return ok && in.complete() ? Status::ok() : malformed_snapshot("header");
 }
 
 std::string encode_head(const SnapshotChunk& chunk) {
@@ -64,17 +64,17 @@ Status decode(std::string_view payload, SnapshotChunk& chunk) {
   chunk.data = in.sized();
   if (!in.complete() || !zero || chunk.content_bytes == 0 ||
       chunk.content_bytes > SnapshotChunk::kContentBytesMax) {
-    return malformed("chunk");
+    return malformed_snapshot("chunk");
   }
   switch (compression) {
     case static_cast<uint8_t>(Compression::kNone):
-      if (chunk.data.size() != chunk.content_bytes) return malformed("chunk");
+      if (chunk.data.size() != chunk.content_bytes) return malformed_snapshot("chunk");
       break;
     case static_cast<uint8_t>(Compression::kZstd):
-      if (chunk.data.size() >= chunk.content_bytes) return malformed("chunk");
+      if (chunk.data.size() >= chunk.content_bytes) return malformed_snapshot("chunk");
       break;
     default:
-      return malformed("chunk");
+      return malformed_snapshot("chunk");
   }
   chunk.compression = static_cast<Compression>(compression);
   return Status::ok();
@@ -94,7 +94,7 @@ Status decode(std::string_view payload, SnapshotEnd& end) {
   end.chunks = in.u64();
   end.content_bytes = in.u64();
   end.content_checksum = in.u32();
-  return in.complete() ? Status::ok() : malformed("end");
+  return in.complete() ? Status::ok() : malformed_snapshot("end");
 }
 
 std::string encode(const SnapshotAck& ack) {
@@ -117,12 +117,12 @@ Status decode(std::string_view payload, SnapshotAck& ack) {
   const std::string_view text = in.sized();
   if (!in.complete() || !zero || last > 1 || !is_status_code(code) ||
       text.size() > SnapshotAck::kTextBytesMax) {
-    return malformed("ack");
+    return malformed_snapshot("ack");
   }
   ack.last = last == 1;
   ack.code = static_cast<StatusCode>(code);
   if (!ack.last && ack.code != StatusCode::kOk && ack.code != StatusCode::kOverloaded) {
-    return malformed("ack");
+    return malformed_snapshot("ack");
   }
   ack.text = text;
   return Status::ok();

@@ -9,7 +9,7 @@
 namespace multiraft::cluster {
 namespace {
 
-constexpr int64_t kPatienceHeartbeats = 3;
+constexpr int64_t kRollCallHeartbeats = 3;
 
 struct RollCall {
   size_t open = 0;
@@ -37,7 +37,7 @@ void call_roll(NodeContext& context, std::vector<NodeId> nodes, Patience patienc
   const std::shared_ptr<const registry::RegistryView> view = context.view();
   const int64_t patience_ns = patience == Patience::kElection
                                   ? context.timing.election_ns
-                                  : kPatienceHeartbeats * context.timing.heartbeat_ns;
+                                  : kRollCallHeartbeats * context.timing.heartbeat_ns;
   for (NodeId node : nodes) {
     const registry::NodeRecord* record = view->node(node);
     const StateDirId registered = record ? record->uuid : StateDirId{};

@@ -21,7 +21,9 @@ JoinAnswer plain(JoinAnswer::Kind kind, std::string text) {
 JoinAnswer try_again_later(std::string why) {
   return plain(JoinAnswer::Kind::kTryAgain, std::move(why));
 }
-JoinAnswer refusal(std::string why) { return plain(JoinAnswer::Kind::kRefused, std::move(why)); }
+JoinAnswer join_refusal(std::string why) {
+  return plain(JoinAnswer::Kind::kRefused, std::move(why));
+}
 
 /// True if asking again cannot help. All other errors may pass.
 bool is_final(StatusCode code) {
@@ -136,7 +138,7 @@ void JoinServer::on_request(NodeId from, std::string_view payload, Respond respo
 void JoinServer::decide(const JoinRequest& request, Answer answer) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   if (request.cluster && !view->empty() && request.cluster != view->cluster()) {
-    return answer(refusal("this is not the cluster that the node began to join"));
+    return answer(join_refusal("this is not the cluster that the node began to join"));
   }
   if (context_.registry_state.leader == raft::kNoReplica) {
     return answer(try_again_later("group 0 has no leader yet"));
@@ -154,11 +156,11 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
     // Any other node may have a mistyped id.
     if (!request.replaces_lost_disk && !request.cluster) {
       MR_COVERAGE("meta: takeover of a registered id without a word refused");
-      return answer(refusal("node id " + to_string(request.node) +
-                            " is registered for another state directory, at " +
-                            registered->raft_address +
-                            ". If that disk is lost for good, start once with "
-                            "-replace_lost_disk; otherwise start with an unused id"));
+      return answer(join_refusal("node id " + to_string(request.node) +
+                                 " is registered for another state directory, at " +
+                                 registered->raft_address +
+                                 ". If that disk is lost for good, start once with "
+                                 "-replace_lost_disk; otherwise start with an unused id"));
     }
     return judge_predecessor(request, *registered, std::move(answer));
   }
@@ -170,7 +172,7 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
 /// an address in the registry, the node would hear from nobody.
 void JoinServer::check_address(const JoinRequest& request, Answer answer) {
   const auto address = env::Address::parse(request.raft_address);
-  if (!address) return answer(refusal("\"" + request.raft_address + "\" is not an address"));
+  if (!address) return answer(join_refusal("\"" + request.raft_address + "\" is not an address"));
   wire::Request probe;
   probe.kind = wire::RequestKind::kAdmin;
   probe.payload = encode(AdminRequest(IdentityProbe{}));
@@ -183,10 +185,11 @@ void JoinServer::check_address(const JoinRequest& request, Answer answer) {
               return enter(request, {}, std::move(answer));
             }
             MR_COVERAGE("meta: address that leads back refused");
-            answer(refusal("node " + to_string(request.node) + " advertises the raft address " +
-                           request.raft_address + ", but from node " + to_string(context_.self) +
-                           " this address leads back to that node itself. Start it with "
-                           "-advertise_raft=HOST:PORT, an address that the other nodes can reach"));
+            answer(join_refusal(
+                "node " + to_string(request.node) + " advertises the raft address " +
+                request.raft_address + ", but from node " + to_string(context_.self) +
+                " this address leads back to that node itself. Start it with "
+                "-advertise_raft=HOST:PORT, an address that the other nodes can reach"));
           }));
 }
 
@@ -195,22 +198,23 @@ void JoinServer::check_address(const JoinRequest& request, Answer answer) {
 /// the command is applied, because all replicas must reach the same result.
 void JoinServer::judge_predecessor(const JoinRequest& request,
                                    const registry::NodeRecord& registered, Answer answer) {
-  context_.host.ask(request.node, wire::RequestKind::kAdmin, encode(AdminRequest(IdentityProbe{})),
-                    context_.timing.election_ns, context_.executor,
-                    context_.guard_posted([this, request, registered, answer = std::move(answer)](
-                                              const Result<SharedBytes>& found) mutable {
-                      const Result<StateDirId> uuid =
-                          found ? decode_uuid(*found) : Result<StateDirId>(found.status());
-                      if (!uuid || *uuid != registered.uuid) {
-                        return check_silence(request, registered, std::move(answer));
-                      }
-                      if (registered.state == registry::NodeState::kLeaving) {
-                        return answer(try_again_later("node " + to_string(request.node) +
-                                                      " is still leaving the cluster"));
-                      }
-                      answer(refusal("node id " + to_string(request.node) +
-                                     " is in use by a live node at " + registered.raft_address));
-                    }));
+  context_.host.ask(
+      request.node, wire::RequestKind::kAdmin, encode(AdminRequest(IdentityProbe{})),
+      context_.timing.election_ns, context_.executor,
+      context_.guard_posted([this, request, registered,
+                             answer = std::move(answer)](const Result<SharedBytes>& found) mutable {
+        const Result<StateDirId> uuid =
+            found ? decode_uuid(*found) : Result<StateDirId>(found.status());
+        if (!uuid || *uuid != registered.uuid) {
+          return check_silence(request, registered, std::move(answer));
+        }
+        if (registered.state == registry::NodeState::kLeaving) {
+          return answer(
+              try_again_later("node " + to_string(request.node) + " is still leaving the cluster"));
+        }
+        answer(join_refusal("node id " + to_string(request.node) + " is in use by a live node at " +
+                            registered.raft_address));
+      }));
 }
 
 /// A node that was heard of a moment ago may only be slow to answer.
@@ -254,7 +258,7 @@ void JoinServer::enter(const JoinRequest& request, StateDirId replaces, Answer a
     if (outcome->code == registry::RegistryCode::kOk) return answer(accepted(*outcome));
     if (outcome->code == registry::RegistryCode::kStaleDecision)
       return answer(try_again_later(outcome->text));
-    answer(refusal(outcome->text));
+    answer(join_refusal(outcome->text));
   });
 }
 

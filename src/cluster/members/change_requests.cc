@@ -10,7 +10,7 @@
 namespace multiraft::cluster {
 namespace {
 
-constexpr size_t kWaitingMax = 4096;
+constexpr size_t kRequestsWaitingMax = 4096;
 /// The time that group 0 has at least, even if the caller waits less for the operation.
 constexpr int64_t kProposalNs = 10 * env::kSecond;
 
@@ -48,7 +48,7 @@ ChangeRequests::RequestPtr ChangeRequests::admit(int64_t wait_ns, env::Executor&
   request->deadline = context_.now() + wait_ns;
   request->reply_on = &reply_on;
   request->done = std::move(done);
-  const bool full = waiting_.size() >= kWaitingMax;
+  const bool full = waiting_.size() >= kRequestsWaitingMax;
   waiting_.push_back(request);
   if (!full) return request;
   refuse(request, Status(StatusCode::kOverloaded,

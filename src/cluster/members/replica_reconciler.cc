@@ -30,7 +30,7 @@ std::string replica_text(GroupId group, ReplicaId replica) {
 
 /// Limit for creations and destructions at the same time. A node that returns with an empty disk
 /// has thousands to create, and its worker has other work, too.
-constexpr size_t kParallelMax = 64;
+constexpr size_t kReplicasParallelMax = 64;
 
 }  // namespace
 
@@ -255,7 +255,7 @@ void ReplicaReconciler::advance() {
     if (local.hosted || local.failed) continue;
     if (record && awaits_birth(local, *record)) continue;
     if (!local.busy) ready.push_back(group);
-    if (++under_way == kParallelMax) break;
+    if (++under_way == kReplicasParallelMax) break;
   }
   for (GroupId group : ready) create(group, local_[group], *view);
   destroy_doomed();
@@ -318,7 +318,7 @@ void ReplicaReconciler::destroy_doomed() {
   size_t under_way = 0;
   for (const auto& [serial, group] : doomed_) {
     if (local_[group].failed) continue;
-    if (++under_way > kParallelMax) break;
+    if (++under_way > kReplicasParallelMax) break;
     if (serial >= limit) {
       MR_COVERAGE("meta: destruction waits for an older creation");
       break;

@@ -9,7 +9,7 @@
 namespace multiraft::cluster {
 namespace {
 
-constexpr uint8_t kVersion = 1;
+constexpr uint8_t kPlacementVersion = 1;
 /// More than any range has, and little enough that sums over all ranges do not overflow.
 constexpr uint64_t kMeasurementMax = uint64_t{1} << 46;
 
@@ -23,7 +23,7 @@ template <class Message>
 SharedBytes encode_message(const Message& message) {
   std::string bytes;
   ByteWriter out(bytes);
-  out.u8(kVersion);
+  out.u8(kPlacementVersion);
   FieldEncoder io{out};
   fields(io, message);
   return SharedBytes::copy_of(bytes);
@@ -32,7 +32,7 @@ SharedBytes encode_message(const Message& message) {
 template <class Message>
 bool decode_message(std::string_view bytes, Message& message) {
   ByteReader in(bytes);
-  if (in.u8() != kVersion) return false;
+  if (in.u8() != kPlacementVersion) return false;
   FieldDecoder io{in};
   fields(io, message);
   return in.complete();

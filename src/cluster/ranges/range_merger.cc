@@ -12,7 +12,7 @@ namespace multiraft::cluster {
 namespace {
 
 /// Clients of the frozen range wait while its neighbour's leader pauses.
-constexpr int64_t kLookNs = 5 * env::kMillisecond;
+constexpr int64_t kMergeLookNs = 5 * env::kMillisecond;
 /// In election timeouts: how long a leader waits for all members.
 constexpr int64_t kPatience = 5;
 
@@ -95,7 +95,7 @@ void RangeMerger::decide(const kv::MergeStep& step, const RangeFacts& facts, Aga
         // A merge that goes well is decided within an election timeout.
         const bool is_fresh =
             waiting.deadline - context_.now() > (kPatience - 1) * context_.timing.election_ns;
-        again(is_fresh ? kLookNs : context_.timing.heartbeat_ns);
+        again(is_fresh ? kMergeLookNs : context_.timing.heartbeat_ns);
       });
 }
 

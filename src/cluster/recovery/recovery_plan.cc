@@ -9,10 +9,10 @@
 namespace multiraft::cluster {
 namespace {
 
-class Planner {
+class RecoveryPlanner {
  public:
-  Planner(const registry::RegistryView& view, const std::vector<NodeId>& lost,
-          const std::vector<NodeId>& answered)
+  RecoveryPlanner(const registry::RegistryView& view, const std::vector<NodeId>& lost,
+                  const std::vector<NodeId>& answered)
       : view_(view), lost_(lost), answered_(answered) {}
 
   void consider(const registry::GroupRecord& group,
@@ -34,8 +34,8 @@ class Planner {
   RecoveryPlan plan_;
 };
 
-void Planner::consider(const registry::GroupRecord& group,
-                       const std::vector<const ReplicaReport*>& replicas) {
+void RecoveryPlanner::consider(const registry::GroupRecord& group,
+                               const std::vector<const ReplicaReport*>& replicas) {
   // An earlier recovery is under way, unless its survivor was lost meanwhile.
   if (group.takeover && !is_lost(group.takeover->from.node())) return;
   const ReplicaReport* newest = nullptr;
@@ -80,7 +80,7 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
                            const std::vector<ReplicaReport>& reports) {
   std::map<GroupId, std::vector<const ReplicaReport*>> by_group;
   for (const ReplicaReport& report : reports) by_group[report.group].push_back(&report);
-  Planner planner(view, lost, answered);
+  RecoveryPlanner planner(view, lost, answered);
   for (const registry::GroupRecord* group : view.groups()) {
     if (group->id != registry::kRegistryGroup && !group->is_reserved()) {
       planner.consider(*group, by_group[group->id]);

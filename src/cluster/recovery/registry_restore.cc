@@ -15,7 +15,7 @@ namespace multiraft::cluster {
 namespace {
 
 constexpr uint64_t kMagic = 0x5453455254464d52;  // "RMFTREST"
-constexpr uint32_t kVersion = 1;
+constexpr uint32_t kSeedVersion = 1;
 
 std::string plan_path(const std::string& state_dir) { return state_dir + "/new_registry"; }
 
@@ -30,7 +30,7 @@ std::string encoded_state(const std::shared_ptr<const registry::RegistryView>& v
   return all;
 }
 
-Status refusal(const std::string& why) {
+Status restore_refusal(const std::string& why) {
   return {StatusCode::kConflict, "-force_new_registry: " + why};
 }
 
@@ -46,7 +46,7 @@ std::string encode_plan(const RestorePlan& plan) {
   std::string bytes;
   ByteWriter out(bytes);
   out.u64(kMagic);
-  out.u32(kVersion);
+  out.u32(kSeedVersion);
   out.u64(plan.replica.value);
   out.sized(plan.state);
   FieldEncoder io{out};
@@ -71,7 +71,7 @@ Result<RestorePlan> decode_plan(std::string_view bytes) {
   const uint32_t crc = in.u32();
   if (!in.complete()) return corrupt("its length is wrong");
   if (crc != crc32c(bytes.substr(0, checked))) return corrupt("offset 0: the checksum is wrong");
-  if (version != kVersion) {
+  if (version != kSeedVersion) {
     return Status(StatusCode::kUnsupported, "offset 8: version " + std::to_string(version) +
                                                 " was written by another version of multiraft");
   }
@@ -96,12 +96,13 @@ Status judge_restore(NodeId self, const RegistryPosition& own,
   for (const auto& [node, position] : answers) {
     const std::string name = "node " + to_string(node);
     if (position.restorations > own.restorations) {
-      return refusal(name +
-                     " is in a group 0 that was already created again: start without the flag, and "
-                     "this node follows it");
+      return restore_refusal(
+          name +
+          " is in a group 0 that was already created again: start without the flag, and "
+          "this node follows it");
     }
     if (position.leader_known) {
-      return refusal(name + " knows a leader of group 0: start without the flag");
+      return restore_refusal(name + " knows a leader of group 0: start without the flag");
     }
   }
   const auto is_there = [&](NodeId node) {
@@ -115,17 +116,18 @@ Status judge_restore(NodeId self, const RegistryPosition& own,
     majority = majority && there > half.size() / 2;
   }
   if (majority) {
-    return refusal(
+    return restore_refusal(
         "a majority of the voters of group 0 is reachable: start without the flag, and they elect "
         "a leader");
   }
   for (const auto& [node, position] : answers) {
     if (std::tuple(position.last_term, position.last_index) >
         std::tuple(own.last_term, own.last_index)) {
-      return refusal("node " + to_string(node) + " has more of group 0 (term " +
-                     to_string(position.last_term) + ", index " + to_string(position.last_index) +
-                     ") than this node (term " + to_string(own.last_term) + ", index " +
-                     to_string(own.last_index) + "): use the flag there");
+      return restore_refusal("node " + to_string(node) + " has more of group 0 (term " +
+                             to_string(position.last_term) + ", index " +
+                             to_string(position.last_index) + ") than this node (term " +
+                             to_string(own.last_term) + ", index " + to_string(own.last_index) +
+                             "): use the flag there");
     }
   }
   return Status::ok();

@@ -13,7 +13,7 @@ namespace multiraft::env {
 namespace {
 
 /// Far below the kernel's limit of 1024 (IOV_MAX), so that the array fits on the stack.
-constexpr size_t kPartsPerCall = 64;
+constexpr size_t kPartsPerWrite = 64;
 constexpr size_t kZeroBytes = 64 * 1024;
 /// Aligned for O_DIRECT. Not const, so that it is in .bss and not in the binary; never written to.
 alignas(4096) char zeros[kZeroBytes];
@@ -35,7 +35,7 @@ class GatherWrite {
   explicit GatherWrite(std::span<const std::string_view> parts) : parts_(parts) {}
 
   /// Fills `vector` with what is still to be written; returns 0 at the end.
-  int next(std::array<iovec, kPartsPerCall>& vector) {
+  int next(std::array<iovec, kPartsPerWrite>& vector) {
     skip_empty();
     size_t count = 0;
     size_t skip = skip_;
@@ -105,7 +105,7 @@ Status PosixFile::write_at(uint64_t offset, std::span<const std::string_view> pa
             at("write", path_, offset, left) + ": past the largest offset"};
   }
   GatherWrite gather(parts);
-  std::array<iovec, kPartsPerCall> vector;
+  std::array<iovec, kPartsPerWrite> vector;
   while (const int count = gather.next(vector)) {
     const ssize_t n = ::pwritev(fd_.get(), vector.data(), count, static_cast<off_t>(offset));
     if (n < 0) {

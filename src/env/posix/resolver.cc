@@ -15,7 +15,7 @@ namespace {
 /// Further names wait. Each node has one name, and only a few are looked up at the same time.
 constexpr size_t kThreadsMax = 16;
 /// Limits the memory for names of nodes that nobody looks up any more.
-constexpr size_t kNamesMax = 4096;
+constexpr size_t kCachedNamesMax = 4096;
 
 }  // namespace
 
@@ -59,7 +59,7 @@ void Resolver::find(const Address& address, Callback<void(Answer)> found) {
   std::vector<SocketAddress> known;
   {
     MutexLock lock(state_->mutex);
-    if (state_->names.size() >= kNamesMax) {
+    if (state_->names.size() >= kCachedNamesMax) {
       std::erase_if(state_->names, [](const auto& name) { return !name.second.wanted; });
     }
     State::Name& name = state_->names[address.to_string()];

@@ -4,7 +4,7 @@ namespace multiraft::host {
 namespace {
 
 /// In election timeouts. Clients wait through a short stall and get an error only after this.
-constexpr int64_t kPatience = 3;
+constexpr int64_t kLogPatience = 3;
 
 }  // namespace
 
@@ -37,7 +37,7 @@ void LogDisk::watch(const log::Log& log, env::MonotonicTime now) {
   }
 }
 
-bool LogDisk::stall_is_long() const { return stalled_ns() > kPatience * election_ns_; }
+bool LogDisk::stall_is_long() const { return stalled_ns() > kLogPatience * election_ns_; }
 
 std::string LogDisk::message(const log::Log& log, env::MonotonicTime now) const {
   const auto since = stall_.since();

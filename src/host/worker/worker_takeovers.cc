@@ -19,7 +19,7 @@ namespace {
 /// indexes: a client that saw a revision of a lost write never meets it again on another value.
 constexpr uint64_t kIndexesSkipped = uint64_t{1} << 32;
 /// Interval between two checks whether the state is durable, and checks per requested flush.
-constexpr int64_t kLookNs = 2 * env::kMillisecond;
+constexpr int64_t kTakeoverLookNs = 2 * env::kMillisecond;
 constexpr int kLooksPerFlush = 25;
 
 }  // namespace
@@ -64,14 +64,14 @@ void Worker::await_skipped(GroupId group) {
   Takeover& takeover = starting_.takeovers.at(group);
   Replica& former = *find(group, takeover.from);
   if (former.scheduling.waiting_to_apply || former.scheduling.applying) {
-    return after(kLookNs, group, &Worker::await_skipped);
+    return after(kTakeoverLookNs, group, &Worker::await_skipped);
   }
   StateMachine& state = former.state_machine();
   MR_ASSERT(state.applied_index() == takeover.log_start.index);
   if (state.in_memory()) return save_taken_over(group);
   if (state.durable_index() >= takeover.log_start.index) return begin_successor(group);
   if (takeover.looks++ % kLooksPerFlush == 0) options().engine(group).request_flush();
-  after(kLookNs, group, &Worker::await_skipped);
+  after(kTakeoverLookNs, group, &Worker::await_skipped);
 }
 
 void Worker::save_taken_over(GroupId group) {

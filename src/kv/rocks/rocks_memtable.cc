@@ -12,7 +12,7 @@ namespace {
 constexpr size_t kTrailerBytes = 8;
 
 /// An entry begins with the size of its key, seven bits per byte.
-rocksdb::Slice key_of(const char* entry) {
+rocksdb::Slice key_of_entry(const char* entry) {
   size_t size = 0;
   for (unsigned shift = 0;; shift += 7) {
     const auto byte = static_cast<uint8_t>(*entry++);
@@ -39,12 +39,12 @@ int compare(const rocksdb::Slice& a, const rocksdb::Slice& b) {
 
 class BytewiseOrder final : public rocksdb::MemTableRep::KeyComparator {
  public:
-  rocksdb::Slice decode_key(const char* entry) const override { return key_of(entry); }
+  rocksdb::Slice decode_key(const char* entry) const override { return key_of_entry(entry); }
   int operator()(const char* a, const char* b) const override {
-    return compare(key_of(a), key_of(b));
+    return compare(key_of_entry(a), key_of_entry(b));
   }
   int operator()(const char* entry, const rocksdb::Slice& key) const override {
-    return compare(key_of(entry), key);
+    return compare(key_of_entry(entry), key);
   }
 };
 

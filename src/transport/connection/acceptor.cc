@@ -10,9 +10,9 @@
 namespace multiraft::transport {
 namespace {
 
-constexpr size_t kBufferBytes = 4 * limits::kKiB;
+constexpr size_t kHelloBufferBytes = 4 * limits::kKiB;
 /// A node that was refused may still be sending.
-constexpr size_t kDiscardBytesMax = 256 * limits::kKiB;
+constexpr size_t kRefusedBytesMax = 256 * limits::kKiB;
 constexpr size_t kIncarnationsRemembered = 8;
 /// Above this limit nodes are not remembered, so a second process with the same id is not noticed.
 constexpr size_t kNodesRemembered = 16'384;
@@ -132,10 +132,11 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
       : source(source_of(stream->remote_address())),
         acceptor_(acceptor),
         stream_(std::move(stream)),
-        reader_(*stream_, *this, kBufferBytes, wire::payload_bytes_max(wire::FrameKind::kHello)),
+        reader_(*stream_, *this, kHelloBufferBytes,
+                wire::payload_bytes_max(wire::FrameKind::kHello)),
         writer_(*stream_),
         timer_(*acceptor.context_->options.workers[0]),
-        lingering_close_(*stream_, writer_, kDiscardBytesMax) {}
+        lingering_close_(*stream_, writer_, kRefusedBytesMax) {}
 
   void start() {
     set_timer();

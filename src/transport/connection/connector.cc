@@ -6,7 +6,7 @@
 namespace multiraft::transport {
 namespace {
 
-constexpr size_t kBufferBytes = 4 * limits::kKiB;
+constexpr size_t kWelcomeBufferBytes = 4 * limits::kKiB;
 
 }  // namespace
 
@@ -46,7 +46,7 @@ void Connector::send_hello(std::unique_ptr<env::Stream> stream, int64_t timeout_
   });
   stream_ = std::move(stream);
   hello_frame_ = wire::encode(hello_);
-  reader_ = std::make_unique<FrameReader>(*stream_, *this, kBufferBytes,
+  reader_ = std::make_unique<FrameReader>(*stream_, *this, kWelcomeBufferBytes,
                                           wire::payload_bytes_max(wire::FrameKind::kHelloReply));
   const std::array<std::string_view, 1> parts = {hello_frame_};
   stream_->write(parts, if_alive(weak_from_this(), [this](Status status) {

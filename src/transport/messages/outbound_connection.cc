@@ -12,7 +12,7 @@ namespace {
 
 constexpr int64_t kBackoffMinNs = 20 * env::kMillisecond;
 /// For the small frames that acknowledge what was read.
-constexpr size_t kReadBufferBytes = 512;
+constexpr size_t kOutboundReadBytes = 512;
 
 }  // namespace
 
@@ -121,8 +121,8 @@ void OutboundConnection::on_handshake_accepted(Connection connection) {
   reported_.clear();
   receipt_ = {};
   announced_ = {};
-  reader_ =
-      std::make_unique<FrameReader>(*stream_, *this, kReadBufferBytes, wire::kBootRecordsBytesMax);
+  reader_ = std::make_unique<FrameReader>(*stream_, *this, kOutboundReadBytes,
+                                          wire::kBootRecordsBytesMax);
   reader_->start(weak_from_this());
   // On one connection per pair of nodes: all workers share what one of them learns.
   if (worker_ == 0 && !context_->options.identity.state.empty()) send_boots();

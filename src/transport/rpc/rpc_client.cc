@@ -5,7 +5,7 @@
 namespace multiraft::transport {
 namespace {
 
-constexpr size_t kBufferBytes = 4 * limits::kKiB;
+constexpr size_t kResponseBufferBytes = 4 * limits::kKiB;
 
 }  // namespace
 
@@ -48,7 +48,7 @@ void RpcClient::ask(std::unique_ptr<env::Stream> stream) {
   batch_.add(request_);
   // The reader sees errors as well.
   stream_->write(batch_.finish(), [self = shared_from_this()](const Status&) {});
-  reader_ = std::make_unique<FrameReader>(*stream_, *this, kBufferBytes);
+  reader_ = std::make_unique<FrameReader>(*stream_, *this, kResponseBufferBytes);
   reader_->start(weak_from_this());
 }
 

@@ -9,7 +9,7 @@
 namespace multiraft::transport {
 namespace {
 
-constexpr size_t kReadBufferBytes = 4 * limits::kKiB;
+constexpr size_t kAnswerBufferBytes = 4 * limits::kKiB;
 
 }  // namespace
 
@@ -52,7 +52,7 @@ void OutgoingSnapshot::begin(Connection connection) {
   check_silence();
   frame_ = wire::encode(header_);
   write(frame_, {});
-  reader_ = std::make_unique<FrameReader>(*stream_, *this, kReadBufferBytes,
+  reader_ = std::make_unique<FrameReader>(*stream_, *this, kAnswerBufferBytes,
                                           wire::payload_bytes_max(wire::FrameKind::kSnapshotAck));
   reader_->start(weak_from_this());
 }

@@ -7,7 +7,7 @@
 namespace multiraft::transport {
 namespace {
 
-constexpr size_t kReadBufferBytes = 64 * limits::kKiB;
+constexpr size_t kChunkBufferBytes = 64 * limits::kKiB;
 /// A refused sender may already have sent the chunks that it may be ahead.
 constexpr size_t kDiscardBytesMax = (limits::kSnapshotChunksAheadMax + 1) * limits::kFrameBytesMax;
 
@@ -22,7 +22,7 @@ SnapshotReceiveConnection::SnapshotReceiveConnection(
       stream_(std::move(stream)),
       find_snapshot_(std::move(find_snapshot)),
       on_gone_(std::move(on_gone)),
-      reader_(*stream_, *this, kReadBufferBytes),
+      reader_(*stream_, *this, kChunkBufferBytes),
       writer_(*stream_),
       lingering_close_(*stream_, writer_, kDiscardBytesMax),
       silence_timer_(*context_->options.snapshot_executor) {}
