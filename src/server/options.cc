@@ -64,6 +64,11 @@ ABSL_FLAG(uint32_t, engine_files, 0,
           "table files that the engine keeps open; 0: a quarter of the limit of open files");
 ABSL_FLAG(uint32_t, engine_jobs, 0,
           "threads that flush and compact RocksDB's files, 2 to 64; 0: by the number of cores");
+ABSL_FLAG(uint32_t, engine_buffer_kb, 0,
+          "KiB that RocksDB collects in memory before it writes a table file, 64 to 16384; 0: by "
+          "the size of the disk");
+ABSL_FLAG(uint32_t, engine_table_kb, 0,
+          "KiB of a table file that a compaction writes, 4 to 262144; 0: by the size of the disk");
 ABSL_FLAG(std::string, log_format, "text", "log lines as text or json");
 ABSL_FLAG(std::string, log_level, "info", "trace, debug, info, warn or error");
 ABSL_FLAG(uint32_t, heartbeat_ms, 100, "milliseconds between two heartbeats of a leader");
@@ -135,6 +140,8 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "engine",
                                    "engine_files",
                                    "engine_jobs",
+                                   "engine_buffer_kb",
+                                   "engine_table_kb",
                                    "log_format",
                                    "log_level",
                                    "heartbeat_ms",
@@ -404,6 +411,24 @@ Status check_gossip(ServerOptions& o, env::FileSystem& fs) {
   return check_labels(o.labels);
 }
 
+Status read_engine_sizes(ServerOptions& o) {
+  const uint32_t buffer_kb = absl::GetFlag(FLAGS_engine_buffer_kb);
+  // The plan for the memory has no room for larger buffers.
+  if (buffer_kb != 0 && (buffer_kb < 64 || buffer_kb > 16 * 1024)) {
+    return usage("-engine_buffer_kb must be 0, or from 64 to 16384");
+  }
+  o.engine_buffer_bytes = buffer_kb * limits::kKiB;
+  const uint32_t table_kb = absl::GetFlag(FLAGS_engine_table_kb);
+  if (table_kb != 0 && (table_kb < 4 || table_kb > 256 * 1024)) {
+    return usage("-engine_table_kb must be 0, or from 4 to 262144");
+  }
+  o.engine_table_bytes = table_kb * limits::kKiB;
+  const uint32_t cache_mb = absl::GetFlag(FLAGS_cache_mb);
+  if (cache_mb > 16 * 1024 * 1024) return usage("-cache_mb must be from 0 to 16777216");
+  o.cache_bytes = cache_mb * limits::kMiB;
+  return Status::ok();
+}
+
 Status check(ServerOptions& o) {
   o.state_dir = absl::GetFlag(FLAGS_state_dir);
   if (o.state_dir.empty())
@@ -463,11 +488,7 @@ Status check(ServerOptions& o) {
   const uint32_t memory_mb = absl::GetFlag(FLAGS_memory_mb);
   if (memory_mb != 0 && memory_mb < 512) return usage("-memory_mb must be 0 or at least 512");
   o.memory_bytes = memory_mb * limits::kMiB;
-  const uint32_t cache_mb = absl::GetFlag(FLAGS_cache_mb);
-  if (cache_mb != 0 && (cache_mb < 8 || cache_mb > 16 * 1024 * 1024)) {
-    return usage("-cache_mb must be 0 or from 8 to 16777216");
-  }
-  o.cache_bytes = cache_mb * limits::kMiB;
+  MR_RETURN_IF_ERROR(read_engine_sizes(o));
   o.range_bytes_max = absl::GetFlag(FLAGS_range_max_mb) * limits::kMiB;
   o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
   MR_RETURN_IF_ERROR(read_placement(o));

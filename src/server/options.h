@@ -36,9 +36,11 @@ struct ServerOptions {
   int64_t gone_ns = 0;
   std::string labels;
   bool redirect = true;
-  uint32_t workers = 0;       ///< 0: one per core.
-  uint32_t engine_files = 0;  ///< 0: depends on the limit of open files.
-  uint32_t engine_jobs = 0;   ///< 0: depends on the number of cores.
+  uint32_t workers = 0;              ///< 0: one per core.
+  uint32_t engine_files = 0;         ///< 0: depends on the limit of open files.
+  uint32_t engine_jobs = 0;          ///< 0: depends on the number of cores.
+  uint64_t engine_buffer_bytes = 0;  ///< 0: depends on the size of the disk.
+  uint64_t engine_table_bytes = 0;   ///< 0: depends on the size of the disk.
   bool memory_engine = false;
   bool json_log = false;
   std::string log_level;

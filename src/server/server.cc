@@ -211,8 +211,10 @@ Status ServerImpl::open_state() {
   rocks.listeners = listeners;
   rocks.block_cache_bytes =
       options_.cache_bytes != 0 ? options_.cache_bytes : memory_.block_cache_bytes;
-  rocks.write_buffer_bytes = disk_budget_.write_buffer_bytes;
-  rocks.table_bytes_target = disk_budget_.table_bytes;
+  rocks.write_buffer_bytes = options_.engine_buffer_bytes != 0 ? options_.engine_buffer_bytes
+                                                               : disk_budget_.write_buffer_bytes;
+  rocks.table_bytes_target =
+      options_.engine_table_bytes != 0 ? options_.engine_table_bytes : disk_budget_.table_bytes;
   rocks.open_files_max = descriptors(worker_count()).engine_files_max;
   rocks.background_jobs_max = static_cast<int>(
       options_.engine_jobs != 0 ? options_.engine_jobs : engine_jobs_for(env::processor_count()));
