@@ -66,7 +66,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCom
         "CancelOperation", "EnableRanges",      "ReserveSplit",    "SplitDone",
         "DropReservation", "RecoverGroups",     "LearnGroups",     "PutRule",
         "DeleteRule",      "PausePlacement",    "PlaceReplicas",   "MergeRanges",
-        "MergeDecided",    "RangeThawed",       "ResumeMerge",     "KeepBorders"};
+        "MergeDecided",    "RangeThawed",       "ResumeMerge",     "KeepBorders",
+        "RecordComparison"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

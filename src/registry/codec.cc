@@ -17,15 +17,24 @@ namespace {
 constexpr uint32_t kOldestVersion = 3;
 /// From cluster version 2 on: adds ranges, draining nodes, operations, rests of deleted groups,
 /// placement.
-constexpr uint32_t kSnapshotVersion = 4;
+constexpr uint32_t kRangesSnapshotVersion = 4;
+/// From cluster version 3 on: adds the results of comparisons.
+constexpr uint32_t kSnapshotVersion = 5;
 
 uint32_t version_to_write(const RegistryView& view) {
-  return view.cluster_version() < 2 ? kOldestVersion : kSnapshotVersion;
+  if (view.cluster_version() < 2) return kOldestVersion;
+  return view.cluster_version() < kComparisonsVersion ? kRangesSnapshotVersion : kSnapshotVersion;
 }
 constexpr uint8_t kVoterFlag = 1;
 constexpr uint8_t kLeavingFlag = 2;
 constexpr uint8_t kConfirmedFlag = 4;
 constexpr uint8_t kNodeStaysFlag = 8;  ///< From version 4 on.
+constexpr uint8_t kDiffersFlag = 16;   ///< From version 5 on.
+
+uint8_t highest_member_flag(uint32_t version) {
+  if (version < 4) return kConfirmedFlag;
+  return version < 5 ? kNodeStaysFlag : kDiffersFlag;
+}
 
 // Flags of a group that say which parts follow (since version 4).
 constexpr uint8_t kRangeFlag = 1;
@@ -53,11 +62,13 @@ void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
     out.u64(m.replica.value);
     out.u8(static_cast<uint8_t>((m.voter ? kVoterFlag : 0) | (m.leaving ? kLeavingFlag : 0) |
                                 (m.confirmed ? kConfirmedFlag : 0) |
-                                (m.node_stays ? kNodeStaysFlag : 0)));
+                                (m.node_stays ? kNodeStaysFlag : 0) |
+                                (m.differs ? kDiffersFlag : 0)));
   }
   out.u32(static_cast<uint32_t>(group.founders.size()));
   for (ReplicaId founder : group.founders) out.u64(founder.value);
   if (version < 4) return;
+  if (version >= 5) FieldEncoder{out}(group.agreement);
   const bool merges = group.range && group.range->merge;
   const bool is_sticky = group.range && group.range->sticky_until_ms > 0;
   out.u8(static_cast<uint8_t>((group.range ? kRangeFlag : 0) |
@@ -141,14 +152,16 @@ bool decode(ByteReader& in, uint32_t version, GroupRecord& group) {
   for (MemberRecord& m : group.members) {
     m.replica.value = in.u64();
     const uint8_t flags = in.u8();
-    if (flags >= (version >= 4 ? 2 * kNodeStaysFlag : kNodeStaysFlag)) in.fail();
+    if (flags >= 2 * highest_member_flag(version)) in.fail();
     m.voter = flags & kVoterFlag;
     m.leaving = flags & kLeavingFlag;
     m.confirmed = flags & kConfirmedFlag;
     m.node_stays = flags & kNodeStaysFlag;
+    m.differs = flags & kDiffersFlag;
   }
   group.founders.resize(decode_count(in, 8));
   for (ReplicaId& founder : group.founders) founder.value = in.u64();
+  if (version >= 5) FieldDecoder{in}(group.agreement);
   return !in.failed() && (version < 4 || decode_kind(in, group));
 }
 

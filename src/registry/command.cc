@@ -160,12 +160,54 @@ struct CommandFields {
     io(c.seconds);
     io(c.now_ms);
   }
+  void operator()(RecordComparison& c) {
+    io(c.group);
+    io(c.version);
+    io(c.members);
+    io(c.agreement);
+    io(c.differing);
+  }
 };
 
 /// For each command, by its number minus 1.
 constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNeeded = {
-    1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2,
-    2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2};
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    1,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    2,
+    kComparisonsVersion};
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>

@@ -360,6 +360,21 @@ struct KeepBorders {
   friend bool operator==(const KeepBorders&, const KeepBorders&) = default;
 };
 
+/// The result of a comparison of a group's replicas. Those that differ from a majority are
+/// replaced, if the group is at rest and still as it was when the comparison began.
+struct RecordComparison {
+  GroupId group;
+  uint64_t version = 0;            ///< Of the borders of a range; 0: an explicit group.
+  std::vector<ReplicaId> members;  ///< All of them, ascending.
+  Agreement agreement = Agreement::kEqual;
+  std::vector<ReplicaId> differing;  ///< For Agreement::kMinorityDiffers.
+  friend bool operator==(const RecordComparison&, const RecordComparison&) = default;
+};
+/// Describes the group at the start of a comparison.
+RecordComparison comparison_of(const GroupRecord& group);
+/// True if neither the members nor the borders of the group are changing.
+bool is_at_rest(const GroupRecord& group);
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using RegistryCommand =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -368,7 +383,7 @@ using RegistryCommand =
                  ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
-                 ResumeMerge, KeepBorders>;
+                 ResumeMerge, KeepBorders, RecordComparison>;
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {

@@ -240,19 +240,6 @@ RegistryOutcome Registry::run(const UpdateNode& c) {
   return done();
 }
 
-RegistryOutcome Registry::run(const RaiseClusterVersion& c) {
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
-  if (c.version <= view_->cluster_version()) return nothing_to_do();
-  for (const NodeRecord& node : view_->nodes()) {
-    if (node.versions.contains(c.version)) continue;
-    return refuse(RegistryCode::kStaleDecision, node_text(node.id) + " works with versions " +
-                                                    to_string(node.versions) + ", not with " +
-                                                    std::to_string(c.version));
-  }
-  edit().cluster_version_ = c.version;
-  return done();
-}
-
 RegistryOutcome Registry::run(const RestoreRegistry& c) {
   if (!view_->empty()) return conflict("the registry is not empty");
   Result<RegistryView> former = RegistryReader::read(c.state);
@@ -279,13 +266,6 @@ RegistryOutcome Registry::run(const RestoreRegistry& c) {
   }
   view.put_group(std::move(registry));
   return done(c.replica);
-}
-
-/// Explains why a node with this program cannot join the cluster; empty if it can.
-std::string Registry::too_old_or_new(NodeId node, const VersionRange& versions) const {
-  const uint32_t version = view_->cluster_version();
-  if (versions.contains(version)) return {};
-  return version_conflict(node, versions, version);
 }
 
 RegistryOutcome Registry::run(const MarkNodeLeaving& c) {
@@ -467,7 +447,7 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
     for (MemberRecord& other : group.members) {
       const NodeId node = other.replica.node();
       if (!is_leaving(node) || !has_its_disk(*view_, other.replica)) continue;
-      if (other.confirmed && !group.member_on(node)) other.leaving = false;
+      if (other.confirmed && !other.differs && !group.member_on(node)) other.leaving = false;
     }
   }
   edit().put_group(std::move(group));

@@ -89,6 +89,10 @@ class Registry {
   void recover(GroupId group, ReplicaId survivor);
   void become_cluster(const RestoreRegistry& command);
   void replace_lost_members(GroupRecord& range);
+  // -- registry_comparisons.cc
+  RegistryOutcome run(const RecordComparison& command);
+  void replace_differing(GroupRecord& group, const std::vector<ReplicaId>& differing);
+  void distrust_all_groups();
 
   NewGroupOutcome create(const NewGroup& group);
   /// `hands_over`: new voters may take over from all present ones.

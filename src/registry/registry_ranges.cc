@@ -129,6 +129,7 @@ RegistryOutcome Registry::run(const SplitDone& c) {
   offspring.range = RangeRecord{c.key, parent.range->end, c.version};
   parent.range = RangeRecord{parent.range->start, c.key, c.version};
   parent.range->sticky_until_ms = found->range->sticky_until_ms;
+  offspring.agreement = parent.agreement;
   replace_lost_members(offspring);
   // In this order no key ever belongs to two ranges.
   edit().put_group(std::move(parent));

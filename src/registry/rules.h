@@ -84,7 +84,7 @@ inline bool has_replica_on(const GroupRecord& group, NodeId node) {
 /// confirmed one: any other may have left before it ever joined.
 inline const MemberRecord* member_to_call_back(const GroupRecord& group, NodeId node) {
   for (const MemberRecord& m : group.members) {
-    if (m.replica.node() == node && m.leaving && m.confirmed) return &m;
+    if (m.replica.node() == node && m.leaving && m.confirmed && !m.differs) return &m;
   }
   return nullptr;
 }

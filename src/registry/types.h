@@ -44,6 +44,8 @@ struct MemberRecord {
   bool confirmed = false;
   /// For a leaving member: its node stays in the cluster, even without any group.
   bool node_stays = false;
+  /// For a leaving member: its state differs from that of the majority, so it is never called back.
+  bool differs = false;
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
 
@@ -90,6 +92,18 @@ struct Takeover {
   friend bool operator==(const Takeover&, const Takeover&) = default;
 };
 
+/// From this cluster version on, the registry knows what comparisons of replicas have found.
+inline constexpr uint32_t kComparisonsVersion = 3;
+
+/// Whether the replicas of a group have the same state, from best to worst.
+enum class Agreement : uint8_t {
+  kEqual,            ///< Nothing else is known.
+  kUnchecked,        ///< The group existed before kComparisonsVersion, and was not compared since.
+  kMinorityDiffers,  ///< Until the replicas that differ are replaced, and all are found equal.
+  kNoMajority,       ///< An operator has to choose the copy to keep.
+};
+constexpr Agreement last_of(Agreement) { return Agreement::kNoMajority; }
+
 struct GroupRecord {
   GroupId id;
   /// nullopt: an explicit group, which users address by number and which has its own keyspace.
@@ -100,7 +114,9 @@ struct GroupRecord {
   /// Until the new replica leads. Until then no former replica is destroyed: it may still be
   /// needed.
   std::optional<Takeover> takeover = {};
+  Agreement agreement = Agreement::kEqual;
 
+  bool differs() const { return agreement >= Agreement::kMinorityDiffers; }
   bool is_reserved() const { return range && range->version == 0; }
   const MemberRecord* member(ReplicaId replica) const;
   /// The member on that node that is not leaving; null if there is none.

@@ -69,9 +69,14 @@ Health assess_health(const HealthFacts& facts) {
   Names without_quorum;
   Names without_leader;
   Names under_replicated;
+  Names repairing;
+  Names undecided;
   facts.view.for_each_group([&](const registry::GroupRecord& group) {
     if (group.id == registry::kRegistryGroup || group.is_reserved()) return;
     ++health.groups;
+    if (group.agreement == registry::Agreement::kMinorityDiffers) repairing.add(group.id);
+    if (group.agreement == registry::Agreement::kNoMajority) undecided.add(group.id);
+    if (group.agreement == registry::Agreement::kUnchecked) ++health.not_compared;
     Members members;
     for (const registry::MemberRecord& member : group.members) {
       const bool lives = !gone.contains(member.replica.node().value);
@@ -94,6 +99,7 @@ Health assess_health(const HealthFacts& facts) {
   });
   health.leaderless = without_quorum.count() + without_leader.count();
   health.under_replicated = under_replicated.count();
+  health.differing = repairing.count() + undecided.count();
 
   const auto reason = [&](std::string text) { health.reasons.push_back(std::move(text)); };
   if (!facts.registry_has_leader) {
@@ -113,6 +119,16 @@ Health assess_health(const HealthFacts& facts) {
            "GET /v1/groups/{group} on a member");
   }
   if (!health.reasons.empty()) health.status = "unavailable";
+  if (undecided.count() > 0) {
+    reason("groups whose replicas differ, without a majority for one state: " + undecided.text() +
+           ". Reads may be wrong. Choose the copy to keep: multiraftctl -g GROUP member set NODE; "
+           "see \"Replicas that differ\" in docs/operations.md");
+  }
+  if (repairing.count() > 0) {
+    reason("groups with a replica that differs from the majority: " + repairing.text() +
+           ". It is replaced as soon as the other members are up. The log line \"replicas "
+           "differ\" names its node: test that machine's memory and disk");
+  }
   if (dead.count() > 0) {
     reason("dead nodes: " + dead.text() +
            ". Start them again; one that will not come back: " + "multiraftctl node remove ID");

@@ -22,6 +22,8 @@ struct Health {
   uint64_t groups = 0;
   uint64_t leaderless = 0;
   uint64_t under_replicated = 0;
+  uint64_t differing = 0;     ///< Their replicas have different states.
+  uint64_t not_compared = 0;  ///< Still to be compared after an upgrade.
   // -- Nodes.
   uint64_t live = 0;
   uint64_t suspect = 0;

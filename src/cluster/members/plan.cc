@@ -18,6 +18,12 @@ class Planner {
   Step next() {
     // A joint configuration ends by itself; before that nothing else may change.
     if (!conf_.voters_outgoing.empty()) return {StepKind::kWait, {}, {}};
+    // A leader whose state is wrong would copy it to every new member.
+    if (const registry::MemberRecord* leader = record_of(facts_.leader);
+        leader && leader->differs) {
+      const ReplicaId next = successor();
+      return {next == raft::kNoReplica ? StepKind::kWait : StepKind::kTransfer, next, {}};
+    }
     for (auto choose : {&Planner::confirm, &Planner::add, &Planner::change_voters,
                         &Planner::remove_learner, &Planner::settle}) {
       if (Step step = (this->*choose)(); step.kind != StepKind::kNothing) return step;

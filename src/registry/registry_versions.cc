@@ -1,0 +1,31 @@
+// The version of the cluster (docs/adr/0016-the-cluster-version.md).
+
+#include "registry/registry.h"
+#include "registry/rules.h"
+
+namespace multiraft::registry {
+
+/// Explains why a node with this program cannot join the cluster; empty if it can.
+std::string Registry::too_old_or_new(NodeId node, const VersionRange& versions) const {
+  const uint32_t version = view_->cluster_version();
+  if (versions.contains(version)) return {};
+  return version_conflict(node, versions, version);
+}
+
+RegistryOutcome Registry::run(const RaiseClusterVersion& c) {
+  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (c.version <= view_->cluster_version()) return nothing_to_do();
+  for (const NodeRecord& node : view_->nodes()) {
+    if (node.versions.contains(c.version)) continue;
+    return refuse(RegistryCode::kStaleDecision, node_text(node.id) + " works with versions " +
+                                                    to_string(node.versions) + ", not with " +
+                                                    std::to_string(c.version));
+  }
+  if (view_->cluster_version() < kComparisonsVersion && c.version >= kComparisonsVersion) {
+    distrust_all_groups();
+  }
+  edit().cluster_version_ = c.version;
+  return done();
+}
+
+}  // namespace multiraft::registry
