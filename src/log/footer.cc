@@ -12,20 +12,20 @@ namespace {
 constexpr uint32_t kTrailerMagic = 0x3146'524d;  // "MRF1"
 
 enum Flags : uint8_t {
-  kHasHardState = 1,
-  kHasLogStart = 2,
-  kHasAnnounced = 8,
+  kWithHardState = 1,
+  kWithLogStart = 2,
+  kWithAnnounced = 8,
   kRemoved = 16,
   kCreated = 32,
   kNoAnnounced = 64,
 };
 constexpr uint8_t kAllFooterFlags =
-    kHasHardState | kHasLogStart | kHasAnnounced | kRemoved | kCreated | kNoAnnounced;
+    kWithHardState | kWithLogStart | kWithAnnounced | kRemoved | kCreated | kNoAnnounced;
 
 uint8_t footer_flags_of(const FooterGroup& group) {
   return static_cast<uint8_t>(
-      (group.hard_state ? kHasHardState : 0) | (group.log_start ? kHasLogStart : 0) |
-      (group.announced ? kHasAnnounced : 0) | (group.removed ? kRemoved : 0) |
+      (group.hard_state ? kWithHardState : 0) | (group.log_start ? kWithLogStart : 0) |
+      (group.announced ? kWithAnnounced : 0) | (group.removed ? kRemoved : 0) |
       (group.created ? kCreated : 0) | (group.no_announced ? kNoAnnounced : 0));
 }
 
@@ -96,9 +96,9 @@ bool decode_footer_group(std::string_view body, size_t& position, FooterGroup& g
   if (!group.removed) {
     group.replica = ReplicaId(in.u64());
     group.last_index = LogIndex(in.u64());
-    if ((flags & kHasHardState) && !raft::decode(in, group.hard_state.emplace())) return false;
-    if ((flags & kHasLogStart) && !raft::decode(in, group.log_start.emplace())) return false;
-    if ((flags & kHasAnnounced) && !raft::decode(in, group.announced.emplace())) return false;
+    if ((flags & kWithHardState) && !raft::decode(in, group.hard_state.emplace())) return false;
+    if ((flags & kWithLogStart) && !raft::decode(in, group.log_start.emplace())) return false;
+    if ((flags & kWithAnnounced) && !raft::decode(in, group.announced.emplace())) return false;
     const uint32_t extents = in.u32();
     for (uint32_t i = 0; i < extents; ++i) {
       if (!decode_extent(in, group.extents.emplace_back())) return false;
