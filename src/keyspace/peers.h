@@ -1,0 +1,37 @@
+#pragma once
+// The other nodes, as one worker sees them.
+
+#include <cstdint>
+#include <string>
+
+#include "base/task.h"
+#include "multiraft/bytes.h"
+#include "multiraft/status.h"
+#include "multiraft/types.h"
+
+namespace multiraft::keyspace {
+
+/// From this cluster version on, every node answers Peers::ask().
+inline constexpr uint32_t kKeysOnWireVersion = 3;
+
+/// One per worker, used on its thread.
+class Peers {
+ public:
+  virtual ~Peers() = default;
+
+  virtual uint32_t cluster_version() const = 0;
+  /// True if the node has sent no pulse for an election timeout, so that its groups elect other
+  /// leaders. Cheap. Whoever waits for a node looks at this every kSilenceLookNs.
+  virtual bool is_silent(NodeId node) const = 0;
+  /// The host at which this node reaches the other's Raft port, as in a URL; empty if unknown.
+  virtual std::string host_of(NodeId node) const = 0;
+  /// Sends a request on the connection between the nodes, behind Raft's urgent messages. `done`
+  /// comes once, after this returns. kUnavailable, kOverloaded, kTooLarge: nothing was delivered.
+  /// kUnknownOutcome: the connection broke, or no answer came in time.
+  virtual void ask(NodeId node, SharedBytes request, int64_t timeout_ns,
+                   Callback<void(Result<SharedBytes>)> done) = 0;
+};
+
+inline constexpr int64_t kSilenceLookNs = 50'000'000;
+
+}  // namespace multiraft::keyspace

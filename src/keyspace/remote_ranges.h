@@ -1,0 +1,69 @@
+#pragma once
+// What one range can execute in one step, and the way to a range on another node.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include "base/caller.h"
+#include "base/task.h"
+#include "service/service.h"
+
+namespace multiraft::keyspace {
+
+// -- Values of service::Error::reason, besides service::kRangeMoved. Nothing was applied.
+/// kUnavailable: this node knows no range for the key.
+inline constexpr std::string_view kNoOwner = "no_owner";
+/// kConflict: the keys of a transaction are in several ranges.
+inline constexpr std::string_view kCrossRange = "cross_range";
+
+/// A reply, and the range that gave it. Its id is 0 if no range was found.
+template <class T>
+struct Routed : service::Reply<T> {
+  service::KeyRange range;
+};
+
+/// A request names keys, never a range: each node that gets it looks the range up itself. One for a
+/// span of keys is executed only as far as that range reaches.
+struct RangeRequest {
+  /// The numbers are sent between nodes.
+  enum class Kind : uint8_t {
+    kWrite = 1,        ///< `command`, a put or a delete of `key`.
+    kTransaction = 2,  ///< `command`; `key` is its first one.
+    kRead = 3,         ///< `key`, with `options`.
+    kScan = 4,         ///< `span`, with `options`: one page, or a count.
+    kErase = 5,        ///< The keys of `span`, with `token`.
+    kSplit = 6,        ///< Makes `key` a border.
+  };
+  Kind kind = Kind::kRead;
+  std::string key;
+  SharedBytes command;
+  service::ScanQuery span;
+  service::ReadOptions options;
+  std::string token;  ///< An idempotency key, or empty. Commands contain their own.
+};
+
+/// WriteAnswer for kWrite, kTransaction and kErase; Done for kSplit.
+using RangeAnswer =
+    std::variant<service::Done, service::WriteAnswer, service::ReadAnswer, service::ScanAnswer>;
+using RangeReply = Routed<RangeAnswer>;
+
+/// One per worker, used on its thread.
+class RemoteRanges {
+ public:
+  virtual ~RemoteRanges() = default;
+
+  /// Lets the member try the request once, without forwarding it. `range` is where this node
+  /// expects the keys, and a span lies within it. `done` comes at most once, after this returns,
+  /// with the member's reply, which may be an error. Without one: kUnknownOutcome if the request
+  /// may have arrived, and any other code if it has not. The arguments need not outlive the call.
+  virtual void execute(const service::MemberAddress& member, const Caller& caller,
+                       const service::KeyRange& range, const RangeRequest& request,
+                       Callback<void(Result<RangeReply>)> done) = 0;
+};
+
+/// Longer than the other node needs to give up.
+inline constexpr int64_t kRemoteTimeoutNs = 20'000'000'000;
+
+}  // namespace multiraft::keyspace

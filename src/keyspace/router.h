@@ -1,0 +1,129 @@
+#pragma once
+// The sharded keyspace: any key, from any node. The router finds the ranges of a request, executes
+// it here or on another node, and repeats what has missed its range. It knows no protocol.
+//
+// There is one Router per worker. All calls are made on that worker's thread, and every callback
+// comes there exactly once, possibly before the call returns. Keys and values must be valid
+// (kv/command.h).
+//
+// An error means that nothing was applied, except kUnknownOutcome and the codes of internal errors.
+// A write that may have been applied is repeated only if it has an idempotency key. Once it was in
+// doubt, it ends with its result or with kUnknownOutcome.
+//
+// If Caller::forwarded is set, no other node is asked: a range that is not here gives kWrongNode
+// with its members, and one that has moved gives service::kRangeMoved at once.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "base/caller.h"
+#include "base/memory_budget.h"
+#include "env/clock.h"
+#include "env/executor.h"
+#include "keyspace/peers.h"
+#include "keyspace/remote_ranges.h"
+#include "keyspace/retry.h"
+#include "kv/command.h"
+#include "service/service.h"
+
+namespace multiraft::keyspace {
+
+class RangeCaller;
+
+struct RouterOptions {
+  /// How long a request, or each part of it, is repeated.
+  int64_t patience_ns = Retry::kPatienceNs;
+  /// Requests of this worker that wait for one other node. More get kOverloaded.
+  size_t requests_per_node_max = 8'192;
+  size_t bytes_per_node_max = 64 * limits::kMiB;
+  /// The values that one batch returns. Gets beyond it fail with kTooLarge.
+  size_t batch_answer_bytes_max = 64 * limits::kMiB;
+};
+
+struct EraseAnswer {
+  /// kApplied; or kOtherRequest if a range knows the idempotency key for other keys.
+  kv::ResultCode code = kv::ResultCode::kApplied;
+  bool replayed = false;  ///< Every range had executed it before.
+};
+
+struct BatchAnswer {
+  std::vector<std::variant<kv::OperationResult, service::Error>> results;  ///< One per operation.
+  std::vector<std::shared_ptr<const MemoryCharge>> charges;                ///< Count the values.
+};
+
+/// Asked between the parts of a request. True ends it with an error. May be empty.
+using IsAbandoned = std::function<bool()>;
+
+class Router {
+ public:
+  template <class T>
+  using Done = Callback<void(Routed<T>)>;
+
+  /// All must outlive the router. Answers of other nodes are counted in `budget`.
+  Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
+         std::shared_ptr<MemoryBudget> budget, const RouterOptions& options = {});
+  ~Router();
+
+  // -- Keys of one range.
+
+  /// `command` is a put or a delete of `key`.
+  void write(const Caller& caller, std::string key, SharedBytes command,
+             Done<service::WriteAnswer> done);
+  void read(const Caller& caller, std::string key, const service::ReadOptions& options,
+            Done<service::ReadAnswer> done);
+  /// Without writes and idempotency key it is a linearizable read. kCrossRange if its keys are in
+  /// several ranges, unless it was executed with this idempotency key before they were.
+  void transact(const Caller& caller, const kv::Transaction& transaction,
+                Done<service::WriteAnswer> done);
+
+  // -- Keys of any ranges. Each range executes its part atomically; the whole is not atomic.
+
+  /// One page, from a single state of one range; ScanPage::next leads on. A page is empty only if
+  /// it is the last, or if a forwarded scan has reached a range that is not here. With `count_only`
+  /// it adds up all ranges, one after the other.
+  void scan(const Caller& caller, service::ScanQuery query, const service::ReadOptions& options,
+            Done<service::ScanAnswer> done, IsAbandoned is_abandoned = {});
+  /// Deletes the keys in [start, end), one range after the other. An empty `end` is the end of the
+  /// keyspace. kUnknownOutcome if only some ranges have done so.
+  void erase(const Caller& caller, std::string start, std::string end, std::string token,
+             Done<EraseAnswer> done, IsAbandoned is_abandoned = {});
+  /// Executes the operations of each range as one transaction, in their order. Together they must
+  /// pass kv::check_limits(). Their views must stay valid until `done` is called.
+  void batch(const Caller& caller, std::vector<kv::Operation> operations,
+             Callback<void(BatchAnswer)> done, IsAbandoned is_abandoned = {});
+  /// Makes each key a border, which is not merged away for `sticky_seconds`. Answers with the
+  /// ranges that begin there, once the index here has them. May be repeated after any error.
+  void split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
+             Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned = {});
+
+  // -- For the node.
+
+  /// Answers what the router of another node has sent with Peers::ask().
+  void serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
+  /// The way to other nodes below kKeysOnWireVersion. Without one such requests get kUnsupported.
+  /// It must live until it is replaced; null is allowed.
+  void set_fallback(RemoteRanges* fallback);
+  /// Ends the requests that pause or wait for other nodes, and refuses later ones.
+  void stop();
+
+  service::Service& service() const;
+  Peers& peers() const;
+  env::Executor& executor() const;
+  env::Clock& clock() const;
+  /// The retry policy for a new request.
+  Retry new_retry() const;
+
+  // -- Counters of requests, or parts of them. Any thread.
+  uint64_t forwards() const;
+  uint64_t retries() const;
+
+ private:
+  const std::unique_ptr<RangeCaller> ranges_;
+};
+
+}  // namespace multiraft::keyspace
