@@ -36,7 +36,7 @@ class HostListener {
   virtual void on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId to) = 0;
 
   // -- Other nodes. On any worker's thread.
-  /// A request of kind kJoin or kAdmin from another node. Call `respond` once, on any thread.
+  /// A request of any kind but kPropose from another node. Call `respond` once, on any thread.
   virtual void on_request(NodeId from, wire::Request request,
                           Callback<void(StatusCode, SharedBytes)> respond) = 0;
   /// A node's process ended or was restarted (connection refused, or a new incarnation).

@@ -61,6 +61,10 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   void stats(env::Executor& reply_on, Callback<void(HostStats)> done) override;
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
            env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override;
+  bool is_silent(uint32_t worker, NodeId node) const override {
+    return workers_[worker]->liveness()->silent_ticks(node) >=
+           options_.election_ns / options_.heartbeat_ns;
+  }
   void drain(int64_t timeout_ns, env::Executor& reply_on, Callback<void()> done) override;
   void stop() override;
 
@@ -463,6 +467,14 @@ void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done
 
 void NodeHostImpl::ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
                        env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) {
+  if (kind == wire::RequestKind::kKeys && reply_on.in_executor()) {
+    // These carry the load of clients, which must not all go through one worker.
+    for (const auto& worker : workers_) {
+      if (&worker->executor() != &reply_on) continue;
+      return worker->ask(node, kind, std::move(payload), timeout_ns,
+                         reply_to(reply_on, std::move(done)));
+    }
+  }
   on_owner(GroupId{}, [node, kind, payload = std::move(payload), timeout_ns, &reply_on,
                        done = std::move(done)](Worker& worker) mutable {
     worker.ask(node, kind, std::move(payload), timeout_ns, reply_to(reply_on, std::move(done)));

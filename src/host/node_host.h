@@ -128,9 +128,12 @@ class NodeHost {
   virtual void stats(env::Executor& reply_on, Callback<void(HostStats)> done) = 0;
 
   // -- Requests to other nodes.
-  /// kUnavailable: certainly not delivered. kUnknownOutcome: no answer in time.
+  /// kUnavailable: certainly not delivered. kUnknownOutcome: no answer in time. A request of kind
+  /// kKeys uses the connection of the worker whose executor is `reply_on`.
   virtual void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
                    env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) = 0;
+  /// True if no pulse of the node has arrived for an election timeout. On the thread of `worker`.
+  virtual bool is_silent(uint32_t /*worker*/, NodeId) const { return false; }
 
   /// Transfers leaderships to members that have caught up and refuses new writes with kUnavailable.
   /// Calls `done` when nothing is in flight, after `timeout_ns` at the latest.

@@ -22,6 +22,7 @@ bool is_request_kind(uint8_t kind) {
     case RequestKind::kJoin:
     case RequestKind::kPropose:
     case RequestKind::kAdmin:
+    case RequestKind::kKeys:
       return true;
   }
   return false;

@@ -134,7 +134,7 @@ Record any_record() {
   switch (*rc::gen::inRange(0, 4)) {
     case 0:
       return Request{any_u64(),
-                     static_cast<RequestKind>(*rc::gen::inRange(1, 4)),
+                     static_cast<RequestKind>(*rc::gen::inRange(1, 5)),
                      GroupId(any_u64()),
                      any_bytes(),
                      *rc::gen::arbitrary<uint32_t>(),
@@ -419,7 +419,7 @@ TEST(Batch, Entry_LargerThanALogRecordMayBe_IsRefused) {
 TEST(Batch, RequestAndResponse_ImpossibleFields_AreRefused) {
   const Request request{7, RequestKind::kPropose, GroupId(8), SharedBytes::copy_of("q")};
   const Response response{7, StatusCode::kNotLeader, SharedBytes::copy_of("r")};
-  for (const char kind : {'\0', '\4', '\xff'}) {
+  for (const char kind : {'\0', '\5', '\xff'}) {
     EXPECT_FALSE(decode_all(payload_with(request, 1, kind)).is_ok());
   }
   EXPECT_FALSE(decode_all(payload_with(response, 1, '\x7f')).is_ok());

@@ -106,14 +106,19 @@ void Worker::on_request(const transport::Process& from, wire::Request request) {
         });
     return;
   }
-  const uint64_t id = request.id;
-  listener().on_request(
-      from.node, std::move(request),
-      [this, watch = lifetime_.watch(), from, id](StatusCode code, SharedBytes payload) {
-        executor_.post([this, watch, from, id, code, payload = std::move(payload)]() mutable {
-          if (!watch.ended()) respond(from, id, code, std::move(payload));
-        });
-      });
+  auto send = [this, from, id = request.id, kind = request.kind](StatusCode code,
+                                                                 SharedBytes payload) {
+    if (kind != wire::RequestKind::kKeys) return respond(from, id, code, std::move(payload));
+    if (!running()) return;
+    if (transport_->send(from, wire::Response{id, code, std::move(payload)})) {
+      return schedule_.turn_soon();
+    }
+    // Short answers have a queue of their own. This one saves the other node from a timeout.
+    respond(from, id, StatusCode::kUnknownOutcome,
+            SharedBytes::copy_of("too many bytes of answers are waiting to be sent"));
+  };
+  listener().on_request(from.node, std::move(request),
+                        env::posted_to(executor_, if_alive(lifetime_, std::move(send))));
 }
 
 void Worker::propose_for(const transport::Process& from, wire::Request request) {

@@ -46,7 +46,7 @@ Status OutboundConnection::send(wire::Request request) {
   if (state_ == State::kClosed) {
     return {StatusCode::kUnavailable, "node " + to_string(node_) + " is not known"};
   }
-  const bool is_write = request.kind == wire::RequestKind::kPropose;
+  const bool is_write = !is_urgent(request);
   if (is_write && !SendQueue::fits_frame(request)) {
     MR_COVERAGE("record larger than a frame");
     counters_.messages_dropped.add();

@@ -28,8 +28,9 @@ inline bool is_urgent(const wire::GroupMessage& message) {
   }
 }
 inline bool is_urgent(const wire::Pulse&) { return true; }
+/// False for requests that carry the data of clients.
 inline bool is_urgent(const wire::Request& request) {
-  return request.kind != wire::RequestKind::kPropose;
+  return request.kind != wire::RequestKind::kPropose && request.kind != wire::RequestKind::kKeys;
 }
 inline bool is_urgent(const wire::Response& response) {
   return response.payload.size() <= limits::kKiB;

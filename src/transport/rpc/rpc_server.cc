@@ -88,7 +88,7 @@ class RpcServer::Caller final : public FrameReader::Handler,
       return true;
     }
     // Writes are only accepted from members, on their message connections.
-    if (request.kind == wire::RequestKind::kPropose) {
+    if (request.kind == wire::RequestKind::kPropose || request.kind == wire::RequestKind::kKeys) {
       MR_COVERAGE("proposal by a call refused");
       counters.connections_refused.add();
       server_.answer(node_, {id_, StatusCode::kInvalidArgument,
