@@ -5,25 +5,23 @@
 #include <string>
 #include <string_view>
 
-#include "api/operations.h"
 #include "api/query.h"
-#include "api/routes.h"
 #include "api/text.h"
 #include "base/assert.h"
+#include "http/uri.h"
 #include "rest/redirect.h"
+#include "rest/routes/route.h"
 
 using namespace multiraft;
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view target(reinterpret_cast<const char*>(data), size);
-  const api::Route route = api::find_route(target);
-  const bool refused =
-      route.resource == api::Resource::kNone || route.resource == api::Resource::kBadTarget;
-  MR_ASSERT(refused != route.detail.empty());
+  const rest::RouteMatch route = rest::match_route(http::Method::kGet, target);
+  MR_ASSERT(route.is_found() == route.detail.empty());
   std::string key;
   if (http::percent_decode(route.name, key)) MR_ASSERT(key.size() <= route.name.size());
   api::Query query;
-  const std::string wrong = query.parse(route.query, api::kScanQuery);
+  const std::string wrong = query.parse(route.query, "prefix prefix_base64 start limit");
   for (const char c : wrong) MR_ASSERT(c >= ' ' && c < 0x7f);
   std::optional<std::string> prefix;
   if (wrong.empty()) (void)query.take_bytes("prefix", prefix);

@@ -1,13 +1,12 @@
 mr_module(api
-  PUBLIC change_body.h json_body.h node_answers.h operations.h problem.h query.h routes.h text.h
+  PUBLIC change_body.h json_body.h node_answers.h problem.h query.h text.h
          group_id.h placement_json.h transaction_body.h
-  SOURCES change_body.cc json_body.cc json_document.cc node_answers.cc operations.cc problem.cc
-          placement_json.cc query.cc routes.cc text.cc transaction_body.cc
+  SOURCES change_body.cc json_body.cc json_document.cc node_answers.cc problem.cc
+          placement_json.cc query.cc text.cc transaction_body.cc
   DEPS mr_service mr_http mr_kv mr_base
   PRIVATE_DEPS Boost::headers Boost::json)
 
 mr_test(api_test
-  SOURCES change_body_test.cc document_test.cc json_body_test.cc query_test.cc routes_test.cc text_test.cc
+  SOURCES change_body_test.cc json_body_test.cc query_test.cc text_test.cc
           placement_json_test.cc transaction_body_test.cc
-  DEPS mr_api Boost::json
-  DEFINES MULTIRAFT_API_DOCUMENT="${CMAKE_SOURCE_DIR}/docs/api.md")
+  DEPS mr_api Boost::json)

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "api/routes.h"
 #include "api/text.h"
 #include "http/uri.h"
 

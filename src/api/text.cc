@@ -199,4 +199,9 @@ std::optional<int64_t> parse_duration(std::string_view text) {
   return std::nullopt;
 }
 
+bool parse_number(std::string_view text, uint64_t& number) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
 }  // namespace multiraft::api

@@ -30,4 +30,7 @@ std::string time_text(uint64_t unix_ms);
 /// Parses "30s", "500ms", "2m" or "1h"; without a unit it means seconds. Returns nanoseconds.
 std::optional<int64_t> parse_duration(std::string_view text);
 
+/// Parses a decimal 64-bit number that consists of digits only.
+bool parse_number(std::string_view text, uint64_t& number);
+
 }  // namespace multiraft::api

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "api/json_document.h"
-#include "api/routes.h"
 #include "api/text.h"
 #include "base/limits.h"
 

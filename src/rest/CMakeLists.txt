@@ -5,7 +5,7 @@ mr_module(rest
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
           failure_log.cc merged_watch.cc remote_stream.cc watch_position.cc watch_stream.cc
-          placement_handlers.cc
+          placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc watch_handlers.cc
   DEPS mr_service mr_http mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
 
@@ -18,4 +18,6 @@ mr_test(rest_test REBINDS_PORTS
           keyspace_test.cc report_test.cc
           redirect_test.cc request_state_test.cc
           rest_server_test.cc v1_keys_test.cc watch_position_test.cc watch_test.cc
-  DEPS mr_rest_testing mr_env_sim Boost::json)
+          routes/document_test.cc routes/match_test.cc
+  DEPS mr_rest_testing mr_env_sim Boost::json
+  DEFINES MULTIRAFT_API_DOCUMENT="${CMAKE_SOURCE_DIR}/docs/api.md")

@@ -84,13 +84,12 @@ void AdminHandler::change(http::ExchangePtr exchange, const api::Query& query,
 
 // -- Groups and members.
 
-void AdminHandler::create_groups(http::ExchangePtr exchange, const api::Query& query,
-                                 std::string_view body) {
+void AdminHandler::create_groups(Call& call) {
   api::NewGroupsBody request;
-  if (std::string wrong = api::parse_new_groups_body(body, request); !wrong.empty()) {
-    return refuse(*exchange, std::move(wrong));
+  if (std::string wrong = api::parse_new_groups_body(call.body, request); !wrong.empty()) {
+    return refuse(*call.exchange, std::move(wrong));
   }
-  change(std::move(exchange), query, service::CreateGroups{std::move(request.groups)},
+  change(std::move(call.exchange), call.query, service::CreateGroups{std::move(request.groups)},
          [this, is_list = request.is_list](http::ExchangePtr made,
                                            const service::ChangeAnswer& answer) {
            if (is_list) {
@@ -106,9 +105,8 @@ void AdminHandler::create_groups(http::ExchangePtr exchange, const api::Query& q
          });
 }
 
-void AdminHandler::delete_group(http::ExchangePtr exchange, const api::Route& route,
-                                const api::Query& query) {
-  change(std::move(exchange), query, service::DeleteGroup{route.group},
+void AdminHandler::delete_group(Call& call) {
+  change(std::move(call.exchange), call.query, service::DeleteGroup{call.path.group},
          [](http::ExchangePtr deleted, const service::ChangeAnswer&) {
            deleted->response.status = 204;
            deleted->finish();
@@ -125,52 +123,50 @@ void AdminHandler::answer_members(http::ExchangePtr exchange, GroupId group) {
   });
 }
 
-void AdminHandler::change_members(http::ExchangePtr exchange, const api::Route& route,
-                                  const api::Query& query, std::string_view body) {
+void AdminHandler::change_members(Call& call) {
   service::ChangeMembers request;
-  request.group = route.group;
-  request.whole = exchange->method == http::Method::kPut;
+  request.group = call.path.group;
+  request.whole = call.exchange->method == http::Method::kPut;
   api::MemberBody member;
-  std::string wrong = request.whole ? api::parse_members_body(body, request.members)
-                                    : api::parse_member_body(body, member);
-  if (!wrong.empty()) return refuse(*exchange, std::move(wrong));
+  std::string wrong = request.whole ? api::parse_members_body(call.body, request.members)
+                                    : api::parse_member_body(call.body, member);
+  if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
   if (!request.whole) {
     const auto place = member.voter ? service::Place::kVoter : service::Place::kLearner;
     request.members = {{member.node, place}};
   }
-  change(std::move(exchange), query, std::move(request),
-         [this, group = route.group](http::ExchangePtr changed, const service::ChangeAnswer&) {
+  change(std::move(call.exchange), call.query, std::move(request),
+         [this, group = call.path.group](http::ExchangePtr changed, const service::ChangeAnswer&) {
            answer_members(std::move(changed), group);
          });
 }
 
-void AdminHandler::change_member(http::ExchangePtr exchange, const api::Route& route,
-                                 const api::Query& query, std::string_view body) {
+void AdminHandler::change_member(Call& call) {
   service::MemberPlace member;
-  if (!take_id(*exchange, route.name, "no_such_member", member.node.value)) return;
+  if (!take_id(*call.exchange, call.path.name, "no_such_member", member.node.value)) return;
   member.place = service::Place::kNone;
-  if (exchange->method == http::Method::kDelete) {
-    return change_place(std::move(exchange), query, route.group, member);
+  if (call.exchange->method == http::Method::kDelete) {
+    return change_place(std::move(call.exchange), call.query, call.path.group, member);
   }
-  if (std::string wrong = api::parse_role_body(body, member.place); !wrong.empty()) {
-    return refuse(*exchange, std::move(wrong));
+  if (std::string wrong = api::parse_role_body(call.body, member.place); !wrong.empty()) {
+    return refuse(*call.exchange, std::move(wrong));
   }
   // A request to change a role must not add a new member.
-  service_.group_info(
-      route.group, [this, group = route.group, member, query, exchange = std::move(exchange)](
-                       service::Reply<service::GroupInfo> reply) mutable {
-        if (exchange->is_abandoned()) return;
-        if (!reply.is_ok()) return fail(*exchange, reply.error());
-        const std::vector<service::MemberInfo>& members =
-            reply.value().registered.empty() ? reply.value().members : reply.value().registered;
-        if (std::any_of(members.begin(), members.end(),
-                        [&](const service::MemberInfo& m) { return m.id == member.node; })) {
-          return change_place(std::move(exchange), query, group, member);
-        }
-        fail(*exchange, {StatusCode::kNotFound,
-                         "node " + to_string(member.node) + " is not a member of the group",
-                         {}});
-      });
+  service_.group_info(call.path.group, [this, group = call.path.group, member, query = call.query,
+                                        exchange = std::move(call.exchange)](
+                                           service::Reply<service::GroupInfo> reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) return fail(*exchange, reply.error());
+    const std::vector<service::MemberInfo>& members =
+        reply.value().registered.empty() ? reply.value().members : reply.value().registered;
+    if (std::any_of(members.begin(), members.end(),
+                    [&](const service::MemberInfo& m) { return m.id == member.node; })) {
+      return change_place(std::move(exchange), query, group, member);
+    }
+    fail(*exchange, {StatusCode::kNotFound,
+                     "node " + to_string(member.node) + " is not a member of the group",
+                     {}});
+  });
 }
 
 void AdminHandler::change_place(http::ExchangePtr exchange, const api::Query& query, GroupId group,
@@ -184,9 +180,9 @@ void AdminHandler::change_place(http::ExchangePtr exchange, const api::Query& qu
          });
 }
 
-void AdminHandler::take_snapshot(http::ExchangePtr exchange, const api::Route& route) {
-  admin_.take_snapshot(route.group, [this, exchange = std::move(exchange)](
-                                        service::Reply<service::SnapshotAnswer> reply) mutable {
+void AdminHandler::take_snapshot(Call& call) {
+  admin_.take_snapshot(call.path.group, [this, exchange = std::move(call.exchange)](
+                                            service::Reply<service::SnapshotAnswer> reply) mutable {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) return fail(*exchange, reply.error());
     fill_text(*exchange, kJsonType, "{\"index\":\"" + to_string(reply.value().index) + "\"}\n");
@@ -196,18 +192,20 @@ void AdminHandler::take_snapshot(http::ExchangePtr exchange, const api::Route& r
 
 // -- Nodes.
 
-void AdminHandler::node(http::ExchangePtr exchange, const api::Route& route,
-                        const api::Query& query) {
+void AdminHandler::remove_node(Call& call) {
   NodeId id;
-  if (!take_id(*exchange, route.name, "no_such_node", id.value)) return;
-  if (exchange->method == http::Method::kDelete) {
-    return change(std::move(exchange), query, service::RemoveNode{id, {}},
-                  [](http::ExchangePtr removed, const service::ChangeAnswer& answer) {
-                    fill_text(*removed, kJsonType, operation_reference_text(answer.operation));
-                    removed->finish();
-                  });
-  }
-  service_.list_nodes([this, id, exchange = std::move(exchange)](
+  if (!take_id(*call.exchange, call.path.name, "no_such_node", id.value)) return;
+  change(std::move(call.exchange), call.query, service::RemoveNode{id, {}},
+         [](http::ExchangePtr removed, const service::ChangeAnswer& answer) {
+           fill_text(*removed, kJsonType, operation_reference_text(answer.operation));
+           removed->finish();
+         });
+}
+
+void AdminHandler::show_node(Call& call) {
+  NodeId id;
+  if (!take_id(*call.exchange, call.path.name, "no_such_node", id.value)) return;
+  service_.list_nodes([this, id, exchange = std::move(call.exchange)](
                           service::Reply<std::vector<service::NodeInfo>> reply) mutable {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) return fail(*exchange, reply.error());
@@ -222,12 +220,11 @@ void AdminHandler::node(http::ExchangePtr exchange, const api::Route& route,
   });
 }
 
-void AdminHandler::drain(http::ExchangePtr exchange, const api::Route& route,
-                         const api::Query& query) {
+void AdminHandler::drain(Call& call) {
   service::DrainNode request;
-  if (!take_id(*exchange, route.name, "no_such_node", request.node.value)) return;
-  request.drain = exchange->method == http::Method::kPost;
-  change(std::move(exchange), query, request,
+  if (!take_id(*call.exchange, call.path.name, "no_such_node", request.node.value)) return;
+  request.drain = call.exchange->method == http::Method::kPost;
+  change(std::move(call.exchange), call.query, request,
          [](http::ExchangePtr drained, const service::ChangeAnswer& answer) {
            fill_text(*drained, kJsonType, operation_reference_text(answer.operation));
            drained->finish();
@@ -236,20 +233,20 @@ void AdminHandler::drain(http::ExchangePtr exchange, const api::Route& route,
 
 // -- Operations.
 
-void AdminHandler::list_operations(http::ExchangePtr exchange, const api::Query& query) {
+void AdminHandler::list_operations(Call& call) {
   uint64_t limit = kOperationsPageDefault;
   uint64_t from = 0;
-  std::string wrong = query.take_number("limit", 1, kOperationsPageMax, limit);
-  if (wrong.empty()) wrong = query.take_number("page_token", 1, UINT64_MAX, from);
-  if (!wrong.empty()) return refuse(*exchange, std::move(wrong));
-  admin_.list_operations(
-      service::OperationId(from), static_cast<size_t>(limit),
-      [this, exchange = std::move(exchange)](service::Reply<service::OperationPage> reply) mutable {
-        if (exchange->is_abandoned()) return;
-        if (!reply.is_ok()) return fail(*exchange, reply.error());
-        fill_text(*exchange, kJsonType, operations_text(reply.value()));
-        exchange->finish();
-      });
+  std::string wrong = call.query.take_number("limit", 1, kOperationsPageMax, limit);
+  if (wrong.empty()) wrong = call.query.take_number("page_token", 1, UINT64_MAX, from);
+  if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
+  admin_.list_operations(service::OperationId(from), static_cast<size_t>(limit),
+                         [this, exchange = std::move(call.exchange)](
+                             service::Reply<service::OperationPage> reply) mutable {
+                           if (exchange->is_abandoned()) return;
+                           if (!reply.is_ok()) return fail(*exchange, reply.error());
+                           fill_text(*exchange, kJsonType, operations_text(reply.value()));
+                           exchange->finish();
+                         });
 }
 
 void AdminHandler::show_operation(http::ExchangePtr exchange, service::OperationId id,
@@ -264,21 +261,23 @@ void AdminHandler::show_operation(http::ExchangePtr exchange, service::Operation
       });
 }
 
-void AdminHandler::operation(http::ExchangePtr exchange, const api::Route& route,
-                             const api::Query& query) {
+void AdminHandler::cancel_operation(Call& call) {
   service::OperationId id;
-  if (!take_id(*exchange, route.name, "no_such_operation", id.value)) return;
-  if (exchange->method == http::Method::kDelete) {
-    return change(std::move(exchange), query, service::CancelOperation{id},
-                  [this, id](http::ExchangePtr cancelled, const service::ChangeAnswer&) {
-                    show_operation(std::move(cancelled), id, 0);
-                  });
-  }
+  if (!take_id(*call.exchange, call.path.name, "no_such_operation", id.value)) return;
+  change(std::move(call.exchange), call.query, service::CancelOperation{id},
+         [this, id](http::ExchangePtr cancelled, const service::ChangeAnswer&) {
+           show_operation(std::move(cancelled), id, 0);
+         });
+}
+
+void AdminHandler::operation(Call& call) {
+  service::OperationId id;
+  if (!take_id(*call.exchange, call.path.name, "no_such_operation", id.value)) return;
   int64_t wait_ns = 0;
-  if (std::string wrong = take_wait(query, wait_ns); !wrong.empty()) {
-    return refuse(*exchange, std::move(wrong));
+  if (std::string wrong = take_wait(call.query, wait_ns); !wrong.empty()) {
+    return refuse(*call.exchange, std::move(wrong));
   }
-  show_operation(std::move(exchange), id, wait_ns);
+  show_operation(std::move(call.exchange), id, wait_ns);
 }
 
 }  // namespace multiraft::rest

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "api/query.h"
-#include "api/routes.h"
 #include "http/connection_set.h"
+#include "rest/routes/route.h"
 #include "service/administration.h"
 
 namespace multiraft::rest {
@@ -22,37 +22,29 @@ class AdminHandler {
   AdminHandler(service::Service& service, Fail fail)
       : service_(service), admin_(service.administration()), fail_(std::move(fail)) {}
 
-  /// True for requests that create groups, because there may be many.
-  static bool takes_long_body(const api::Route& route, http::Method method) {
-    return route.resource == api::Resource::kV1Groups && method == http::Method::kPost;
-  }
-
-  void create_groups(http::ExchangePtr exchange, const api::Query& query, std::string_view body);
-  void delete_group(http::ExchangePtr exchange, const api::Route& route, const api::Query& query);
+  void create_groups(Call& call);
+  void delete_group(Call& call);
   /// PUT: sets all members. POST: adds one.
-  void change_members(http::ExchangePtr exchange, const api::Route& route, const api::Query& query,
-                      std::string_view body);
+  void change_members(Call& call);
   /// PATCH: changes the role. DELETE: removes the member.
-  void change_member(http::ExchangePtr exchange, const api::Route& route, const api::Query& query,
-                     std::string_view body);
-  void take_snapshot(http::ExchangePtr exchange, const api::Route& route);
-  /// GET: describes the node. DELETE: removes it from the cluster.
-  void node(http::ExchangePtr exchange, const api::Route& route, const api::Query& query);
-  void drain(http::ExchangePtr exchange, const api::Route& route, const api::Query& query);
-  void list_operations(http::ExchangePtr exchange, const api::Query& query);
-  /// DELETE cancels the operation.
-  void operation(http::ExchangePtr exchange, const api::Route& route, const api::Query& query);
+  void change_member(Call& call);
+  void take_snapshot(Call& call);
+  void show_node(Call& call);
+  void remove_node(Call& call);
+  void drain(Call& call);
+  void list_operations(Call& call);
+  void cancel_operation(Call& call);
+  void operation(Call& call);
 
   // -- Placement (placement_handlers.cc).
   /// PUT pauses or resumes it.
-  void placement_status(http::ExchangePtr exchange, const api::Query& query, std::string_view body);
-  void list_rules(http::ExchangePtr exchange);
-  /// GET, PUT or DELETE.
-  void rule(http::ExchangePtr exchange, const api::Route& route, const api::Query& query,
-            std::string_view body);
-  void move_replica(http::ExchangePtr exchange, const api::Route& route, const api::Query& query,
-                    std::string_view body);
-  void merge_ranges(http::ExchangePtr exchange, const api::Route& route, const api::Query& query);
+  void placement_status(Call& call);
+  void list_rules(Call& call);
+  void show_rule(Call& call);
+  void put_rule(Call& call);
+  void delete_rule(Call& call);
+  void move_replica(Call& call);
+  void merge_ranges(Call& call);
   /// Answers with `object`, the JSON of a range, and adds what placement says about the range.
   void explain_range(http::ExchangePtr exchange, GroupId range, std::string object);
 
@@ -69,7 +61,6 @@ class AdminHandler {
   void change_place(http::ExchangePtr exchange, const api::Query& query, GroupId group,
                     service::MemberPlace member);
   void answer_members(http::ExchangePtr exchange, GroupId group);
-  void show_rule(http::ExchangePtr exchange, std::string id);
   void show_operation(http::ExchangePtr exchange, service::OperationId id, int64_t wait_ns);
   void fail(http::Exchange& exchange, const service::Error& error) const;
 

@@ -118,9 +118,10 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
       self->answered_here(places, attempts, reply);
     };
     if (part.writes()) {
-      context_.service.write(range, std::move(command), std::move(done));
+      context_.service.write(context_.caller, range, std::move(command), std::move(done));
     } else {
-      context_.service.read_transaction(range, std::move(command), std::move(done));
+      context_.service.read_transaction(context_.caller, range, std::move(command),
+                                        std::move(done));
     }
   }
 

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/text.h"
 #include "base/coverage.h"
+#include "http/uri.h"
 #include "rest/listing.h"
 #include "rest/rest_handler.h"
 
@@ -25,19 +27,20 @@ bool has_member(const service::GroupInfo& group, uint64_t node) {
 
 }  // namespace
 
-void RestHandler::new_group(http::ExchangePtr exchange, std::string_view body) {
+void RestHandler::new_group(Call& call) {
   api::NewGroupBody request;
-  std::string wrong = api::parse_new_group_body(body, request);
+  std::string wrong = api::parse_new_group_body(call.body, request);
   if (wrong.empty()) {
-    state_of(*exchange).group = request.group;
-    exchange->response.add_header("Multiraft-Group", request.group.value);
+    state_of(*call.exchange).group = request.group;
+    call.exchange->response.add_header("Multiraft-Group", request.group.value);
     // Prepare the answer now, since it does not depend on the reply. An error will replace it.
-    exchange->response.text = new_group_text(request.group, request.nodes);
-    return service_.create_group(request.group, std::move(request.nodes),
-                                 answer<&RestHandler::on_done, service::Done>(std::move(exchange)));
+    call.exchange->response.text = new_group_text(request.group, request.nodes);
+    return service_.create_group(
+        call.caller, request.group, std::move(request.nodes),
+        answer<&RestHandler::on_done, service::Done>(std::move(call.exchange)));
   }
-  fill_problem(*exchange, api::bad_request(std::move(wrong)));
-  exchange->finish();
+  fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
+  call.exchange->finish();
 }
 
 bool RestHandler::take_node(http::Exchange& exchange, std::string_view text, NodeId& node) {
@@ -48,23 +51,42 @@ bool RestHandler::take_node(http::Exchange& exchange, std::string_view text, Nod
   return false;
 }
 
-void RestHandler::remove_member(http::ExchangePtr exchange, const api::Route& route) {
+void RestHandler::remove_member(Call& call) {
   NodeId node;
-  if (!take_node(*exchange, route.name, node)) return exchange->finish();
-  exchange->response.text = removed_member_text(route.group, node);
-  service_.remove_member(route.group, node,
-                         answer<&RestHandler::on_done, service::Done>(std::move(exchange)));
+  if (!take_node(*call.exchange, call.path.name, node)) return call.exchange->finish();
+  call.exchange->response.text = removed_member_text(call.path.group, node);
+  service_.remove_member(call.caller, call.path.group, node,
+                         answer<&RestHandler::on_done, service::Done>(std::move(call.exchange)));
 }
 
-void RestHandler::transfer_leadership(http::ExchangePtr exchange, const api::Route& route,
-                                      std::string_view body) {
+void RestHandler::transfer_leadership(Call& call) {
   NodeId to;
-  if (std::string wrong = api::parse_leader_body(body, to); !wrong.empty()) {
-    return refuse_with(*exchange, std::move(wrong));
+  if (std::string wrong = api::parse_leader_body(call.body, to); !wrong.empty()) {
+    return refuse_with(*call.exchange, std::move(wrong));
   }
   service_.transfer_leadership(
-      route.group, to,
-      answer<&RestHandler::on_v1_members, service::GroupInfo>(std::move(exchange)));
+      call.caller, call.path.group, to,
+      answer<&RestHandler::on_v1_members, service::GroupInfo>(std::move(call.exchange)));
+}
+
+void RestHandler::members(Call& call) {
+  service_.group_info(call.path.group, answer<&RestHandler::on_members, service::GroupInfo>(
+                                           std::move(call.exchange)));
+}
+
+void RestHandler::v1_members(Call& call) {
+  service_.group_info(call.path.group, answer<&RestHandler::on_v1_members, service::GroupInfo>(
+                                           std::move(call.exchange)));
+}
+
+void RestHandler::show_group(Call& call) {
+  service_.measure_group(call.path.group, answer<&RestHandler::on_group, service::GroupInfo>(
+                                              std::move(call.exchange)));
+}
+
+void RestHandler::show_cluster(Call& call) {
+  service_.cluster_info(
+      answer<&RestHandler::on_cluster, service::ClusterInfo>(std::move(call.exchange)));
 }
 
 void RestHandler::on_done(http::Exchange& exchange, const service::Done&) {
@@ -123,23 +145,24 @@ bool RestHandler::take_list_query(http::Exchange& exchange, std::string_view que
 }
 
 /// The token is the id at which the next page begins, so it works on every node, at any time.
-void RestHandler::list_groups(http::ExchangePtr exchange, const api::Route& route) {
+void RestHandler::list_groups(Call& call) {
   auto listing = std::make_unique<Listing>();
   uint64_t from = 0;
-  if (!take_list_query(*exchange, route.query, listing->left, from)) return exchange->finish();
-  std::string wrong = query_.take_number("node", 1, limits::kNodeIdMax, listing->node);
-  if (const std::string* state = query_.find("state")) {
+  if (!take_list_query(*call.exchange, call.path.query, listing->left, from))
+    return call.exchange->finish();
+  std::string wrong = call.query.take_number("node", 1, limits::kNodeIdMax, listing->node);
+  if (const std::string* state = call.query.find("state")) {
     listing->state = *state;
     if (*state != "ok" && *state != "leaderless" && *state != "under_replicated") {
       wrong = "\"state\" must be ok, leaderless or under_replicated";
     }
   }
   if (!wrong.empty()) {
-    fill_problem(*exchange, api::bad_request(std::move(wrong)));
-    return exchange->finish();
+    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
+    return call.exchange->finish();
   }
   ++listings_;
-  listing->exchange = std::move(exchange);
+  listing->exchange = std::move(call.exchange);
   listing->text = "{\"groups\":[";
   next_groups(std::move(listing), GroupId(from));
 }
@@ -192,11 +215,12 @@ void RestHandler::on_groups(std::unique_ptr<Listing> listing,
   exchange.finish();
 }
 
-void RestHandler::list_nodes(http::ExchangePtr exchange, const api::Route& route) {
+void RestHandler::list_nodes(Call& call) {
   size_t limit = 0;
   uint64_t from = 0;
-  if (!take_list_query(*exchange, route.query, limit, from)) return exchange->finish();
-  service_.list_nodes([this, limit, from, exchange = std::move(exchange)](
+  if (!take_list_query(*call.exchange, call.path.query, limit, from))
+    return call.exchange->finish();
+  service_.list_nodes([this, limit, from, exchange = std::move(call.exchange)](
                           service::Reply<std::vector<service::NodeInfo>> reply) mutable {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) {
@@ -224,8 +248,20 @@ void RestHandler::list_nodes(http::ExchangePtr exchange, const api::Route& route
   });
 }
 
+void RestHandler::openapi(Call& call) {
+  fill_text(*call.exchange, kJsonType, openapi_text(config_.version));
+  call.exchange->finish();
+}
+
+void RestHandler::live(Call& call) {
+  fill_text(*call.exchange, kTextType, "ok\n");
+  call.exchange->finish();
+}
+
 /// "?verbose" returns one line per check, whatever the result is.
-void RestHandler::ready(http::Exchange& exchange, std::string_view query) {
+void RestHandler::ready(Call& call) {
+  http::Exchange& exchange = *call.exchange;
+  std::string_view query = call.path.query;
   std::vector<service::ReadinessCheck> checks = service_.readiness();
   if (draining_) checks.push_back({"draining", false, "the node is about to stop"});
   bool verbose = false;
@@ -252,10 +288,11 @@ void RestHandler::ready(http::Exchange& exchange, std::string_view query) {
     fill_problem(exchange, api::status_problem({StatusCode::kUnavailable, std::move(failed), {}},
                                                NodeId(), true));
   }
+  exchange.finish();
 }
 
-void RestHandler::metrics(http::ExchangePtr exchange) {
-  service_.metrics([this, exchange = std::move(exchange)](std::string text) {
+void RestHandler::metrics(Call& call) {
+  service_.metrics([this, exchange = std::move(call.exchange)](std::string text) {
     if (exchange->is_abandoned()) return;
     text += http::AccessStats::render(config_.all_stats);
     text += Forwarder::render_metrics(config_.all_forwarders);

@@ -1,6 +1,6 @@
 #include "rest/etag.h"
 
-#include "api/routes.h"
+#include "api/text.h"
 #include "rest/field_list.h"
 
 namespace multiraft::rest {

@@ -168,7 +168,7 @@ class KeyCount final : public KeyWalk {
     query.end = part_end_;
     query.count_only = true;
     context_.service.scan(
-        range, std::move(query), options_,
+        context_.caller, range, std::move(query), options_,
         [this, self = shared_from_this()](const service::Reply<service::ScanAnswer>& reply) {
           if (!reply.is_ok()) return part_failed(reply.error());
           count_ += reply.value().page.count;
@@ -203,7 +203,7 @@ class KeyRemoval final : public KeyWalk {
  private:
   void run_here(GroupId range) override {
     context_.service.write(
-        range, kv::encode_delete_range(start_, part_end_, token_),
+        context_.caller, range, kv::encode_delete_range(start_, part_end_, token_),
         [this, self = shared_from_this()](const service::Reply<service::WriteAnswer>& reply) {
           if (!reply.is_ok()) return part_failed(reply.error());
           if (reply.value().outcome.code == kv::ResultCode::kOtherRequest) {

@@ -8,7 +8,6 @@
 #include "api/transaction_body.h"
 #include "base/coverage.h"
 #include "rest/key_bounds.h"
-#include "rest/merged_watch.h"
 #include "rest/range_calls.h"
 #include "rest/rest_handler.h"
 
@@ -64,14 +63,14 @@ void refuse_several_ranges(http::Exchange& exchange) {
 
 }  // namespace
 
-std::optional<GroupId> RestHandler::place(http::Exchange& exchange, const api::Route& route,
+std::optional<GroupId> RestHandler::place(http::Exchange& exchange, const RouteMatch& route,
                                           std::string_view key) {
   if (route.has_group) return route.group;
   const std::optional<service::KeyRange> range = range_of(service_.ranges(), exchange, key);
   return range ? std::optional(range->id) : std::nullopt;
 }
 
-std::optional<GroupId> RestHandler::place(http::Exchange& exchange, const api::Route& route,
+std::optional<GroupId> RestHandler::place(http::Exchange& exchange, const RouteMatch& route,
                                           const kv::Transaction& transaction) {
   if (route.has_group) return route.group;
   std::vector<std::string_view> keys;
@@ -92,63 +91,36 @@ std::optional<GroupId> RestHandler::place(http::Exchange& exchange, const api::R
   return range->id;
 }
 
-void RestHandler::keyspace_watch(http::ExchangePtr exchange, const http::RequestHead& head) {
-  service::WatchRequest request;
-  if (std::string wrong = take_watch(request); !wrong.empty()) {
-    return refuse_with(*exchange, std::move(wrong));
-  }
-  const std::string end = request.keys_end();
-  WatchPosition from;
-  if (!head.last_event_id.empty()) {
-    std::optional<WatchPosition> last = parse_position(head.last_event_id, request.key, end);
-    if (!last) return refuse_with(*exchange, "Last-Event-ID is not the id of an event");
-    from = std::move(*last);
-    request.from = from.begin()->second;
-  }
-  const std::optional<service::KeyRange> range = service_.ranges().find(request.key);
-  if (!range) return refuse_with(*exchange, api::no_owner());
-  if (from.size() <= 1 && (range->end.empty() || (!end.empty() && end <= range->end))) {
-    name_range(*exchange, *range);
-    return watch_group(std::move(exchange), range->id, std::move(request));
-  }
-  // The index of an answer of one range says nothing about the others.
-  if (request.confirm || (request.from && from.empty())) {
-    return refuse_with(*exchange,
-                       api::cross_range("\"from_index\" and \"confirm\" are for keys of one range: "
-                                        "continue a watch of several with Last-Event-ID"));
-  }
-  watch_ranges({service_, forwarder_, true}, std::move(exchange), request.key, end, from);
-}
-
 // -- Several keys.
 
-void RestHandler::keyspace_keys(http::ExchangePtr exchange, const http::RequestHead& head) {
-  const RangeCallContext context{service_, forwarder_, state_of(*exchange).forward != nullptr};
-  if (is_safe(head.method)) {
+void RestHandler::keyspace_keys(Call& call) {
+  const RangeCallContext context{service_, forwarder_, state_of(*call.exchange).forward != nullptr,
+                                 call.caller};
+  if (is_safe(call.head.method)) {
     service::ScanQuery query;
     service::ReadOptions options;
     std::string wrong = take_scan(query);
     if (wrong.empty()) wrong = take_read_options(options);
-    if (!wrong.empty()) return refuse_with(*exchange, std::move(wrong));
+    if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
     if (query.count_only) {
-      return count_keys(context, std::move(exchange), std::move(query.start), std::move(query.end),
-                        options);
+      return count_keys(context, std::move(call.exchange), std::move(query.start),
+                        std::move(query.end), options);
     }
-    state_of(*exchange).scan = {query.reverse, query.keys_only, false};
-    return scan_range(std::move(exchange), std::move(query), options);
+    state_of(*call.exchange).scan = {query.reverse, query.keys_only, false};
+    return scan_range(std::move(call.exchange), std::move(query), options);
   }
   KeyBounds bounds;
   kv::WriteOptions options;
-  std::string wrong = take_bounds(query_, bounds);
-  if (wrong.empty()) wrong = take_write_options(head, options);
+  std::string wrong = take_bounds(call.query, bounds);
+  if (wrong.empty()) wrong = take_write_options(call.head, options);
   if (wrong.empty() && !bounds.given) {
     wrong = "give the keys: \"prefix\", or \"start\" and \"end\"";
   }
   if (wrong.empty() && options.condition.kind != kv::Condition::Kind::kNone) {
     wrong = "conditions are not supported here, because several keys have no common ETag";
   }
-  if (!wrong.empty()) return refuse_with(*exchange, std::move(wrong));
-  delete_keys(context, std::move(exchange), std::move(bounds.start), std::move(bounds.end),
+  if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
+  delete_keys(context, std::move(call.exchange), std::move(bounds.start), std::move(bounds.end),
               std::string(options.token));
 }
 
@@ -168,7 +140,8 @@ void RestHandler::scan_range(http::ExchangePtr exchange, service::ScanQuery quer
   }
   exchange->response.clear();
   name_range(*exchange, *range);
-  service_.scan(range->id, std::move(part), options,
+  const Caller caller = state_of(*exchange).caller;
+  service_.scan(caller, range->id, std::move(part), options,
                 [this, exchange = std::move(exchange), query = std::move(query), options,
                  border = std::move(border)](service::Reply<service::ScanAnswer> reply) mutable {
                   if (exchange->is_abandoned()) return;
@@ -194,21 +167,30 @@ void RestHandler::scan_range(http::ExchangePtr exchange, service::ScanQuery quer
                 });
 }
 
-void RestHandler::batch(http::ExchangePtr exchange, std::string_view body) {
+void RestHandler::batch(Call& call) {
+  // A client that relied on the key would write twice when it repeats the batch.
+  if (call.head.idempotency_key) {
+    return refuse_with(*call.exchange,
+                       "a batch cannot have an Idempotency-Key, because its parts succeed or "
+                       "fail separately: send it without the key, or use POST /v1/txn if "
+                       "its keys are in one range");
+  }
   auto request = std::make_unique<api::TransactionBody>();
-  if (std::string wrong = api::parse_batch_body(body, *request); !wrong.empty()) {
-    return refuse_with(*exchange, std::move(wrong));
+  if (std::string wrong = api::parse_batch_body(call.body, *request); !wrong.empty()) {
+    return refuse_with(*call.exchange, std::move(wrong));
   }
   if (const Status status = kv::check_limits(request->transaction); !status) {
     return refuse_with(
-        *exchange, api::status_problem({StatusCode::kTooLarge, status.message(), {}}, {}, false));
+        *call.exchange,
+        api::status_problem({StatusCode::kTooLarge, status.message(), {}}, {}, false));
   }
-  if (!exchange->hold(body.size())) {
-    return refuse_with(*exchange,
+  if (!call.exchange->hold(call.body.size())) {
+    return refuse_with(*call.exchange,
                        api::overloaded("too many bytes of writes and answers are being held"));
   }
-  const RangeCallContext context{service_, forwarder_, state_of(*exchange).forward != nullptr};
-  run_batch(context, std::move(exchange), std::move(request));
+  const RangeCallContext context{service_, forwarder_, state_of(*call.exchange).forward != nullptr,
+                                 call.caller};
+  run_batch(context, std::move(call.exchange), std::move(request));
 }
 
 // -- If this node is the wrong one, or the request comes too early.
@@ -254,7 +236,7 @@ void RestHandler::serve_again(http::ExchangePtr exchange) {
     if (field.name == "Idempotency-Key") head.idempotency_key = field.value;
   }
   exchange->response.clear();
-  serve(std::move(exchange), head, request->body);
+  serve(std::move(exchange), match_route(head.method, target), head, request->body);
 }
 
 }  // namespace multiraft::rest

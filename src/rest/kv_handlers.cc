@@ -2,6 +2,7 @@
 
 #include "base/coverage.h"
 #include "base/reuse.h"
+#include "http/uri.h"
 #include "kv/command.h"
 #include "rest/etag.h"
 #include "rest/rest_handler.h"
@@ -57,19 +58,18 @@ bool RestHandler::was_written(http::Exchange& exchange, const kv::Outcome& outco
   return false;
 }
 
-void RestHandler::put_json(http::ExchangePtr exchange, const api::Route& route,
-                           std::string_view body) {
-  std::string wrong = api::parse_put_body(body, put_);
+void RestHandler::put_json(Call& call) {
+  std::string wrong = api::parse_put_body(call.body, put_);
   if (!wrong.empty()) {
-    refuse_with(*exchange, std::move(wrong));
+    refuse_with(*call.exchange, std::move(wrong));
   } else if (put_.key.empty()) {
-    refuse_with(*exchange, api::empty_key());
+    refuse_with(*call.exchange, api::empty_key());
   } else if (!kv::valid_key(put_.key)) {
-    refuse_with(*exchange, api::key_too_large());
+    refuse_with(*call.exchange, api::key_too_large());
   } else if (!kv::valid_value(put_.value)) {
-    refuse_with(*exchange, api::value_too_large());
+    refuse_with(*call.exchange, api::value_too_large());
   } else {
-    write<&RestHandler::on_written>(std::move(exchange), route.group,
+    write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
                                     kv::encode_put(put_.key, put_.value));
   }
   clear_for_reuse(put_.key, kKeptBytesMax);
@@ -96,15 +96,14 @@ bool RestHandler::take_key(http::Exchange& exchange, std::string_view encoded, s
   return true;
 }
 
-void RestHandler::key(http::ExchangePtr exchange, const api::Route& route,
-                      const http::RequestHead& head) {
-  if (!take_key(*exchange, route.name, key_)) return exchange->finish();
-  if (head.method == http::Method::kDelete) {
-    return write<&RestHandler::on_written>(std::move(exchange), route.group,
+void RestHandler::key(Call& call) {
+  if (!take_key(*call.exchange, call.path.name, key_)) return call.exchange->finish();
+  if (call.head.method == http::Method::kDelete) {
+    return write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
                                            kv::encode_delete(key_));
   }
-  service_.read(route.group, key_, config_.reads,
-                answer<&RestHandler::on_read, service::ReadAnswer>(std::move(exchange)));
+  service_.read(call.caller, call.path.group, key_, config_.reads,
+                answer<&RestHandler::on_read, service::ReadAnswer>(std::move(call.exchange)));
 }
 
 void RestHandler::on_written(http::Exchange& exchange, const service::WriteAnswer& answer) {

@@ -123,7 +123,7 @@ void MergedWatch::open(Part& part) {
   request.from = part.position;
   request.confirm = true;
   context_.service.watch(
-      range->id, std::move(request), guard([this] { wake(); }),
+      context_.caller, range->id, std::move(request), guard([this] { wake(); }),
       guard([this, &part, id = range->id](service::Reply<service::WatchAnswer> reply) {
         if (is_over()) return fail(unreachable());
         if (!reply.is_ok()) return open_there(part, reply.error());

@@ -17,23 +17,22 @@ void answer_json(http::Exchange& exchange, const std::string& text) {
 
 }  // namespace
 
-void AdminHandler::placement_status(http::ExchangePtr exchange, const api::Query& query,
-                                    std::string_view body) {
+void AdminHandler::placement_status(Call& call) {
   api::PlacementChange wanted;
-  if (exchange->method == http::Method::kPut) {
-    if (std::string wrong = api::parse_placement_body(body, wanted); !wrong.empty()) {
-      return refuse(*exchange, std::move(wrong));
+  if (call.exchange->method == http::Method::kPut) {
+    if (std::string wrong = api::parse_placement_body(call.body, wanted); !wrong.empty()) {
+      return refuse(*call.exchange, std::move(wrong));
     }
   }
   if (wanted.paused.has_value()) {
     const service::PausePlacement pause{*wanted.paused};
-    return change(std::move(exchange), query, pause,
+    return change(std::move(call.exchange), call.query, pause,
                   [pause](http::ExchangePtr changed, const service::ChangeAnswer&) {
                     answer_json(*changed,
                                 pause.paused ? "{\"paused\":true}" : "{\"paused\":false}");
                   });
   }
-  auto answer = [this, exchange = std::move(exchange)](
+  auto answer = [this, exchange = std::move(call.exchange)](
                     const service::Reply<service::PlacementStatus>& reply) {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) return fail(*exchange, reply.error());
@@ -43,21 +42,22 @@ void AdminHandler::placement_status(http::ExchangePtr exchange, const api::Query
   admin_.explain_placement({}, std::move(answer));
 }
 
-void AdminHandler::list_rules(http::ExchangePtr exchange) {
-  admin_.list_rules([exchange = std::move(exchange)](const std::vector<placement::Rule>& rules) {
-    if (exchange->is_abandoned()) return;
-    std::string list;
-    for (const placement::Rule& each : rules) {
-      if (!list.empty()) list += ',';
-      list += api::rule_text(each);
-    }
-    answer_json(*exchange, "{\"rules\":[" + list + "]}");
-  });
+void AdminHandler::list_rules(Call& call) {
+  admin_.list_rules(
+      [exchange = std::move(call.exchange)](const std::vector<placement::Rule>& rules) {
+        if (exchange->is_abandoned()) return;
+        std::string list;
+        for (const placement::Rule& each : rules) {
+          if (!list.empty()) list += ',';
+          list += api::rule_text(each);
+        }
+        answer_json(*exchange, "{\"rules\":[" + list + "]}");
+      });
 }
 
-void AdminHandler::show_rule(http::ExchangePtr exchange, std::string id) {
-  admin_.list_rules([this, id = std::move(id),
-                     exchange = std::move(exchange)](const std::vector<placement::Rule>& rules) {
+void AdminHandler::show_rule(Call& call) {
+  admin_.list_rules([this, id = std::string(call.path.name), exchange = std::move(call.exchange)](
+                        const std::vector<placement::Rule>& rules) {
     if (exchange->is_abandoned()) return;
     for (const placement::Rule& each : rules) {
       if (each.id == id) return answer_json(*exchange, api::rule_text(each));
@@ -66,44 +66,41 @@ void AdminHandler::show_rule(http::ExchangePtr exchange, std::string id) {
   });
 }
 
-void AdminHandler::rule(http::ExchangePtr exchange, const api::Route& route,
-                        const api::Query& query, std::string_view body) {
-  const std::string id(route.name);
-  if (exchange->method == http::Method::kDelete) {
-    return change(std::move(exchange), query, service::DeleteRule{id},
-                  [](http::ExchangePtr deleted, const service::ChangeAnswer&) {
-                    deleted->response.status = 204;
-                    deleted->finish();
-                  });
-  }
-  if (exchange->method != http::Method::kPut) return show_rule(std::move(exchange), id);
+void AdminHandler::delete_rule(Call& call) {
+  change(std::move(call.exchange), call.query, service::DeleteRule{std::string(call.path.name)},
+         [](http::ExchangePtr deleted, const service::ChangeAnswer&) {
+           deleted->response.status = 204;
+           deleted->finish();
+         });
+}
+
+void AdminHandler::put_rule(Call& call) {
+  const std::string id(call.path.name);
   service::PutRule put;
-  if (std::string wrong = api::parse_rule_body(id, body, put.rule); !wrong.empty()) {
-    return refuse(*exchange, std::move(wrong));
+  if (std::string wrong = api::parse_rule_body(id, call.body, put.rule); !wrong.empty()) {
+    return refuse(*call.exchange, std::move(wrong));
   }
   change(
-      std::move(exchange), query, put,
+      std::move(call.exchange), call.query, put,
       [text = api::rule_text(put.rule)](http::ExchangePtr changed, const service::ChangeAnswer&) {
         answer_json(*changed, text);
       });
 }
 
-void AdminHandler::move_replica(http::ExchangePtr exchange, const api::Route& route,
-                                const api::Query& query, std::string_view body) {
-  service::MoveReplica move{route.group, {}, {}};
-  if (std::string wrong = api::parse_move_body(body, move); !wrong.empty()) {
-    return refuse(*exchange, std::move(wrong));
+void AdminHandler::move_replica(Call& call) {
+  service::MoveReplica move{call.path.group, {}, {}};
+  if (std::string wrong = api::parse_move_body(call.body, move); !wrong.empty()) {
+    return refuse(*call.exchange, std::move(wrong));
   }
-  change(std::move(exchange), query, move,
-         [this, range = route.group](http::ExchangePtr moved, const service::ChangeAnswer&) {
+  change(std::move(call.exchange), call.query, move,
+         [this, range = call.path.group](http::ExchangePtr moved, const service::ChangeAnswer&) {
            answer_members(std::move(moved), range);
          });
 }
 
-void AdminHandler::merge_ranges(http::ExchangePtr exchange, const api::Route& route,
-                                const api::Query& query) {
-  change(std::move(exchange), query, service::MergeRanges{route.group},
-         [this, id = route.group](http::ExchangePtr merged, const service::ChangeAnswer&) {
+void AdminHandler::merge_ranges(Call& call) {
+  change(std::move(call.exchange), call.query, service::MergeRanges{call.path.group},
+         [this, id = call.path.group](http::ExchangePtr merged, const service::ChangeAnswer&) {
            service_.group_info(id, [this, id, merged = std::move(merged)](
                                        const service::Reply<service::GroupInfo>& reply) {
              if (merged->is_abandoned()) return;

@@ -18,6 +18,7 @@ struct RangeCallContext {
   Forwarder& forwarder;
   /// Parts may be sent to other nodes; otherwise they are refused.
   bool forwards = false;
+  Caller caller;
 };
 
 /// Counts the keys in [start, end), one range after the other. Answers {"count":N}.

@@ -130,7 +130,7 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
     if (!range) return refuse(api::no_owner());
     if (range->start == keys_[done_]) return key_done();
     context_.service.split_range(
-        range->id, keys_[done_],
+        context_.caller, range->id, keys_[done_],
         [self = shared_from_this()](const service::Reply<service::Done>& reply) {
           if (reply.is_ok()) return self->key_done();
           self->failed(reply.error());
@@ -232,36 +232,38 @@ class SplitRun : public std::enable_shared_from_this<SplitRun> {
 
 }  // namespace
 
-void RestHandler::split_ranges(http::ExchangePtr exchange, std::string_view body) {
+void RestHandler::split_ranges(Call& call) {
   std::vector<std::string> keys;
   uint32_t sticky_seconds = 0;
-  if (std::string wrong = api::parse_keys_body(body, keys, &sticky_seconds); !wrong.empty()) {
-    return refuse_with(*exchange, std::move(wrong));
+  if (std::string wrong = api::parse_keys_body(call.body, keys, &sticky_seconds); !wrong.empty()) {
+    return refuse_with(*call.exchange, std::move(wrong));
   }
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  const RangeCallContext context{service_, forwarder_, state_of(*exchange).forward != nullptr};
-  std::make_shared<SplitRun>(context, std::move(exchange), std::move(keys), sticky_seconds)->next();
+  const RangeCallContext context{service_, forwarder_, state_of(*call.exchange).forward != nullptr,
+                                 call.caller};
+  std::make_shared<SplitRun>(context, std::move(call.exchange), std::move(keys), sticky_seconds)
+      ->next();
 }
 
-void RestHandler::list_ranges(http::ExchangePtr exchange) {
+void RestHandler::list_ranges(Call& call) {
   std::optional<std::string> key;
   std::optional<std::string> start;
   uint64_t limit = kRangesPageDefault;
   uint64_t node = 0;
-  std::string wrong = query_.take_bytes("key", key);
-  if (wrong.empty()) wrong = query_.take_bytes("start", start);
-  if (wrong.empty()) wrong = query_.take_number("limit", 1, kRangesPageMax, limit);
-  if (wrong.empty()) wrong = query_.take_number("node", 1, limits::kNodeIdMax, node);
+  std::string wrong = call.query.take_bytes("key", key);
+  if (wrong.empty()) wrong = call.query.take_bytes("start", start);
+  if (wrong.empty()) wrong = call.query.take_number("limit", 1, kRangesPageMax, limit);
+  if (wrong.empty()) wrong = call.query.take_number("node", 1, limits::kNodeIdMax, node);
   KeyBounds bounds;
   bounds.start = start.value_or("");
-  if (const std::string* token = query_.find("page_token"); token != nullptr && wrong.empty()) {
+  if (const std::string* token = call.query.find("page_token"); token != nullptr && wrong.empty()) {
     wrong = take_page_token(*token, bounds, false);
   }
-  if (wrong.empty() && key && (start || query_.find("page_token") != nullptr)) {
+  if (wrong.empty() && key && (start || call.query.find("page_token") != nullptr)) {
     wrong = "\"key\" names a single range and cannot be combined with \"page_token\" or \"start\"";
   }
-  if (!wrong.empty()) return refuse_with(*exchange, std::move(wrong));
+  if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
   std::vector<service::KeyRange> ranges;
   std::string token;
   if (key) {
@@ -272,52 +274,54 @@ void RestHandler::list_ranges(http::ExchangePtr exchange) {
       token = page_token(ranges.back().end, false);
     }
   }
-  std::make_shared<RangeList>(service_, std::move(exchange), std::move(ranges), std::move(token))
+  std::make_shared<RangeList>(service_, std::move(call.exchange), std::move(ranges),
+                              std::move(token))
       ->start_with_stats(NodeId(node));
 }
 
-void RestHandler::show_range(http::ExchangePtr exchange, const api::Route& route) {
-  const std::optional<service::KeyRange> range = service_.ranges().get(route.group);
+void RestHandler::show_range(Call& call) {
+  const std::optional<service::KeyRange> range = service_.ranges().get(call.path.group);
   if (!range) {
-    return refuse_with(*exchange,
+    return refuse_with(*call.exchange,
                        api::status_problem({StatusCode::kNoSuchGroup,
-                                            "there is no range " + to_string(route.group) +
+                                            "there is no range " + to_string(call.path.group) +
                                                 ": GET /v1/ranges lists the ranges",
                                             {}},
                                            NodeId(), true));
   }
-  service_.group_info(route.group, [this, range, exchange = std::move(exchange)](
-                                       const service::Reply<service::GroupInfo>& reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok()) {
-      fail(*exchange, reply.error(), reply.position.leader);
-      return exchange->finish();
-    }
-    auto show = [this, range, group = reply.value(),
-                 exchange = std::move(exchange)](const Result<service::RangeStats>& stats) mutable {
-      if (exchange->is_abandoned()) return;
-      admin_.explain_range(std::move(exchange), range->id,
-                           range_text(*range, group, stats ? &*stats : nullptr));
-    };
-    if (!reply.value().leader) return show(Status(StatusCode::kNotFound, "no leader"));
-    service_.range_stats(range->id, reply.value().leader, std::move(show));
-  });
+  service_.group_info(
+      call.path.group, [this, range, exchange = std::move(call.exchange)](
+                           const service::Reply<service::GroupInfo>& reply) mutable {
+        if (exchange->is_abandoned()) return;
+        if (!reply.is_ok()) {
+          fail(*exchange, reply.error(), reply.position.leader);
+          return exchange->finish();
+        }
+        auto show = [this, range, group = reply.value(), exchange = std::move(exchange)](
+                        const Result<service::RangeStats>& stats) mutable {
+          if (exchange->is_abandoned()) return;
+          admin_.explain_range(std::move(exchange), range->id,
+                               range_text(*range, group, stats ? &*stats : nullptr));
+        };
+        if (!reply.value().leader) return show(Status(StatusCode::kNotFound, "no leader"));
+        service_.range_stats(range->id, reply.value().leader, std::move(show));
+      });
 }
 
-void RestHandler::look_up_ranges(http::ExchangePtr exchange, std::string_view body) {
+void RestHandler::look_up_ranges(Call& call) {
   std::vector<std::string> keys;
-  if (std::string wrong = api::parse_keys_body(body, keys); !wrong.empty()) {
-    return refuse_with(*exchange, std::move(wrong));
+  if (std::string wrong = api::parse_keys_body(call.body, keys); !wrong.empty()) {
+    return refuse_with(*call.exchange, std::move(wrong));
   }
   std::sort(keys.begin(), keys.end());
   std::vector<service::KeyRange> ranges;
   for (const std::string& key : keys) {
     if (!ranges.empty() && ranges.back().contains(key)) continue;
     std::optional<service::KeyRange> range = service_.ranges().find(key);
-    if (!range) return refuse_with(*exchange, api::no_owner());
+    if (!range) return refuse_with(*call.exchange, api::no_owner());
     ranges.push_back(std::move(*range));
   }
-  std::make_shared<RangeList>(service_, std::move(exchange), std::move(ranges), std::string())
+  std::make_shared<RangeList>(service_, std::move(call.exchange), std::move(ranges), std::string())
       ->next();
 }
 

@@ -59,11 +59,11 @@ void RecoveryHandler::fail(http::Exchange& exchange, const service::Error& error
   exchange.finish();
 }
 
-void RecoveryHandler::backup(http::ExchangePtr exchange, const api::Route& route) {
+void RecoveryHandler::backup(Call& call) {
   // The exchange owns the stream that owns the backup, so it is there whenever that wakes it.
-  Task wake = [stream = &*exchange] { stream->resume(); };
-  admin_.backup(route.group, std::move(wake),
-                [this, group = route.group, exchange = std::move(exchange)](
+  Task wake = [stream = &*call.exchange] { stream->resume(); };
+  admin_.backup(call.path.group, std::move(wake),
+                [this, group = call.path.group, exchange = std::move(call.exchange)](
                     service::Reply<service::BackupAnswer> reply) mutable {
                   if (exchange->is_abandoned()) return;
                   if (!reply.is_ok()) return fail(*exchange, reply.error(), reply.position.leader);
@@ -79,21 +79,22 @@ void RecoveryHandler::backup(http::ExchangePtr exchange, const api::Route& route
                 });
 }
 
-void RecoveryHandler::load(http::ExchangePtr exchange, const api::Route& route,
-                           std::string_view body) {
+void RecoveryHandler::load(Call& call) {
   kv::CommandView command;
-  if (!kv::is_load(body) || kv::decode_command(body, command) != kv::ResultCode::kApplied) {
-    fill_problem(*exchange, api::bad_request("the body is no piece of a backup, as multiraftctl "
-                                             "backup restore sends them"));
-    return exchange->finish();
+  if (!kv::is_load(call.body) ||
+      kv::decode_command(call.body, command) != kv::ResultCode::kApplied) {
+    fill_problem(*call.exchange,
+                 api::bad_request("the body is no piece of a backup, as multiraftctl "
+                                  "backup restore sends them"));
+    return call.exchange->finish();
   }
-  SharedBytes bytes = SharedBytes::copy_of(body);
-  if (!exchange->hold(bytes.size())) {
-    fill_problem(*exchange, api::overloaded("too many bytes of requests wait"));
-    return exchange->finish();
+  SharedBytes bytes = SharedBytes::copy_of(call.body);
+  if (!call.exchange->hold(bytes.size())) {
+    fill_problem(*call.exchange, api::overloaded("too many bytes of requests wait"));
+    return call.exchange->finish();
   }
-  service_.write(route.group, std::move(bytes),
-                 [this, exchange = std::move(exchange)](
+  service_.write(call.caller, call.path.group, std::move(bytes),
+                 [this, exchange = std::move(call.exchange)](
                      const service::Reply<service::WriteAnswer>& reply) mutable {
                    if (exchange->is_abandoned()) return;
                    if (reply.is_ok()) {
@@ -110,18 +111,17 @@ void RecoveryHandler::load(http::ExchangePtr exchange, const api::Route& route,
                  });
 }
 
-void RecoveryHandler::recover(http::ExchangePtr exchange, const api::Query& query,
-                              std::string_view body) {
+void RecoveryHandler::recover(Call& call) {
   service::RecoveryRequest request;
-  std::string wrong = take_wait(query, request.wait_ns);
-  if (wrong.empty()) wrong = api::parse_recovery_body(body, request);
+  std::string wrong = take_wait(call.query, request.wait_ns);
+  if (wrong.empty()) wrong = api::parse_recovery_body(call.body, request);
   if (!wrong.empty()) {
-    fill_problem(*exchange, api::bad_request(std::move(wrong)));
-    return exchange->finish();
+    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
+    return call.exchange->finish();
   }
   const bool dry_run = request.dry_run;
   admin_.recover(std::move(request),
-                 [this, dry_run, exchange = std::move(exchange)](
+                 [this, dry_run, exchange = std::move(call.exchange)](
                      const service::Reply<service::RecoveryAnswer>& reply) mutable {
                    if (exchange->is_abandoned()) return;
                    if (!reply.is_ok()) return fail(*exchange, reply.error(), {});
@@ -130,14 +130,14 @@ void RecoveryHandler::recover(http::ExchangePtr exchange, const api::Query& quer
                  });
 }
 
-void RecoveryHandler::rebuild_registry(http::ExchangePtr exchange, std::string_view body) {
+void RecoveryHandler::rebuild_registry(Call& call) {
   bool dry_run = false;
-  if (std::string wrong = api::parse_rebuild_body(body, dry_run); !wrong.empty()) {
-    fill_problem(*exchange, api::bad_request(std::move(wrong)));
-    return exchange->finish();
+  if (std::string wrong = api::parse_rebuild_body(call.body, dry_run); !wrong.empty()) {
+    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
+    return call.exchange->finish();
   }
   admin_.rebuild_registry(dry_run,
-                          [this, dry_run, exchange = std::move(exchange)](
+                          [this, dry_run, exchange = std::move(call.exchange)](
                               const service::Reply<service::RebuildAnswer>& reply) mutable {
                             if (exchange->is_abandoned()) return;
                             if (!reply.is_ok()) return fail(*exchange, reply.error(), {});

@@ -4,9 +4,8 @@
 #include <functional>
 #include <string_view>
 
-#include "api/query.h"
-#include "api/routes.h"
 #include "http/connection_set.h"
+#include "rest/routes/route.h"
 #include "service/administration.h"
 
 namespace multiraft::rest {
@@ -20,15 +19,10 @@ class RecoveryHandler {
   RecoveryHandler(service::Service& service, Fail fail)
       : service_(service), admin_(service.administration()), fail_(std::move(fail)) {}
 
-  /// A piece of a backup is one command.
-  static bool takes_command(const api::Route& route, http::Method method) {
-    return route.resource == api::Resource::kV1Load && method == http::Method::kPost;
-  }
-
-  void backup(http::ExchangePtr exchange, const api::Route& route);
-  void load(http::ExchangePtr exchange, const api::Route& route, std::string_view body);
-  void recover(http::ExchangePtr exchange, const api::Query& query, std::string_view body);
-  void rebuild_registry(http::ExchangePtr exchange, std::string_view body);
+  void backup(Call& call);
+  void load(Call& call);
+  void recover(Call& call);
+  void rebuild_registry(Call& call);
 
  private:
   void fail(http::Exchange& exchange, const service::Error& error, NodeId leader) const;

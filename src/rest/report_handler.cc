@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "api/problem.h"
-#include "api/routes.h"
 #include "api/text.h"
 #include "http/body_stream.h"
 #include "rest/request_state.h"
@@ -80,48 +79,47 @@ std::string health_text(const service::Health& health) {
 
 }  // namespace
 
-void ReportHandler::health(http::ExchangePtr exchange) {
-  admin_.health([exchange = std::move(exchange)](const service::Health& health) {
+void ReportHandler::health(Call& call) {
+  admin_.health([exchange = std::move(call.exchange)](const service::Health& health) {
     if (exchange->is_abandoned()) return;
     fill_text(*exchange, kJsonType, health_text(health));
     exchange->finish();
   });
 }
 
-void ReportHandler::events(http::ExchangePtr exchange, const api::Query& query,
-                           const http::RequestHead& head) {
+void ReportHandler::events(Call& call) {
   uint64_t since = 0;
   uint64_t limit = kEventsDefault;
-  std::string wrong = query.take_number("since", 0, UINT64_MAX, since);
-  if (wrong.empty()) wrong = query.take_number("limit", 1, kEventsMax, limit);
-  if (wrong.empty() && !head.last_event_id.empty() &&
-      !api::parse_number(head.last_event_id, since)) {
+  std::string wrong = call.query.take_number("since", 0, UINT64_MAX, since);
+  if (wrong.empty()) wrong = call.query.take_number("limit", 1, kEventsMax, limit);
+  if (wrong.empty() && !call.head.last_event_id.empty() &&
+      !api::parse_number(call.head.last_event_id, since)) {
     wrong = "Last-Event-ID is not the id of an event";
   }
   if (!wrong.empty()) {
-    fill_problem(*exchange, api::bad_request(std::move(wrong)));
-    return exchange->finish();
+    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
+    return call.exchange->finish();
   }
-  if (head.accept.find("text/event-stream") != std::string_view::npos) {
+  if (call.head.accept.find("text/event-stream") != std::string_view::npos) {
     // The exchange owns the stream, which owns the watch: so the exchange still exists here.
-    Task wake = [stream = &*exchange] { stream->resume(); };
-    exchange->response.content_type = "text/event-stream";
-    exchange->response.headers.append("Cache-Control: no-store\r\n");
-    exchange->response.stream =
+    Task wake = [stream = &*call.exchange] { stream->resume(); };
+    call.exchange->response.content_type = "text/event-stream";
+    call.exchange->response.headers.append("Cache-Control: no-store\r\n");
+    call.exchange->response.stream =
         std::make_unique<EventStream>(admin_.watch_events(since, std::move(wake)));
-    return exchange->finish();
+    return call.exchange->finish();
   }
   json::array list;
   for (const env::KeptEvent& event : admin_.events(since, static_cast<size_t>(limit))) {
     list.push_back(event_json(event));
   }
-  fill_text(*exchange, kJsonType,
+  fill_text(*call.exchange, kJsonType,
             json::serialize(json::object{{"events", std::move(list)}}) + "\n");
-  exchange->finish();
+  call.exchange->finish();
 }
 
-void ReportHandler::group_metrics(http::ExchangePtr exchange) {
-  admin_.group_metrics([exchange = std::move(exchange)](std::string text) {
+void ReportHandler::group_metrics(Call& call) {
+  admin_.group_metrics([exchange = std::move(call.exchange)](std::string text) {
     if (exchange->is_abandoned()) return;
     fill_text(*exchange, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
     exchange->finish();

@@ -1,8 +1,8 @@
 #pragma once
 // Handles requests about the state of the cluster: health, events, and metrics of each group.
 
-#include "api/query.h"
 #include "http/connection_set.h"
+#include "rest/routes/route.h"
 #include "service/administration.h"
 
 namespace multiraft::rest {
@@ -12,10 +12,10 @@ class ReportHandler {
  public:
   explicit ReportHandler(service::Administration& admin) : admin_(admin) {}
 
-  void health(http::ExchangePtr exchange);
+  void health(Call& call);
   /// Answers with JSON, or with a stream of events if the client accepts that.
-  void events(http::ExchangePtr exchange, const api::Query& query, const http::RequestHead& head);
-  void group_metrics(http::ExchangePtr exchange);
+  void events(Call& call);
+  void group_metrics(Call& call);
 
  private:
   service::Administration& admin_;

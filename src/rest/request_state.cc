@@ -17,12 +17,15 @@ bool has_retry_after(uint16_t status) { return status == 429 || status == 503; }
 }  // namespace
 
 void RequestState::clear() {
+  route = nullptr;
+  caller = {};
   group.reset();
   term = {};
   failures = nullptr;
   clear_for_reuse(if_match, http::kReusedTextBytesMax);
   clear_for_reuse(if_none_match, http::kReusedTextBytesMax);
   wants_json = false;
+  clear_for_reuse(key, http::kReusedTextBytesMax);
   scan = {};
   forward.reset();
   crosses_ranges = false;

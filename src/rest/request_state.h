@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "api/problem.h"
+#include "base/caller.h"
 #include "http/exchange.h"
 #include "multiraft/client.h"
 #include "multiraft/types.h"
@@ -14,8 +15,11 @@
 namespace multiraft::rest {
 
 class FailureLog;
+struct Route;
 
 struct RequestState final : http::HandlerState {
+  const Route* route = nullptr;  ///< Null: the request has none.
+  Caller caller;
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.
   FailureLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.
@@ -23,6 +27,7 @@ struct RequestState final : http::HandlerState {
   std::string if_match;
   std::string if_none_match;
   bool wants_json = false;
+  std::string key;  ///< Only with `wants_json`.
   struct Scan {
     bool reverse = false;
     bool keys_only = false;

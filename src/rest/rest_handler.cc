@@ -1,10 +1,9 @@
 #include "rest/rest_handler.h"
 
 #include "api/node_answers.h"
-#include "api/operations.h"
-#include "base/assert.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "http/uri.h"
 #include "rest/listing.h"
 #include "rest/missed_range.h"
 #include "rest/redirect.h"
@@ -15,26 +14,29 @@ namespace {
 /// Enough for every request whose body is unused or a short list.
 constexpr size_t kSmallBodyBytesMax = 64 * limits::kKiB;
 
-bool takes_put_json(const api::Route& route, http::Method method) {
-  return route.resource == api::Resource::kGroupRoot && api::is_allowed(route.resource, method);
-}
-bool takes_json_values(const api::Route& route, http::Method method) {
-  return takes_put_json(route, method) || ((route.resource == api::Resource::kV1Transaction ||
-                                            route.resource == api::Resource::kKeyspaceTransaction ||
-                                            route.resource == api::Resource::kKeyspaceBatch) &&
-                                           method == http::Method::kPost);
-}
-bool takes_raw_value(const api::Route& route, http::Method method) {
-  return (route.resource == api::Resource::kV1Key ||
-          route.resource == api::Resource::kKeyspaceKey) &&
-         method == http::Method::kPut;
+size_t bytes_max_of(Body body) {
+  if (body == Body::kJsonValues) return limits::kHttpBodyBytesMax;
+  if (body == Body::kValue) return limits::kValueBytesMax;
+  if (body == Body::kBackup) return limits::kProposalBytesMax;
+  return body == Body::kJsonList ? 4 * limits::kMiB : kSmallBodyBytesMax;
 }
 
-/// Removes "forward=1" or "redirect=1" from the target: the opposite of the default behaviour.
-/// False if there is none.
-bool take_wish(std::string_view target, std::string& rest) {
-  const bool is_keyspace = api::is_keyspace(api::find_route(target).resource);
-  return take_parameter(target, is_keyspace ? "redirect=1" : "forward=1", rest);
+/// Removes "forward=1" or "redirect=1", which ask for the opposite of the default behaviour. Then
+/// the query of `path` points into `rest`, the target without it. False if there is none.
+bool take_wish(std::string_view target, RouteMatch& path, std::string& rest) {
+  const bool is_keyspace = path.family().subject == Subject::kKeyspace;
+  if (path.query.empty() ||
+      !take_parameter(target, is_keyspace ? "redirect=1" : "forward=1", rest)) {
+    return false;
+  }
+  const size_t question = rest.find('?');
+  path.query =
+      std::string_view(rest).substr(question == std::string::npos ? rest.size() : question + 1);
+  return true;
+}
+
+bool is_for_keyspace(http::Exchange& exchange) {
+  return state_of(exchange).route->family.subject == Subject::kKeyspace;
 }
 
 /// True for a host name that nobody outside of this network can point to this node: an IP address,
@@ -68,34 +70,31 @@ bool is_cross_site(const http::RequestHead& head, std::string_view advertised_ho
 }  // namespace
 
 size_t RestHandler::body_bytes_max(const http::RequestHead& head) {
-  const api::Route route = api::find_route(head.target);
-  if (takes_json_values(route, head.method)) return limits::kHttpBodyBytesMax;
-  if (takes_raw_value(route, head.method)) return limits::kValueBytesMax;
-  if (RecoveryHandler::takes_command(route, head.method)) return limits::kProposalBytesMax;
-  if (AdminHandler::takes_long_body(route, head.method)) return 4 * limits::kMiB;
-  return kSmallBodyBytesMax;
+  // Every route accepts this much, so the route of most requests is only looked up in handle().
+  if (!head.chunked && head.content_length.value_or(0) <= kSmallBodyBytesMax)
+    return kSmallBodyBytesMax;
+  const RouteMatch path = match_route(head.method, head.target);
+  return bytes_max_of(path.is_found() ? path.route->takes : Body::kNone);
 }
 
 bool RestHandler::is_probe(const http::RequestHead& head) {
-  const api::RouteClass route = api::class_of(api::find_route(head.target).resource);
-  return route == api::RouteClass::kProbe || route == api::RouteClass::kMetrics;
+  return match_route(head.method, head.target).family().is_vital();
 }
 
 void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& head,
                          std::string_view body) {
-  const api::Resource resource = api::find_route(head.target).resource;
+  RouteMatch path = match_route(head.method, head.target);
+  RequestState& state = state_of(*exchange);
   // The 503 of a node that is not ready is an answer to the probe, not a failure.
-  if (resource != api::Resource::kReady) state_of(*exchange).failures = &failures_;
+  if (path.family().counted_as != RouteClass::kProbe) state.failures = &failures_;
   // Clients need not know where a key of the sharded keyspace is; groups have known members.
-  const bool is_keyspace = api::is_keyspace(resource);
+  const bool is_keyspace = path.family().subject == Subject::kKeyspace;
   std::string target;
-  const bool asked = take_wish(head.target, target);
-  if (!asked && !is_keyspace) return serve(std::move(exchange), head, body);
-  http::RequestHead plain = head;
-  if (asked) plain.target = target;
-  // A watch may never end, so its client is always redirected.
-  const bool is_carried = asked != is_keyspace && resource != api::Resource::kV1Watch &&
-                          resource != api::Resource::kKeyspaceWatch;
+  const bool asked = take_wish(head.target, path, target);
+  state.caller.forwarded = is_keyspace && asked;
+  // A stream may never end, so it cannot be carried as a whole.
+  const bool is_carried =
+      asked != is_keyspace && path.is_found() && path.route->returns != Body::kEvents;
   if (is_carried) {
     // The copy counts as memory until the group here, or another node, has taken the request.
     if (!exchange->hold(body.size())) {
@@ -105,51 +104,50 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
     // The other node must not forward the request again.
     std::string there = is_keyspace ? with_parameter(head.target, "redirect=1") : target;
     // A batch is first divided by ranges; for it this only means that parts may be forwarded.
-    const bool is_divided = resource == api::Resource::kKeyspaceBatch;
-    state_of(*exchange).forward = request_to_forward(
+    const bool is_divided = path.route->path == "/v1/batch";
+    state.forward = request_to_forward(
         head, std::move(there), is_divided ? std::string_view() : body, exchange->request_id);
   }
-  if (!is_keyspace) exchange->target = target;
-  serve(std::move(exchange), plain, body);
+  if (asked && !is_keyspace) exchange->target = target;
+  serve(std::move(exchange), path, head, body);
 }
 
-void RestHandler::serve(http::ExchangePtr exchange, const http::RequestHead& head,
-                        std::string_view body) {
-  const api::Route route = api::find_route(head.target);
-  if (!admit(*exchange, route, head)) return exchange->finish();
-  dispatch(std::move(exchange), route, head, body);
+void RestHandler::serve(http::ExchangePtr exchange, const RouteMatch& path,
+                        const http::RequestHead& head, std::string_view body) {
+  if (!admit(*exchange, path, head)) return exchange->finish();
+  const Caller caller = state_of(*exchange).caller;
+  Call call{std::move(exchange), head, body, path, query_, caller};
+  path.route->handler(*this, call);
 }
 
 bool RestHandler::wants_body(const http::RequestHead& head) {
-  const api::Route route = api::find_route(head.target);
-  return route.resource != api::Resource::kNone && route.resource != api::Resource::kBadTarget &&
-         api::is_allowed(route.resource, head.method) &&
+  return match_route(head.method, head.target).is_found() &&
          !is_cross_site(head, config_.advertised_host);
 }
 
-bool RestHandler::admit(http::Exchange& exchange, const api::Route& route,
+bool RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
                         const http::RequestHead& head) {
-  const http::Method method = head.method;
-  const api::RouteClass route_class = api::class_of(route.resource);
-  exchange.route = static_cast<size_t>(route_class);
-  if (route.has_group) state_of(exchange).group = route.group;
-  if (route.has_group) exchange.response.add_header("Multiraft-Group", route.group.value);
-  if (route.resource == api::Resource::kNone) {
-    fill_problem(exchange, api::no_such_path(std::string(route.detail)));
-    return false;
+  const Family family = path.family();
+  exchange.route = static_cast<size_t>(family.counted_as);
+  if (path.has_group) state_of(exchange).group = path.group;
+  if (path.has_group) exchange.response.add_header("Multiraft-Group", path.group.value);
+  switch (path.result) {
+    case RouteMatch::Result::kFound:
+      break;
+    case RouteMatch::Result::kNoSuchPath:
+      fill_problem(exchange, api::no_such_path(std::string(path.detail)));
+      return false;
+    case RouteMatch::Result::kBadTarget:
+      fill_problem(exchange, api::bad_request(std::string(path.detail)));
+      return false;
+    case RouteMatch::Result::kWrongMethod:
+      exchange.response.add_header("Allow", path.detail);
+      fill_problem(exchange, api::method_not_allowed(path.detail));
+      return false;
   }
-  if (route.resource == api::Resource::kBadTarget) {
-    fill_problem(exchange, api::bad_request(std::string(route.detail)));
-    return false;
-  }
-  if (!api::is_allowed(route.resource, method)) {
-    const std::string allowed = api::allowed_methods(route.resource);
-    exchange.response.add_header("Allow", allowed);
-    fill_problem(exchange, api::method_not_allowed(allowed));
-    return false;
-  }
-  if (is_range_group(route.group) && api::is_data_of_group(route.resource)) {
-    fill_problem(exchange, api::range_is_no_group(route.group));
+  state_of(exchange).route = path.route;
+  if (is_range_group(path.group) && family.subject == Subject::kGroupKeys) {
+    fill_problem(exchange, api::range_is_no_group(path.group));
     return false;
   }
   if (is_cross_site(head, config_.advertised_host)) {
@@ -157,17 +155,14 @@ bool RestHandler::admit(http::Exchange& exchange, const api::Route& route,
     fill_problem(exchange, api::cross_site());
     return false;
   }
-  if (route.strict) {
+  if (path.route->path.starts_with("/v1/")) {
     // Otherwise a misspelled parameter would silently weaken the request.
-    const api::Operation* operation = api::find_operation(route.resource, method);
-    if (std::string wrong = query_.parse(route.query, operation->query); !wrong.empty()) {
+    if (std::string wrong = query_.parse(path.query, path.route->query); !wrong.empty()) {
       fill_problem(exchange, api::bad_request(std::move(wrong)));
       return false;
     }
   }
-  // Probes and metrics must work especially when there is too much load.
-  if (route_class != api::RouteClass::kProbe && route_class != api::RouteClass::kMetrics &&
-      exchange.is_server_overloaded()) {
+  if (!family.is_vital() && exchange.is_server_overloaded()) {
     MR_COVERAGE("request refused by overload");
     fill_problem(exchange, api::overloaded(
                                "too many requests are waiting, or too many bytes are being held"));
@@ -176,138 +171,15 @@ bool RestHandler::admit(http::Exchange& exchange, const api::Route& route,
   return true;
 }
 
-void RestHandler::dispatch(http::ExchangePtr exchange, const api::Route& route,
-                           const http::RequestHead& head, std::string_view body) {
-  switch (route.resource) {
-    case api::Resource::kGroupRoot:
-      return put_json(std::move(exchange), route, body);
-    case api::Resource::kKey:
-      return key(std::move(exchange), route, head);
-    case api::Resource::kV1Key:
-      return v1_key(std::move(exchange), route, head, body);
-    case api::Resource::kV1Keys:
-      return v1_keys(std::move(exchange), route, head);
-    case api::Resource::kV1Transaction:
-      return transaction(std::move(exchange), route, head, body);
-    case api::Resource::kV1Watch:
-      return watch(std::move(exchange), route, head);
-    case api::Resource::kKeyspaceKey:
-      return v1_key(std::move(exchange), route, head, body);
-    case api::Resource::kKeyspaceKeys:
-      return keyspace_keys(std::move(exchange), head);
-    case api::Resource::kKeyspaceTransaction:
-      return transaction(std::move(exchange), route, head, body);
-    case api::Resource::kKeyspaceBatch:
-      // A client that relied on the key would write twice when it repeats the batch.
-      if (head.idempotency_key) {
-        return refuse_with(*exchange,
-                           "a batch cannot have an Idempotency-Key, because its parts succeed or "
-                           "fail separately: send it without the key, or use POST /v1/txn if "
-                           "its keys are in one range");
-      }
-      return batch(std::move(exchange), body);
-    case api::Resource::kKeyspaceWatch:
-      return keyspace_watch(std::move(exchange), head);
-    case api::Resource::kRangeSplit:
-      return split_ranges(std::move(exchange), body);
-    case api::Resource::kRanges:
-      return list_ranges(std::move(exchange));
-    case api::Resource::kRange:
-      return show_range(std::move(exchange), route);
-    case api::Resource::kRangeLookup:
-      return look_up_ranges(std::move(exchange), body);
-    case api::Resource::kRangeMerge:
-      return admin_.merge_ranges(std::move(exchange), route, query_);
-    case api::Resource::kRangeMove:
-      return admin_.move_replica(std::move(exchange), route, query_, body);
-    case api::Resource::kPlacement:
-      return admin_.placement_status(std::move(exchange), query_, body);
-    case api::Resource::kRules:
-      return admin_.list_rules(std::move(exchange));
-    case api::Resource::kRule:
-      return admin_.rule(std::move(exchange), route, query_, body);
-    case api::Resource::kMembers:
-      return service_.group_info(
-          route.group, answer<&RestHandler::on_members, service::GroupInfo>(std::move(exchange)));
-    case api::Resource::kMember:
-      return remove_member(std::move(exchange), route);
-    case api::Resource::kV1Members:
-      if (!is_safe(head.method)) {
-        return admin_.change_members(std::move(exchange), route, query_, body);
-      }
-      return service_.group_info(
-          route.group,
-          answer<&RestHandler::on_v1_members, service::GroupInfo>(std::move(exchange)));
-    case api::Resource::kV1Member:
-      return admin_.change_member(std::move(exchange), route, query_, body);
-    case api::Resource::kV1Snapshot:
-      return admin_.take_snapshot(std::move(exchange), route);
-    case api::Resource::kV1Backup:
-      return recovery_.backup(std::move(exchange), route);
-    case api::Resource::kV1RebuildRegistry:
-      return recovery_.rebuild_registry(std::move(exchange), body);
-    case api::Resource::kV1Recover:
-      return recovery_.recover(std::move(exchange), query_, body);
-    case api::Resource::kV1Load:
-      return recovery_.load(std::move(exchange), route, body);
-    case api::Resource::kV1Node:
-      return admin_.node(std::move(exchange), route, query_);
-    case api::Resource::kV1Drain:
-      return admin_.drain(std::move(exchange), route, query_);
-    case api::Resource::kV1Operations:
-      return admin_.list_operations(std::move(exchange), query_);
-    case api::Resource::kV1Operation:
-      return admin_.operation(std::move(exchange), route, query_);
-    case api::Resource::kV1Leader:
-      return transfer_leadership(std::move(exchange), route, body);
-    case api::Resource::kNewGroup:
-      return new_group(std::move(exchange), body);
-    case api::Resource::kV1Groups:
-      if (!is_safe(head.method)) return admin_.create_groups(std::move(exchange), query_, body);
-      return list_groups(std::move(exchange), route);
-    case api::Resource::kV1Group:
-      if (!is_safe(head.method)) return admin_.delete_group(std::move(exchange), route, query_);
-      return service_.measure_group(
-          route.group, answer<&RestHandler::on_group, service::GroupInfo>(std::move(exchange)));
-    case api::Resource::kV1Nodes:
-      return list_nodes(std::move(exchange), route);
-    case api::Resource::kV1Cluster:
-      return service_.cluster_info(
-          answer<&RestHandler::on_cluster, service::ClusterInfo>(std::move(exchange)));
-    case api::Resource::kLive:
-      fill_text(*exchange, kTextType, "ok\n");
-      return exchange->finish();
-    case api::Resource::kReady:
-      ready(*exchange, route.query);
-      return exchange->finish();
-    case api::Resource::kMetrics:
-      return metrics(std::move(exchange));
-    case api::Resource::kGroupMetrics:
-      return reports_.group_metrics(std::move(exchange));
-    case api::Resource::kV1Health:
-      return reports_.health(std::move(exchange));
-    case api::Resource::kV1Events:
-      return reports_.events(std::move(exchange), query_, head);
-    case api::Resource::kOpenApi:
-      fill_text(*exchange, kJsonType, api::openapi_text(config_.version));
-      return exchange->finish();
-    case api::Resource::kNone:
-    case api::Resource::kBadTarget:
-      break;
-  }
-  MR_UNREACHABLE("admit() has refused it");
-}
-
 void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head,
                          http::ProtocolError error, std::string_view detail) {
   if (head != nullptr) {
-    http::RequestHead plain = *head;
+    RouteMatch path = match_route(head->method, head->target);
     std::string target;
-    if (take_wish(head->target, target)) plain.target = target;
-    const api::Route route = api::find_route(plain.target);
+    take_wish(head->target, path, target);
     // If the request is wrong in other ways, report that instead.
-    if (!admit(exchange, route, plain)) return;
-    if (error == http::ProtocolError::kBodyTooLarge && takes_raw_value(route, plain.method)) {
+    if (!admit(exchange, path, *head)) return;
+    if (error == http::ProtocolError::kBodyTooLarge && path.route->takes == Body::kValue) {
       return fill_problem(exchange, api::value_too_large());
     }
   }
@@ -336,7 +208,7 @@ void RestHandler::forward(http::ExchangePtr exchange, const service::Error& erro
   std::vector<std::string> servers = redirect_locations(error.members, exchange->target,
                                                         exchange->host, exchange->local_address());
   const std::shared_ptr<client::Request> request = state_of(*exchange).forward;
-  const bool is_keyspace = api::is_keyspace(api::find_route(exchange->target).resource);
+  const bool is_keyspace = is_for_keyspace(*exchange);
   std::shared_ptr<MemoryBudget> budget = exchange->budget();
   forwarder_.ask(std::move(budget), std::move(servers), request, is_keyspace,
                  [this, is_keyspace, exchange = std::move(exchange)](
@@ -361,7 +233,7 @@ void RestHandler::redirect(http::Exchange& exchange, const service::Error& error
   }
   api::Problem problem = api::status_problem(error, leader, is_safe(exchange.method));
   // Requests for a key are forwarded, unless the sender wants to know the location.
-  if (config_.redirect || api::is_keyspace(api::find_route(exchange.target).resource)) {
+  if (config_.redirect || is_for_keyspace(exchange)) {
     const std::string location =
         redirect_location(error.members, exchange.target, exchange.host, exchange.local_address());
     if (!location.empty()) {

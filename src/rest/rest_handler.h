@@ -9,7 +9,6 @@
 
 #include "api/json_body.h"
 #include "api/query.h"
-#include "api/routes.h"
 #include "http/access_stats.h"
 #include "http/connection_set.h"
 #include "kv/command.h"
@@ -19,6 +18,7 @@
 #include "rest/recovery_handler.h"
 #include "rest/report_handler.h"
 #include "rest/request_state.h"
+#include "rest/routes/route.h"
 #include "rest/watch_stream.h"
 #include "service/service.h"
 
@@ -62,23 +62,25 @@ class RestHandler final : public http::Handler {
               std::string_view detail) override;
 
  private:
-  /// Checks whether a resource accepts the request. If not, fills the response and returns false.
-  bool admit(http::Exchange& exchange, const api::Route& route, const http::RequestHead& head);
-  void serve(http::ExchangePtr exchange, const http::RequestHead& head, std::string_view body);
+  friend struct RouteTable;
+
+  /// Checks whether the route accepts the request. If not, fills the response and returns false.
+  bool admit(http::Exchange& exchange, const RouteMatch& path, const http::RequestHead& head);
+  void serve(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
+             std::string_view body);
   /// Sends a command to its group, where it may wait for a leader. Its memory is counted meanwhile.
   template <auto on_value>
   void write(http::ExchangePtr exchange, GroupId group, SharedBytes command) {
     if (!hold(*exchange, command)) return exchange->finish();
-    service_.write(group, std::move(command),
+    const Caller caller = state_of(*exchange).caller;
+    service_.write(caller, group, std::move(command),
                    answer<on_value, service::WriteAnswer>(std::move(exchange)));
   }
   static bool hold(http::Exchange& exchange, const SharedBytes& command);
-  void dispatch(http::ExchangePtr exchange, const api::Route& route, const http::RequestHead& head,
-                std::string_view body);
 
   // -- Keys and values (kv_handlers.cc).
-  void put_json(http::ExchangePtr exchange, const api::Route& route, std::string_view body);
-  void key(http::ExchangePtr exchange, const api::Route& route, const http::RequestHead& head);
+  void put_json(Call& call);
+  void key(Call& call);
   bool take_key(http::Exchange& exchange, std::string_view encoded, std::string& key);
   void on_written(http::Exchange& exchange, const service::WriteAnswer& answer);
   void on_read(http::Exchange& exchange, const service::ReadAnswer& answer);
@@ -87,53 +89,56 @@ class RestHandler final : public http::Handler {
 
   // -- The same below /v1 (v1_key_handlers.cc). Methods that read from a request return what is
   // wrong, or an empty string.
-  void v1_key(http::ExchangePtr exchange, const api::Route& route, const http::RequestHead& head,
-              std::string_view body);
+  void v1_key(Call& call);
   static std::string take_write_options(const http::RequestHead& head, kv::WriteOptions& options);
   std::string take_read_options(service::ReadOptions& options) const;
   void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer);
   void on_written_v1(http::Exchange& exchange, const service::WriteAnswer& answer);
 
-  // -- Several keys, and changes (v1_range_handlers.cc).
-  void v1_keys(http::ExchangePtr exchange, const api::Route& route, const http::RequestHead& head);
+  // -- Several keys (v1_range_handlers.cc).
+  void v1_keys(Call& call);
   std::string take_scan(service::ScanQuery& query) const;
-  void transaction(http::ExchangePtr exchange, const api::Route& route,
-                   const http::RequestHead& head, std::string_view body);
-  void watch(http::ExchangePtr exchange, const api::Route& route, const http::RequestHead& head);
-  void watch_group(http::ExchangePtr exchange, GroupId group, service::WatchRequest request);
-  std::string take_watch(service::WatchRequest& request) const;
+  void transaction(Call& call);
   void on_page(http::Exchange& exchange, const service::ScanAnswer& answer);
   void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer);
 
   // -- The sharded keyspace (keyspace_handlers.cc).
   /// The group of the request: the one in its path, or the range that contains the key. If there is
   /// none, fills the response and returns nullopt.
-  std::optional<GroupId> place(http::Exchange& exchange, const api::Route& route,
+  std::optional<GroupId> place(http::Exchange& exchange, const RouteMatch& route,
                                std::string_view key);
   /// The same for several keys, which must be in the same range.
-  std::optional<GroupId> place(http::Exchange& exchange, const api::Route& route,
+  std::optional<GroupId> place(http::Exchange& exchange, const RouteMatch& route,
                                const kv::Transaction& transaction);
-  void keyspace_watch(http::ExchangePtr exchange, const http::RequestHead& head);
-  void keyspace_keys(http::ExchangePtr exchange, const http::RequestHead& head);
+  void keyspace_keys(Call& call);
   void scan_range(http::ExchangePtr exchange, service::ScanQuery query,
                   const service::ReadOptions& options);
-  void batch(http::ExchangePtr exchange, std::string_view body);
-  void list_ranges(http::ExchangePtr exchange);
-  void show_range(http::ExchangePtr exchange, const api::Route& route);
-  void look_up_ranges(http::ExchangePtr exchange, std::string_view body);
-  void split_ranges(http::ExchangePtr exchange, std::string_view body);
+  void batch(Call& call);
+  void list_ranges(Call& call);
+  void show_range(Call& call);
+  void look_up_ranges(Call& call);
+  void split_ranges(Call& call);
   /// If the request may succeed on another node, or a moment later, takes the exchange and tries
   /// that.
   bool recover(http::ExchangePtr& exchange, const service::Error& error);
   bool serve_later(http::ExchangePtr& exchange);
   void serve_again(http::ExchangePtr exchange);
 
+  // -- Watches (watch_handlers.cc).
+  void watch(Call& call);
+  void keyspace_watch(Call& call);
+  void watch_group(http::ExchangePtr exchange, GroupId group, service::WatchRequest request);
+  std::string take_watch(service::WatchRequest& request) const;
+
   // -- The cluster (cluster_handlers.cc).
-  void new_group(http::ExchangePtr exchange, std::string_view body);
-  void remove_member(http::ExchangePtr exchange, const api::Route& route);
+  void members(Call& call);
+  void v1_members(Call& call);
+  void show_group(Call& call);
+  void show_cluster(Call& call);
+  void new_group(Call& call);
+  void remove_member(Call& call);
   bool take_node(http::Exchange& exchange, std::string_view text, NodeId& node);
-  void transfer_leadership(http::ExchangePtr exchange, const api::Route& route,
-                           std::string_view body);
+  void transfer_leadership(Call& call);
   void on_done(http::Exchange& exchange, const service::Done&);
   void on_members(http::Exchange& exchange, const service::GroupInfo& group);
   void on_v1_members(http::Exchange& exchange, const service::GroupInfo& group);
@@ -149,14 +154,16 @@ class RestHandler final : public http::Handler {
     std::string text;   ///< The page so far.
     bool any = false;   ///< The page has an item.
   };
-  void list_groups(http::ExchangePtr exchange, const api::Route& route);
-  void list_nodes(http::ExchangePtr exchange, const api::Route& route);
+  void list_groups(Call& call);
+  void list_nodes(Call& call);
   bool take_list_query(http::Exchange& exchange, std::string_view query, size_t& limit,
                        uint64_t& after);
   void next_groups(std::unique_ptr<Listing> listing, GroupId after);
   void on_groups(std::unique_ptr<Listing> listing, service::Reply<service::GroupPage> reply);
-  void ready(http::Exchange& exchange, std::string_view query);
-  void metrics(http::ExchangePtr exchange);
+  void live(Call& call);
+  void ready(Call& call);
+  void openapi(Call& call);
+  void metrics(Call& call);
 
   /// Makes a callback for the service. It answers errors itself and passes values to `on_value`.
   template <auto on_value, class T>

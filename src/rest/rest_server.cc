@@ -39,7 +39,7 @@ class RestServerImpl final : public RestServer {
     config.version = options.version;
     config.advertised_host = options.advertised_host;
     for (size_t i = 0; i < workers.size(); ++i) {
-      stats_.push_back(std::make_unique<http::AccessStats>(api::kRouteClassNames));
+      stats_.push_back(std::make_unique<http::AccessStats>(kRouteClassNames));
       config.all_stats.push_back(stats_.back().get());
     }
     for (env::Executor* worker : workers) {

@@ -56,28 +56,28 @@ std::string RestHandler::take_read_options(service::ReadOptions& options) const 
   return query_.take_number("min_index", 0, UINT64_MAX, options.min_index.value);
 }
 
-void RestHandler::v1_key(http::ExchangePtr exchange, const api::Route& route,
-                         const http::RequestHead& head, std::string_view body) {
-  if (!take_key(*exchange, route.name, key_)) return exchange->finish();
-  const std::optional<GroupId> group = place(*exchange, route, key_);
-  if (!group) return exchange->finish();
-  if (is_safe(head.method)) {
+void RestHandler::v1_key(Call& call) {
+  if (!take_key(*call.exchange, call.path.name, key_)) return call.exchange->finish();
+  const std::optional<GroupId> group = place(*call.exchange, call.path, key_);
+  if (!group) return call.exchange->finish();
+  if (is_safe(call.head.method)) {
     service::ReadOptions options;
     if (std::string wrong = take_read_options(options); !wrong.empty()) {
-      return refuse_with(*exchange, std::move(wrong));
+      return refuse_with(*call.exchange, std::move(wrong));
     }
     // The answer depends on these fields, but the request's head will be gone.
-    RequestState& state = state_of(*exchange);
-    state.if_match = joined(head.if_match);
-    state.if_none_match = joined(head.if_none_match);
-    state.wants_json = accepts_json(head.accept);
+    RequestState& state = state_of(*call.exchange);
+    state.if_match = joined(call.head.if_match);
+    state.if_none_match = joined(call.head.if_none_match);
+    state.wants_json = accepts_json(call.head.accept);
+    if (state.wants_json) state.key = key_;
     return service_.read(
-        *group, key_, options,
-        answer<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(exchange)));
+        call.caller, *group, key_, options,
+        answer<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
   }
   kv::WriteOptions options;
-  std::string wrong = take_write_options(head, options);
-  if (const std::string* ttl = query_.find("ttl"); ttl != nullptr && wrong.empty()) {
+  std::string wrong = take_write_options(call.head, options);
+  if (const std::string* ttl = call.query.find("ttl"); ttl != nullptr && wrong.empty()) {
     const int64_t ttl_ns = api::parse_duration(*ttl).value_or(0);
     const int64_t seconds = ttl_ns / env::kSecond;
     if (seconds < 1 || ttl_ns % env::kSecond != 0 || seconds > int64_t{limits::kTtlSecondsMax}) {
@@ -86,14 +86,14 @@ void RestHandler::v1_key(http::ExchangePtr exchange, const api::Route& route,
     }
     options.ttl_seconds = static_cast<uint32_t>(std::clamp<int64_t>(seconds, 0, UINT32_MAX));
   }
-  if (!wrong.empty()) return refuse_with(*exchange, std::move(wrong));
-  if (head.method == http::Method::kDelete) {
-    return write<&RestHandler::on_written_v1>(std::move(exchange), *group,
+  if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
+  if (call.head.method == http::Method::kDelete) {
+    return write<&RestHandler::on_written_v1>(std::move(call.exchange), *group,
                                               kv::encode_delete(key_, options));
   }
-  if (!kv::valid_value(body)) return refuse_with(*exchange, api::value_too_large());
-  write<&RestHandler::on_written_v1>(std::move(exchange), *group,
-                                     kv::encode_put(key_, body, options));
+  if (!kv::valid_value(call.body)) return refuse_with(*call.exchange, api::value_too_large());
+  write<&RestHandler::on_written_v1>(std::move(call.exchange), *group,
+                                     kv::encode_put(key_, call.body, options));
 }
 
 void RestHandler::on_written_v1(http::Exchange& exchange, const service::WriteAnswer& answer) {
@@ -127,10 +127,7 @@ void RestHandler::on_read_v1(http::Exchange& exchange, const service::ReadAnswer
   }
   response.status = 200;
   if (state.wants_json) {
-    // Already decoded, because it was taken from the path.
-    std::string key;
-    (void)http::percent_decode(api::find_route(exchange.target).name, key);
-    return fill_charged_text(exchange, kJsonType, key_text(key, answer));
+    return fill_charged_text(exchange, kJsonType, key_text(state.key, answer));
   }
   response.content_type = "application/octet-stream";
   response.headers.append(

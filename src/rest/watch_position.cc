@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/routes.h"
 #include "api/text.h"
 
 namespace multiraft::rest {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cluster/placer/removal_check.h"
+#include "kv/reader_of.h"
 #include "service/group_metrics.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"
@@ -42,8 +43,7 @@ bool has_replica_on(const registry::RegistryView& view, GroupId id, NodeId node)
 Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
                                                       const host::ReadPermit& permit) {
   if (!permit.status) return permit.status;
-  if (is_range_group(group) &&
-      static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader()->descriptor().frozen) {
+  if (is_range_group(group) && kv::reader_of(*permit.state_machine)->descriptor().frozen) {
     return Status(StatusCode::kUnavailable, "the range is being merged: try again");
   }
   return permit.state_machine->snapshot();

@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "kv/command.h"
+#include "kv/reader_of.h"
 #include "service/index_wait.h"
 #include "service/node_service.h"
 #include "service/replies.h"
@@ -27,32 +28,15 @@ Status too_many_bytes() {
   return {StatusCode::kOverloaded, "too many bytes of answers are waiting for their clients"};
 }
 
-host::ReadMode read_mode(Consistency consistency) {
-  switch (consistency) {
-    case Consistency::kLinearizable:
-      return host::ReadMode::kLinearizable;
-    case Consistency::kLease:
-      return host::ReadMode::kLease;
-    case Consistency::kLocal:
-      return host::ReadMode::kLocal;
-  }
-  MR_UNREACHABLE("a consistency that does not exist");
-}
-
 /// The revision of the state that may be read. It can differ from the log index, because revisions
 /// continue when a range is split, and when a backup is restored.
 kv::Revision revision_of(GroupId group, const host::ReadPermit& permit) {
   if (!permit.status || group == GroupId()) return kv::Revision(permit.applied_index.value);
-  const auto& state = static_cast<const kv::KvStateMachine&>(*permit.state_machine);
-  return state.reader()->descriptor().revision_at(permit.applied_index);
+  return kv::reader_of(*permit.state_machine)->descriptor().revision_at(permit.applied_index);
 }
 
 Position position_of(GroupId group, const host::ReadPermit& permit) {
   return {permit.term, LogIndex(revision_of(group, permit).value), permit.leader.node()};
-}
-
-std::shared_ptr<const kv::KvReader> reader_of(const host::ReadPermit& permit) {
-  return static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader();
 }
 
 Error range_too_large(GroupId range) {
@@ -99,7 +83,7 @@ void NodeService::learn_borders(GroupId range, int more, Error error, Callback<v
       [this, range, more, error = std::move(error),
        done = std::move(done)](const host::ReadPermit& permit) mutable {
         kv::RangeDescriptor borders;
-        if (permit.status) borders = reader_of(permit)->descriptor();
+        if (permit.status) borders = kv::reader_of(*permit.state_machine)->descriptor();
         on(executor_, [this, range, more, borders = std::move(borders), error = std::move(error),
                        done = std::move(done)]() mutable {
           if (borders.version == 0) return done(std::move(error));
@@ -116,7 +100,7 @@ void NodeService::learn_borders(GroupId range, int more, Error error, Callback<v
 
 // -- Writes.
 
-void NodeService::write(GroupId group, SharedBytes command,
+void NodeService::write(const Caller&, GroupId group, SharedBytes command,
                         Callback<void(Reply<WriteAnswer>)> done) {
   // Commands that every supported version has need no check of the registry.
   if (const uint32_t needed = kv::version_needed(command.view()); needed > kSupportedVersions.min) {
@@ -164,7 +148,7 @@ void NodeService::permit(GroupId group, const ReadOptions& options, PermitDone d
       (options.staleness_ns_max || options.min_index)) {
     return permit_recent(group, options, std::move(done));
   }
-  context_.host->read(group, read_mode(options.consistency), std::move(done));
+  context_.host->read(group, options.consistency, std::move(done));
 }
 
 void NodeService::permit_recent(GroupId group, const ReadOptions& options, PermitDone done) {
@@ -232,7 +216,7 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
 
 // -- One key.
 
-void NodeService::read(GroupId group, std::string key, const ReadOptions& options,
+void NodeService::read(const Caller&, GroupId group, std::string key, const ReadOptions& options,
                        Callback<void(Reply<ReadAnswer>)> done) {
   permit(group, options,
          [this, group, options, key = std::move(key),
@@ -241,8 +225,9 @@ void NodeService::read(GroupId group, std::string key, const ReadOptions& option
            // The permission is still valid in a later round: the state only advances, and if the
            // replica is gone the reader reports it.
            context_.read_slices[context_.host->worker_of(group)]->run(
-               [this, group, reader = reader_of(permit), position = position_of(group, permit),
-                key = std::move(key), done = std::move(done)]() mutable {
+               [this, group, reader = kv::reader_of(*permit.state_machine),
+                position = position_of(group, permit), key = std::move(key),
+                done = std::move(done)]() mutable {
                  return serve_read(group, std::move(reader), position, std::move(key),
                                    std::move(done));
                });
@@ -341,11 +326,11 @@ void NodeService::read_state(GroupId group, const ReadOptions& options, bool che
            if (!permit.status) return refuse_read(group, options, permit, std::move(done));
            const Position position = position_of(group, permit);
            if (!cheap)
-             return read_cold(group, reader_of(permit), position, std::move(fetch),
-                              std::move(done));
+             return read_cold(group, kv::reader_of(*permit.state_machine), position,
+                              std::move(fetch), std::move(done));
            context_.read_slices[context_.host->worker_of(group)]->run(
-               [this, group, reader = reader_of(permit), position, fetch = std::move(fetch),
-                done = std::move(done)]() mutable -> size_t {
+               [this, group, reader = kv::reader_of(*permit.state_machine), position,
+                fetch = std::move(fetch), done = std::move(done)]() mutable -> size_t {
                  Result<T> value = fetch(*reader, kv::ReadTier::kCached);
                  if (!value && value.status().code() == StatusCode::kUnavailable) {
                    read_cold(group, std::move(reader), position, std::move(fetch), std::move(done));
@@ -373,13 +358,13 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
            if (!permit.status)
              return answer<uint64_t>(group, {}, permit.status, std::move(measured));
            read_cold<uint64_t>(
-               group, reader_of(permit), {},
+               group, kv::reader_of(*permit.state_machine), {},
                [](const kv::KvReader& reader, kv::ReadTier) { return reader.approximate_bytes(); },
                std::move(measured));
          });
 }
 
-void NodeService::scan(GroupId group, ScanQuery query, const ReadOptions& options,
+void NodeService::scan(const Caller&, GroupId group, ScanQuery query, const ReadOptions& options,
                        Callback<void(Reply<ScanAnswer>)> done) {
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
   Fetch<ScanAnswer> fetch = [this, group, budget = budget_, query = std::move(query)](
@@ -409,7 +394,7 @@ void NodeService::scan(GroupId group, ScanQuery query, const ReadOptions& option
   read_state(group, options, cheap, std::move(fetch), std::move(done));
 }
 
-void NodeService::read_transaction(GroupId group, SharedBytes command,
+void NodeService::read_transaction(const Caller&, GroupId group, SharedBytes command,
                                    Callback<void(Reply<WriteAnswer>)> done) {
   Fetch<WriteAnswer> fetch = [this, group, command = std::move(command)](
                                  const kv::KvReader& reader,

@@ -317,7 +317,7 @@ Error NodeService::to_error(GroupId group, const Status& status) const {
   return error;
 }
 
-void NodeService::create_group(GroupId group, std::vector<NodeId> nodes,
+void NodeService::create_group(const Caller&, GroupId group, std::vector<NodeId> nodes,
                                Callback<void(Reply<Done>)> done) {
   context_.controller->create_group(group, std::move(nodes), executor_,
                                     [done = std::move(done)](Status status) mutable {
@@ -329,7 +329,8 @@ void NodeService::create_group(GroupId group, std::vector<NodeId> nodes,
                                     });
 }
 
-void NodeService::split_range(GroupId range, std::string key, Callback<void(Reply<Done>)> done) {
+void NodeService::split_range(const Caller&, GroupId range, std::string key,
+                              Callback<void(Reply<Done>)> done) {
   context_.controller->split_range(
       range, std::move(key), executor_,
       [this, range, done = std::move(done)](Status status) mutable {
@@ -361,7 +362,7 @@ void NodeService::split_range(GroupId range, std::string key, Callback<void(Repl
       });
 }
 
-void NodeService::transfer_leadership(GroupId group, NodeId to,
+void NodeService::transfer_leadership(const Caller&, GroupId group, NodeId to,
                                       Callback<void(Reply<GroupInfo>)> done) {
   service::transfer_leadership(
       *context_.host, executor_, *context_.clock, group, to,
@@ -383,7 +384,8 @@ void NodeService::transfer_leadership(GroupId group, NodeId to,
       });
 }
 
-void NodeService::remove_member(GroupId group, NodeId node, Callback<void(Reply<Done>)> done) {
+void NodeService::remove_member(const Caller&, GroupId group, NodeId node,
+                                Callback<void(Reply<Done>)> done) {
   if (context_.controller->view()->cluster_version() < 2) {
     // Some nodes do not support operations yet.
     context_.controller->remove_member(

@@ -61,15 +61,17 @@ class NodeService final : public Service {
   NodeId node() const override { return context_.node; }
   const RangeDirectory& ranges() const override { return ranges_; }
   Administration& administration() override { return administration_; }
+  std::vector<MemberAddress> members_of(GroupId group) const override;
   void set_budget(std::shared_ptr<MemoryBudget> budget) override { budget_ = std::move(budget); }
-  void write(GroupId group, SharedBytes command, Callback<void(Reply<WriteAnswer>)> done) override;
-  void read(GroupId group, std::string key, const ReadOptions& options,
+  void write(const Caller& caller, GroupId group, SharedBytes command,
+             Callback<void(Reply<WriteAnswer>)> done) override;
+  void read(const Caller& caller, GroupId group, std::string key, const ReadOptions& options,
             Callback<void(Reply<ReadAnswer>)> done) override;
-  void scan(GroupId group, ScanQuery query, const ReadOptions& options,
+  void scan(const Caller& caller, GroupId group, ScanQuery query, const ReadOptions& options,
             Callback<void(Reply<ScanAnswer>)> done) override;
-  void read_transaction(GroupId group, SharedBytes command,
+  void read_transaction(const Caller& caller, GroupId group, SharedBytes command,
                         Callback<void(Reply<WriteAnswer>)> done) override;
-  void watch(GroupId group, WatchRequest request, Task wake,
+  void watch(const Caller& caller, GroupId group, WatchRequest request, Task wake,
              Callback<void(Reply<WatchAnswer>)> done) override;
   void list_groups(GroupId from, size_t limit, Callback<void(Reply<GroupPage>)> done) override;
   void group_info(GroupId group, Callback<void(Reply<GroupInfo>)> done) override;
@@ -77,12 +79,14 @@ class NodeService final : public Service {
   void range_stats(GroupId range, NodeId leader, Callback<void(Result<RangeStats>)> done) override;
   void list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) override;
   void cluster_info(Callback<void(Reply<ClusterInfo>)> done) override;
-  void create_group(GroupId group, std::vector<NodeId> nodes,
+  void create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                     Callback<void(Reply<Done>)> done) override;
-  void split_range(GroupId range, std::string key, Callback<void(Reply<Done>)> done) override;
-  void transfer_leadership(GroupId group, NodeId to,
+  void split_range(const Caller& caller, GroupId range, std::string key,
+                   Callback<void(Reply<Done>)> done) override;
+  void transfer_leadership(const Caller& caller, GroupId group, NodeId to,
                            Callback<void(Reply<GroupInfo>)> done) override;
-  void remove_member(GroupId group, NodeId node, Callback<void(Reply<Done>)> done) override;
+  void remove_member(const Caller& caller, GroupId group, NodeId node,
+                     Callback<void(Reply<Done>)> done) override;
   std::vector<ReadinessCheck> readiness() override;
   void metrics(Callback<void(std::string)> done) override;
 
@@ -127,6 +131,7 @@ class NodeService final : public Service {
   /// Makes hints of the borders of the range and of its latest descendants here, at most `more` of
   /// them, and adds them to the text of `error`.
   void learn_borders(GroupId range, int more, Error error, Callback<void(Error)> done);
+  void find_watch(GroupId group, WatchRequest request, Task wake, WatchDone done);
   /// On the thread of the group's worker.
   void start_watch(GroupId group, const host::ReadPermit& permit, WatchRequest request, Task wake,
                    WatchDone done);

@@ -76,11 +76,12 @@ class NodeServiceReadsTest : public ::testing::Test {
     EXPECT_TRUE(*status) << status->to_string();
   }
   void read(const std::string& key) {
-    service_->read(kGroup, key, Consistency::kLinearizable, [this, key](Reply<ReadAnswer> reply) {
-      ASSERT_TRUE(std::holds_alternative<ReadAnswer>(reply.result));
-      const auto& answer = std::get<ReadAnswer>(reply.result);
-      answers_.emplace_back(key, answer.value ? answer.value->size() : 0);
-    });
+    service_->read(Caller(), kGroup, key, Consistency::kLinearizable,
+                   [this, key](Reply<ReadAnswer> reply) {
+                     ASSERT_TRUE(std::holds_alternative<ReadAnswer>(reply.result));
+                     const auto& answer = std::get<ReadAnswer>(reply.result);
+                     answers_.emplace_back(key, answer.value ? answer.value->size() : 0);
+                   });
   }
   /// Calls the service and waits for its answer.
   template <class T, class Call>
@@ -128,8 +129,9 @@ TEST_F(NodeServiceReadsTest, Range_IsReadByPages) {
   ScanQuery query;
   query.start = "a";
   query.items_max = 2;
-  const auto reply = ask<ScanAnswer>(
-      [&](auto done) { service_->scan(kGroup, query, Consistency::kLinearizable, done); });
+  const auto reply = ask<ScanAnswer>([&](auto done) {
+    service_->scan(Caller(), kGroup, query, Consistency::kLinearizable, done);
+  });
   ASSERT_TRUE(reply.is_ok());
   const kv::ScanPage& page = reply.value().page;
   ASSERT_EQ(page.items.size(), 2U);
@@ -144,7 +146,7 @@ TEST_F(NodeServiceReadsTest, TransactionWithoutWrites_ReadsTheState) {
   transaction.compares.push_back({kv::Compare::Kind::kValue, "a", {}, "1"});
   transaction.then.push_back({kv::Operation::Kind::kGet, "a"});
   const auto reply = ask<WriteAnswer>([&](auto done) {
-    service_->read_transaction(kGroup, kv::encode_transaction(transaction), done);
+    service_->read_transaction(Caller(), kGroup, kv::encode_transaction(transaction), done);
   });
   ASSERT_TRUE(reply.is_ok());
   EXPECT_TRUE(reply.value().outcome.succeeded);
@@ -153,13 +155,13 @@ TEST_F(NodeServiceReadsTest, TransactionWithoutWrites_ReadsTheState) {
 
 TEST_F(NodeServiceReadsTest, LocalRead_WaitsForItsIndex) {
   put("a", "1");
-  const auto first =
-      ask<ReadAnswer>([&](auto done) { service_->read(kGroup, "a", Consistency::kLocal, done); });
+  const auto first = ask<ReadAnswer>(
+      [&](auto done) { service_->read(Caller(), kGroup, "a", Consistency::kLocal, done); });
   ReadOptions options(Consistency::kLocal);
   options.min_index = first.position.index + 1;
   std::optional<Reply<ReadAnswer>> second;
   worker().run_and_wait([&] {
-    service_->read(kGroup, "a", options,
+    service_->read(Caller(), kGroup, "a", options,
                    [&](Reply<ReadAnswer> reply) { second = std::move(reply); });
   });
   scheduler_.advance(env::kSecond);
@@ -171,7 +173,7 @@ TEST_F(NodeServiceReadsTest, LocalRead_WaitsForItsIndex) {
 
   options.min_index = LogIndex(1'000'000);
   const auto third =
-      ask<ReadAnswer>([&](auto done) { service_->read(kGroup, "a", options, done); });
+      ask<ReadAnswer>([&](auto done) { service_->read(Caller(), kGroup, "a", options, done); });
   ASSERT_FALSE(third.is_ok());
   EXPECT_EQ(third.error().reason, "too_stale");
 }
@@ -181,7 +183,7 @@ TEST_F(NodeServiceReadsTest, Watch_SeesWhatIsWritten) {
   int woken = 0;
   auto reply = ask<WatchAnswer>([&](auto done) {
     service_->watch(
-        kGroup, {"a", false, kv::Revision(1)}, [&] { ++woken; }, done);
+        Caller(), kGroup, {"a", false, kv::Revision(1)}, [&] { ++woken; }, done);
   });
   ASSERT_TRUE(reply.is_ok());
   const std::unique_ptr<Watch> watch = std::move(std::get<WatchAnswer>(reply.result).watch);
@@ -219,11 +221,12 @@ class NodeServiceHintsTest : private OldIndex, public NodeServiceReadsTest {
     scheduler_.advance(env::kSecond);
   }
   Reply<WriteAnswer> write(GroupId group, SharedBytes command) {
-    return ask<WriteAnswer>([&](auto done) { service_->write(group, command, std::move(done)); });
+    return ask<WriteAnswer>(
+        [&](auto done) { service_->write(Caller(), group, command, std::move(done)); });
   }
   Reply<ReadAnswer> get(const std::string& key) {
     return ask<ReadAnswer>([&](auto done) {
-      service_->read(range_of(key), key, Consistency::kLinearizable, std::move(done));
+      service_->read(Caller(), range_of(key), key, Consistency::kLinearizable, std::move(done));
     });
   }
   GroupId range_of(const std::string& key) { return service_->ranges().find(key)->id; }

@@ -4,6 +4,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "kv/reader_of.h"
 #include "service/node_service.h"
 #include "service/replies.h"
 
@@ -49,7 +50,26 @@ std::shared_ptr<GroupFeed> feed_for(std::shared_ptr<GroupFeed> feed, WatchReques
 
 }  // namespace
 
-void NodeService::watch(GroupId group, WatchRequest request, Task wake, WatchDone done) {
+std::vector<MemberAddress> NodeService::members_of(GroupId group) const {
+  const auto view = context_.controller->view();
+  const registry::GroupRecord* record = view->group(group);
+  std::vector<MemberAddress> members;
+  if (record == nullptr) return members;
+  for (const bool leaving : {false, true}) {
+    for (const registry::MemberRecord& member : record->members) {
+      const registry::NodeRecord* node = view->node(member.replica.node());
+      if (node && member.leaving == leaving) members.push_back({node->id, node->api_address});
+    }
+  }
+  return members;
+}
+
+void NodeService::watch(const Caller&, GroupId group, WatchRequest request, Task wake,
+                        WatchDone done) {
+  find_watch(group, std::move(request), std::move(wake), std::move(done));
+}
+
+void NodeService::find_watch(GroupId group, WatchRequest request, Task wake, WatchDone done) {
   // Any member can serve a watch: what it has not applied yet will come later.
   context_.host->read(
       group, host::ReadMode::kLocal,
@@ -74,7 +94,7 @@ void NodeService::watch(GroupId group, WatchRequest request, Task wake, WatchDon
 void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, WatchRequest request,
                               Task wake, WatchDone done) {
   std::shared_ptr<const kv::KvReader> reader;
-  if (group) reader = static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader();
+  if (group) reader = kv::reader_of(*permit.state_machine);
   const kv::RangeDescriptor range = reader ? reader->descriptor() : kv::RangeDescriptor();
   const kv::Revision revision = range.revision_at(permit.applied_index);
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
@@ -96,7 +116,7 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
       if (const GroupId parent = parent_of(view->ranges(), group, range.start)) {
         request.split_at = born;
         request.split_to = group;
-        return watch(parent, std::move(request), std::move(wake), std::move(done));
+        return find_watch(parent, std::move(request), std::move(wake), std::move(done));
       }
     }
     request.is_whole = [reader, version = range.version] {

@@ -4,6 +4,7 @@
 //
 // There is one Service per worker. All calls are made on that worker's thread. Every callback comes
 // there exactly once, possibly before the call returns. The service handles all timeouts.
+// Calls that touch keys or change a group name their Caller, which is valid during the call.
 
 #include <cstddef>
 #include <cstdint>
@@ -14,10 +15,12 @@
 #include <variant>
 #include <vector>
 
+#include "base/caller.h"
 #include "base/memory_budget.h"
 #include "base/task.h"
 #include "base/version_range.h"
 #include "cluster/common/range_stats.h"
+#include "host/results.h"
 #include "kv/kv_engine.h"
 #include "kv/outcome.h"
 #include "kv/types.h"
@@ -81,7 +84,7 @@ struct ReadAnswer {
   std::shared_ptr<const MemoryCharge> charge;  ///< Counts a large value while it is in use.
 };
 
-enum class Consistency : uint8_t { kLinearizable, kLease, kLocal };
+using Consistency = host::ReadMode;
 
 /// How current the data of a read must be.
 struct ReadOptions {
@@ -209,24 +212,27 @@ class Service {
   virtual NodeId node() const = 0;
   /// The ranges of the sharded keyspace. Each range is a group: pass its number to the calls below.
   virtual const RangeDirectory& ranges() const = 0;
+  /// The nodes with a replica of the group, by this node's copy of the registry, whether they are
+  /// alive or not. Those that are leaving the group come last.
+  virtual std::vector<MemberAddress> members_of(GroupId group) const = 0;
   /// Must be called before all others. The memory of values that are read is counted in `budget`; a
   /// read that exceeds it fails with kOverloaded.
   virtual void set_budget(std::shared_ptr<MemoryBudget> budget) = 0;
 
   /// Replicates a command (kv/command.h). `done` comes when it is applied.
-  virtual void write(GroupId group, SharedBytes command,
+  virtual void write(const Caller& caller, GroupId group, SharedBytes command,
                      Callback<void(Reply<WriteAnswer>)> done) = 0;
-  virtual void read(GroupId group, std::string key, const ReadOptions& options,
-                    Callback<void(Reply<ReadAnswer>)> done) = 0;
+  virtual void read(const Caller& caller, GroupId group, std::string key,
+                    const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) = 0;
   /// Reads one page from a single state.
-  virtual void scan(GroupId group, ScanQuery query, const ReadOptions& options,
-                    Callback<void(Reply<ScanAnswer>)> done) = 0;
+  virtual void scan(const Caller& caller, GroupId group, ScanQuery query,
+                    const ReadOptions& options, Callback<void(Reply<ScanAnswer>)> done) = 0;
   /// A transaction without writes, as a command: a linearizable read that needs no log entry.
-  virtual void read_transaction(GroupId group, SharedBytes command,
+  virtual void read_transaction(const Caller& caller, GroupId group, SharedBytes command,
                                 Callback<void(Reply<WriteAnswer>)> done) = 0;
   /// `wake` is called when the watch has new changes, on this worker's thread and only while the
   /// watch exists.
-  virtual void watch(GroupId group, WatchRequest request, Task wake,
+  virtual void watch(const Caller& caller, GroupId group, WatchRequest request, Task wake,
                      Callback<void(Reply<WatchAnswer>)> done) = 0;
 
   /// Lists up to `limit` explicit groups, including group 0, with numbers from `from` on. Takes
@@ -244,16 +250,18 @@ class Service {
   virtual void cluster_info(Callback<void(Reply<ClusterInfo>)> done) = 0;
 
   /// Idempotent. `done` comes when the group has a leader. kConflict: it has other members.
-  virtual void create_group(GroupId group, std::vector<NodeId> nodes,
+  virtual void create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                             Callback<void(Reply<Done>)> done) = 0;
   /// Splits a range at this key. `done` comes when both halves have leaders. kWrongNode: ask the
   /// range's leader; kRangeMoved: the key belongs to another range by now.
-  virtual void split_range(GroupId range, std::string key, Callback<void(Reply<Done>)> done) = 0;
+  virtual void split_range(const Caller& caller, GroupId range, std::string key,
+                           Callback<void(Reply<Done>)> done) = 0;
   /// `done` comes when `to` leads; 0: the best voter. kWrongNode: ask the leader.
-  virtual void transfer_leadership(GroupId group, NodeId to,
+  virtual void transfer_leadership(const Caller& caller, GroupId group, NodeId to,
                                    Callback<void(Reply<GroupInfo>)> done) = 0;
   /// `done` comes when the group has committed it, and group 0 if this was the node's last group.
-  virtual void remove_member(GroupId group, NodeId node, Callback<void(Reply<Done>)> done) = 0;
+  virtual void remove_member(const Caller& caller, GroupId group, NodeId node,
+                             Callback<void(Reply<Done>)> done) = 0;
 
   /// Ready means: the state is recovered, the registry is known, and the node is not draining.
   virtual std::vector<ReadinessCheck> readiness() = 0;

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kv/kv_engine.h"
+#include "kv/reader_of.h"
 
 namespace multiraft::cluster {
 
@@ -12,7 +12,7 @@ void read_local_range(NodeContext& context, GroupId range,
       range, host::ReadMode::kLocal,
       [done = context.guard_posted(std::move(done))](const host::ReadPermit& permit) mutable {
         if (!permit.status) return done(Result<LocalRange>(permit.status));
-        const auto reader = static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader();
+        const auto reader = kv::reader_of(*permit.state_machine);
         done(Result<LocalRange>(LocalRange{reader->descriptor(), reader->extents()}));
       });
 }

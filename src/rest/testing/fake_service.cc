@@ -411,7 +411,7 @@ void FakeService::answer(GroupId group, std::string call, Callback<void(service:
                });
 }
 
-void FakeService::write(GroupId group, SharedBytes command,
+void FakeService::write(const Caller&, GroupId group, SharedBytes command,
                         Callback<void(service::Reply<service::WriteAnswer>)> done) {
   kv::CommandView view;
   const SharedBytes entry = as_entry(command);
@@ -430,7 +430,8 @@ void FakeService::write(GroupId group, SharedBytes command,
                                    });
 }
 
-void FakeService::read(GroupId group, std::string key, const service::ReadOptions& options,
+void FakeService::read(const Caller&, GroupId group, std::string key,
+                       const service::ReadOptions& options,
                        Callback<void(service::Reply<service::ReadAnswer>)> done) {
   std::string call = "get " + to_string(group) + " " + key + " " + describe(options);
   answer<service::ReadAnswer>(group, std::move(call), std::move(done),
@@ -449,7 +450,8 @@ void FakeService::read(GroupId group, std::string key, const service::ReadOption
                                   });
 }
 
-void FakeService::scan(GroupId group, service::ScanQuery query, const service::ReadOptions& options,
+void FakeService::scan(const Caller&, GroupId group, service::ScanQuery query,
+                       const service::ReadOptions& options,
                        Callback<void(service::Reply<service::ScanAnswer>)> done) {
   std::string call = "scan " + to_string(group) + " " + describe(options);
   answer<service::ScanAnswer>(group, std::move(call), std::move(done),
@@ -468,7 +470,7 @@ void FakeService::scan(GroupId group, service::ScanQuery query, const service::R
                                   });
 }
 
-void FakeService::read_transaction(GroupId group, SharedBytes command,
+void FakeService::read_transaction(const Caller&, GroupId group, SharedBytes command,
                                    Callback<void(service::Reply<service::WriteAnswer>)> done) {
   answer<service::WriteAnswer>(
       group, "read transaction " + to_string(group), std::move(done),
@@ -479,7 +481,13 @@ void FakeService::read_transaction(GroupId group, SharedBytes command,
       });
 }
 
-void FakeService::watch(GroupId group, service::WatchRequest request, Task wake,
+std::vector<service::MemberAddress> FakeService::members_of(GroupId group) const {
+  MutexLock lock(cluster_.mutex_);
+  const std::optional<service::Error> error = cluster_.error_for(group);
+  return error ? error->members : std::vector<service::MemberAddress>{{node(), ""}};
+}
+
+void FakeService::watch(const Caller&, GroupId group, service::WatchRequest request, Task wake,
                         Callback<void(service::Reply<service::WatchAnswer>)> done) {
   check_thread();
   service::Reply<service::WatchAnswer> reply;
@@ -535,7 +543,7 @@ void FakeService::cluster_info(Callback<void(service::Reply<service::ClusterInfo
   });
 }
 
-void FakeService::create_group(GroupId group, std::vector<NodeId> nodes,
+void FakeService::create_group(const Caller&, GroupId group, std::vector<NodeId> nodes,
                                Callback<void(service::Reply<service::Done>)> done) {
   std::string call = "create " + to_string(group);
   for (const NodeId node : nodes) call += " " + to_string(node);
@@ -543,7 +551,7 @@ void FakeService::create_group(GroupId group, std::vector<NodeId> nodes,
                         [](FakeCluster&) { return service::Done{}; });
 }
 
-void FakeService::split_range(GroupId range, std::string key,
+void FakeService::split_range(const Caller&, GroupId range, std::string key,
                               Callback<void(service::Reply<service::Done>)> done) {
   answer<service::Done>(
       range, "split " + to_string(range) + " " + key, std::move(done),
@@ -557,14 +565,14 @@ void FakeService::split_range(GroupId range, std::string key,
       });
 }
 
-void FakeService::transfer_leadership(GroupId group, NodeId to,
+void FakeService::transfer_leadership(const Caller&, GroupId group, NodeId to,
                                       Callback<void(service::Reply<service::GroupInfo>)> done) {
   answer<service::GroupInfo>(group, "lead " + to_string(group) + " " + to_string(to),
                              std::move(done),
                              [group](FakeCluster&) { return describe(group.value); });
 }
 
-void FakeService::remove_member(GroupId group, NodeId node,
+void FakeService::remove_member(const Caller&, GroupId group, NodeId node,
                                 Callback<void(service::Reply<service::Done>)> done) {
   answer<service::Done>(group, "remove " + to_string(group) + " " + to_string(node),
                         std::move(done), [](FakeCluster&) { return service::Done{}; });

@@ -145,32 +145,35 @@ class FakeService final : public service::Service, service::RangeDirectory {
   NodeId node() const override { return NodeId(7); }
   const service::RangeDirectory& ranges() const override { return *this; }
   service::Administration& administration() override { return administration_; }
+  std::vector<service::MemberAddress> members_of(GroupId group) const override;
   void set_budget(std::shared_ptr<MemoryBudget> budget) override { budget_ = std::move(budget); }
-  void write(GroupId group, SharedBytes command,
+  void write(const Caller& caller, GroupId group, SharedBytes command,
              Callback<void(service::Reply<service::WriteAnswer>)> done) override;
-  void read(GroupId group, std::string key, const service::ReadOptions& options,
+  void read(const Caller& caller, GroupId group, std::string key,
+            const service::ReadOptions& options,
             Callback<void(service::Reply<service::ReadAnswer>)> done) override;
-  void scan(GroupId group, service::ScanQuery query, const service::ReadOptions& options,
+  void scan(const Caller& caller, GroupId group, service::ScanQuery query,
+            const service::ReadOptions& options,
             Callback<void(service::Reply<service::ScanAnswer>)> done) override;
-  void read_transaction(GroupId group, SharedBytes command,
+  void read_transaction(const Caller& caller, GroupId group, SharedBytes command,
                         Callback<void(service::Reply<service::WriteAnswer>)> done) override;
-  void watch(GroupId group, service::WatchRequest request, Task wake,
+  void watch(const Caller& caller, GroupId group, service::WatchRequest request, Task wake,
              Callback<void(service::Reply<service::WatchAnswer>)> done) override;
   void list_groups(GroupId from, size_t limit,
                    Callback<void(service::Reply<service::GroupPage>)> done) override;
   void group_info(GroupId group, Callback<void(service::Reply<service::GroupInfo>)> done) override;
   void list_nodes(Callback<void(service::Reply<std::vector<service::NodeInfo>>)> done) override;
   void cluster_info(Callback<void(service::Reply<service::ClusterInfo>)> done) override;
-  void create_group(GroupId group, std::vector<NodeId> nodes,
+  void create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                     Callback<void(service::Reply<service::Done>)> done) override;
   void range_stats(GroupId, NodeId, Callback<void(Result<service::RangeStats>)> done) override {
     done(service::RangeStats{1'000, 20, 30, 400, false, {"it is small"}});
   }
-  void split_range(GroupId range, std::string key,
+  void split_range(const Caller& caller, GroupId range, std::string key,
                    Callback<void(service::Reply<service::Done>)> done) override;
-  void transfer_leadership(GroupId group, NodeId to,
+  void transfer_leadership(const Caller& caller, GroupId group, NodeId to,
                            Callback<void(service::Reply<service::GroupInfo>)> done) override;
-  void remove_member(GroupId group, NodeId node,
+  void remove_member(const Caller& caller, GroupId group, NodeId node,
                      Callback<void(service::Reply<service::Done>)> done) override;
   std::vector<service::ReadinessCheck> readiness() override;
   void metrics(Callback<void(std::string)> done) override;

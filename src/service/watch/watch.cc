@@ -90,7 +90,7 @@ Watch::State Watch::next(size_t bytes_max, Batch& batch) {
 Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
   const bool closed = feed_->closed();
   const ChangeHistory::End end = feed_->history().end();
-  if (busy_ && fell_behind(end.offset)) {
+  if (busy_ && !request_.patient && fell_behind(end.offset)) {
     MR_COVERAGE("service: watcher too slow");
     return State::kLagging;
   }
@@ -133,9 +133,10 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
   }
   after_ = std::max(after_, end.applied);
   if (closed) return State::kGone;
+  if (after_ <= end.applied) batch.reached = after_;
   if (std::exchange(progress_due_, false)) {
     batch.progress = true;
-    if (after_ <= end.applied) batch.through = after_;
+    if (batch.reached) batch.through = after_;
   }
   return State::kOpen;
 }

@@ -28,6 +28,8 @@ struct WatchRequest {
   /// earlier changes, reports this revision as its progress, and ends.
   std::optional<kv::Revision> split_at = {};
   GroupId split_to = {};  ///< After a split: the range that has got them.
+  /// A slow reader keeps the watch for as long as the history has its next change.
+  bool patient = false;
 
   /// The first key after the watched ones; empty if there is none.
   std::string keys_end() const;
@@ -62,11 +64,15 @@ class Watch final : ChangeListener {
     /// For the sign of life: all changes up to here were delivered. nullopt: the state has not
     /// reached the index that the client asked for, and may never do so.
     std::optional<kv::Revision> through;
+    /// Set, with or without a sign of life, if the watch has read all that the group has applied.
+    std::optional<kv::Revision> reached;
     std::vector<std::shared_ptr<const void>> owners;  ///< Memory that `changes` points to.
   };
   /// Returns the next changes in log order, up to the end of the index that reaches `bytes_max`.
   /// Call it when the client has received the earlier ones.
   State next(size_t bytes_max, Batch& batch);
+  /// The watch delivers the changes after this revision.
+  kv::Revision from() const { return from_; }
 
  private:
   Watch(std::shared_ptr<GroupFeed> feed, WatchRequest request, env::Executor& executor,

@@ -36,7 +36,8 @@ void KeyWatchers::ask(Client& client) {
         const std::optional<service::KeyRange> range = service.ranges().find(client.key);
         if (!range || attempt != client.attempt) return;
         service.watch(
-            range->id, {.key = client.key, .from = client.position, .confirm = true}, [] {},
+            Caller(), range->id, {.key = client.key, .from = client.position, .confirm = true},
+            [] {},
             [this, &client, attempt](service::Reply<service::WatchAnswer> reply) {
               if (attempt == client.attempt && reply.is_ok()) take(client, std::move(reply));
             });

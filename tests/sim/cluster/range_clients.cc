@@ -23,18 +23,6 @@ constexpr size_t kPageItems = 3;
 /// A node looks for the leader of a range, and asks the registry, before it gives up.
 constexpr int64_t kSearchNs = 4 * env::kSecond;
 
-service::Consistency consistency_of(const Request& request) {
-  switch (request.mode) {
-    case host::ReadMode::kLinearizable:
-      return service::Consistency::kLinearizable;
-    case host::ReadMode::kLease:
-      return service::Consistency::kLease;
-    case host::ReadMode::kLocal:
-      break;
-  }
-  return service::Consistency::kLocal;
-}
-
 /// The key of an operation without what its history is named after.
 std::string key_of(const Operation& operation) {
   return operation.key.substr(operation.key.find('/') + 1);
@@ -180,7 +168,7 @@ void RangeClients::lost(Number number) {
 
 void RangeClients::write(Number number, service::Service& service, GroupId range) {
   const Walk& walk = walks_.at(number);
-  service.write(range, SharedBytes::copy_of(walk.request.command),
+  service.write(Caller(), range, SharedBytes::copy_of(walk.request.command),
                 [this, number, step = walk.step](const service::Reply<service::WriteAnswer>& r) {
                   if (at_step(number, step) == nullptr) return;
                   r.is_ok() ? written(number, r.value()) : refused(number, r.error());
@@ -211,7 +199,7 @@ void RangeClients::written(Number number, const service::WriteAnswer& answer) {
 
 void RangeClients::read(Number number, service::Service& service, GroupId range) {
   const Walk& walk = walks_.at(number);
-  service.read(range, walk.request.key, consistency_of(walk.request),
+  service.read(Caller(), range, walk.request.key, walk.request.mode,
                [this, number, step = walk.step](const service::Reply<service::ReadAnswer>& r) {
                  if (at_step(number, step) == nullptr) return;
                  r.is_ok() ? was_read(number, r) : refused(number, r.error());
@@ -243,7 +231,7 @@ void RangeClients::scan(Number number, service::Service& service, const service:
   query.end = range.end;
   query.items_max = kPageItems;
   service.scan(
-      range.id, query, consistency_of(walk.request),
+      Caller(), range.id, query, walk.request.mode,
       [this, number, step = walk.step, query](const service::Reply<service::ScanAnswer>& r) {
         if (at_step(number, step) == nullptr) return;
         r.is_ok() ? take_page(number, query, r.value().page) : refused(number, r.error());

@@ -14,10 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "api/operations.h"
-#include "api/routes.h"
+#include "rest/routes/route.h"
 
-namespace multiraft::api {
+namespace multiraft::rest {
 namespace {
 
 using ::testing::IsEmpty;
@@ -72,22 +71,29 @@ std::string word_of(http::Method method) {
 /// The registered operations as "GET /{group}/{key}", ...
 std::set<std::string> registered() {
   std::set<std::string> requests;
-  for (const Operation& operation : kOperations) {
-    requests.insert(key_of(word_of(operation.method), operation.path));
+  for (const Route& operation : all_routes()) {
+    requests.insert(key_of(word_of(operation.method), documented_path(operation)));
   }
   return requests;
 }
 
 TEST(Operations, AreTheRoutes) {
-  std::set<Resource> resources;
-  for (const Operation& operation : kOperations) {
-    const Route route = find_route(example_of(std::string(operation.path)));
-    EXPECT_EQ(route.resource, operation.resource) << operation.path;
-    EXPECT_TRUE(is_allowed(route.resource, operation.method)) << operation.path;
-    resources.insert(operation.resource);
+  for (const Route& route : all_routes()) {
+    const std::string target = example_of(documented_path(route));
+    const RouteMatch match = match_route(route.method, target);
+    EXPECT_TRUE(match.is_found()) << route.path;
+    EXPECT_EQ(match.route, &route) << route.path;
   }
-  // kNone and kBadTarget are not resources.
-  EXPECT_EQ(resources.size(), kResources - 2);
+}
+
+TEST(Operations, ThatMayChangeSomething_NeedARoleThatMay) {
+  for (const Route& route : all_routes()) {
+    EXPECT_EQ(route.access == Access::kAnyone, route.family.counted_as == RouteClass::kProbe)
+        << route.path;
+    if (http::is_safe(route.method) || route.path == "/v1/ranges/lookup") continue;
+    EXPECT_THAT(route.access, testing::AnyOf(Access::kWriter, Access::kOperator, Access::kAdmin))
+        << route.path;
+  }
 }
 
 TEST(ApiDocument, HasEveryOperation_AndNoOther) {
@@ -103,7 +109,7 @@ TEST(ApiDocument, HasEveryOperation_AndNoOther) {
 TEST(ApiDocument, NamesEveryQueryParameter) {
   std::ifstream document(MULTIRAFT_API_DOCUMENT);
   const std::string text{std::istreambuf_iterator<char>(document), {}};
-  for (const Operation& operation : kOperations) {
+  for (const Route& operation : all_routes()) {
     std::istringstream names{std::string(operation.query)};
     for (std::string name; names >> name;) {
       name = std::regex_replace(name, std::regex("_base64$"), "");
@@ -127,5 +133,23 @@ TEST(OpenApi, HasEveryOperation_AndNoOther) {
   EXPECT_EQ(document.at("info").at("version"), "1.2.3");
 }
 
+TEST(OpenApi, NamesTheKindsOfBodies) {
+  const boost::json::value paths = boost::json::parse(openapi_text("1")).at("paths");
+  const auto types = [](const boost::json::value& body) {
+    std::string list;
+    for (const auto& type : body.at("content").as_object()) list.append(type.key()).append(";");
+    return list;
+  };
+  const boost::json::value& key = paths.at("/v1/kv/{key}");
+  EXPECT_EQ(types(key.at("put").at("requestBody")), "application/octet-stream;");
+  EXPECT_FALSE(key.at("put").at("responses").at("204").as_object().contains("content"));
+  EXPECT_FALSE(key.at("get").as_object().contains("requestBody"));
+  EXPECT_EQ(types(key.at("get").at("responses").at("200")),
+            "application/octet-stream;application/json;");
+  EXPECT_EQ(types(key.at("get").at("responses").at("404")), "application/problem+json;");
+  EXPECT_EQ(types(paths.at("/v1/txn").at("post").at("requestBody")), "application/json;");
+  EXPECT_EQ(types(paths.at("/v1/watch").at("get").at("responses").at("200")), "text/event-stream;");
+}
+
 }  // namespace
-}  // namespace multiraft::api
+}  // namespace multiraft::rest

@@ -1,0 +1,139 @@
+#pragma once
+// What a route is. routes/table.cc has one row for each; the dispatch, the limits of bodies, the
+// check of query parameters, the metrics and /openapi.json all come from those rows.
+
+#include <array>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "api/query.h"
+#include "base/caller.h"
+#include "http/exchange.h"
+#include "http/message.h"
+#include "multiraft/types.h"
+
+namespace multiraft::rest {
+
+class RestHandler;
+struct Call;
+
+/// The role that a request needs. Nothing enforces it, because all callers are anonymous.
+enum class Access : uint8_t {
+  kAnyone,
+  kReader,    ///< Reads and watches keys.
+  kWriter,    ///< May change keys.
+  kMonitor,   ///< Sees the state of the cluster, but no values.
+  kOperator,  ///< Changes members, leaders, ranges and rules; creates groups.
+  kAdmin,     ///< Deletes groups, copies whole groups in and out, forces a recovery.
+};
+
+/// The kind of a body, which gives its media type and, for a request, its size limit.
+enum class Body : uint8_t {
+  kNone,
+  kJson,
+  kJsonList,    ///< May describe thousands of groups.
+  kJsonValues,  ///< Contains keys and values.
+  kValue,       ///< The bytes of one value.
+  kValueOrJson,
+  kText,
+  kEvents,  ///< Server-sent events, without an end.
+  kJsonOrEvents,
+  kBackup,  ///< The backup of a group; in a request, one piece of it.
+};
+
+/// The classes by which metrics count requests. Never a group or a key: a node may have ten
+/// thousand groups.
+enum class RouteClass : uint8_t {
+  kOther,       ///< Unknown path, or not a valid request.
+  kKeyValue,    ///< /{group}, /{group}/{key}
+  kKeyValueV1,  ///< Keys below /v1.
+  kWatch,       ///< Until the stream starts.
+  kManagement,
+  kListing,
+  kProbe,
+  kMetrics,
+};
+/// The label of each class, in the order of the enumeration.
+inline constexpr std::array<std::string_view, 8> kRouteClassNames = {
+    "other", "kv", "kv_v1", "watch", "management", "listing", "probe", "metrics"};
+
+/// What a request is about, which decides how it finds its node.
+enum class Subject : uint8_t {
+  kCluster,    ///< This node, the cluster, or a group as a whole.
+  kGroupKeys,  ///< Keys of the explicit group in the path. Redirected, unless ?forward=1.
+  kKeyspace,   ///< Keys of the sharded keyspace. Forwarded, unless ?redirect=1.
+};
+
+/// What routes of one family have in common.
+struct Family {
+  RouteClass counted_as;
+  Subject subject;
+
+  /// Probes and metrics must work especially when there is too much load.
+  bool is_vital() const {
+    return counted_as == RouteClass::kProbe || counted_as == RouteClass::kMetrics;
+  }
+};
+
+/// No field has a default, and neighbours differ in type: a row without its access does not
+/// compile.
+struct Route {
+  http::Method method;  ///< HEAD has no row: it works wherever GET does.
+  /// Literal segments and parameters. {group} is a number from 1 on; {NAME:any} is the number of
+  /// any group, also of group 0 or a range; {NAME:rest} is the rest of the path, with its slashes;
+  /// {NAME} is one segment.
+  std::string_view path;
+  Access access;
+  Family family;
+  Body takes;
+  std::string_view query;  ///< Names of query parameters, separated by spaces.
+  Body returns;
+  std::string_view answers;  ///< Status codes besides those that every request may get.
+  std::string_view summary;
+  void (*handler)(RestHandler&, Call&);
+};
+
+/// All routes (routes/table.cc).
+std::span<const Route> all_routes();
+
+/// The route of a request. Views point into its target.
+struct RouteMatch {
+  enum class Result : uint8_t { kFound, kWrongMethod, kNoSuchPath, kBadTarget };
+  Result result = Result::kNoSuchPath;
+  /// For kWrongMethod another route with this path; null if the path is unknown.
+  const Route* route = nullptr;
+  std::string_view detail;  ///< For kWrongMethod the field Allow, otherwise what is wrong.
+  GroupId group;
+  bool has_group = false;
+  std::string_view name;   ///< The parameter that is not a group: a key or an id, not decoded.
+  std::string_view query;  ///< Not decoded.
+
+  bool is_found() const { return result == Result::kFound; }
+  Family family() const {
+    return route != nullptr ? route->family : Family{RouteClass::kOther, Subject::kCluster};
+  }
+};
+
+/// Paths are split before they are decoded, so that an encoded slash is part of a key and never a
+/// separator. A literal segment goes before a parameter. Any thread.
+RouteMatch match_route(http::Method method, std::string_view target);
+
+/// A request on its way to the handler of its route, which must finish the exchange, now or later.
+/// The references are valid until the handler returns.
+struct Call {
+  http::ExchangePtr exchange;
+  const http::RequestHead& head;
+  std::string_view body;
+  const RouteMatch& path;
+  const api::Query& query;  ///< Only below /v1.
+  Caller caller;
+};
+
+/// The path as documents show it: "/v1/kv/{key}".
+std::string documented_path(const Route& route);
+/// All routes as an OpenAPI 3.0 document.
+std::string openapi_text(std::string_view version);
+
+}  // namespace multiraft::rest

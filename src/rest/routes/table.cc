@@ -1,0 +1,220 @@
+// Every request that a node accepts. A new route is one row here and one function.
+
+#include <tuple>
+
+#include "rest/rest_handler.h"
+#include "rest/routes/route.h"
+
+namespace multiraft::rest {
+
+/// A friend of RestHandler, whose handlers are private.
+struct RouteTable {
+  template <class Part>
+  static void run_on(RestHandler& rest, void (Part::*handler)(Call&), Call& call) {
+    (std::get<Part&>(std::tie(rest, rest.admin_, rest.recovery_, rest.reports_)).*handler)(call);
+  }
+  /// Calls a method of RestHandler, or of one of the handlers that it contains.
+  template <auto handler>
+  static void run(RestHandler& rest, Call& call) {
+    run_on(rest, handler, call);
+  }
+  static std::span<const Route> rows();
+};
+
+std::span<const Route> RouteTable::rows() {
+  using enum http::Method;
+  using enum Access;
+
+  constexpr Family kOriginalKeys{RouteClass::kKeyValue, Subject::kGroupKeys};
+  constexpr Family kGroupKeys{RouteClass::kKeyValueV1, Subject::kGroupKeys};
+  constexpr Family kGroupWatch{RouteClass::kWatch, Subject::kGroupKeys};
+  constexpr Family kKeyspace{RouteClass::kKeyValueV1, Subject::kKeyspace};
+  constexpr Family kKeyspaceWatch{RouteClass::kWatch, Subject::kKeyspace};
+  constexpr Family kSplits{RouteClass::kManagement, Subject::kKeyspace};
+  constexpr Family kManagement{RouteClass::kManagement, Subject::kCluster};
+  constexpr Family kLists{RouteClass::kListing, Subject::kCluster};
+  constexpr Family kProbes{RouteClass::kProbe, Subject::kCluster};
+  constexpr Family kScrapes{RouteClass::kMetrics, Subject::kCluster};
+
+  constexpr std::string_view kReadQuery = "consistency max_staleness min_index";
+  constexpr std::string_view kRangeQuery = "prefix prefix_base64 start start_base64 end end_base64";
+  constexpr std::string_view kScanQuery =
+      "prefix prefix_base64 start start_base64 end end_base64 limit order keys_only count_only "
+      "page_token consistency max_staleness min_index";
+  constexpr std::string_view kChangeQuery = "wait force";
+
+  // Method, path, access, family, request body, query, answer body, statuses, summary, handler.
+  static constexpr Route kRows[] = {
+      {kPut, "/{group}", kWriter, kOriginalKeys, Body::kJsonValues, "", Body::kNone, "204",
+       "Writes a key, given as JSON", run<&RestHandler::put_json>},
+      {kPost, "/{group}", kWriter, kOriginalKeys, Body::kJsonValues, "", Body::kNone, "204",
+       "The same as PUT", run<&RestHandler::put_json>},
+      {kGet, "/{group}/{key:rest}", kReader, kOriginalKeys, Body::kNone, "", Body::kText, "200 404",
+       "Reads a key; a line feed follows the value", run<&RestHandler::key>},
+      {kDelete, "/{group}/{key:rest}", kWriter, kOriginalKeys, Body::kNone, "", Body::kNone, "204",
+       "Removes a key", run<&RestHandler::key>},
+      {kPut, "/mgmt/groups", kOperator, kManagement, Body::kJson, "", Body::kJson, "200 409",
+       "Creates a group", run<&RestHandler::new_group>},
+      {kPost, "/mgmt/groups", kOperator, kManagement, Body::kJson, "", Body::kJson, "200 409",
+       "The same as PUT", run<&RestHandler::new_group>},
+      {kGet, "/{group}/mgmt/nodes", kMonitor, kManagement, Body::kNone, "", Body::kJson, "200",
+       "The members of a group", run<&RestHandler::members>},
+      {kDelete, "/{group}/mgmt/nodes/{id:rest}", kOperator, kManagement, Body::kNone, "",
+       Body::kJson, "200 404 409", "Removes a member from a group",
+       run<&RestHandler::remove_member>},
+
+      {kGet, "/v1/groups/{group}/kv/{key:rest}", kReader, kGroupKeys, Body::kNone, kReadQuery,
+       Body::kValueOrJson, "200 304 404 412",
+       "Reads a key: its bytes, or JSON if the client accepts it", run<&RestHandler::v1_key>},
+      {kPut, "/v1/groups/{group}/kv/{key:rest}", kWriter, kGroupKeys, Body::kValue, "ttl",
+       Body::kNone, "204 412 422", "Writes a key, optionally under conditions",
+       run<&RestHandler::v1_key>},
+      {kDelete, "/v1/groups/{group}/kv/{key:rest}", kWriter, kGroupKeys, Body::kNone, "",
+       Body::kNone, "204 412 422", "Removes a key, optionally under conditions",
+       run<&RestHandler::v1_key>},
+      {kGet, "/v1/groups/{group}/kv", kReader, kGroupKeys, Body::kNone, kScanQuery, Body::kJson,
+       "200", "Lists keys and values, page by page", run<&RestHandler::v1_keys>},
+      {kDelete, "/v1/groups/{group}/kv", kWriter, kGroupKeys, Body::kNone, kRangeQuery, Body::kNone,
+       "204 422", "Removes all keys with a prefix or between two bounds",
+       run<&RestHandler::v1_keys>},
+      {kPost, "/v1/groups/{group}/txn", kWriter, kGroupKeys, Body::kJsonValues, "", Body::kJson,
+       "200 422", "Runs a transaction: compares keys, then reads and writes",
+       run<&RestHandler::transaction>},
+      {kGet, "/v1/groups/{group}/watch", kReader, kGroupWatch, Body::kNone,
+       "key key_base64 prefix prefix_base64 from_index", Body::kEvents, "200 410",
+       "Streams changes as server-sent events", run<&RestHandler::watch>},
+
+      {kGet, "/v1/kv/{key:rest}", kReader, kKeyspace, Body::kNone, kReadQuery, Body::kValueOrJson,
+       "200 304 404 412", "Reads a key of the sharded keyspace", run<&RestHandler::v1_key>},
+      {kPut, "/v1/kv/{key:rest}", kWriter, kKeyspace, Body::kValue, "ttl", Body::kNone,
+       "204 412 422", "Writes a key of the sharded keyspace", run<&RestHandler::v1_key>},
+      {kDelete, "/v1/kv/{key:rest}", kWriter, kKeyspace, Body::kNone, "", Body::kNone,
+       "204 412 422", "Removes a key of the sharded keyspace", run<&RestHandler::v1_key>},
+      {kGet, "/v1/kv", kReader, kKeyspace, Body::kNone, kScanQuery, Body::kJson, "200",
+       "Lists keys and values of the sharded keyspace, page by page",
+       run<&RestHandler::keyspace_keys>},
+      {kDelete, "/v1/kv", kWriter, kKeyspace, Body::kNone, kRangeQuery, Body::kNone, "204",
+       "Removes keys of the sharded keyspace", run<&RestHandler::keyspace_keys>},
+      {kPost, "/v1/txn", kWriter, kKeyspace, Body::kJsonValues, "", Body::kJson, "200 409 422",
+       "Runs a transaction on keys of one range", run<&RestHandler::transaction>},
+      {kPost, "/v1/batch", kWriter, kKeyspace, Body::kJsonValues, "", Body::kJson, "200",
+       "Runs several operations, atomically per range", run<&RestHandler::batch>},
+      {kGet, "/v1/watch", kReader, kKeyspaceWatch, Body::kNone,
+       "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm",
+       Body::kEvents, "200 409 410", "Streams changes of keys of the sharded keyspace",
+       run<&RestHandler::keyspace_watch>},
+      {kGet, "/v1/ranges", kMonitor, kLists, Body::kNone,
+       "key key_base64 start start_base64 node limit page_token", Body::kJson, "200",
+       "Lists the ranges of the sharded keyspace", run<&RestHandler::list_ranges>},
+      {kGet, "/v1/ranges/{id:any}", kMonitor, kLists, Body::kNone, "", Body::kJson, "200 404",
+       "One range", run<&RestHandler::show_range>},
+      {kPost, "/v1/ranges/split", kOperator, kSplits, Body::kJson, "", Body::kJson, "200",
+       "Splits ranges at the given keys", run<&RestHandler::split_ranges>},
+      {kPost, "/v1/ranges/lookup", kMonitor, kLists, Body::kJson, "", Body::kJson, "200",
+       "Finds the ranges of the given keys, with the addresses of their nodes",
+       run<&RestHandler::look_up_ranges>},
+      {kPost, "/v1/ranges/{id:any}/merge", kOperator, kManagement, Body::kNone, "wait", Body::kJson,
+       "200 202 404 409", "Merges a range with its right neighbour",
+       run<&AdminHandler::merge_ranges>},
+      {kPost, "/v1/ranges/{id:any}/move", kOperator, kManagement, Body::kJson, "wait force",
+       Body::kJson, "200 202 404 409", "Moves a replica of a range to another node",
+       run<&AdminHandler::move_replica>},
+      {kGet, "/v1/placement", kMonitor, kManagement, Body::kNone, "", Body::kJson, "200",
+       "What placement does, and why", run<&AdminHandler::placement_status>},
+      {kPut, "/v1/placement", kOperator, kManagement, Body::kJson, "", Body::kJson, "200",
+       "Pauses, resumes or forces placement", run<&AdminHandler::placement_status>},
+      {kGet, "/v1/placement/rules", kMonitor, kManagement, Body::kNone, "", Body::kJson, "200",
+       "Lists the placement rules", run<&AdminHandler::list_rules>},
+      {kGet, "/v1/placement/rules/{id:rest}", kMonitor, kManagement, Body::kNone, "", Body::kJson,
+       "200 404", "One placement rule", run<&AdminHandler::show_rule>},
+      {kPut, "/v1/placement/rules/{id:rest}", kOperator, kManagement, Body::kJson, "", Body::kJson,
+       "200 409", "Adds or replaces a placement rule", run<&AdminHandler::put_rule>},
+      {kDelete, "/v1/placement/rules/{id:rest}", kOperator, kManagement, Body::kNone, "",
+       Body::kNone, "204 404", "Removes a placement rule", run<&AdminHandler::delete_rule>},
+
+      {kGet, "/v1/groups", kMonitor, kLists, Body::kNone, "limit page_token node state",
+       Body::kJson, "200", "Lists the groups of the cluster", run<&RestHandler::list_groups>},
+      {kPost, "/v1/groups", kOperator, kLists, Body::kJsonList, "wait", Body::kJson,
+       "200 201 202 409", "Creates one group or several", run<&AdminHandler::create_groups>},
+      {kGet, "/v1/groups/{group:any}", kMonitor, kLists, Body::kNone, "", Body::kJson, "200",
+       "The state of a group", run<&RestHandler::show_group>},
+      {kDelete, "/v1/groups/{group:any}", kAdmin, kLists, Body::kNone, "wait", Body::kNone,
+       "202 204 409", "Deletes a group and all of its data", run<&AdminHandler::delete_group>},
+      {kGet, "/v1/groups/{group}/members", kMonitor, kManagement, Body::kNone, "", Body::kJson,
+       "200", "The members of a group", run<&RestHandler::v1_members>},
+      {kPost, "/v1/groups/{group}/members", kOperator, kManagement, Body::kJson, kChangeQuery,
+       Body::kJson, "200 202 409", "Adds a node to a group", run<&AdminHandler::change_members>},
+      {kPut, "/v1/groups/{group}/members", kOperator, kManagement, Body::kJson, kChangeQuery,
+       Body::kJson, "200 202 409", "Replaces the members of a group in one change",
+       run<&AdminHandler::change_members>},
+      {kPatch, "/v1/groups/{group}/members/{id:rest}", kOperator, kManagement, Body::kJson,
+       kChangeQuery, Body::kJson, "200 202 404 409", "Changes a member to a voter or a learner",
+       run<&AdminHandler::change_member>},
+      {kDelete, "/v1/groups/{group}/members/{id:rest}", kOperator, kManagement, Body::kNone,
+       kChangeQuery, Body::kJson, "200 202 404 409", "Removes a member from a group",
+       run<&AdminHandler::change_member>},
+      {kPost, "/v1/groups/{group}/leader", kOperator, kManagement, Body::kJson, "", Body::kJson,
+       "200 307 409", "Transfers the leadership of a group",
+       run<&RestHandler::transfer_leadership>},
+      {kPost, "/v1/groups/{group:any}/snapshot", kOperator, kManagement, Body::kNone, "",
+       Body::kJson, "200 307", "Takes a snapshot of this node's replica and shortens its log",
+       run<&AdminHandler::take_snapshot>},
+      {kGet, "/v1/groups/{group:any}/backup", kAdmin, kManagement, Body::kNone, "", Body::kBackup,
+       "200 307", "A consistent state of a group, with checksums", run<&RecoveryHandler::backup>},
+      {kPost, "/v1/groups/{group}/load", kAdmin, kManagement, Body::kBackup, "", Body::kNone,
+       "204 307 409", "Brings a piece of a backup into a group", run<&RecoveryHandler::load>},
+      {kGet, "/v1/cluster", kMonitor, kLists, Body::kNone, "", Body::kJson, "200",
+       "The cluster and this node", run<&RestHandler::show_cluster>},
+      {kGet, "/v1/nodes", kMonitor, kLists, Body::kNone, "limit page_token", Body::kJson, "200",
+       "Lists the nodes of the cluster", run<&RestHandler::list_nodes>},
+      {kGet, "/v1/nodes/{id}", kMonitor, kManagement, Body::kNone, "", Body::kJson, "200 404",
+       "One node", run<&AdminHandler::show_node>},
+      {kDelete, "/v1/nodes/{id}", kOperator, kManagement, Body::kNone, kChangeQuery, Body::kJson,
+       "200 202 404 409", "Replaces a node in its groups, then removes it from the cluster",
+       run<&AdminHandler::remove_node>},
+      {kPost, "/v1/nodes/{id}/drain", kOperator, kManagement, Body::kNone, "wait", Body::kJson,
+       "200 202 404", "Drains a node: moves its leaderships away and keeps them away",
+       run<&AdminHandler::drain>},
+      {kDelete, "/v1/nodes/{id}/drain", kOperator, kManagement, Body::kNone, "wait", Body::kJson,
+       "200 404", "Ends the drain: the node may lead again", run<&AdminHandler::drain>},
+      {kGet, "/v1/operations", kMonitor, kLists, Body::kNone, "limit page_token", Body::kJson,
+       "200", "Lists the changes in progress and those that ended last",
+       run<&AdminHandler::list_operations>},
+      {kGet, "/v1/operations/{id}", kMonitor, kManagement, Body::kNone, "wait", Body::kJson,
+       "200 404", "Shows the progress of a change, or waits for its end",
+       run<&AdminHandler::operation>},
+      {kDelete, "/v1/operations/{id}", kOperator, kManagement, Body::kNone, "wait", Body::kJson,
+       "200 404 409", "Cancels a change and undoes the part that was not finished",
+       run<&AdminHandler::cancel_operation>},
+
+      {kGet, "/v1/health", kMonitor, kLists, Body::kNone, "", Body::kJson, "200",
+       "Says whether the cluster is healthy, and what to do if it is not",
+       run<&ReportHandler::health>},
+      {kGet, "/v1/events", kMonitor, kLists, Body::kNone, "since limit", Body::kJsonOrEvents, "200",
+       "Lists what has happened on this node", run<&ReportHandler::events>},
+
+      {kPost, "/v1/unsafe/recover", kAdmin, kManagement, Body::kJson, "wait", Body::kJson,
+       "200 404 409", "Recovers groups whose majority is lost for good, from what is left",
+       run<&RecoveryHandler::recover>},
+      {kPost, "/v1/unsafe/rebuild-registry", kAdmin, kManagement, Body::kJson, "", Body::kJson,
+       "200", "Adds to the registry the groups and ranges that only their replicas know",
+       run<&RecoveryHandler::rebuild_registry>},
+
+      {kGet, "/livez", kAnyone, kProbes, Body::kNone, "", Body::kText, "200",
+       "Says whether the process is alive", run<&RestHandler::live>},
+      {kGet, "/readyz", kAnyone, kProbes, Body::kNone, "verbose", Body::kText, "200 503",
+       "Says whether the node can serve requests", run<&RestHandler::ready>},
+      {kGet, "/metrics", kMonitor, kScrapes, Body::kNone, "", Body::kText, "200",
+       "Metrics of the node, for Prometheus", run<&RestHandler::metrics>},
+      {kGet, "/metrics/groups", kMonitor, kScrapes, Body::kNone, "", Body::kText, "200",
+       "Metrics of each group with a replica here, for Prometheus",
+       run<&ReportHandler::group_metrics>},
+      {kGet, "/openapi.json", kMonitor, kLists, Body::kNone, "", Body::kJson, "200",
+       "This API as an OpenAPI document", run<&RestHandler::openapi>},
+  };
+  return kRows;
+}
+
+std::span<const Route> all_routes() { return RouteTable::rows(); }
+
+}  // namespace multiraft::rest
