@@ -1,0 +1,108 @@
+#pragma once
+// Watches of any keys, from any node. Each range is watched on one of its members, and the changes
+// are merged into one stream. It goes on across splits, merges, moves and failures of other nodes.
+// See docs/adr/0031.
+//
+// There is one Watches per worker. All calls, also those of its streams and their destructors, are
+// made on that worker's thread, and every callback comes there, never during a call.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/caller.h"
+#include "base/memory_budget.h"
+#include "env/clock.h"
+#include "env/executor.h"
+#include "keyspace/peers.h"
+#include "keyspace/watch/part_source.h"
+#include "service/service.h"
+
+namespace multiraft::keyspace {
+
+class PollServer;
+struct WatchHub;
+
+/// For the keys from each border up to the next one, the revision through which their changes were
+/// delivered. It names no range, and revisions continue across splits and merges, so it outlasts
+/// them and works on every node.
+using WatchPosition = std::map<std::string, kv::Revision>;
+
+// -- Values of service::Error::reason.
+/// kNotFound: no member has the changes after the position any more. Read the keys again.
+inline constexpr std::string_view kCompacted = "compacted";
+/// kConflict: the keys are in more than WatchSpec::ranges_max ranges.
+inline constexpr std::string_view kTooManyRanges = "too_many_ranges";
+
+struct WatchSpec {
+  /// The keys in [start, end). An empty `end` is the end of the keyspace.
+  std::string start;
+  std::string end;
+  /// Its first border must be `start`, and all must be below `end`. Empty: from now on.
+  WatchPosition from;
+  size_t ranges_max = SIZE_MAX;
+  GroupId group;  ///< An explicit group, instead of the sharded keyspace.
+};
+
+struct ChangeBatch {
+  /// Those of one key are in order; those of different ranges are not. A very large log entry is
+  /// spread over several batches.
+  std::vector<kv::Change> changes;
+  std::vector<std::shared_ptr<const void>> owners;  ///< Memory that `changes` points to.
+  /// ChangeStream::position() covers exactly the changes so far. Follows changes within a tenth of
+  /// a second, and comes at least every ten seconds.
+  bool progress = false;
+};
+
+/// Reads only as fast as next() is called. A slow reader costs no memory, and keeps its stream for
+/// as long as a member has its next change.
+class ChangeStream {
+ public:
+  virtual ~ChangeStream() = default;
+
+  /// Fills an empty batch, and stops soon after `bytes_max`. Call it until the batch stays empty,
+  /// and then again when woken. An error ends the stream after this batch: open a new one at the
+  /// position of the last progress.
+  virtual std::optional<service::Error> next(size_t bytes_max, ChangeBatch& batch) = 0;
+  virtual WatchPosition position() const = 0;
+};
+
+class Watches {
+ public:
+  using Done = Callback<void(service::Reply<std::unique_ptr<ChangeStream>>)>;
+
+  /// The references must outlive it. Watched ranges and answers of other nodes are counted in
+  /// `budget`. `random` must differ between workers, nodes and processes.
+  Watches(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
+          std::shared_ptr<MemoryBudget> budget, uint64_t random);
+  ~Watches();
+
+  /// `done` comes once all ranges are being watched, so that no later write is missed. Then `wake`
+  /// is called whenever next() may have more. Errors: kCompacted, kTooManyRanges; kUnavailable: no
+  /// member of a range answers; kOverloaded; kUnsupported: see set_fallback().
+  void open(const Caller& caller, WatchSpec spec, Task wake, Done done);
+
+  // -- For the node.
+
+  /// True if the watches of another node have sent this request with Peers::ask().
+  static bool is_for_watches(const SharedBytes& request);
+  void serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
+  /// True if other nodes are asked with Peers::ask().
+  bool uses_node_connections() const;
+  /// The way to ranges on other nodes below kKeysOnWireVersion. Without one such watches get
+  /// kUnsupported. It must live until it is replaced; null is allowed.
+  void set_fallback(PartSources* fallback);
+  /// Ends all watches, also those of other nodes, and refuses later ones.
+  void stop();
+
+ private:
+  const std::shared_ptr<WatchHub> hub_;  ///< Shared, because a stream may be destroyed later.
+  const std::unique_ptr<PollServer> server_;
+};
+
+}  // namespace multiraft::keyspace
