@@ -9,6 +9,7 @@ mr_module(kv
           rocks/rocks_listener.cc rocks/rocks_memtable.cc rocks/rocks_options.cc
           rocks/rocks_reader.cc rocks/rocks_removal.cc rocks/rocks_rows.cc rocks/rocks_sizes.cc
           rocks/rocks_snapshot.cc rocks/rocks_state_machine.cc rocks/rocks_verify.cc
+          rocks/rocks_witnesses.cc
   DEPS mr_base absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS PkgConfig::ISAL multiraft::rocksdb)
 
@@ -16,6 +17,8 @@ mr_module(kv
 mr_testing(mr_kv_testing
   SOURCES testing/faulty_disk.cc
   DEPS mr_kv multiraft::rocksdb)
+
+mr_test(kv_aged_test SOURCES rocks/rocks_aged_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_test
   SOURCES command_test.cc commands_test.cc kv_engine_test.cc merges_test.cc model_test.cc

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/range_merge.h"
+#include "kv/rocks/rocks_get.h"
 #include "kv/rocks/thread_tag.h"
 
 namespace multiraft::kv {
@@ -362,8 +363,8 @@ Status RocksEngine::settle(RocksState& state) {
 
 Result<StatePosition> RocksEngine::read_position(const std::string& key,
                                                  const rocksdb::ReadOptions& options) {
-  std::string bytes;
-  const rocksdb::Status read = db_->Get(options, key, &bytes);
+  rocksdb::PinnableSlice bytes;
+  const rocksdb::Status read = get_row(*db_, options, key, bytes);
   const std::optional<GroupId> group = group_of_position(key);
   MR_ASSERT(group);
   if (read.IsNotFound()) {
@@ -373,15 +374,15 @@ Result<StatePosition> RocksEngine::read_position(const std::string& key,
   }
   if (read.IsIncomplete()) return Status(StatusCode::kUnavailable, "not in memory");
   MR_RETURN_IF_ERROR(from_rocks(read, "read the position of group " + to_string(*group)));
-  std::optional<StatePosition> position = decode_position(bytes);
+  std::optional<StatePosition> position = decode_position(to_view(bytes));
   if (!position) {
     return Status(StatusCode::kCorruption, "the position of group " + to_string(*group) + " in " +
                                                options_.directory + " does not decode");
   }
   if (const RangeDescriptor& range = position->position.descriptor; range.frozen) {
-    const rocksdb::Status marked = db_->Get(options, absorbed_key(*group), &bytes);
+    const rocksdb::Status marked = get_row(*db_, options, absorbed_key(*group), bytes);
     if (!marked.IsNotFound()) MR_RETURN_IF_ERROR(read_status(marked, *group));
-    position->absorbed = marked.ok() && bytes == encode_absorbed(range);
+    position->absorbed = marked.ok() && to_view(bytes) == encode_absorbed(range);
   }
   return std::move(*position);
 }

@@ -29,6 +29,7 @@
 #include "kv/rocks/rocks_extent.h"
 #include "kv/rocks/rocks_keys.h"
 #include "kv/rocks/rocks_listener.h"
+#include "kv/rocks/rocks_witnesses.h"
 
 namespace multiraft::kv {
 
@@ -221,6 +222,7 @@ class RocksEngine final : public KvEngine {
   const KvListeners& listeners() const { return options_.listeners; }
   ExpirySchedule& schedule() { return schedule_; }
   SharedTablets& shared_tablets() { return shared_tablets_; }
+  TableBorders::Keys table_borders() { return table_borders_.current(*db_); }
   /// A name for a new file that is not part of the database yet.
   std::string staging_path();
   /// Adds table files to the database, all or none. They replace existing rows.
@@ -254,6 +256,7 @@ class RocksEngine final : public KvEngine {
   std::atomic<uint64_t> next_tablet_{1};
   SharedTablets shared_tablets_;
   ExpirySchedule schedule_;
+  TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
   std::atomic<uint64_t> batches_refused_{0};
 

@@ -12,6 +12,7 @@
 #include "base/coverage.h"
 #include "kv/command.h"
 #include "kv/rocks/rocks_engine.h"
+#include "kv/rocks/rocks_get.h"
 #include "kv/scan_page.h"
 
 namespace multiraft::kv {
@@ -126,10 +127,9 @@ Result<std::optional<KvValue>> read_value(const RocksState& state, TabletId tabl
                                           std::string_view key,
                                           const rocksdb::ReadOptions& options) {
   rocksdb::PinnableSlice stored;
-  rocksdb::DB& db = state.engine.db();
   const rocksdb::Status read =
-      db.Get(options, db.DefaultColumnFamily(),
-             DataKey(TabletPrefix(tablet, Space::kData).view(), key).slice(), &stored);
+      get_row(state.engine.db(), options,
+              DataKey(TabletPrefix(tablet, Space::kData).view(), key).slice(), stored);
   if (state.closed) return closed_status();
   if (read.IsNotFound()) return std::optional<KvValue>();
   MR_RETURN_IF_ERROR(read_status(read, state.group));
@@ -230,11 +230,9 @@ Result<Outcome> RocksState::read(const Transaction& transaction, ReadTier tier) 
   Result<Outcome> outcome = run_reads(
       transaction, view.at().position.revision(),
       [&](std::string_view key) -> Result<std::string_view> {
-        stored.Reset();
         const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
-        rocksdb::DB& db = engine.db();
-        const rocksdb::Status read = db.Get(view.options(tier), db.DefaultColumnFamily(),
-                                            DataKey(prefix.view(), key).slice(), &stored);
+        const rocksdb::Status read =
+            get_row(engine.db(), view.options(tier), DataKey(prefix.view(), key).slice(), stored);
         if (read.IsNotFound()) return std::string_view();
         MR_RETURN_IF_ERROR(read_status(read, group));
         return to_view(stored);

@@ -6,6 +6,7 @@
 
 #include "base/coverage.h"
 #include "kv/range_merge.h"
+#include "kv/rocks/rocks_get.h"
 
 namespace multiraft::kv {
 namespace {
@@ -19,12 +20,10 @@ constexpr size_t kKeysRemovedSingly = 1'000;
 Result<std::string_view> find_committed(const RocksState& state, std::string_view prefix,
                                         std::string_view key, ReadTier tier,
                                         rocksdb::PinnableSlice& found) {
-  found.Reset();
   rocksdb::ReadOptions options;
   options.read_tier = tier == ReadTier::kCached ? rocksdb::kBlockCacheTier : rocksdb::kReadAllTier;
-  rocksdb::DB& db = state.engine.db();
   const rocksdb::Status read =
-      db.Get(options, db.DefaultColumnFamily(), DataKey(prefix, key).slice(), &found);
+      get_row(state.engine.db(), options, DataKey(prefix, key).slice(), found);
   if (read.IsNotFound()) return std::string_view();
   MR_RETURN_IF_ERROR(read_status(read, state.group));
   return to_view(found);

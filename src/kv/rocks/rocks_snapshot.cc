@@ -32,7 +32,8 @@ class RocksCursor final : public RecordCursor {
     while (!ended_) {
       rows_ ? rows_->next() : resume();
       if (!rows_->valid()) {
-        const Status status = from_rocks(rows_->status(), "read a group's state");
+        Status status = from_rocks(rows_->status(), "read a group's state");
+        if (status && check_) status = check_->ended();
         rows_.reset();
         from_.clear();
         ended_ = !status || space_ == Space::kExpiry;
@@ -41,6 +42,7 @@ class RocksCursor final : public RecordCursor {
         continue;
       }
       out = rows_->row();
+      if (check_) MR_RETURN_IF_ERROR(check_->saw(out));
       if (decode_stored(out.stored)) return true;
       return Status(StatusCode::kCorruption, "a value of a group's state does not decode");
     }
@@ -59,6 +61,9 @@ class RocksCursor final : public RecordCursor {
     options.snapshot = snapshot_;
     options.fill_cache = false;  // Reading everything must not evict hot data.
     rows_.emplace(engine_.db(), options, state_, space_, from_);
+    check_.reset();
+    if (space_ == Space::kExpiry) return;
+    check_.emplace(engine_.db(), options, engine_.table_borders(), state_, space_, from_);
   }
 
   RocksEngine& engine_;
@@ -67,6 +72,7 @@ class RocksCursor final : public RecordCursor {
   std::string from_;  ///< Where to go on in the current space.
   const rocksdb::Snapshot* snapshot_;
   std::optional<RowWalker> rows_;
+  std::optional<WalkCheck> check_;
   bool ended_ = false;
 };
 
