@@ -9,4 +9,5 @@ mr_test(registry_test
   SOURCES codec_test.cc machine_test.cc range_map_test.cc registry_merges_test.cc
           registry_operations_test.cc
           registry_placement_test.cc registry_ranges_test.cc registry_recovery_test.cc registry_test.cc
+          registry_comparisons_test.cc
   DEPS mr_registry mr_env_sim rapidcheck rapidcheck_gtest)

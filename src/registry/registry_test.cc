@@ -518,7 +518,7 @@ TEST(Registry_Version, NodeThatDoesNotSupportIt_IsRefusedWithWhatToDo) {
 }
 
 TEST(Registry_Version, RisesOnceAllNodesSupportIt_AndNeverFalls) {
-  Applied apply = cluster_of(3);
+  Applied apply = cluster_of(3, {1, 2});
   ASSERT_EQ(apply.view().cluster_version(), 2u);
   apply(restarted_with(1, {1, 3}));
   apply(restarted_with(2, {1, 3}));
@@ -535,7 +535,7 @@ TEST(Registry_Version, RisesOnceAllNodesSupportIt_AndNeverFalls) {
 }
 
 TEST(Registry_Version, RegistrationThatIsRepeated_BringsTheVersionsOfTheNewProgram) {
-  Applied apply = cluster_of(2);
+  Applied apply = cluster_of(2, {1, 2});
   EXPECT_TRUE(apply(join_with(2, {1, 3})).changed);
   EXPECT_EQ(apply.view().node(NodeId(2))->versions, (VersionRange{1, 3}));
   EXPECT_FALSE(apply(join_with(2, {1, 3})).changed);

@@ -81,6 +81,17 @@ TEST_F(HealthTest, DeadNodeThatIsBeingRemoved_StillCountsWhereItVotes) {
   EXPECT_THAT(health.reasons.front(), HasSubstr("serve nobody: 8"));
 }
 
+TEST_F(HealthTest, ReplicasThatDiffer_AreDegraded_AndWithoutAMajoritySayWhatToDo) {
+  registry::RecordComparison result = comparison_of(apply_.group(7));
+  result.agreement = registry::Agreement::kNoMajority;
+  apply_(result);
+  EXPECT_EQ(assess().status, "degraded");
+  EXPECT_EQ(assess().differing, 1u);
+  EXPECT_THAT(assess().reasons, ElementsAre(HasSubstr("member set NODE")));
+  apply_(comparison_of(apply_.group(7)));
+  EXPECT_EQ(assess().status, "ok");
+}
+
 TEST_F(HealthTest, DiskThatIsNearlyFull_IsDegraded) {
   nodes_[0].disk_total_bytes = uint64_t{100} << 30;
   nodes_[0].disk_free_bytes = 1 << 20;

@@ -12,6 +12,9 @@
 #include <vector>
 
 #include "kv/command.h"
+#include "registry/command.h"
+#include "upkeep/doubted_groups.h"
+#include "upkeep/verdict.h"
 
 namespace multiraft::upkeep {
 namespace {
@@ -22,6 +25,8 @@ constexpr size_t kStepBytes = 1 * limits::kMiB;
 constexpr size_t kStatesWaitingMax = 8;
 /// After its start a process waits only this part of the interval for the first comparisons.
 constexpr int64_t kFirstPart = 24;
+/// How often the registry is asked for groups in doubt.
+constexpr int64_t kDoubtsLookNs = env::kSecond;
 
 std::string names_of(const std::vector<NodeId>& nodes) {
   std::string text = nodes.size() == 1 ? "node " : "nodes ";
@@ -36,41 +41,22 @@ struct Comparison {
   size_t named = 0;  ///< How many members were reported as different.
 };
 
-struct Verdict {
-  bool complete = false;       ///< All members have reported.
-  bool majority = false;       ///< Most voters agree with each other.
-  std::vector<NodeId> differ;  ///< Those not in the majority; without one, all.
+/// A comparison that this process has begun, so it knows which replicas the reports come from.
+/// Reports only name nodes, and those of earlier replicas are applied again after a restart.
+struct OwnComparison {
+  LogIndex checkpoint;
+  registry::RecordComparison result;
 };
 
-Verdict judge(const Comparison& comparison, const raft::ConfState& conf) {
-  const auto hash_of = [&](ReplicaId member) -> std::optional<uint64_t> {
-    const auto it = comparison.hashes.find(member.node());
-    if (it == comparison.hashes.end()) return std::nullopt;
-    return it->second;
-  };
-  Verdict verdict;
-  std::map<uint64_t, size_t> votes;
-  size_t reported = 0;
-  for (const ReplicaId voter : conf.voters) {
-    if (const auto hash = hash_of(voter)) {
-      ++votes[*hash];
-      ++reported;
-    }
+std::string difference_text(GroupId group, LogIndex checkpoint, const Verdict& verdict) {
+  const std::string where = "group " + to_string(group) + " at index " + to_string(checkpoint);
+  if (verdict.majority) {
+    return where + ": the state of " + names_of(verdict.differ) +
+           " differs from that of the majority, and is replaced by a copy";
   }
-  for (const ReplicaId learner : conf.learners) {
-    if (hash_of(learner)) ++reported;
-  }
-  verdict.complete = reported == conf.voters.size() + conf.learners.size();
-  uint64_t agreed = 0;
-  for (const auto& [hash, count] : votes) {
-    if (2 * count <= conf.voters.size()) continue;
-    verdict.majority = true;
-    agreed = hash;
-  }
-  for (const auto& [node, hash] : comparison.hashes) {
-    if (verdict.majority ? hash != agreed : votes.size() > 1) verdict.differ.push_back(node);
-  }
-  return verdict;
+  return where + ": the states of " + names_of(verdict.differ) +
+         " differ or are damaged, and no majority agrees; see \"Replicas that differ\" in "
+         "docs/operations.md";
 }
 
 }  // namespace
@@ -79,7 +65,8 @@ Verdict judge(const Comparison& comparison, const raft::ConfState& conf) {
 /// thread, except for start(), stop(), inbox() and the counters.
 class StateComparer::Work : public std::enable_shared_from_this<Work> {
  public:
-  explicit Work(StateComparerOptions options) : options_(std::move(options)) {}
+  explicit Work(StateComparerOptions options)
+      : options_(std::move(options)), doubted_(options_.node, options_.interval_ns) {}
 
   void start(host::NodeHost& host, const env::Clock& clock) {
     host_ = &host;
@@ -88,6 +75,7 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
     inbox_ = executor_;
     executor_->post([self = shared_from_this()] {
       self->compare_all_at(self->clock_->now() + self->options_.interval_ns / kFirstPart);
+      if (self->options_.registry) self->look_for_doubts();
     });
   }
   void stop() {
@@ -96,6 +84,7 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
       stopped_ = true;
       if (timer_ != 0) executor_->cancel(timer_);
       if (pace_timer_ != 0) executor_->cancel(pace_timer_);
+      if (doubts_timer_ != 0) executor_->cancel(doubts_timer_);
       waiting_.clear();
       reading_.reset();
     });
@@ -116,6 +105,8 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
     std::unique_ptr<kv::StateHash> hash;
   };
 
+  bool is_enabled() const;
+  void look_for_doubts();
   void compare_all_at(env::MonotonicTime when);
   void compare_all();
   void propose_next();
@@ -123,6 +114,8 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   void read_step();
   void finish(Result<std::optional<uint64_t>> hash);
   void judge_group(GroupId group, const raft::ConfState& conf);
+  void record(GroupId group, LogIndex checkpoint, const Verdict& verdict);
+  void propose_result(SharedBytes command);
 
   const StateComparerOptions options_;
   host::NodeHost* host_ = nullptr;
@@ -132,13 +125,35 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   bool stopped_ = false;
   env::TimerId timer_ = 0;
   env::TimerId pace_timer_ = 0;
+  env::TimerId doubts_timer_ = 0;
+  DoubtedGroups doubted_;
   std::deque<GroupId> due_;     ///< Still without a checkpoint.
   std::set<GroupId> repeated_;  ///< In this round.
   bool proposing_ = false;
   std::deque<State> waiting_;
   std::optional<State> reading_;  ///< The pool has its hash during a step.
   absl::flat_hash_map<GroupId, Comparison> comparisons_;
+  absl::flat_hash_map<GroupId, OwnComparison> own_;
+  std::vector<SharedBytes> unrecorded_;  ///< Results that group 0 could not take.
 };
+
+/// Older programs hash other rows, and would see a difference in every group.
+bool StateComparer::Work::is_enabled() const {
+  return !options_.registry ||
+         options_.registry()->cluster_version() >= registry::kComparisonsVersion;
+}
+
+void StateComparer::Work::look_for_doubts() {
+  if (stopped_) return;
+  doubts_timer_ = executor_->run_at(clock_->now() + kDoubtsLookNs,
+                                    [self = shared_from_this()] { self->look_for_doubts(); });
+  for (SharedBytes& command : std::exchange(unrecorded_, {})) propose_result(std::move(command));
+  if (proposing_ || !due_.empty() || reading_ || !waiting_.empty()) return;
+  for (const GroupId group : doubted_.due(*options_.registry(), clock_->now())) {
+    due_.push_back(group);
+  }
+  propose_next();
+}
 
 void StateComparer::Work::compare_all_at(env::MonotonicTime when) {
   if (stopped_) return;
@@ -148,6 +163,7 @@ void StateComparer::Work::compare_all_at(env::MonotonicTime when) {
 void StateComparer::Work::compare_all() {
   if (stopped_) return;
   compare_all_at(clock_->now() + options_.interval_ns);
+  if (!is_enabled()) return;
   host_->list(*executor_,
               [self = shared_from_this()](const std::vector<host::ReplicaStatus>& replicas) {
                 if (self->stopped_) return;
@@ -168,16 +184,22 @@ void StateComparer::Work::propose_next() {
   const GroupId group = due_.front();
   due_.pop_front();
   proposing_ = true;
+  std::optional<registry::RecordComparison> result;
+  if (const auto view = options_.registry ? options_.registry() : nullptr) {
+    if (const registry::GroupRecord* known = view->group(group)) result = comparison_of(*known);
+  }
   host_->write(group, kv::encode_checkpoint(), *executor_,
-               [self = shared_from_this()](const host::WriteResult&) {
+               [self = shared_from_this(), group,
+                result = std::move(result)](const host::WriteResult& written) {
                  self->proposing_ = false;
+                 if (written.status && result) self->own_[group] = {written.index, *result};
                  self->propose_next();
                });
 }
 
 void StateComparer::Work::take(GroupId group, LogIndex index,
                                std::unique_ptr<kv::StateHash> state) {
-  if (stopped_) return;
+  if (stopped_ || !is_enabled()) return;
   if (waiting_.size() == kStatesWaitingMax) {
     // This node asks for another checkpoint when it has time for it. Only once per round, because
     // that one may find other members busy in turn.
@@ -221,9 +243,11 @@ void StateComparer::Work::finish(Result<std::optional<uint64_t>> hash) {
   }
   const State done = std::move(*reading_);
   reading_.reset();
-  // If a state cannot be read, the engine reports that at its next read.
-  if (hash) {
-    host_->write(done.group, kv::encode_report({done.index, options_.node, **hash}), *executor_,
+  doubted_.was_read(done.group, clock_->now());
+  // Other errors pass, and say nothing about the state.
+  if (hash || hash.status().code() == StatusCode::kCorruption) {
+    const uint64_t reported = hash ? **hash : kDamagedState;
+    host_->write(done.group, kv::encode_report({done.index, options_.node, reported}), *executor_,
                  [](const host::WriteResult&) {});
   }
   read_next();
@@ -231,7 +255,7 @@ void StateComparer::Work::finish(Result<std::optional<uint64_t>> hash) {
 }
 
 void StateComparer::Work::note(GroupId group, const kv::StateReport& report) {
-  if (stopped_) return;
+  if (stopped_ || !is_enabled()) return;
   Comparison& comparison = comparisons_[group];
   if (report.checkpoint < comparison.checkpoint) return;
   if (report.checkpoint > comparison.checkpoint) comparison = {report.checkpoint, {}};
@@ -245,24 +269,47 @@ void StateComparer::Work::note(GroupId group, const kv::StateReport& report) {
 void StateComparer::Work::judge_group(GroupId group, const raft::ConfState& conf) {
   const auto it = comparisons_.find(group);
   if (stopped_ || it == comparisons_.end()) return;
-  const Verdict verdict = judge(it->second, conf);
-  // A member that is away for long must not prevent the comparison of the others.
-  const bool known = verdict.majority || verdict.complete;
-  if (known && verdict.differ.size() > it->second.named) {
-    if (it->second.named == 0) ++different;
-    it->second.named = verdict.differ.size();
-    const std::string where =
-        "group " + to_string(group) + " at index " + to_string(it->second.checkpoint) + ": ";
-    options_.on_difference(where + (verdict.majority ? "the state of " + names_of(verdict.differ) +
-                                                           " differs from that of the "
-                                                           "majority; nothing was repaired"
-                                                     : "the states of " + names_of(verdict.differ) +
-                                                           " differ, and no majority "
-                                                           "agrees; nothing was repaired"));
+  Comparison& comparison = it->second;
+  const Verdict verdict = judge(comparison.hashes, conf);
+  if (verdict.differ.size() > comparison.named) {
+    if (comparison.named == 0) ++different;
+    comparison.named = verdict.differ.size();
+    options_.on_difference(difference_text(group, comparison.checkpoint, verdict));
+    record(group, comparison.checkpoint, verdict);
+  } else if (verdict.complete && verdict.differ.empty()) {
+    ++equal;
+    record(group, comparison.checkpoint, verdict);
   }
-  if (!verdict.complete) return;
-  if (verdict.differ.empty()) ++equal;
-  comparisons_.erase(it);
+  if (verdict.complete) comparisons_.erase(it);
+}
+
+void StateComparer::Work::record(GroupId group, LogIndex checkpoint, const Verdict& verdict) {
+  const auto own = own_.find(group);
+  if (own == own_.end() || own->second.checkpoint != checkpoint) return;
+  registry::RecordComparison result = own->second.result;
+  if (verdict.complete) own_.erase(own);
+  if (verdict.differ.empty()) {
+    const auto view = options_.registry();
+    const registry::GroupRecord* known = view->group(group);
+    if (!known || known->agreement == registry::Agreement::kEqual) return;
+  } else if (verdict.majority) {
+    result.agreement = registry::Agreement::kMinorityDiffers;
+    for (const ReplicaId member : result.members) {
+      if (std::ranges::count(verdict.differ, member.node()) > 0) result.differing.push_back(member);
+    }
+  } else {
+    result.agreement = registry::Agreement::kNoMajority;
+  }
+  propose_result(registry::encode_command(result));
+}
+
+/// Repeats it until group 0 has it: a difference must not wait for the next round.
+void StateComparer::Work::propose_result(SharedBytes command) {
+  if (stopped_) return;
+  host_->write(registry::kRegistryGroup, command, *executor_,
+               [self = shared_from_this(), command](const host::WriteResult& written) {
+                 if (!self->stopped_ && !written.status) self->unrecorded_.push_back(command);
+               });
 }
 
 StateComparer::StateComparer(StateComparerOptions options)

@@ -1,5 +1,6 @@
 #pragma once
-// Finds replicas whose state differs from that of the other members.
+// Finds replicas whose state differs from that of the other members, and has the registry replace
+// them.
 
 #include <cstdint>
 #include <functional>
@@ -11,6 +12,7 @@
 #include "kv/kv_engine.h"
 #include "kv/state_hash.h"
 #include "multiraft/types.h"
+#include "registry/view.h"
 
 namespace multiraft::upkeep {
 
@@ -21,6 +23,9 @@ struct StateComparerOptions {
   uint64_t bytes_per_second = 16 * limits::kMiB;  ///< Read limit for hashes on this node.
   /// Reports group, index and the members that differ. Called on a thread of the host.
   std::function<void(const std::string&)> on_difference;
+  /// The node's newest registry; called between start() and stop(). Without it differences are only
+  /// reported.
+  std::function<std::shared_ptr<const registry::RegistryView>()> registry;
 };
 
 /// One per node. The engine gets it as its CheckpointSink before the host exists. It works from

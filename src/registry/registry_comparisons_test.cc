@@ -1,0 +1,98 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/range_groups.h"
+#include "registry/codec.h"
+#include "registry/testing/commands.h"
+
+namespace multiraft::registry {
+namespace {
+
+/// Three nodes with group 1 and one range.
+class RegistryComparisons : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kRange = kFirstRangeGroup.value;
+
+  void SetUp() override {
+    apply_(testing::bootstrap());
+    for (uint64_t node = 2; node <= 3; ++node) apply_(testing::join(node));
+    apply_(EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
+    apply_.settle_all();
+  }
+  /// Whatever a test has done, the state survives a snapshot.
+  void TearDown() override {
+    std::string bytes;
+    RegistryWriter(apply_.registry.share()).next(SIZE_MAX, bytes);
+    const Result<RegistryView> read = RegistryReader::read(bytes);
+    ASSERT_TRUE(read.is_ok()) << read.status().to_string();
+    for (const GroupRecord* group : apply_.view().groups()) {
+      EXPECT_EQ(*read->group(group->id), *group);
+    }
+  }
+  RecordComparison third_differs(uint64_t group) {
+    RecordComparison result = comparison_of(apply_.group(group));
+    result.agreement = Agreement::kMinorityDiffers;
+    result.differing = {apply_.replica(group, 3)};
+    return result;
+  }
+  void reserve_split() {
+    const RecordComparison range = comparison_of(apply_.group(kRange));
+    ASSERT_TRUE(
+        apply_(ReserveSplit{range.group, range.version, Term(1), range.members, {}}).changed);
+  }
+
+  testing::Applied apply_;
+};
+
+TEST_F(RegistryComparisons, Minority_GetsASuccessorOnItsNode_WhichStaysInTheCluster) {
+  const ReplicaId wrong = apply_.replica(1, 3);
+  ASSERT_TRUE(apply_(third_differs(1)).changed);
+  EXPECT_TRUE(apply_.group(1).member(wrong)->leaving);
+  EXPECT_NE(apply_.replica(1, 3), wrong);
+  apply_.confirm_all();
+  apply_.settle_all();
+  EXPECT_THAT(apply_.voters(1), ::testing::ElementsAre(1, 2, 3));
+  EXPECT_EQ(apply_.view().node(NodeId(3))->state, NodeState::kMember);
+  EXPECT_TRUE(apply_.group(1).differs());
+  apply_(comparison_of(apply_.group(1)));
+  EXPECT_FALSE(apply_.group(1).differs());
+}
+
+TEST_F(RegistryComparisons, RepeatedResult_DoesNotReplaceTheSuccessor) {
+  const RecordComparison result = third_differs(1);
+  apply_(result);
+  apply_.confirm_all();
+  apply_.settle_all();
+  EXPECT_FALSE(apply_(result).changed);
+  EXPECT_TRUE(is_at_rest(apply_.group(1)));
+}
+
+TEST_F(RegistryComparisons, ReplicaThatDiffers_IsNeverCalledBack) {
+  const ReplicaId wrong = apply_.replica(1, 3);
+  apply_(third_differs(1));
+  apply_(ChangeMembers{GroupId(1), false, true, {{NodeId(3), Place::kNone}}});
+  apply_(AddMember{GroupId(1), NodeId(3)});
+  EXPECT_TRUE(apply_.group(1).member(wrong)->leaving);
+}
+
+TEST_F(RegistryComparisons, DuringASplit_NothingIsReplaced_AndBothHalvesStayInDoubt) {
+  const RecordComparison equal = comparison_of(apply_.group(kRange));
+  reserve_split();
+  const GroupId offspring = apply_.group(kRange).range->offspring;
+  ASSERT_TRUE(apply_(third_differs(kRange)).changed);
+  EXPECT_EQ(apply_.group(kRange).members.size(), 3u);
+  ASSERT_TRUE(apply_(SplitDone{GroupId(kRange), offspring, "m", 2}).changed);
+  EXPECT_EQ(apply_(equal).code, RegistryCode::kStaleDecision);
+  EXPECT_TRUE(apply_.group(kRange).differs());
+  EXPECT_TRUE(apply_.group(offspring.value).differs());
+}
+
+TEST_F(RegistryComparisons, ResultThatNamesAllVoters_LeavesOne) {
+  RecordComparison result = third_differs(1);
+  result.differing = result.members;
+  apply_(result);
+  EXPECT_EQ(std::ranges::count(apply_.group(1).members, true, &MemberRecord::leaving), 2);
+}
+
+}  // namespace
+}  // namespace multiraft::registry
