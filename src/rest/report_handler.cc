@@ -72,7 +72,9 @@ std::string health_text(const service::Health& health) {
       {"groups",
        {{"total", health.groups},
         {"leaderless", health.leaderless},
-        {"under_replicated", health.under_replicated}}},
+        {"under_replicated", health.under_replicated},
+        {"differing", health.differing},
+        {"not_compared", health.not_compared}}},
       {"nodes", {{"live", health.live}, {"suspect", health.suspect}, {"dead", health.dead}}}};
   return json::serialize(out) + "\n";
 }

@@ -110,6 +110,15 @@ Step change(std::vector<raft::ConfChangeSingle> changes) {
   return {StepKind::kChangeVoters, {}, std::move(changes)};
 }
 
+TEST(Plan, LeaderWhoseStateDiffers_AddsNobody_UntilItHasHandedOver) {
+  std::vector<registry::MemberRecord> wanted{leaving(1), voter(2), voter(3), newcomer(4)};
+  EXPECT_EQ(View(1, {1, 2, 3}).next(wanted).kind, StepKind::kAddLearner);
+  wanted[0].differs = true;
+  EXPECT_EQ(View(1, {1, 2, 3}).behind(2).behind(3).next(wanted).kind, StepKind::kWait);
+  wanted.pop_back();
+  EXPECT_EQ(View(1, {1, 2, 3}).next(wanted).kind, StepKind::kTransfer);
+}
+
 TEST(Plan, AsWanted_IsNothing) {
   EXPECT_EQ(View(1, {1, 2}, {3}).next({voter(1), voter(2), learner(3)}), Step{});
 }
