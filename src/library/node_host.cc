@@ -18,7 +18,6 @@ namespace multiraft {
 namespace library {
 namespace {
 
-constexpr int64_t kDrainNs = 5 * env::kSecond;
 constexpr int64_t kSnapshotNs = 30 * env::kSecond;
 /// A node that was silent for longer counts as disconnected.
 constexpr int64_t kSilentNs = 3 * env::kSecond;
@@ -191,13 +190,7 @@ Status EmbeddedNode::start() {
 
 void EmbeddedNode::stop() {
   if (std::exchange(stopped_, true)) return;
-  if (node_.started()) {
-    node_.gossip().set_draining();
-    (void)wait_for<bool>([&](SlotFiller<bool> filler) {
-      node_.host().drain(kDrainNs, node_.host().executor(0),
-                         [filler = std::move(filler)]() mutable { filler(true); });
-    });
-  }
+  node_.drain();
   reports_.close();
   node_.stop();
   node_.abandon();

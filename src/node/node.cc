@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/mutex.h"
 #include "cluster/common/node_files.h"
 
 namespace multiraft::node {
@@ -138,6 +139,24 @@ host::HostOptions Node::complete(NodeOptions& options) {
     };
   }
   return host;
+}
+
+void Node::drain() {
+  if (!started()) return;
+  gossip_->set_draining();
+  struct Waiting {
+    Mutex mutex;
+    Condition changed;
+    bool drained MR_GUARDED_BY(mutex) = false;
+  };
+  auto waiting = std::make_shared<Waiting>();
+  host_->drain(kDrainNs, host_->executor(0), [waiting] {
+    MutexLock lock(waiting->mutex);
+    waiting->drained = true;
+    waiting->changed.notify_one();
+  });
+  MutexLock lock(waiting->mutex);
+  while (!waiting->drained) waiting->changed.wait(waiting->mutex);
 }
 
 void Node::stop() {

@@ -1,6 +1,6 @@
 #pragma once
-// A whole node without HTTP: state directory, registry, host and controller. Used by the server, by
-// simulated nodes and by programs that embed a node.
+// A whole node for any state machines: state directory, registry, host and controller. Used by
+// KvNode and by programs that embed a node with state machines of their own.
 //
 //   open()   locks and reads the state directory          identity
 //   start()  opens logs, engines and the raft port,       registry <- host <-> controller
@@ -51,6 +51,8 @@ struct NodeOptions {
 /// Not thread-safe, except for host() and controller(); see there for their methods.
 class Node {
  public:
+  static constexpr int64_t kDrainNs = 5 * env::kSecond;
+
   /// Both must outlive the node.
   Node(env::Environment& env, NodeListener& listener);
   ~Node();
@@ -63,6 +65,9 @@ class Node {
   Status separate() { return identity_->separate(env_); }
   /// Call it after open(). The listener may be called before this returns.
   Status start(NodeOptions options);
+  /// Announces that the node stops, and waits until others have taken its leaderships, at most for
+  /// kDrainNs. Does nothing if the node has not started. Not on a worker.
+  void drain();
   /// Ends all work. host() and its executors exist until abandon(). Not on a worker. Idempotent.
   void stop();
   /// Destroys host and controller. Without a stop() before, this is like a sudden end of the

@@ -336,14 +336,14 @@ void add_process(const MetricsInput& input, Families& f) {
   const env::ProcessUsage usage = env::process_usage();
   f.gauge("multiraft_node_id", "The id of this node", number(input.node.value));
   f.counter("multiraft_cold_reads_total", "Reads of clients that waited for the disk",
-            number(input.cold_reads));
+            number(input.kv.cold_reads));
   f.gauge("multiraft_watch_history_bytes", "Bytes of changes kept for clients that watch keys",
-          number(input.watch_history_bytes));
+          number(input.kv.watch_history_bytes));
   f.gauge("multiraft_ranges", "Ranges of the sharded keyspace in the whole cluster",
           number(input.ranges));
   f.counter("multiraft_range_splits_total", "Ranges that were split while this node led them",
             number(input.range_splits));
-  const RangeMetrics& led = input.led_ranges;
+  const upkeep::RangeMetrics& led = input.kv.led_ranges;
   f.counters("multiraft_range_automatic_splits_total", "Splits that this node decided on", "reason",
              {{"size", number(led.splits_by_size)}, {"load", number(led.splits_by_load)}});
   f.gauge("multiraft_ranges_full", "Ranges led here that refuse to grow until they are split",
@@ -354,10 +354,10 @@ void add_process(const MetricsInput& input, Families& f) {
           "Reads and writes per second of the busiest range led here", number(led.ops_per_s_max));
   f.counter("multiraft_states_equal_total",
             "Comparisons of a group's state in which all of its members agreed",
-            number(input.states_equal));
+            number(input.kv.states_equal));
   f.counter("multiraft_states_different_total",
             "Comparisons that found a member whose state differs from the others'",
-            number(input.states_different));
+            number(input.kv.states_different));
   f.gauge("multiraft_uptime_seconds", "Time since the process started", seconds(input.uptime_ns));
   f.counter("process_cpu_seconds_total", "CPU time of the process",
             seconds(usage.cpu_user_ns + usage.cpu_system_ns));
@@ -384,7 +384,7 @@ std::string render_metrics(const MetricsInput& input) {
   add_disk(input.host, families);
   add_log(input.host.log, families);
   add_transport(input.host.transport, families);
-  add_engine(input.engine, families);
+  add_engine(input.kv.engine, families);
   if (input.gossip) add_gossip(*input.gossip, families);
   return families.text();
 }

@@ -6,7 +6,6 @@
 
 #include "base/mutex.h"
 #include "env/posix/process.h"
-#include "kv/command.h"
 
 namespace multiraft::server {
 namespace {
@@ -72,8 +71,7 @@ cluster::ControllerOptions controller_options(const ServerOptions& flags) {
   return options;
 }
 
-host::HostOptions host_options(const ServerOptions& flags, const DiskBudget& disk,
-                               kv::KvEngine& engine) {
+host::HostOptions host_options(const ServerOptions& flags, const DiskBudget& disk) {
   host::HostOptions options;
   options.raft_address = flags.advertise_raft.to_string();
   options.listen = flags.raft;
@@ -85,18 +83,12 @@ host::HostOptions host_options(const ServerOptions& flags, const DiskBudget& dis
   options.compaction.tail_bytes =
       flags.log_keep_bytes != 0 ? flags.log_keep_bytes : disk.log_keep_bytes;
   options.compaction.bytes = 2 * options.compaction.tail_bytes;
-  options.increases_state_size = [](GroupId, std::string_view command) {
-    return kv::grows(command);
-  };
-  options.reclaim_space = [&engine] { engine.reclaim(); };
   options.heartbeat_ns = flags.heartbeat_ns;
   options.election_ns = flags.election_ns;
   options.leases = flags.leases;
   options.hibernate = flags.hibernate;
   options.snapshot_bytes_per_second = flags.snapshot_bytes_per_second;
   options.log_writer = writer_kind(flags.log_writer);
-  options.engine = [&engine](GroupId) -> StateMachineEngine& { return engine; };
-  options.engines = {&engine};
   return options;
 }
 

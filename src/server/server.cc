@@ -6,14 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/limits.h"
-#include "base/mutex.h"
-#include "cluster/members/leader_fitness.h"
 #include "env/posix/process.h"
 #include "host/node_host.h"
-#include "kv/command.h"
 #include "kv/kv_engine.h"
-#include "node/node.h"
+#include "node/kv_node.h"
 #include "rest/rest_server.h"
 #include "server/address_wait.h"
 #include "server/cpu_meter.h"
@@ -25,22 +21,11 @@
 #include "server/node_options.h"
 #include "server/node_reporter.h"
 #include "server/process_watch.h"
-#include "server/range_upkeep.h"
 #include "server/restore_job.h"
-#include "service/cold_reads.h"
-#include "service/node_service.h"
-#include "service/watch/watch_feed.h"
 #include "state_dir/repair.h"
-#include "upkeep/expiry_sweeper.h"
-#include "upkeep/leader_balancer.h"
-#include "upkeep/state_comparer.h"
 
 namespace multiraft::server {
 namespace {
-
-constexpr int64_t kDrainTimeoutNs = 5 * env::kSecond;
-/// The same as for other requests.
-constexpr int64_t kColdReadTimeoutNs = 5 * env::kSecond;
 
 CpuSample sample_cpu(const env::Clock& clock) {
   const env::ProcessUsage usage = env::process_usage();
@@ -55,16 +40,15 @@ class ServerImpl final : public Server {
         env_(env),
         shutdown_request_(shutdown_request),
         pause_(std::move(pause)),
-        comparer_(comparer_options()),
         reporter_(env.clock(), shutdown_request, [this] { on_ready(); }),
-        node_(env, reporter_) {}
+        kv_node_(env, reporter_, kv_node_options()) {}
   ~ServerImpl() override { stop(); }
 
   Status start();
   void stop() override;
 
  private:
-  upkeep::StateComparerOptions comparer_options() const;
+  node::KvNodeOptions kv_node_options();
   Status open_state();
   uint32_t worker_count() const;
   DescriptorPlan descriptors(uint32_t workers) const {
@@ -76,7 +60,6 @@ class ServerImpl final : public Server {
   Status start_rest();
   Status prepare_restore();
   void be_ready();
-  void drain();
   std::string metrics(const host::HostStats& stats);
   void on_ready();
 
@@ -88,20 +71,13 @@ class ServerImpl final : public Server {
   const MemoryPlan memory_ =
       plan_for_memory(options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes());
   DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX);
-  upkeep::StateComparer comparer_;
-  service::WatchFeed watch_feed_{
-      service::HistoryLimits{.bytes_per_node = memory_.watch_history_bytes}};
-  RangeUpkeep range_upkeep_{watch_feed_};
+  const env::MonotonicTime started_ = env_.clock().now();
   std::atomic<bool> caught_up_{false};  ///< With the registry, and with a backup to restore.
-  std::unique_ptr<kv::KvEngine> kv_;    ///< After the objects it reports to.
   NodeReporter reporter_;
-  node::Node node_;  ///< After the engine, which it uses.
-  service::NodeServiceContext context_;
+  node::KvNode kv_node_;
+  node::Node& node_ = kv_node_.node();
+  std::unique_ptr<kv::KvEngine> kv_;  ///< From open_state() until the node takes it.
   std::unique_ptr<ProcessWatch> watch_;
-  std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
-  std::unique_ptr<upkeep::LeaderBalancer> balancer_;
-  std::unique_ptr<service::ColdReads> cold_reads_;
-  std::vector<std::unique_ptr<service::NodeService>> services_;
   std::unique_ptr<rest::RestServer> rest_;
   std::unique_ptr<RestoreJob> restore_;
   size_t http_connections_max_ = 0;
@@ -110,7 +86,6 @@ class ServerImpl final : public Server {
 };
 
 Status ServerImpl::start() {
-  context_.started = env_.clock().now();
   log_event(Severity::kInfo, "starting",
             {{"version", MULTIRAFT_VERSION},
              {"node", to_string(options_.id)},
@@ -169,13 +144,17 @@ Status ServerImpl::wait_until_addresses_are_there() {
   return wait_for_addresses(env_, {options_.raft, options_.api}, wait);
 }
 
-upkeep::StateComparerOptions ServerImpl::comparer_options() const {
-  upkeep::StateComparerOptions options;
-  options.node = options_.id;
-  options.interval_ns = options_.compare_interval_ns;
-  options.on_difference = [](const std::string& text) {
-    log_event(Severity::kError, "replicas differ", {{"where", text}});
-  };
+node::KvNodeOptions ServerImpl::kv_node_options() {
+  node::KvNodeOptions options;
+  options.id = options_.id;
+  options.watch_history.bytes_per_node = memory_.watch_history_bytes;
+  options.split_limits = {options_.range_bytes_max, options_.split_ops_per_s};
+  options.balance_interval_ns = options_.balance_leaders_s * env::kSecond;
+  options.compare_interval_ns = options_.compare_interval_ns;
+  options.process.version = MULTIRAFT_VERSION;
+  options.process.events = &event_history();
+  options.process.leaders = [this] { return watch_->leaders(); };
+  options.process.render_metrics = [this](const host::HostStats& stats) { return metrics(stats); };
   return options;
 }
 
@@ -201,7 +180,7 @@ Status ServerImpl::open_state() {
     disk_budget_ = disk_budget_for(space->total_bytes);
   }
   MR_RETURN_IF_ERROR(check_engine());
-  const kv::KvListeners listeners{&range_upkeep_.feed(), &comparer_};
+  const kv::KvListeners listeners = kv_node_.listeners();
   if (options_.memory_engine) {
     kv_ = kv::make_memory_engine(listeners);
     return Status::ok();
@@ -265,61 +244,25 @@ Status ServerImpl::start_node() {
         load.cpu_percent = cpu.percent(sample_cpu(env_.clock()));
         load.labels = options_.labels;
         load.disk_total_bytes = disk_total_bytes_;
-        load.store_bytes = kv_->stats().disk_bytes;
-        load.stopping = context_.draining;
       };
-  options.cluster.flush_engine = [this](Task done) {
-    // Each flush makes a table file, which is not worth it for a few writes.
-    constexpr uint64_t kBytesMin = 256 * limits::kKiB;
-    node_.host().pool().post(env::BlockingPool::Lane::kBulk,
-                             [this, done = std::move(done)]() mutable {
-                               // After a failure the next commit reports it.
-                               if (kv_->stats().memtable_bytes >= kBytesMin) (void)kv_->flush();
-                               done();
-                             });
-  };
-  options.host = host_options(options_, disk_budget_, *kv_);
+  options.host = host_options(options_, disk_budget_);
   options.host.workers = worker_count();
   options.host.buffer_bytes = memory_.buffer_bytes;
   // This node opens as many connections to others.
   options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
-  return node_.start(std::move(options));
+  return kv_node_.start(std::move(options), std::move(kv_));
 }
 
 Status ServerImpl::start_rest() {
-  context_.node = options_.id;
-  context_.host = &node_.host();
-  context_.controller = &node_.controller();
-  context_.clock = &env_.clock();
-  cold_reads_ = std::make_unique<service::ColdReads>(node_.host().pool(), env_.clock(),
-                                                     node_.host().executor(0), kColdReadTimeoutNs);
-  context_.cold_reads = cold_reads_.get();
-  context_.watch_feed = &watch_feed_;
-  context_.events = &event_history();
   watch_ = std::make_unique<ProcessWatch>(env_, node_.host(), caught_up_, [this] { be_ready(); });
-  sweeper_ = std::make_unique<upkeep::ExpirySweeper>(options_.id, node_.host(), *kv_, env_.clock());
-  if (options_.balance_leaders_s > 0) {
-    balancer_ = std::make_unique<upkeep::LeaderBalancer>(
-        node_.host(), env_.clock(), options_.balance_leaders_s * env::kSecond,
-        [this](NodeId node) { return cluster::may_lead(*node_.controller().view(), node); });
-  }
-  range_upkeep_.start(context_, {options_.range_bytes_max, options_.split_ops_per_s});
-  comparer_.start(node_.host(), env_.clock());
-  context_.program_version = MULTIRAFT_VERSION;
-  context_.leaders = [this] { return watch_->leaders(); };
-  context_.render_metrics = [this](const host::HostStats& stats) { return metrics(stats); };
-  context_.registry_silence_ns = [this] { return node_.gossip().registry_silence_ns(); };
-  context_.is_leaderless = [this](GroupId group) { return node_.gossip().is_leaderless(group); };
   const DescriptorPlan plan = descriptors(node_.host().workers());
   http_connections_max_ = plan.http_connections_max;
   std::vector<env::Executor*> executors;
   std::vector<service::Service*> services;
   for (uint32_t i = 0; i < node_.host().workers(); ++i) {
     executors.push_back(&node_.host().executor(i));
-    context_.read_slices.push_back(std::make_unique<service::ReadSlices>(node_.host().executor(i)));
-    services_.push_back(std::make_unique<service::NodeService>(context_, node_.host().executor(i)));
-    services.push_back(services_.back().get());
+    services.push_back(&kv_node_.service(i));
   }
   rest::RestOptions options;
   options.listen = options_.api;
@@ -341,12 +284,8 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   MetricsInput input;
   input.node = options_.id;
   input.host = stats;
-  input.engine = kv_->stats();
-  input.cold_reads = cold_reads_->count();
-  input.watch_history_bytes = watch_feed_.history_bytes();
-  input.states_equal = comparer_.equal();
-  input.states_different = comparer_.different();
-  input.uptime_ns = env_.clock().now() - context_.started;
+  input.kv = kv_node_.stats();
+  input.uptime_ns = env_.clock().now() - started_;
   input.http_connections_max = http_connections_max_;
   input.log_lines_lost = log_lines_lost();
   input.gossip = node_.gossip().stats();
@@ -356,69 +295,37 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.range_splits = node_.controller().range_splits();
   input.merges = node_.controller().merge_stats();
   input.placement = node_.controller().placement_stats();
-  input.led_ranges = range_upkeep_.metrics();
   return render_metrics(input);
 }
 
 void ServerImpl::on_ready() {
-  // What is there so far must not be taken for the whole.
+  // Stay unready until the restore ends, or clients would read partial data.
   restore_ ? restore_->start() : caught_up_.store(true);
 }
 
 void ServerImpl::be_ready() {
-  context_.ready = true;
-  const int64_t took_ms = (env_.clock().now() - context_.started) / env::kMillisecond;
+  kv_node_.set_ready();
+  const int64_t took_ms = (env_.clock().now() - started_) / env::kMillisecond;
   log_event(Severity::kInfo, "ready",
             {{"node", to_string(options_.id)}, {"after_ms", std::to_string(took_ms)}});
   env::notify_service_manager("READY=1");
 }
 
-void ServerImpl::drain() {
-  struct Waiting {
-    Mutex mutex;
-    Condition changed;
-    bool drained MR_GUARDED_BY(mutex) = false;
-  };
-  auto waiting = std::make_shared<Waiting>();
-  node_.host().drain(kDrainTimeoutNs, node_.host().executor(0), [waiting] {
-    MutexLock lock(waiting->mutex);
-    waiting->drained = true;
-    waiting->changed.notify_one();
-  });
-  MutexLock lock(waiting->mutex);
-  while (!waiting->drained) waiting->changed.wait(waiting->mutex);
-}
-
 void ServerImpl::stop() {
   if (stopped_) return;
   stopped_ = true;
-  context_.draining = true;
-  if (node_.started()) {
-    node_.gossip().set_draining();
-    // First transfer leaderships, so that clients find new leaders while this node still answers.
-    drain();
-  }
+  // First transfer leaderships, so that clients find new leaders while this node still answers.
+  kv_node_.drain();
   if (rest_) {
     rest_->begin_drain();
     rest_->stop();
   }
   restore_.reset();
   if (watch_) watch_->stop();
-  sweeper_.reset();
-  balancer_.reset();
-  range_upkeep_.stop();
-  comparer_.stop();
-  node_.stop();
+  kv_node_.stop();
   rest_.reset();
-  services_.clear();
   watch_.reset();
-  node_.abandon();
-  // Waiting reads hold readers, which must not outlive the engine.
-  cold_reads_.reset();
-  context_.cold_reads = nullptr;
-  context_.read_slices.clear();
-  if (kv_) (void)kv_->flush();  // Only makes the next start shorter.
-  kv_.reset();
+  kv_node_.close();
 }
 
 }  // namespace

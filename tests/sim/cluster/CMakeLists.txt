@@ -1,6 +1,6 @@
 mr_testing(mr_sim_nodes
   SOURCES agreement.cc group_model.cc key_space.cc sim_journal.cc sim_machine.cc sim_node.cc
-          sim_service.cc split_rows.cc
+          split_rows.cc
   DEPS mr_service mr_upkeep mr_node mr_cluster mr_host mr_kv mr_state_dir mr_env_sim)
 target_include_directories(mr_sim_nodes PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 # A library, because the sources of tests are not optimized.

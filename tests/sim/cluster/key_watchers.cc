@@ -31,7 +31,6 @@ void KeyWatchers::ask(Client& client) {
   const std::vector<uint64_t> serving = machines_.serving();
   if (serving.empty()) return;
   machines_.node(serving[random_.below(serving.size())])
-      .service()
       .post([this, &client, attempt = ++client.attempt](service::Service& service) {
         const std::optional<service::KeyRange> range = service.ranges().find(client.key);
         if (!range || attempt != client.attempt) return;

@@ -86,7 +86,7 @@ void RangeClients::send(Number number, uint64_t node) {
   walk.node = node;
   walk.sent = machines_.now();
   const uint64_t step = ++walk.step;
-  machines_.node(node).service().post([this, number, step](service::Service& service) {
+  machines_.node(node).post([this, number, step](service::Service& service) {
     if (at_step(number, step) != nullptr) serve(number, service);
   });
 }

@@ -217,17 +217,17 @@ class SimMachine final : public kv::KvStateMachine {
 };
 
 SimEngine::SimEngine(env::FileSystem& fs, std::string directory, SimEngineOptions options,
-                     ApplyWatch watch, kv::ChangeFeed& changes)
+                     ApplyWatch watch, const kv::KvListeners& listeners)
     : options_(std::move(options)),
       watch_(std::move(watch)),
-      memory_(kv::make_memory_engine({&changes, nullptr})),
+      memory_(kv::make_memory_engine(listeners)),
       journal_(in_memory()
                    ? nullptr
                    : std::make_shared<SimJournal>(fs, std::move(directory), options_.born)) {}
 
 SimEngine::~SimEngine() = default;
 
-Result<std::unique_ptr<StateMachine>> SimEngine::open(GroupId group) {
+Result<std::unique_ptr<kv::KvStateMachine>> SimEngine::open_kv(GroupId group) {
   auto memory = memory_->open_kv(group);
   if (!memory) return memory.status();
   auto machine = std::make_unique<SimMachine>(*this, group, std::move(*memory));
@@ -236,7 +236,7 @@ Result<std::unique_ptr<StateMachine>> SimEngine::open(GroupId group) {
     MR_RETURN_IF_ERROR(machine->replay());
     MR_RETURN_IF_ERROR(memory_->commit(0));
   }
-  return std::unique_ptr<StateMachine>(std::move(machine));
+  return std::unique_ptr<kv::KvStateMachine>(std::move(machine));
 }
 
 Status SimEngine::destroy(std::span<const GroupId> groups) {
@@ -282,6 +282,16 @@ Status SimEngine::commit(uint32_t worker) {
   if (flushed.code() == StatusCode::kNoSpace) return Status::ok();
   flush_asked_ = false;
   return flushed;
+}
+
+Status SimEngine::flush() {
+  if (!journal_) return Status::ok();
+  return stalled_ ? stalled() : journal_->flush();
+}
+
+kv::KvEngineStats SimEngine::stats() const {
+  // Each change counts as a large one, so that a node sometimes finds a flush worth it.
+  return {.memtable_bytes = journal_ ? journal_->unflushed() * 64 * limits::kKiB : 0};
 }
 
 Status SimEngine::keeps_up() const {

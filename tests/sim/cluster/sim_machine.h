@@ -29,23 +29,26 @@ struct SimEngineOptions {
   std::function<void()> born = {};
 };
 
-class SimEngine final : public StateMachineEngine {
+class SimEngine final : public kv::KvEngine {
  public:
-  /// `fs`, `changes` and everything that `watch` refers to must outlive the engine.
+  /// `fs`, `listeners` and everything that `watch` refers to must outlive the engine.
   SimEngine(env::FileSystem& fs, std::string directory, SimEngineOptions options, ApplyWatch watch,
-            kv::ChangeFeed& changes);
+            const kv::KvListeners& listeners);
   ~SimEngine() override;
 
-  Result<std::unique_ptr<StateMachine>> open(GroupId group) override;
+  Result<std::unique_ptr<kv::KvStateMachine>> open_kv(GroupId group) override;
   Status destroy(std::span<const GroupId> groups) override;
   Result<std::vector<GroupId>> groups() override;
   Result<std::vector<Birth>> births() override;
   Status commit(uint32_t worker) override;
   void request_flush() override { flush_asked_ = true; }
   Status keeps_up() const override;
+  Status flush() override;
+  std::vector<GroupId> groups_with_expired(kv::WallTime now) const override {
+    return memory_->groups_with_expired(now);
+  }
+  kv::KvEngineStats stats() const override;
 
-  /// The engine that holds the keys.
-  kv::KvEngine& keys() { return *memory_; }
   /// A stalled engine accepts no batches, like RocksDB in a write stall.
   void set_stalled(bool stalled) { stalled_ = stalled; }
 

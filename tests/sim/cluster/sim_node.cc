@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "cluster/members/leader_fitness.h"
-#include "kv/command.h"
+#include "base/memory_budget.h"
 #include "state_dir/node_identity.h"
 #include "state_dir/repair.h"
 
@@ -13,6 +12,8 @@ namespace multiraft::sim {
 namespace {
 
 constexpr const char* kStateDir = "state";
+/// For what the clients of a worker read at a time. A page reserves 4 MiB.
+constexpr size_t kBudgetBytes = 256 * limits::kMiB;
 
 }  // namespace
 
@@ -40,41 +41,47 @@ Status SimNode::start() {
 }
 
 Status SimNode::compose() {
-  feed_ = std::make_unique<service::WatchFeed>();
-  SimEngineOptions engine = settings_.engine;
-  engine.born = [this] {
-    if (watch_.born) watch_.born(settings_.id);
-  };
-  engine_ = std::make_unique<SimEngine>(
-      env_.file_system(), std::string(kStateDir) + "/kv", std::move(engine),
-      [this](GroupId group, const Command& command) {
-        watch_.applied(settings_.id, group, command);
-      },
-      *feed_);
-  node_ = std::make_unique<node::Node>(env_, *this);
-  MR_RETURN_IF_ERROR(node_->open(settings_.id, kStateDir, settings_.join.empty()));
-  if (node_->facts().phase == state_dir::NodePhase::kRemoved) {
+  node_ = std::make_unique<node::KvNode>(env_, *this, kv_node_options());
+  MR_RETURN_IF_ERROR(node_->node().open(settings_.id, kStateDir, settings_.join.empty()));
+  if (node_->node().facts().phase == state_dir::NodePhase::kRemoved) {
     left_ = true;
     return Status(StatusCode::kConflict, "this node was removed from its cluster");
   }
+  SimEngineOptions engine_options = settings_.engine;
+  engine_options.born = [this] {
+    if (watch_.born) watch_.born(settings_.id);
+  };
+  auto engine = std::make_unique<SimEngine>(
+      env_.file_system(), std::string(kStateDir) + "/kv", std::move(engine_options),
+      [this](GroupId group, const Command& command) {
+        watch_.applied(settings_.id, group, command);
+      },
+      node_->listeners());
+  engine_ = engine.get();
   node::NodeOptions options;
   options.id = settings_.id;
   options.state_dir = kStateDir;
   options.cluster = controller_options();
-  options.cluster.flush_engine = [this](Task done) {
-    engine_->request_flush();
-    done();
-  };
   options.host = host_options();
-  MR_RETURN_IF_ERROR(node_->start(std::move(options)));
-  sweeper_ = std::make_unique<upkeep::ExpirySweeper>(settings_.id, node_->host(), engine_->keys(),
-                                                     env_.clock());
-  balancer_ = std::make_unique<upkeep::LeaderBalancer>(
-      node_->host(), env_.clock(), 10 * settings_.election_ns,
-      [this](NodeId node) { return cluster::may_lead(*node_->controller().view(), node); });
-  service_ = std::make_unique<SimService>(settings_.id, *node_, env_, *feed_,
-                                          settings_.range_bytes_max, 2 * settings_.election_ns);
+  MR_RETURN_IF_ERROR(node_->start(std::move(options), std::move(engine)));
+  for (uint32_t worker = 0; worker < settings_.workers; ++worker) {
+    node_->service(worker).set_budget(std::make_shared<MemoryBudget>(kBudgetBytes));
+  }
   return Status::ok();
+}
+
+void SimNode::post(std::function<void(service::Service&)> task) {
+  host().executor(0).post([this, task = std::move(task)] { task(node_->service(0)); });
+}
+
+node::KvNodeOptions SimNode::kv_node_options() const {
+  node::KvNodeOptions options;
+  options.id = settings_.id;
+  options.split_limits.bytes_max = settings_.range_bytes_max;
+  options.measure_interval_ns = 2 * settings_.election_ns;
+  options.measure_idle_interval_ns = 6 * settings_.election_ns;
+  options.balance_interval_ns = 10 * settings_.election_ns;
+  return options;
 }
 
 cluster::ControllerOptions SimNode::controller_options() const {
@@ -106,6 +113,7 @@ cluster::ControllerOptions SimNode::controller_options() const {
 void SimNode::on_ready() {
   say("ready");
   ready_ = true;
+  node_->set_ready();
 }
 
 void SimNode::on_removed() {
@@ -150,19 +158,11 @@ host::HostOptions SimNode::host_options() {
   options.log_writer = settings_.log_writer;
   options.log_segment_bytes = settings_.log_segment_bytes;
   options.compaction = settings_.compaction;
-  options.engines = {engine_.get()};
-  options.engine = [this](GroupId) -> StateMachineEngine& { return *engine_; };
-  options.increases_state_size = [](GroupId, std::string_view command) {
-    return kv::grows(command);
-  };
   return options;
 }
 
 void SimNode::stop() {
-  sweeper_.reset();
-  balancer_.reset();
-  if (service_) service_->stop();
-  node_->stop();
+  node_->close();
   destroy();
 }
 
@@ -196,13 +196,8 @@ Status SimNode::give_up_replicas() {
 
 void SimNode::destroy() {
   running_ = false;
-  sweeper_.reset();
-  balancer_.reset();
-  if (service_) service_->stop();
-  if (node_) node_->abandon();
-  service_.reset();
   node_.reset();
-  engine_.reset();
+  engine_ = nullptr;
 }
 
 }  // namespace multiraft::sim

@@ -1,5 +1,5 @@
 #pragma once
-// A whole node on a simulated machine: the same node::Node as in the server, with a key-value
+// A whole node on a simulated machine: the same node::KvNode as in the server, with a key-value
 // machine on a simulated disk, but without HTTP and RocksDB.
 
 #include <functional>
@@ -9,12 +9,8 @@
 #include <vector>
 
 #include "env/sim/sim_network.h"
-#include "node/node.h"
-#include "service/watch/watch_feed.h"
+#include "node/kv_node.h"
 #include "sim_machine.h"
-#include "sim_service.h"
-#include "upkeep/expiry_sweeper.h"
-#include "upkeep/leader_balancer.h"
 
 namespace multiraft::sim {
 
@@ -84,7 +80,7 @@ class SimNode final : public node::NodeListener {
 
   bool running() const { return running_; }
   /// True if the node accepts requests.
-  bool serves() { return running_ && service_ && !env_.disk().crashed(); }
+  bool serves() { return running_ && node_ && node_->started() && !env_.disk().crashed(); }
   /// True if the running process has reported that it is ready.
   bool ready() const { return running_ && ready_; }
   /// True if the node left its cluster. The process then ends by itself.
@@ -101,21 +97,23 @@ class SimNode final : public node::NodeListener {
   /// not end.
   const Status& failure() const { return failure_; }
   const NodeSettings& settings() const { return settings_; }
-  host::NodeHost& host() { return node_->host(); }
-  cluster::Controller& controller() { return node_->controller(); }
+  host::NodeHost& host() { return node_->node().host(); }
+  cluster::Controller& controller() { return node_->node().controller(); }
   env::SimEnvironment& environment() { return env_; }
   env::SimFileSystem& disk() { return env_.disk(); }
   SimEngine& engine() { return *engine_; }
-  /// Handles the requests of clients. Only if serves().
-  SimService& service() { return *service_; }
+  /// Runs the task on the first worker, with its service; never if the process ends first. Only if
+  /// serves().
+  void post(std::function<void(service::Service&)> task);
   /// Delivers changes to clients that watch keys.
-  service::WatchFeed& feed() { return *feed_; }
+  service::WatchFeed& feed() { return node_->watch_feed(); }
 
   static std::string host_name(NodeId id) { return "n" + to_string(id); }
 
  private:
   Status compose();
   void destroy();
+  node::KvNodeOptions kv_node_options() const;
   cluster::ControllerOptions controller_options() const;
   host::HostOptions host_options();
   void fail(Status status);
@@ -142,12 +140,8 @@ class SimNode final : public node::NodeListener {
   NodeSettings settings_;
   const NodeWatch& watch_;
   env::SimEnvironment env_;
-  std::unique_ptr<service::WatchFeed> feed_;  ///< From the last process. It outlives the engine.
-  std::unique_ptr<SimEngine> engine_;
-  std::unique_ptr<node::Node> node_;
-  std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
-  std::unique_ptr<upkeep::LeaderBalancer> balancer_;
-  std::unique_ptr<SimService> service_;
+  std::unique_ptr<node::KvNode> node_;
+  SimEngine* engine_ = nullptr;  ///< Belongs to the node.
   bool running_ = false;
   bool ready_ = false;
   bool removed_ = false;

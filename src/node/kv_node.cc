@@ -1,0 +1,173 @@
+#include "node/kv_node.h"
+
+#include <utility>
+
+#include "base/limits.h"
+#include "cluster/members/leader_fitness.h"
+#include "kv/command.h"
+#include "upkeep/expiry_sweeper.h"
+#include "upkeep/leader_balancer.h"
+
+namespace multiraft::node {
+namespace {
+
+/// The same as for other requests.
+constexpr int64_t kColdReadTimeoutNs = 5 * env::kSecond;
+/// Each flush makes a table file, which is not worth it for a few writes.
+constexpr uint64_t kFlushBytesMin = 256 * limits::kKiB;
+
+}  // namespace
+
+KvNode::KvNode(env::Environment& env, NodeListener& listener, KvNodeOptions options)
+    : env_(env),
+      options_(std::move(options)),
+      comparer_(comparer_options()),
+      watch_feed_(options_.watch_history),
+      ranges_(env, watch_feed_),
+      node_(env, listener) {
+  context_.started = env.clock().now();
+}
+
+KvNode::~KvNode() { destroy_host(); }
+
+Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) {
+  engine_ = std::move(engine);
+  connect_engine(options);
+  MR_RETURN_IF_ERROR(node_.start(std::move(options)));
+  start_upkeep();
+  start_services();
+  return Status::ok();
+}
+
+// -- The engine.
+
+void KvNode::connect_engine(NodeOptions& options) {
+  host::HostOptions& host = options.host;
+  host.engine = [this](GroupId) -> StateMachineEngine& { return *engine_; };
+  host.engines = {engine_.get()};
+  host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
+  host.reclaim_space = [this] { engine_->reclaim(); };
+  options.cluster.flush_engine = std::bind_front(&KvNode::flush_in_background, this);
+  auto& describe = options.cluster.placement.describe;
+  describe = [this, of_program = std::move(describe)](cluster::NodeLoad& load) {
+    load.store_bytes = engine_->stats().disk_bytes;
+    load.stopping = context_.draining;
+    if (of_program) of_program(load);
+  };
+}
+
+void KvNode::flush_in_background(Task done) {
+  node_.host().pool().post(env::BlockingPool::Lane::kBulk,
+                           [this, done = std::move(done)]() mutable {
+                             // After a failure the next commit reports it.
+                             if (engine_->stats().memtable_bytes >= kFlushBytesMin) {
+                               (void)engine_->flush();
+                             }
+                             done();
+                           });
+}
+
+// -- Upkeep.
+
+upkeep::StateComparerOptions KvNode::comparer_options() {
+  upkeep::StateComparerOptions options;
+  options.node = options_.id;
+  options.interval_ns = options_.compare_interval_ns;
+  options.on_difference = [this](const std::string& text) {
+    env_.event_log().error("replicas differ", {{"where", text}});
+  };
+  return options;
+}
+
+void KvNode::start_upkeep() {
+  host::NodeHost& host = node_.host();
+  sweeper_ = std::make_unique<upkeep::ExpirySweeper>(options_.id, host, *engine_, env_.clock());
+  if (options_.balance_interval_ns > 0) {
+    balancer_ = std::make_unique<upkeep::LeaderBalancer>(
+        host, env_.clock(), options_.balance_interval_ns,
+        [this](NodeId node) { return cluster::may_lead(*node_.controller().view(), node); });
+  }
+  upkeep::RangeSizerOptions sizer;
+  sizer.node = options_.id;
+  sizer.limits = options_.split_limits;
+  sizer.interval_ns = options_.measure_interval_ns;
+  sizer.idle_interval_ns = options_.measure_idle_interval_ns;
+  ranges_.start(std::move(sizer), host, node_.controller());
+  comparer_.start(host, env_.clock());
+}
+
+void KvNode::stop_upkeep() {
+  sweeper_.reset();
+  balancer_.reset();
+  ranges_.stop();
+  comparer_.stop();
+}
+
+// -- Services.
+
+void KvNode::start_services() {
+  host::NodeHost& host = node_.host();
+  cold_reads_ = std::make_unique<service::ColdReads>(host.pool(), env_.clock(), host.executor(0),
+                                                     kColdReadTimeoutNs);
+  context_.node = options_.id;
+  context_.host = &host;
+  context_.controller = &node_.controller();
+  context_.clock = &env_.clock();
+  context_.cold_reads = cold_reads_.get();
+  context_.watch_feed = &watch_feed_;
+  const ProcessFacts& process = options_.process;
+  context_.events = process.events != nullptr ? process.events : &no_events_;
+  context_.program_version = process.version;
+  context_.leaders = process.leaders;
+  context_.render_metrics = process.render_metrics;
+  context_.registry_silence_ns = [this] { return node_.gossip().registry_silence_ns(); };
+  context_.is_leaderless = [this](GroupId group) { return node_.gossip().is_leaderless(group); };
+  context_.on_range_read = std::bind_front(&upkeep::RangeMeter::count_read, &ranges_.meter());
+  context_.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &ranges_.meter());
+  for (uint32_t i = 0; i < host.workers(); ++i) {
+    context_.read_slices.push_back(std::make_unique<service::ReadSlices>(host.executor(i)));
+    services_.push_back(std::make_unique<service::NodeService>(context_, host.executor(i)));
+  }
+}
+
+KvNodeStats KvNode::stats() const {
+  KvNodeStats stats;
+  stats.engine = engine_->stats();
+  stats.cold_reads = cold_reads_->count();
+  stats.watch_history_bytes = watch_feed_.history_bytes();
+  stats.led_ranges = ranges_.metrics();
+  stats.states_equal = comparer_.equal();
+  stats.states_different = comparer_.different();
+  return stats;
+}
+
+// -- The end.
+
+void KvNode::drain() {
+  context_.draining = true;
+  node_.drain();
+}
+
+void KvNode::stop() {
+  stop_upkeep();
+  node_.stop();
+}
+
+void KvNode::close() {
+  stop();
+  destroy_host();
+  if (engine_) (void)engine_->flush();  // Only makes the next start shorter.
+  engine_.reset();
+}
+
+void KvNode::destroy_host() {
+  stop_upkeep();
+  // The host first: the tasks that its executors still hold refer to the services.
+  node_.abandon();
+  services_.clear();
+  // Waiting reads hold readers, which must not outlive the engine.
+  cold_reads_.reset();
+  context_.read_slices.clear();
+}
+
+}  // namespace multiraft::node

@@ -1,0 +1,122 @@
+#pragma once
+// A whole key-value node without a protocol: a Node, its engine, the services that answer requests
+// and the upkeep that runs unasked. The server, the simulator and the library all use this class.
+//
+//   node().open()   locks and reads the state directory
+//   listeners()     are given to the engine, which the program makes
+//   start()         takes the engine; starts the Node, the upkeep and the services
+//   stop()          ends all work; afterwards the program destroys what uses the services
+//   close()         flushes the engine and destroys the parts
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "env/event_history.h"
+#include "kv/kv_engine.h"
+#include "node/node.h"
+#include "service/node_service.h"
+#include "service/watch/watch_feed.h"
+#include "upkeep/range_upkeep.h"
+#include "upkeep/state_comparer.h"
+
+namespace multiraft::upkeep {
+class ExpirySweeper;
+class LeaderBalancer;
+}  // namespace multiraft::upkeep
+
+namespace multiraft::node {
+
+/// What only the program around the node knows, for the requests of operators. The functions are
+/// called on any worker.
+struct ProcessFacts {
+  std::string version;
+  /// Must outlive the node. Null: no events are kept.
+  const env::EventHistory* events = nullptr;
+  std::function<service::LeaderGauge()> leaders = [] { return service::LeaderGauge(); };
+  std::function<std::string(const host::HostStats&)> render_metrics = [](const host::HostStats&) {
+    return std::string();
+  };
+};
+
+struct KvNodeOptions {
+  NodeId id;
+  service::HistoryLimits watch_history;
+  upkeep::SplitLimits split_limits;
+  /// How often ranges are measured, with and without traffic.
+  int64_t measure_interval_ns = upkeep::RangeSizerOptions().interval_ns;
+  int64_t measure_idle_interval_ns = upkeep::RangeSizerOptions().idle_interval_ns;
+  /// How often the leaders of explicit groups are balanced. 0: never.
+  int64_t balance_interval_ns = 0;
+  int64_t compare_interval_ns = upkeep::StateComparerOptions().interval_ns;
+  ProcessFacts process;
+};
+
+/// Counters for metrics.
+struct KvNodeStats {
+  kv::KvEngineStats engine;
+  uint64_t cold_reads = 0;
+  uint64_t watch_history_bytes = 0;
+  upkeep::RangeMetrics led_ranges;
+  uint64_t states_equal = 0;
+  uint64_t states_different = 0;
+};
+
+/// Not thread-safe unless a method says so.
+class KvNode {
+ public:
+  /// Both must outlive the node.
+  KvNode(env::Environment& env, NodeListener& listener, KvNodeOptions options);
+  /// Without a close() before, this is like a sudden end of the process: nothing is flushed.
+  ~KvNode();
+
+  Node& node() { return node_; }
+  kv::KvListeners listeners() { return {&ranges_.feed(), &comparer_}; }
+  /// Call it after node().open(). `engine` must report to listeners(). Everything in `options` that
+  /// concerns the engine is filled in here.
+  Status start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine);
+  /// The program considers the node ready for clients, forever. Any thread.
+  void set_ready() { context_.ready = true; }
+  /// Announces that the node stops, and waits until others have taken its leaderships, at most for
+  /// Node::kDrainNs. The services still answer. Not on a worker.
+  void drain();
+  /// Ends all work and all threads. Not on a worker. Idempotent.
+  void stop();
+  /// stop(), then destroys everything but the lock of the state directory. Idempotent.
+  void close();
+
+  // -- From a successful start() until close().
+  bool started() const { return !services_.empty(); }
+  /// Use it only on node().host().executor(worker), and give it a budget first.
+  service::Service& service(uint32_t worker) { return *services_[worker]; }
+  service::WatchFeed& watch_feed() { return watch_feed_; }
+  /// Any thread.
+  KvNodeStats stats() const;
+
+ private:
+  upkeep::StateComparerOptions comparer_options();
+  void connect_engine(NodeOptions& options);
+  void flush_in_background(Task done);
+  void start_upkeep();
+  void stop_upkeep();
+  void start_services();
+  void destroy_host();
+
+  env::Environment& env_;
+  const KvNodeOptions options_;
+  const env::EventHistory no_events_;
+  upkeep::StateComparer comparer_;
+  service::WatchFeed watch_feed_;
+  upkeep::RangeUpkeep ranges_;
+  std::unique_ptr<kv::KvEngine> engine_;  ///< After the objects it reports to.
+  service::NodeServiceContext context_;
+  Node node_;  ///< After the engine, which it uses.
+  std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
+  std::unique_ptr<upkeep::LeaderBalancer> balancer_;
+  std::unique_ptr<service::ColdReads> cold_reads_;
+  std::vector<std::unique_ptr<service::NodeService>> services_;
+};
+
+}  // namespace multiraft::node
