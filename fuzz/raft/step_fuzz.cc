@@ -14,8 +14,8 @@
 
 #include "raft/conf_change.h"
 #include "raft/core.h"
-#include "raft/invariants.h"
 #include "raft/testing/group.h"
+#include "raft/testing/invariants.h"
 
 namespace multiraft::raft {
 namespace {

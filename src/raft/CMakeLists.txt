@@ -1,13 +1,13 @@
 mr_module(raft
   PUBLIC conf_change.h encoding.h entry_checksum.h lease.h raft.h storage.h types.h
   SOURCES check.cc conf_algebra.cc conf_change.cc core.cc election.cc encoding.cc entry_checksum.cc
-          follower.cc hibernation.cc inflights.cc invariants.cc lease.cc log_view.cc membership.cc progress.cc
+          follower.cc hibernation.cc inflights.cc lease.cc log_view.cc membership.cc progress.cc
           quorum.cc raft.cc read_index.cc ready.cc replication.cc types.cc unstable.cc
   DEPS mr_base)
 
 # A log and a group in memory: for tests, scenario files and benchmarks.
 mr_testing(mr_raft_testing
-  SOURCES testing/group.cc testing/memory_storage.cc
+  SOURCES testing/group.cc testing/memory_storage.cc testing/invariants.cc
   DEPS mr_raft)
 
 mr_test(raft_parts_test

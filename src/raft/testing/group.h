@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "raft/invariants.h"
 #include "raft/raft.h"
+#include "raft/testing/invariants.h"
 #include "raft/testing/memory_storage.h"
 #include "raft/testing/tick_lease.h"
 

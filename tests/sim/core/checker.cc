@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "raft/core.h"
-#include "raft/invariants.h"
 #include "raft/quorum.h"
+#include "raft/testing/invariants.h"
 
 namespace multiraft::sim {
 

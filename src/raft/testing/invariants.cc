@@ -1,4 +1,4 @@
-#include "raft/invariants.h"
+#include "raft/testing/invariants.h"
 
 #include "base/sorted_ids.h"
 #include "raft/core.h"
