@@ -11,6 +11,8 @@ namespace {
 constexpr GroupId kFirst{1};
 /// A limit, because more groups would only cost time.
 constexpr uint64_t kGroupsMadeLaterMax = 8;
+/// The share of changes that skip the check for a live majority.
+constexpr double kForced = 0.5;
 
 /// True if the range has three replicas, or one on each node of a smaller cluster.
 bool is_placed(const registry::RegistryView& view, const registry::GroupRecord& range) {
@@ -18,6 +20,17 @@ bool is_placed(const registry::RegistryView& view, const registry::GroupRecord& 
     if (node.state == registry::NodeState::kLeaving && range.member_on(node.id)) return false;
   }
   return range.members.size() == std::min<size_t>(3, view.nodes().size());
+}
+
+template <class T>
+Callback<void(service::Reply<T>)> as_status(Callback<void(Status)> done) {
+  return [done = std::move(done)](const service::Reply<T>& reply) mutable {
+    if (reply.is_ok()) return done(Status::ok());
+    if (reply.error().reason == "change_in_progress") {
+      MR_COVERAGE("sim: change refused because of another one");
+    }
+    done({reply.error().code, reply.error().detail});
+  };
 }
 
 }  // namespace
@@ -40,17 +53,19 @@ void Operators::process_ended(uint64_t node) {
 // -- Requests.
 
 /// Sends the request to any node. If that node's process ends, the answer never arrives.
-void Operators::ask(const std::string& what, const Question& question) {
+void Operators::ask(const std::string& what, Question question) {
   const std::vector<uint64_t> serving = machines_.serving();
   if (serving.empty()) return;
   const uint64_t through = serving[random_.below(serving.size())];
   machines_.say(through, "is asked to " + what);
   const uint64_t number = next_question_++;
   open_questions_[number] = through;
-  question(machines_.node(through), [this, number, what, through](const Status& status) {
+  const auto answered = [this, number, what, through](const Status& status) {
     open_questions_.erase(number);
     machines_.say(through, what + ": " + status.to_string());
-  });
+  };
+  machines_.node(through).post([question = std::move(question), answered](
+                                   service::Service& service) { question(service, answered); });
 }
 
 std::vector<NodeId> Operators::some_nodes() {
@@ -84,13 +99,14 @@ bool Operators::found_cluster() {
   for (uint64_t number = 2; number <= settings_.groups; ++number) {
     const GroupId group(number);
     groups_.push_back(group);
-    machines_.node(1).controller().create_group(
-        group, some_nodes(), executor_, [this, group, &made](const Status& status) {
-          ++made;
-          if (!status) {
-            machines_.violate("REFUSED: group " + to_string(group) + ": " + status.to_string());
-          }
-        });
+    const auto answered = [this, group, &made](const Status& status) {
+      ++made;
+      if (!status)
+        machines_.violate("REFUSED: group " + to_string(group) + ": " + status.to_string());
+    };
+    machines_.node(1).post([group, nodes = some_nodes(), answered](service::Service& service) {
+      service.create_group({}, group, nodes, as_status<service::Done>(answered));
+    });
   }
   return machines_.wait([&] { return made == settings_.groups; }, limit_ns);
 }
@@ -99,9 +115,9 @@ GroupId Operators::create_group() {
   if (members_fixed_ || groups_.size() >= settings_.groups + kGroupsMadeLaterMax) return GroupId();
   const GroupId group(groups_.back().value + 1);
   groups_.push_back(group);
-  ask("create group " + to_string(group), [&](SimNode& node, Callback<void(Status)> done) {
-    node.controller().create_group(group, some_nodes(), executor_, std::move(done));
-  });
+  service::NewGroup wanted{group, {}};
+  for (const NodeId node : some_nodes()) wanted.members.push_back({node, service::Place::kVoter});
+  change("create group " + to_string(group), service::CreateGroups{{std::move(wanted)}});
   return group;
 }
 
@@ -112,35 +128,56 @@ void Operators::add_member(GroupId group, uint64_t id) {
     machines_.wipe(id);
     machines_.start(id);
   }
-  ask("add node " + std::to_string(id) + " to group " + to_string(group),
-      [&](SimNode& node, Callback<void(Status)> done) {
-        node.controller().add_member(group, NodeId(id), true, executor_, std::move(done));
-      });
+  service::ChangeMembers request;
+  request.group = group;
+  const auto registry = view();
+  const registry::GroupRecord* const record = registry->group(group);
+  if (record && !record->range && !record->member_on(NodeId(id)) && random_.chance(0.3)) {
+    MR_COVERAGE("sim: all members of a group are set at once");
+    request.whole = true;
+    request.members = registry::places_of(*record);
+    if (!request.members.empty()) {
+      const auto leaver = static_cast<ptrdiff_t>(random_.below(request.members.size()));
+      request.members.erase(request.members.begin() + leaver);
+    }
+  }
+  request.members.push_back({NodeId(id), service::Place::kVoter});
+  change("add node " + std::to_string(id) + " to group " + to_string(group), std::move(request),
+         random_.chance(kForced));
 }
 
 void Operators::remove_member(GroupId group, uint64_t id) {
-  if (!members_fixed_) ask_to_remove(group, id);
+  if (members_fixed_) return;
+  if (random_.chance(0.5)) return ask_to_remove(group, id);
+  has_shrunk_a_range_ |= is_range_group(group);
+  service::ChangeMembers request;
+  request.group = group;
+  request.members = {{NodeId(id), service::Place::kNone}};
+  change("take node " + std::to_string(id) + " out of group " + to_string(group),
+         std::move(request), random_.chance(kForced));
 }
 
+/// The request after which a node without another explicit group leaves the cluster.
 void Operators::ask_to_remove(GroupId group, uint64_t id) {
   has_shrunk_a_range_ |= is_range_group(group);
   ask("remove node " + std::to_string(id) + " from group " + to_string(group),
-      [&](SimNode& node, Callback<void(Status)> done) {
-        node.controller().remove_member(group, NodeId(id), executor_, std::move(done));
+      [group, id](service::Service& service, Done done) {
+        service.remove_member({}, group, NodeId(id), as_status<service::Done>(std::move(done)));
       });
 }
 
 void Operators::remove_from_all_groups(uint64_t id) {
-  for (const GroupId group : view()->groups_of(NodeId(id))) remove_member(group, id);
+  if (members_fixed_) return;
+  for (const GroupId group : view()->groups_of(NodeId(id))) ask_to_remove(group, id);
 }
 
-void Operators::change(const std::string& what, const registry::RegistryCommand& command) {
-  ask(what, [&](SimNode& node, Callback<void(Status)> done) {
-    node.controller().change(command, {.wait_ns = 5 * settings_.election_ns()}, executor_,
-                             [done = std::move(done)](const cluster::ChangeResult& result) mutable {
-                               done(result.status);
-                             });
-  });
+void Operators::change(const std::string& what, service::Change change, bool force) {
+  const service::ChangeOptions options{5 * settings_.election_ns(), force};
+  ask(force ? what + " by force" : what,
+      [change = std::move(change), options](service::Service& service, Done done) {
+        service.administration().change(change, options,
+                                        as_status<service::ChangeAnswer>(std::move(done)));
+      });
 }
 
 void Operators::delete_group(GroupId group) {
@@ -164,11 +201,10 @@ void Operators::move_replica(GroupId range, uint64_t to) {
   if (members_fixed_ || !record || !record->range || record->member_on(NodeId(to))) return;
   const std::vector<registry::MemberPlace> places = registry::places_of(*record);
   const NodeId from = places[random_.below(places.size())].node;
-  change(
-      "move range " + to_string(range) + " from node " + to_string(from) + " to node " +
-          std::to_string(to),
-      registry::PlaceReplicas{
-          range, places, {{from, registry::Place::kNone}, {NodeId(to), registry::Place::kVoter}}});
+  // By force, because a random move often fits the range's rule worse.
+  change("move range " + to_string(range) + " from node " + to_string(from) + " to node " +
+             std::to_string(to),
+         service::MoveReplica{range, from, NodeId(to)}, /*force=*/true);
 }
 
 void Operators::merge(GroupId left) {
@@ -204,8 +240,16 @@ void Operators::repeat_requests() {
     change("end the drain of node " + to_string(node.id), registry::DrainNode{node.id, false});
   }
   if (given_up_ == 0) return;
+  bool has_explicit_group = false;
   for (const GroupId group : registry->groups_of(NodeId(given_up_))) {
-    if (group != registry::kRegistryGroup) ask_to_remove(group, given_up_);
+    if (group == registry::kRegistryGroup) continue;
+    has_explicit_group |= !is_range_group(group);
+    ask_to_remove(group, given_up_);
+  }
+  const registry::NodeRecord* const node = registry->node(NodeId(given_up_));
+  if (node && node->state == registry::NodeState::kMember && !has_explicit_group) {
+    change("remove node " + to_string(node->id), registry::RemoveNode{node->id, {}},
+           /*force=*/true);
   }
 }
 

@@ -1,7 +1,7 @@
 #pragma once
 // The operators of a simulated cluster. They found it, create groups, change members and know how
-// the cluster must look in the end. They repeat each request until it is answered, and they accept
-// a refusal.
+// the cluster must look in the end. They call the service of any node, as the handlers of users'
+// requests do, and they accept a refusal.
 
 #include <cstdint>
 #include <memory>
@@ -11,6 +11,7 @@
 
 #include "machines.h"
 #include "registry/view.h"
+#include "service/administration.h"
 
 namespace multiraft::sim {
 
@@ -29,6 +30,7 @@ class Operators {
   // -- Changes during the run. Each of them finishes by itself.
   /// Returns 0 if no more groups are to be created.
   GroupId create_group();
+  /// In an explicit group the node sometimes replaces another one, in one joint change.
   void add_member(GroupId group, uint64_t node);
   void remove_member(GroupId group, uint64_t node);
   /// Any group but the first, which nodes join.
@@ -86,15 +88,17 @@ class Operators {
   bool equal_everywhere(std::string& missing);
 
  private:
-  using Question = std::function<void(SimNode&, Callback<void(Status)>)>;
+  using Done = Callback<void(Status)>;
+  /// Runs later, on a worker of the node that is asked.
+  using Question = std::function<void(service::Service&, Done)>;
   struct Hash {
     LogIndex index;
     uint64_t hash = 0;
   };
 
-  void ask(const std::string& what, const Question& question);
+  void ask(const std::string& what, Question question);
   void ask_to_remove(GroupId group, uint64_t id);
-  void change(const std::string& what, const registry::RegistryCommand& command);
+  void change(const std::string& what, service::Change change, bool force = false);
   void repeat_requests();
   std::vector<NodeId> some_nodes();
   const host::ReplicaStatus* status(uint64_t node, GroupId group) const;

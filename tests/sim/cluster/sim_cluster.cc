@@ -316,17 +316,25 @@ bool SimCluster::ask(uint64_t through,
 bool SimCluster::create_group(uint64_t through, GroupId group, const std::vector<uint64_t>& ids) {
   const std::vector<NodeId> members(ids.begin(), ids.end());
   return ask(through, [&](SimNode& n, Callback<void(Status)> done) {
-    n.controller().create_group(group, members, n.host().executor(0), std::move(done));
+    n.post([group, members, done = std::move(done)](service::Service& service) mutable {
+      service.create_group({}, group, members, [done = std::move(done)](const auto& reply) mutable {
+        done(reply.is_ok() ? Status::ok() : Status(reply.error().code, reply.error().detail));
+      });
+    });
   });
 }
 
 bool SimCluster::remove_member(uint64_t through, GroupId group, uint64_t id) {
   return ask(through, [&](SimNode& n, Callback<void(Status)> done) {
-    n.controller().remove_member(
-        group, NodeId(id), n.host().executor(0), [done = std::move(done)](Status status) mutable {
-          // The request repeats one that has succeeded already.
-          done(status.code() == StatusCode::kNotFound ? Status::ok() : std::move(status));
-        });
+    n.post([group, id, done = std::move(done)](service::Service& service) mutable {
+      service.remove_member({}, group, NodeId(id),
+                            [done = std::move(done)](const auto& reply) mutable {
+                              // kNotFound: the request repeats one that has succeeded already.
+                              if (reply.is_ok() || reply.error().code == StatusCode::kNotFound)
+                                return done(Status::ok());
+                              done({reply.error().code, reply.error().detail});
+                            });
+    });
   });
 }
 

@@ -70,8 +70,8 @@ Status SimNode::compose() {
   return Status::ok();
 }
 
-void SimNode::post(std::function<void(service::Service&)> task) {
-  host().executor(0).post([this, task = std::move(task)] { task(node_->service(0)); });
+void SimNode::post(Callback<void(service::Service&)> task) {
+  host().executor(0).post([this, task = std::move(task)]() mutable { task(node_->service(0)); });
 }
 
 node::KvNodeOptions SimNode::kv_node_options() const {

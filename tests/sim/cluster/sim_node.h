@@ -104,7 +104,7 @@ class SimNode final : public node::NodeListener {
   SimEngine& engine() { return *engine_; }
   /// Runs the task on the first worker, with its service; never if the process ends first. Only if
   /// serves().
-  void post(std::function<void(service::Service&)> task);
+  void post(Callback<void(service::Service&)> task);
   /// Delivers changes to clients that watch keys.
   service::WatchFeed& feed() { return node_->watch_feed(); }
 
