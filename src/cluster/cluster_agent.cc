@@ -47,13 +47,13 @@ Controller::ClusterAgent::ClusterAgent(
       placement_(context_, options.placement, range_stats, placement_board, divider_),
       deletions_(context_, files_, replicas_),
       drain_(context_),
-      operations_(context_, options.operation_timeout_ns),
+      leader_hints_(context_),
+      operations_(context_, leader_hints_, options.operation_timeout_ns),
       changes_(context_, operations_),
       recovery_(context_, operations_),
       search_(context_, files_, addresses_, options.join,
               [this](const std::string& why) { other_cluster(why); }),
       registration_(context_, files_, options, listener),
-      leader_hints_(context_),
       departure_(
           context_, addresses_, [this](MembershipStatus verdict) { removed(verdict); },
           [this](GroupId group, ReplicaId replica) {

@@ -112,12 +112,12 @@ class Controller::ClusterAgent {
   PlacementAgent placement_;
   DeletionReporter deletions_;
   LeadershipDrain drain_;
+  LeaderHints leader_hints_;
   AdminOperations operations_;
   ChangeRequests changes_;
   GroupRecovery recovery_;
   NodeSearch search_;
   Registration registration_;
-  LeaderHints leader_hints_;
   RemovalWatcher departure_;
   RemovalNotices notices_;
   RequestServer requests_;

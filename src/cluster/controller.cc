@@ -1,5 +1,7 @@
 #include "cluster/controller.h"
 
+#include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "base/assert.h"
@@ -46,137 +48,100 @@ void Controller::stop() {
 
 namespace {
 
-void refuse_change(env::Executor& reply_on, Callback<void(ChangeResult)> done) {
-  reply_on.post([done = std::move(done)]() mutable {
-    ChangeResult result;
-    result.status = Status(StatusCode::kUnavailable, "this node is starting or shutting down");
-    done(std::move(result));
-  });
+constexpr std::string_view kNotRunning = "this node is starting or shutting down";
+
+/// The answer of a controller that does not run.
+template <class Answer>
+Answer refusal() {
+  Status status(StatusCode::kUnavailable, std::string(kNotRunning));
+  if constexpr (std::is_same_v<Answer, NodeId>) {
+    return NodeId();
+  } else if constexpr (std::is_aggregate_v<Answer>) {
+    Answer answer;
+    answer.status = std::move(status);
+    return answer;
+  } else {
+    return status;
+  }
 }
 
 }  // namespace
 
+template <class Work>
+void Controller::post(Work work) {
+  ClusterAgent* agent = live_.load(std::memory_order_acquire);
+  if (!agent) return;
+  agent->context().executor.post(
+      agent->context().guard([agent, work = std::move(work)]() mutable { work(*agent); }));
+}
+
+template <class Answer, class Work>
+void Controller::request(env::Executor& reply_on, Callback<void(Answer)> done, Work work) {
+  ClusterAgent* agent = live_.load(std::memory_order_acquire);
+  if (!agent) return env::posted_to(reply_on, std::move(done))(refusal<Answer>());
+  agent->context().executor.post(
+      agent->context().guard([agent, work = std::move(work), done = std::move(done)]() mutable {
+        work(*agent, std::move(done));
+      }));
+}
+
 void Controller::change(registry::RegistryCommand command, const ChangeOptions& options,
                         env::Executor& reply_on, Callback<void(ChangeResult)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) return refuse_change(reply_on, std::move(done));
-  work->context().executor.post(work->context().guard(
-      [work, command = std::move(command), options, &reply_on, done = std::move(done)]() mutable {
-        work->changes().begin(std::move(command), options, reply_on, std::move(done));
-      }));
+  request(reply_on, std::move(done),
+          [command = std::move(command), options, &reply_on](ClusterAgent& agent, auto to) mutable {
+            agent.changes().begin(std::move(command), options, reply_on, std::move(to));
+          });
 }
 
 void Controller::await_operation(registry::OperationId operation, int64_t wait_ns,
                                  env::Executor& reply_on, Callback<void(ChangeResult)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) return refuse_change(reply_on, std::move(done));
-  work->context().executor.post(work->context().guard(
-      [work, operation, wait_ns, &reply_on, done = std::move(done)]() mutable {
-        work->changes().await(operation, wait_ns, reply_on, std::move(done));
-      }));
+  request(reply_on, std::move(done), [operation, wait_ns, &reply_on](ClusterAgent& agent, auto to) {
+    agent.changes().await(operation, wait_ns, reply_on, std::move(to));
+  });
 }
 
-void Controller::recover_groups(RecoveryRequest request, env::Executor& reply_on,
+void Controller::recover_groups(RecoveryRequest recovery, env::Executor& reply_on,
                                 Callback<void(RecoveryResult)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    return reply_on.post([done = std::move(done)]() mutable {
-      RecoveryResult result;
-      result.status = Status(StatusCode::kUnavailable, "this node starts or stops");
-      done(std::move(result));
-    });
-  }
-  work->context().executor.post(work->context().guard(
-      [work, request = std::move(request), &reply_on, done = std::move(done)]() mutable {
-        work->recovery().begin(std::move(request), reply_on, std::move(done));
-      }));
+  request(reply_on, std::move(done),
+          [recovery = std::move(recovery), &reply_on](ClusterAgent& agent, auto to) mutable {
+            agent.recovery().begin(std::move(recovery), reply_on, std::move(to));
+          });
 }
 
 void Controller::rebuild_registry(bool dry_run, env::Executor& reply_on,
                                   Callback<void(RebuildResult)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    return reply_on.post([done = std::move(done)]() mutable {
-      done({Status(StatusCode::kUnavailable, "this node starts or stops"), {}, {}});
-    });
-  }
-  work->context().executor.post(
-      work->context().guard([work, dry_run, &reply_on, done = std::move(done)]() mutable {
-        work->recovery().rebuild_registry(dry_run, reply_on, std::move(done));
-      }));
+  request(reply_on, std::move(done), [dry_run, &reply_on](ClusterAgent& agent, auto to) {
+    agent.recovery().rebuild_registry(dry_run, reply_on, std::move(to));
+  });
 }
 
 void Controller::create_group(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
                               Callback<void(Status)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    return NodeContext::reply(
-        reply_on, std::move(done),
-        Status(StatusCode::kUnavailable, "this node is starting or shutting down"));
-  }
-  work->context().executor.post(work->context().guard(
-      [work, group, nodes = std::move(nodes), &reply_on, done = std::move(done)]() mutable {
-        work->operations().create_group(group, std::move(nodes), reply_on, std::move(done));
-      }));
+  request(reply_on, std::move(done),
+          [group, nodes = std::move(nodes), &reply_on](ClusterAgent& agent, auto to) mutable {
+            agent.operations().create_group(group, std::move(nodes), reply_on, std::move(to));
+          });
 }
 
 void Controller::find_leader(GroupId group, env::Executor& reply_on, Callback<void(NodeId)> done) {
-  const auto reply = [&reply_on](Callback<void(NodeId)> to, NodeId leader) {
-    reply_on.post([to = std::move(to), leader]() mutable { to(leader); });
-  };
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) return reply(std::move(done), NodeId());
-  work->context().executor.post(
-      work->context().guard([work, group, reply, done = std::move(done)]() mutable {
-        work->leader_hints().find(group, [reply, done = std::move(done)](NodeId leader) mutable {
-          reply(std::move(done), leader);
-        });
-      }));
-}
-
-void Controller::add_member(GroupId group, NodeId node, bool voter, env::Executor& reply_on,
-                            Callback<void(Status)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    return NodeContext::reply(
-        reply_on, std::move(done),
-        Status(StatusCode::kUnavailable, "this node is starting or shutting down"));
-  }
-  work->context().executor.post(work->context().guard(
-      [work, group, node, voter, &reply_on, done = std::move(done)]() mutable {
-        work->operations().add_member(group, node, voter, reply_on, std::move(done));
-      }));
+  request(reply_on, std::move(done), [group, &reply_on](ClusterAgent& agent, auto to) {
+    agent.leader_hints().find(group, env::posted_to(reply_on, std::move(to)));
+  });
 }
 
 void Controller::remove_member(GroupId group, NodeId node, env::Executor& reply_on,
                                Callback<void(Status)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    return NodeContext::reply(
-        reply_on, std::move(done),
-        Status(StatusCode::kUnavailable, "this node is starting or shutting down"));
-  }
-  work->context().executor.post(
-      work->context().guard([work, group, node, &reply_on, done = std::move(done)]() mutable {
-        work->operations().remove_member(group, node, reply_on, std::move(done));
-      }));
+  request(reply_on, std::move(done), [group, node, &reply_on](ClusterAgent& agent, auto to) {
+    agent.operations().remove_member(group, node, reply_on, std::move(to));
+  });
 }
 
 void Controller::split_range(GroupId range, std::string key, env::Executor& reply_on,
                              Callback<void(Status)> done) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    return NodeContext::reply(
-        reply_on, std::move(done),
-        Status(StatusCode::kUnavailable, "this node is starting or shutting down"));
-  }
-  work->context().executor.post(work->context().guard(
-      [work, range, key = std::move(key), &reply_on, done = std::move(done)]() mutable {
-        work->divider().split(range, std::move(key),
-                              [&reply_on, done = std::move(done)](Status status) mutable {
-                                NodeContext::reply(reply_on, std::move(done), std::move(status));
-                              });
-      }));
+  request(reply_on, std::move(done),
+          [range, key = std::move(key), &reply_on](ClusterAgent& agent, auto to) mutable {
+            agent.divider().split(range, std::move(key), env::posted_to(reply_on, std::move(to)));
+          });
 }
 
 void Controller::explain_placement(GroupId range, env::Executor& reply_on,
@@ -189,22 +154,12 @@ void Controller::force_placement(env::Executor& reply_on,
   ask_placer(ForceOrder{}, reply_on, std::move(done));
 }
 
-void Controller::ask_placer(std::variant<PlacementQuery, ForceOrder> request,
-                            env::Executor& reply_on, Callback<void(Result<PlacementStatus>)> done) {
-  auto reply = [&reply_on, done = std::move(done)](Result<PlacementStatus> status) mutable {
-    reply_on.post([done = std::move(done), status = std::move(status)]() mutable {
-      done(std::move(status));
-    });
-  };
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    return reply(Status(StatusCode::kUnavailable, "this node is starting or shutting down"));
-  }
-  work->context().executor.post(
-      work->context().guard([work, request, reply = std::move(reply)]() mutable {
-        std::visit([&](const auto& each) { work->placement().ask_placer(each, std::move(reply)); },
-                   request);
-      }));
+void Controller::ask_placer(std::variant<PlacementQuery, ForceOrder> query, env::Executor& reply_on,
+                            Callback<void(Result<PlacementStatus>)> done) {
+  request(reply_on, std::move(done), [query, &reply_on](ClusterAgent& agent, auto to) {
+    const AdminRequest message = std::visit([](auto each) { return AdminRequest(each); }, query);
+    agent.placement().ask_placer(message, env::posted_to(reply_on, std::move(to)));
+  });
 }
 
 uint64_t Controller::range_splits() const {
@@ -218,10 +173,7 @@ MergeStats Controller::merge_stats() const {
 }
 
 void Controller::on_born(GroupId group, ReplicaId replica) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) return;
-  work->context().executor.post(
-      work->context().guard([work, group, replica] { work->born(group, replica); }));
+  post([group, replica](ClusterAgent& agent) { agent.born(group, replica); });
 }
 
 void Controller::on_leadership(GroupId group, const raft::SoftState& state, Term) {
@@ -245,10 +197,7 @@ std::vector<std::pair<GroupId, raft::SoftState>> Controller::take_leadership() {
 }
 
 void Controller::on_conf_state(GroupId group, const raft::ConfState& state) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) return;
-  work->context().executor.post(
-      work->context().guard([work, group, state] { work->conf_state(group, state); }));
+  post([group, state](ClusterAgent& agent) { agent.conf_state(group, state); });
 }
 
 void Controller::on_applied(GroupId group, LogIndex) {
@@ -283,8 +232,7 @@ void Controller::on_request(NodeId from, wire::Request request,
                             Callback<void(StatusCode, SharedBytes)> respond) {
   ClusterAgent* work = live_.load(std::memory_order_acquire);
   if (!work) {
-    respond(StatusCode::kUnavailable,
-            SharedBytes::copy_of("this node is starting or shutting down"));
+    respond(StatusCode::kUnavailable, SharedBytes::copy_of(kNotRunning));
     return;
   }
   work->context().executor.post(work->context().guard(

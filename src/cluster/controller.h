@@ -120,7 +120,7 @@ class Controller final : public host::HostListener {
                        Callback<void(ChangeResult)> done);
 
   /// Recovers groups whose majority is lost for good, or says what it would do.
-  void recover_groups(RecoveryRequest request, env::Executor& reply_on,
+  void recover_groups(RecoveryRequest recovery, env::Executor& reply_on,
                       Callback<void(RecoveryResult)> done);
   /// Adds to the registry what it lacks and the replicas know, or says what that is.
   void rebuild_registry(bool dry_run, env::Executor& reply_on, Callback<void(RebuildResult)> done);
@@ -130,10 +130,7 @@ class Controller final : public host::HostListener {
   /// not, or still without a leader.
   void create_group(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
                     Callback<void(Status)> done);
-  /// `done` comes when the node has caught up and votes; or learns, if `voter` is false. Cancels a
-  /// removal. kNotFound: no such group or node; kConflict: already a member in another role.
-  void add_member(GroupId group, NodeId node, bool voter, env::Executor& reply_on,
-                  Callback<void(Status)> done);
+  /// For clusters of version 1, which do not know ChangeMembers.
   /// `done` comes when the group has committed the change. If this was the node's last group, it
   /// has also left group 0. kNotFound: no such group or member; kConflict: the last voter. After
   /// other errors the removal may still continue.
@@ -185,7 +182,13 @@ class Controller final : public host::HostListener {
  private:
   class ClusterAgent;
 
-  void ask_placer(std::variant<PlacementQuery, ForceOrder> request, env::Executor& reply_on,
+  /// Runs `work(agent)` on the controller's executor. Does nothing unless the controller runs.
+  template <class Work>
+  void post(Work work);
+  /// Runs `work(agent, done)` there, or gives `done` a refusal on `reply_on`.
+  template <class Answer, class Work>
+  void request(env::Executor& reply_on, Callback<void(Answer)> done, Work work);
+  void ask_placer(std::variant<PlacementQuery, ForceOrder> query, env::Executor& reply_on,
                   Callback<void(Result<PlacementStatus>)> done);
 
   std::vector<std::pair<GroupId, raft::SoftState>> take_leadership();

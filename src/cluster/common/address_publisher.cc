@@ -64,8 +64,8 @@ void AddressPublisher::announce(NodeId node) {
   if (!location.addresses.empty()) context_.host.transport().set_node(node, location);
 }
 
-void AddressPublisher::ask(NodeId node, const AdminRequest& query, int64_t timeout_ns,
-                           Answer done) const {
+void AddressPublisher::call(NodeId node, const AdminRequest& query, int64_t timeout_ns,
+                            Answer done) const {
   wire::Request request;
   request.kind = wire::RequestKind::kAdmin;
   request.payload = encode(query);

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/common/messages.h"
+#include "cluster/common/ask.h"
 #include "cluster/common/node_context.h"
 #include "cluster/common/node_files.h"
 
@@ -16,8 +16,6 @@ namespace multiraft::cluster {
 /// Passes the addresses of nodes to the transport, and saves them for the next start.
 class AddressPublisher {
  public:
-  using Answer = Callback<void(const Result<wire::Response>&)>;
-
   AddressPublisher(NodeContext& context, NodeFiles& files) : context_(context), files_(files) {}
 
   void start();
@@ -36,10 +34,18 @@ class AddressPublisher {
 
   /// Asks the node on a connection of its own, which works even if the node refuses this one's
   /// messages. Tries its addresses in turn, each for `timeout_ns`, so the query must change
-  /// nothing. `done` runs later, on the context's executor.
-  void ask(NodeId node, const AdminRequest& query, int64_t timeout_ns, Answer done) const;
+  /// nothing. `done` gets an AnswerTo<Query> later, on the context's executor.
+  template <class Query, class Done>
+  void ask(NodeId node, const Query& query, int64_t timeout_ns, Done done) const {
+    call(node, query, timeout_ns,
+         [done = std::move(done)](const Result<wire::Response>& response) mutable {
+           done(read_answer<Query>(response));
+         });
+  }
 
  private:
+  using Answer = Callback<void(const Result<wire::Response>&)>;
+
   /// Additional facts about a node whose address is in known_.
   struct Details {
     StateDirId uuid;
@@ -49,6 +55,7 @@ class AddressPublisher {
 
   void set(NodeId node, const std::string& address, const StateDirId& uuid);
   void announce(NodeId node);
+  void call(NodeId node, const AdminRequest& query, int64_t timeout_ns, Answer done) const;
   void ask_at(NodeId node, std::vector<env::Address> addresses, const wire::Request& request,
               int64_t timeout_ns, Answer done) const;
   void forget_later(NodeId node);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "cluster/common/ask.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -198,23 +199,19 @@ void JoinServer::check_address(const JoinRequest& request, Answer answer) {
 /// the command is applied, because all replicas must reach the same result.
 void JoinServer::judge_predecessor(const JoinRequest& request,
                                    const registry::NodeRecord& registered, Answer answer) {
-  context_.host.ask(
-      request.node, wire::RequestKind::kAdmin, encode(AdminRequest(IdentityProbe{})),
-      context_.timing.election_ns, context_.executor,
-      context_.guard_posted([this, request, registered,
-                             answer = std::move(answer)](const Result<SharedBytes>& found) mutable {
-        const Result<StateDirId> uuid =
-            found ? decode_uuid(*found) : Result<StateDirId>(found.status());
-        if (!uuid || *uuid != registered.uuid) {
-          return check_silence(request, registered, std::move(answer));
-        }
-        if (registered.state == registry::NodeState::kLeaving) {
-          return answer(
-              try_again_later("node " + to_string(request.node) + " is still leaving the cluster"));
-        }
-        answer(join_refusal("node id " + to_string(request.node) + " is in use by a live node at " +
-                            registered.raft_address));
-      }));
+  ask_node(context_, request.node, IdentityProbe{}, context_.timing.election_ns,
+           [this, request, registered,
+            answer = std::move(answer)](const Result<StateDirId>& uuid) mutable {
+             if (!uuid || *uuid != registered.uuid) {
+               return check_silence(request, registered, std::move(answer));
+             }
+             if (registered.state == registry::NodeState::kLeaving) {
+               return answer(try_again_later("node " + to_string(request.node) +
+                                             " is still leaving the cluster"));
+             }
+             answer(join_refusal("node id " + to_string(request.node) +
+                                 " is in use by a live node at " + registered.raft_address));
+           });
 }
 
 /// A node that was heard of a moment ago may only be slow to answer.

@@ -93,11 +93,7 @@ void NodeSearch::ask_for_members(const transport::Callee& callee,
       callee, std::move(request), context_.timing.election_ns, context_.executor,
       context_.guard_posted([this, address = callee.address, done = std::move(done)](
                                 const Result<wire::Response>& response) mutable {
-        if (!response) return done(response.status());
-        if (response->code != StatusCode::kOk) {
-          return done(Status(response->code, std::string(response->payload.view())));
-        }
-        Result<Members> members = decode_members(response->payload);
+        Result<Members> members = read_answer<MembersQuery>(response);
         if (!members) return done(members.status());
         // The node may not know yet that its own address has changed.
         for (state_dir::NodeAddress& node : members->nodes) {

@@ -121,28 +121,25 @@ void RemovalWatcher::next_question(std::shared_ptr<Inquiry> inquiry) {
   const MembershipCheck check{inquiry->group, inquiry->replica};
   addresses_.ask(
       node, check, 2 * context_.timing.election_ns,
-      [this, inquiry = std::move(inquiry)](const Result<wire::Response>& response) mutable {
-        answered(std::move(inquiry), response);
+      [this, inquiry = std::move(inquiry)](const Result<MembershipStatus>& verdict) mutable {
+        answered(std::move(inquiry), verdict);
       });
 }
 
 void RemovalWatcher::answered(std::shared_ptr<Inquiry> inquiry,
-                              const Result<wire::Response>& response) {
-  if (response && response->code == StatusCode::kOk) {
-    const Result<MembershipStatus> verdict = decode_verdict(response->payload);
-    if (verdict && *verdict == MembershipStatus::kSuperseded) {
-      // One such answer is enough: only an operator can have group 0 created again, and nodes that
-      // have not heard of it can only repeat the old state.
-      asking_.erase(inquiry->replica.value);
-      if (inquiry->group == registry::kRegistryGroup) superseded_();
-      return;
-    }
-    if (verdict && *verdict >= MembershipStatus::kRemoved) {
-      ++inquiry->removed;
-      inquiry->verdict = std::max(inquiry->verdict, *verdict);
-    } else if (verdict && *verdict == MembershipStatus::kMember) {
-      ++inquiry->member;
-    }
+                              const Result<MembershipStatus>& verdict) {
+  if (verdict && *verdict == MembershipStatus::kSuperseded) {
+    // One such answer is enough: only an operator can have group 0 created again, and nodes that
+    // have not heard of it can only repeat the old state.
+    asking_.erase(inquiry->replica.value);
+    if (inquiry->group == registry::kRegistryGroup) superseded_();
+    return;
+  }
+  if (verdict && *verdict >= MembershipStatus::kRemoved) {
+    ++inquiry->removed;
+    inquiry->verdict = std::max(inquiry->verdict, *verdict);
+  } else if (verdict && *verdict == MembershipStatus::kMember) {
+    ++inquiry->member;
   }
   next_question(std::move(inquiry));
 }
@@ -218,9 +215,8 @@ void RemovalNotices::send(GroupId group, NodeId node, ReplicaId replica) {
   auto [entry, first] = told_.try_emplace(replica.value, now);
   if (!first && now - entry->second < kTellAgainNs) return;
   entry->second = now;
-  context_.host.ask(
-      node, wire::RequestKind::kAdmin, encode(AdminRequest(RemovedNotice{group, replica})),
-      context_.timing.election_ns, context_.executor, [](const Result<SharedBytes>&) {});
+  ask_node(context_, node, RemovedNotice{group, replica}, context_.timing.election_ns,
+           [](const AnswerTo<RemovedNotice>&) {});
 }
 
 }  // namespace multiraft::cluster

@@ -64,7 +64,7 @@ class RemovalWatcher {
   void ask();
   void inquire(GroupId group, ReplicaId replica);
   void next_question(std::shared_ptr<Inquiry> inquiry);
-  void answered(std::shared_ptr<Inquiry> inquiry, const Result<wire::Response>& response);
+  void answered(std::shared_ptr<Inquiry> inquiry, const Result<MembershipStatus>& verdict);
   void weigh_doubt(const Inquiry& inquiry);
   void end(const Inquiry& inquiry);
   void gone(MembershipStatus verdict);

@@ -46,9 +46,7 @@ void RollbackGuard::next_question(std::shared_ptr<Round> round) {
   }
   const NodeId node = round->nodes[round->node];
   addresses_.ask(node, LeaderQuery{group}, context_.timing.election_ns,
-                 [this, round = std::move(round)](const Result<wire::Response>& response) mutable {
-                   const bool ok = response && response->code == StatusCode::kOk;
-                   const Result<bool> known = ok ? decode_leader_known(response->payload) : false;
+                 [this, round = std::move(round)](const Result<bool>& known) mutable {
                    answered(std::move(round), known && *known);
                  });
 }

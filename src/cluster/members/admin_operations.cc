@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/common/messages.h"
+#include "cluster/members/leader_hints.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -31,11 +31,6 @@ void AdminOperations::create_group(GroupId group, std::vector<NodeId> nodes,
 void AdminOperations::remove_member(GroupId group, NodeId node, env::Executor& reply_on,
                                     Callback<void(Status)> done) {
   begin(registry::RemoveMember{group, node}, group, For::kRemoval, reply_on, std::move(done));
-}
-
-void AdminOperations::add_member(GroupId group, NodeId node, bool voter, env::Executor& reply_on,
-                                 Callback<void(Status)> done) {
-  begin(registry::AddMember{group, node, voter}, group, For::kAddition, reply_on, std::move(done));
 }
 
 void AdminOperations::begin(const registry::RegistryCommand& command, GroupId group, For what,
@@ -79,7 +74,7 @@ void AdminOperations::registered(uint64_t id, For what,
   const Status status = outcome ? outcome->status() : outcome.status();
   if (!status) return finish(id, status);
   waiting->what = what;
-  if (what == For::kRemoval || what == For::kAddition) {
+  if (what == For::kRemoval) {
     waiting->member = outcome->replica;
     on_registry(*context_.view());
   } else {
@@ -119,11 +114,6 @@ void AdminOperations::expire(uint64_t id) {
           "not enough of its members are reachable, or the member that replaces it has not caught "
           "up. To cancel the removal, add the node again: POST /v1/groups/{group}/members";
       break;
-    case For::kAddition:
-      why =
-          "the member is registered, but has not caught up in time; it continues to receive the "
-          "data";
-      break;
   }
   finish(id, Status(StatusCode::kUnknownOutcome, why));
 }
@@ -141,20 +131,12 @@ void AdminOperations::on_registry(const registry::RegistryView& view) {
 /// Completes the request if it is done. The view may be older than the awaited command.
 void AdminOperations::watch(Waiting& waiting, const registry::RegistryView& view,
                             std::vector<uint64_t>& done, std::vector<uint64_t>& undone) {
+  if (waiting.what != For::kRemoval) return;
+  if (is_complete(view, waiting.group, waiting.member)) return done.push_back(waiting.id);
   const registry::GroupRecord* group = view.group(waiting.group);
-  if (waiting.what == For::kRemoval) {
-    if (is_complete(view, waiting.group, waiting.member)) return done.push_back(waiting.id);
-    const registry::MemberRecord* member = group ? group->member(waiting.member) : nullptr;
-    if (member && member->leaving) waiting.seen_leaving = true;
-    if (member && !member->leaving && waiting.seen_leaving) undone.push_back(waiting.id);
-  } else if (waiting.what == For::kAddition) {
-    const registry::MemberRecord* member =
-        group ? group->member_on(waiting.member.node()) : nullptr;
-    if (member && member->confirmed && member->replica >= waiting.member) {
-      return done.push_back(waiting.id);
-    }
-    if (!member && view.is_removed(waiting.group, waiting.member)) undone.push_back(waiting.id);
-  }
+  const registry::MemberRecord* member = group ? group->member(waiting.member) : nullptr;
+  if (member && member->leaving) waiting.seen_leaving = true;
+  if (member && !member->leaving && waiting.seen_leaving) undone.push_back(waiting.id);
 }
 
 void AdminOperations::on_removed() {
@@ -181,39 +163,19 @@ void AdminOperations::on_leader(GroupId group) {
   for (uint64_t id : ids) finish(id, Status::ok());
 }
 
-/// Asks one member after the other for the leader, first this node if it is a member.
 void AdminOperations::look_for_leader(uint64_t id) {
-  Waiting* waiting = find(id);
-  if (!waiting || std::exchange(waiting->looking, true)) return;
-  const std::shared_ptr<const registry::RegistryView> view = context_.view();
-  const registry::GroupRecord* record = view->group(waiting->group);
-  if (!record || record->members.empty()) return looked(id, false);  // Unknown here so far.
-  if (record->member_on(context_.self)) {
-    context_.host.status(
-        waiting->group, context_.executor,
-        context_.guard_posted([this, id](const Result<host::ReplicaStatus>& status) {
-          looked(id, status && status->raft.soft_state.leader != raft::kNoReplica);
-        }));
-    return;
-  }
-  const registry::MemberRecord& member =
-      record->members[waiting->next_member++ % record->members.size()];
-  context_.host.ask(member.replica.node(), wire::RequestKind::kAdmin,
-                    encode(AdminRequest(LeaderQuery{waiting->group})), context_.timing.election_ns,
-                    context_.executor,
-                    context_.guard_posted([this, id](const Result<SharedBytes>& answer) {
-                      const Result<bool> known =
-                          answer ? decode_leader_known(*answer) : Result<bool>(answer.status());
-                      looked(id, known && *known);
-                    }));
-}
-
-void AdminOperations::looked(uint64_t id, bool found) {
-  Waiting* waiting = find(id);
+  const Waiting* waiting = find(id);
   if (!waiting) return;
-  waiting->looking = false;
-  if (found) return finish(id, Status::ok());
-  context_.after(kLookAgainNs, [this, id] { look_for_leader(id); });
+  const GroupId group = waiting->group;
+  auto looked = [this, id](NodeId leader) {
+    if (leader) return finish(id, Status::ok());
+    context_.after(kLookAgainNs, [this, id] { look_for_leader(id); });
+  };
+  // A member waits until its own replica knows the leader, so that it can serve the next request.
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  const registry::GroupRecord* record = view->group(group);
+  if (record && record->member_on(context_.self)) return leaders_.answer(group, looked);
+  leaders_.find(group, looked);
 }
 
 }  // namespace multiraft::cluster

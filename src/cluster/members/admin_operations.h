@@ -1,6 +1,7 @@
 #pragma once
-// Administrative requests in progress: creating a group, removing a member. Each is a command of
-// the registry. The change continues even if nobody waits for it, also after a crash.
+// Administrative requests in progress: creating a group, and removing a member in a cluster of
+// version 1. Each is a command of the registry. The change continues even if nobody waits for it,
+// also after a crash.
 
 #include <cstdint>
 #include <memory>
@@ -10,16 +11,16 @@
 
 namespace multiraft::cluster {
 
+class LeaderHints;
+
 /// On the controller's executor. Answers go to the executor given with the request.
 class AdminOperations {
  public:
-  AdminOperations(NodeContext& context, int64_t timeout_ns)
-      : context_(context), timeout_ns_(timeout_ns) {}
+  AdminOperations(NodeContext& context, LeaderHints& leaders, int64_t timeout_ns)
+      : context_(context), leaders_(leaders), timeout_ns_(timeout_ns) {}
 
   void create_group(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
                     Callback<void(Status)> done);
-  void add_member(GroupId group, NodeId node, bool voter, env::Executor& reply_on,
-                  Callback<void(Status)> done);
   void remove_member(GroupId group, NodeId node, env::Executor& reply_on,
                      Callback<void(Status)> done);
 
@@ -33,7 +34,7 @@ class AdminOperations {
   void fail_all(const Status& status);
 
  private:
-  enum class For : uint8_t { kRegistry, kLeader, kRemoval, kAddition };
+  enum class For : uint8_t { kRegistry, kLeader, kRemoval };
   struct Waiting {
     uint64_t id = 0;
     For what = For::kRegistry;
@@ -42,8 +43,6 @@ class AdminOperations {
     bool seen_leaving = false;  ///< Used by kRemoval.
     env::Executor* reply_on = nullptr;
     Callback<void(Status)> done;
-    size_t next_member = 0;
-    bool looking = false;
   };
 
   void watch(Waiting& waiting, const registry::RegistryView& view, std::vector<uint64_t>& done,
@@ -55,9 +54,9 @@ class AdminOperations {
   void finish(uint64_t id, Status status);
   void expire(uint64_t id);
   void look_for_leader(uint64_t id);
-  void looked(uint64_t id, bool found);
 
   NodeContext& context_;
+  LeaderHints& leaders_;
   const int64_t timeout_ns_;
   std::vector<std::unique_ptr<Waiting>> waiting_;
   uint64_t next_id_ = 1;

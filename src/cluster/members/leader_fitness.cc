@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cluster/common/messages.h"
+#include "cluster/common/ask.h"
 #include "cluster/members/plan.h"
 
 namespace multiraft::cluster {
@@ -23,11 +23,8 @@ bool keeps_up(const host::ReplicaStatus& leader, const raft::MemberProgress& mem
 void ask_whether_fit_to_lead(host::NodeHost& host, NodeId node, env::Executor& reply_on,
                              Callback<void(bool)> done) {
   constexpr int64_t kTimeoutNs = 500 * env::kMillisecond;
-  host.ask(node, wire::RequestKind::kAdmin, encode(AdminRequest(LoadQuery{kAfterAllRanges, {}})),
-           kTimeoutNs, reply_on,
-           [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
-             if (!answer) return done(false);
-             const Result<NodeLoad> load = decode_node_load(*answer);
+  ask_node(host, node, LoadQuery{kAfterAllRanges, {}}, kTimeoutNs, reply_on,
+           [done = std::move(done)](const Result<NodeLoad>& load) mutable {
              done(load && !load->stopping && !load->disk_low && !load->stalled);
            });
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "cluster/common/ask.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -59,14 +60,10 @@ void LeaderHints::ask(GroupId group, const registry::GroupRecord& record) {
   hints_[group].round = round;
   hints_[group].open = members.size() + 1;
   for (NodeId node : members) {
-    context_.host.ask(
-        node, wire::RequestKind::kAdmin, encode(AdminRequest(LeaderHint{group})),
-        kPatienceHeartbeats * context_.timing.heartbeat_ns, context_.executor,
-        context_.guard_posted([this, group, round](const Result<SharedBytes>& answer) {
-          const Result<NodeId> leader =
-              answer ? decode_leader_hint(*answer) : Result<NodeId>(answer.status());
-          answered(group, round, leader ? *leader : NodeId());
-        }));
+    ask_node(context_, node, LeaderHint{group}, kPatienceHeartbeats * context_.timing.heartbeat_ns,
+             [this, group, round](const Result<NodeId>& leader) {
+               answered(group, round, leader ? *leader : NodeId());
+             });
   }
   context_.executor.post(
       context_.guard([this, group, round] { answered(group, round, NodeId()); }));

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "cluster/common/ask.h"
+
 namespace multiraft::cluster {
 namespace {
 
@@ -36,8 +38,7 @@ void NodeSurvey::ask(NodeId id) {
               if (found == nodes_.end()) return;
               Entry& entry = found->second;
               entry.is_asked = false;
-              const auto load =
-                  answer ? decode_node_load(*answer) : Result<NodeLoad>(answer.status());
+              const Result<NodeLoad> load = read_answer<LoadQuery>(answer);
               if (!load || load->uuid != entry.uuid) return failed(id, entry);
               answered(id, entry, *load);
             }));

@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "cluster/common/messages.h"
+#include "cluster/common/ask.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -42,11 +42,10 @@ void FlushHints::send(const raft::ConfState& members, Task done) {
         round->answered(is_voter);
       });
     }
-    context_.host.ask(node, wire::RequestKind::kAdmin, encode(AdminRequest(FlushHint{})),
-                      timeout_ns, context_.executor,
-                      context_.guard_posted([round, is_voter](const Result<SharedBytes>& answer) {
-                        round->answered(is_voter && answer);
-                      }));
+    ask_node(context_, node, FlushHint{}, timeout_ns,
+             [round, is_voter](const AnswerTo<FlushHint>& answer) {
+               round->answered(is_voter && answer);
+             });
   };
   for (const ReplicaId voter : members.voters) ask(voter.node(), true);
   for (const ReplicaId learner : members.learners) ask(learner.node(), false);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
 
@@ -106,33 +107,29 @@ void RangeMerger::ask_members(const kv::MergeStep& step, const RangeFacts& facts
   if (!members.learners.empty() || !members.voters_outgoing.empty()) {
     return done(Status(StatusCode::kUnavailable, "the members of the left range are changing"));
   }
-  struct Round {
-    size_t unanswered = 0;
-    Status status;
-    Callback<void(Status)> done;
+  std::vector<NodeId> nodes;
+  for (const ReplicaId voter : members.voters) nodes.push_back(voter.node());
+  const auto ask_one = [&](NodeId node, Callback<void(Status)> answer) {
+    ask(*std::ranges::find(members.voters, node, &ReplicaId::node), step, std::move(answer));
   };
-  const auto round = std::make_shared<Round>(Round{members.voters.size(), {}, std::move(done)});
-  for (const ReplicaId voter : members.voters) {
-    ask(voter, step, [round, node = voter.node()](const Status& ready) {
-      // The last answer is kept: a silent node says more than those that wait for it.
-      if (!ready) {
-        round->status =
-            Status(ready.code(), "node " + to_string(node) + " was not ready: " + ready.message());
-      }
-      if (--round->unanswered == 0) round->done(round->status);
-    });
-  }
+  ask_all<Status>(nodes, ask_one, [done = std::move(done)](const Answers<Status>& all) mutable {
+    // The last refusal is reported: a silent node says more than those that wait for it.
+    Status status;
+    for (const auto& [node, ready] : all) {
+      if (ready) continue;
+      status = {ready.code(), "node " + to_string(node) + " was not ready: " + ready.message()};
+    }
+    done(std::move(status));
+  });
 }
 
 void RangeMerger::ask(ReplicaId member, const kv::MergeStep& step, Callback<void(Status)> done) {
   const MergeReadyQuery query{member, step.left, step.right, step.left_version, step.right_version};
   if (member.node() == context_.self) return get_ready(query, std::move(done));
-  context_.host.ask(
-      member.node(), wire::RequestKind::kAdmin, encode(AdminRequest(query)),
-      context_.timing.election_ns, context_.executor,
-      context_.guard_posted([done = std::move(done)](const Result<SharedBytes>& answer) mutable {
-        done(answer ? Status::ok() : answer.status());
-      }));
+  ask_node(context_, member.node(), query, context_.timing.election_ns,
+           [done = std::move(done)](const AnswerTo<MergeReadyQuery>& answer) mutable {
+             done(answer ? Status::ok() : answer.status());
+           });
 }
 
 void RangeMerger::get_ready(const MergeReadyQuery& query, Callback<void(Status)> done) {

@@ -137,7 +137,6 @@ struct RegistryRestore::Inquiry {
   RegistryPosition own;
   std::vector<std::vector<NodeId>> voters;
   std::vector<std::pair<NodeId, RegistryPosition>> answers;
-  size_t missing = 0;
 };
 
 RegistryRestore::RegistryRestore(NodeContext& context, const AddressPublisher& addresses,
@@ -210,24 +209,18 @@ void RegistryRestore::ask(const host::ReplicaStatus& status) {
   if (context_.view()->empty()) {
     return refuse("this node has no copy of the registry: use the flag on another node");
   }
-  inquiry->missing = addresses_.others().size();
-  if (inquiry->missing == 0) return judge(*inquiry);
-  for (const auto& [node, address] : addresses_.others()) {
-    addresses_.ask(node, RegistryQuery{}, 4 * context_.timing.election_ns,
-                   [this, inquiry, node = node](const Result<wire::Response>& response) {
-                     answered(inquiry, node, response);
-                   });
-  }
-}
-
-void RegistryRestore::answered(const std::shared_ptr<Inquiry>& inquiry, NodeId node,
-                               const Result<wire::Response>& response) {
-  if (response && response->code == StatusCode::kOk) {
-    if (auto position = decode_registry_position(response->payload)) {
-      inquiry->answers.emplace_back(node, *position);
+  std::vector<NodeId> others;
+  for (const auto& [node, address] : addresses_.others()) others.push_back(node);
+  using Position = Result<RegistryPosition>;
+  const auto ask_one = [this](NodeId node, Callback<void(Position)> answer) {
+    addresses_.ask(node, RegistryQuery{}, 4 * context_.timing.election_ns, std::move(answer));
+  };
+  ask_all<Position>(others, ask_one, [this, inquiry](const Answers<Position>& positions) {
+    for (const auto& [node, position] : positions) {
+      if (position) inquiry->answers.emplace_back(node, *position);
     }
-  }
-  if (--inquiry->missing == 0) judge(*inquiry);
+    judge(*inquiry);
+  });
 }
 
 void RegistryRestore::judge(const Inquiry& inquiry) {

@@ -71,8 +71,6 @@ class RegistryRestore {
   struct Inquiry;
 
   void ask(const host::ReplicaStatus& status);
-  void answered(const std::shared_ptr<Inquiry>& inquiry, NodeId node,
-                const Result<wire::Response>& response);
   void judge(const Inquiry& inquiry);
   void begin_new_cluster(const host::ReplicaStatus& status);
   void read_tail();

@@ -6,8 +6,8 @@
 
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
+#include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
-#include "cluster/common/messages.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -36,12 +36,7 @@ struct Collection : std::enable_shared_from_this<Collection> {
     if (node == context.self) {
       return report_replicas(context, from, [take](ReplicaReports page) { take(std::move(page)); });
     }
-    context.host.ask(
-        node, wire::RequestKind::kAdmin, encode(AdminRequest(ReplicasQuery{from})),
-        4 * context.timing.election_ns, context.executor,
-        context.guard_posted([take](const Result<SharedBytes>& answer) {
-          take(answer ? decode_replica_reports(*answer) : Result<ReplicaReports>(answer.status()));
-        }));
+    ask_node(context, node, ReplicasQuery{from}, 4 * context.timing.election_ns, take);
   }
   void take(NodeId node, const Result<ReplicaReports>& page) {
     if (page) {

@@ -381,12 +381,13 @@ Status FakeCluster::create_group(uint64_t at, uint64_t group, std::vector<uint64
 }
 
 Status FakeCluster::add_member(uint64_t at, uint64_t group, uint64_t member) {
-  std::optional<Status> result;
-  node(at).controller->add_member(GroupId(group), NodeId(member), true, *network_,
-                                  [&result](Status status) { result = std::move(status); });
-  run_until([&] { return result.has_value(); }, 60 * env::kSecond);
-  MR_ASSERT(result.has_value());
-  return *result;
+  MR_RETURN_IF_ERROR(
+      propose(at, registry::AddMember{GroupId(group), NodeId(member), true}).status());
+  const bool votes = run_until([&] {
+    const registry::MemberRecord* added = view(at).group(GroupId(group))->member_on(NodeId(member));
+    return added && added->confirmed;
+  });
+  return votes ? Status::ok() : Status(StatusCode::kUnknownOutcome, "it does not vote yet");
 }
 
 Status FakeCluster::remove_member(uint64_t at, uint64_t group, uint64_t member) {

@@ -109,6 +109,7 @@ class FakeCluster {
   }
   /// These call the controller and wait for the answer.
   Status create_group(uint64_t at, uint64_t group, std::vector<uint64_t> nodes);
+  /// With the command of cluster version 1, as older logs contain it. Waits until the node votes.
   Status add_member(uint64_t at, uint64_t group, uint64_t node);
   Status remove_member(uint64_t at, uint64_t group, uint64_t node);
   ChangeResult change(uint64_t at, registry::RegistryCommand command, ChangeOptions options = {});

@@ -1,0 +1,101 @@
+#pragma once
+// Typed requests to other nodes: the type of a query (messages.h) decides the type of its answer.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "cluster/common/messages.h"
+#include "cluster/common/node_context.h"
+
+namespace multiraft::cluster {
+
+/// The decoder for the answer to each query. Those without one are answered by a status alone.
+template <class Query>
+inline constexpr auto kDecoder =
+    [](std::string_view) { return Result<std::monostate>(std::monostate()); };
+template <>
+inline constexpr auto kDecoder<MembershipCheck> = decode_verdict;
+template <>
+inline constexpr auto kDecoder<LeaderQuery> = decode_leader_known;
+template <>
+inline constexpr auto kDecoder<IdentityProbe> = decode_uuid;
+template <>
+inline constexpr auto kDecoder<MembersQuery> = decode_members;
+template <>
+inline constexpr auto kDecoder<LeaderHint> = decode_leader_hint;
+template <>
+inline constexpr auto kDecoder<RegistryQuery> = decode_registry_position;
+template <>
+inline constexpr auto kDecoder<ReplicasQuery> = decode_replica_reports;
+template <>
+inline constexpr auto kDecoder<RangeStatsQuery> = decode_range_stats;
+template <>
+inline constexpr auto kDecoder<LoadQuery> = decode_node_load;
+
+/// A Result: the decoded answer, the other node's refusal, or why it could not be asked.
+template <class Query>
+using AnswerTo = decltype(kDecoder<Query>(std::string_view()));
+
+template <class Query>
+AnswerTo<Query> read_answer(const Result<SharedBytes>& bytes) {
+  if (!bytes) return bytes.status();
+  return kDecoder<Query>(*bytes);
+}
+template <class Query>
+AnswerTo<Query> read_answer(const Result<wire::Response>& response) {
+  if (!response) return response.status();
+  if (response->code != StatusCode::kOk) {
+    return Status(response->code, std::string(response->payload.view()));
+  }
+  return kDecoder<Query>(response->payload);
+}
+
+/// Asks another member of the cluster. Any thread; `done` gets an AnswerTo<Query> on `reply_on`.
+template <class Query, class Done>
+void ask_node(host::NodeHost& host, NodeId node, const Query& query, int64_t timeout_ns,
+              env::Executor& reply_on, Done done) {
+  host.ask(node, wire::RequestKind::kAdmin, encode(AdminRequest(query)), timeout_ns, reply_on,
+           [done = std::move(done)](const Result<SharedBytes>& bytes) mutable {
+             done(read_answer<Query>(bytes));
+           });
+}
+
+/// The same for parts of the controller: `done` runs later on its executor, unless it has stopped.
+template <class Query, class Done>
+void ask_node(NodeContext& context, NodeId node, const Query& query, int64_t timeout_ns,
+              Done done) {
+  ask_node(context.host, node, query, timeout_ns, context.executor,
+           context.guard_posted(std::move(done)));
+}
+
+/// In the order in which they arrived.
+template <class Answer>
+using Answers = std::vector<std::pair<NodeId, Answer>>;
+
+/// Calls `ask_one(node, Callback<void(Answer)>)` for each node, and `done` when all have answered;
+/// at once if there is none. All callbacks must run on one thread.
+template <class Answer, class AskOne>
+void ask_all(const std::vector<NodeId>& nodes, AskOne ask_one,
+             std::type_identity_t<Callback<void(const Answers<Answer>&)>> done) {
+  struct Round {
+    size_t open = 0;
+    Answers<Answer> answers;
+    decltype(done) finish;
+  };
+  if (nodes.empty()) return done({});
+  const auto round = std::make_shared<Round>(Round{nodes.size(), {}, std::move(done)});
+  for (const NodeId node : nodes) {
+    ask_one(node, Callback<void(Answer)>([round, node](Answer answer) {
+              round->answers.emplace_back(node, std::move(answer));
+              if (--round->open == 0) round->finish(round->answers);
+            }));
+  }
+}
+
+}  // namespace multiraft::cluster
