@@ -6,7 +6,10 @@
 namespace multiraft::upkeep {
 
 void SplitPolicy::measured(uint64_t size_bytes, Traffic traffic, int64_t duration_ns) {
-  size_bytes_ = size_bytes;
+  if (std::exchange(size_bytes_, size_bytes) != size_bytes) {
+    retry_ns_ = kRetryNs;
+    pause_ns_ = std::min(pause_ns_, kRetryNs);
+  }
   load_.add(std::move(traffic), duration_ns);
   pause_ns_ = std::max<int64_t>(pause_ns_ - duration_ns, 0);
   if (!load_.is_busy()) load_obstacle_.clear();
@@ -32,7 +35,7 @@ void SplitPolicy::set_middle(Result<std::string> middle) {
     size_obstacle_.clear();
   } else {
     size_obstacle_ = middle.status().message();
-    pause_ns_ = kRetryNs;
+    pause_ns_ = std::exchange(retry_ns_, std::min(2 * retry_ns_, kRetryNsMax));
   }
 }
 

@@ -31,8 +31,11 @@ class SplitPolicy {
   /// A range is full if it has this multiple of its limit, and is not split within kGraceNs.
   static constexpr uint64_t kFullFactor = 4;
   static constexpr int64_t kGraceNs = 3 * env::kSecond;
-  /// The pause after a search without a result, or a failed split. A search flushes the engine.
+  /// The pause after a search without a result, or a failed split.
   static constexpr int64_t kRetryNs = 3 * env::kSecond;
+  /// While the size stays the same, the pause between searches doubles up to this. They do not end,
+  /// because the rule that keeps an entity whole may change.
+  static constexpr int64_t kRetryNsMax = 24 * env::kSecond;
 
   explicit SplitPolicy(SplitLimits limits) : limits_(limits), load_(limits.ops_per_s_max) {}
 
@@ -56,8 +59,9 @@ class SplitPolicy {
   std::string middle_;  ///< Found and not used yet.
   bool divisible_ = false;
   bool splitting_ = false;
-  int64_t pause_ns_ = 0;      ///< Time left until the next search.
-  int64_t overgrown_ns_ = 0;  ///< For how long it has been divisible and far above its limit.
+  int64_t pause_ns_ = 0;         ///< Time left until the next search.
+  int64_t retry_ns_ = kRetryNs;  ///< The pause after the next search without a result.
+  int64_t overgrown_ns_ = 0;     ///< For how long it has been divisible and far above its limit.
   // -- Why the latest attempts came to nothing; may be empty.
   std::string size_obstacle_;
   std::string load_obstacle_;

@@ -103,6 +103,16 @@ TEST_F(SplitPolicyTest, RangeWithoutABorder_IsNeverFull) {
   EXPECT_THAT(reasons(), ElementsAre("one key"));
 }
 
+TEST_F(SplitPolicyTest, RangeWithoutABorder_IsSearchedRarelyUntilItChanges) {
+  size_bytes_ = 5'000;
+  middle_ = Status(StatusCode::kNotFound, "one entity");
+  run(22);  // Searches after 1, 4, 10 and 22 seconds.
+  middle_ = std::string("m");
+  EXPECT_EQ(run(10), "");
+  ++size_bytes_;
+  EXPECT_EQ(run(3), "m");
+}
+
 TEST_F(SplitPolicyTest, WithoutLimits_NothingIsSplit) {
   policy_ = SplitPolicy(SplitLimits());
   size_bytes_ = 5'000;
