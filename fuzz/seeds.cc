@@ -26,6 +26,7 @@
 #include "kv/idempotency.h"
 #include "kv/outcome.h"
 #include "kv/rocks/rocks_keys.h"
+#include "kv/rocks/tombstone_spans.h"
 #include "kv/stored_value.h"
 #include "log/testing/simulated_log.h"
 #include "nodes/gossip/messages.h"
@@ -208,6 +209,7 @@ void kv_state_seeds() {
   const std::string execution = kv::encode_execution({kv::WallTime(5), 99, answer});
   put("kv/corpus/table", "position", kv::encode_position({position, true, kv::TabletId(9)}));
   put("kv/corpus/table", "value", value);
+  put("kv/corpus/table", "tombstones", kv::encode_tombstones({{"a", "bc", 7}}));
   put("kv/corpus/table", "expiring", expiring);
   put("kv/corpus/table", "execution", execution);
   put("kv/corpus/table", "idempotency_row", kv::idempotency_row("key", "token"));

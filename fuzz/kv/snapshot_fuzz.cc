@@ -68,6 +68,20 @@ void mend_end(std::string& bytes, LogIndex index) {
   bytes.replace(in.position(), end.size(), end);
 }
 
+/// The items of a valid snapshot, without the expiry rows, which follow from the data, and the end.
+std::string without_expiry_rows(std::string_view bytes, LogIndex index, Term term) {
+  std::string records;
+  kv::SnapshotDecoder decoder(index, term);
+  kv::SnapshotEncoder encoder({});
+  const Status status = decoder.append(bytes, [&](const kv::Record& record) {
+    if (record.space != kv::Space::kExpiry) encoder.record(record, records);
+    return Status::ok();
+  });
+  MR_ASSERT(status.is_ok() && decoder.finish().is_ok());
+  kv::SnapshotEncoder({index, term, decoder.descriptor()}).begin(records);
+  return records;
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -106,6 +120,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT((*reader)->next(size_t{1} << 20, chunk).is_ok());
     again += chunk;
   } while (!chunk.empty());
-  MR_ASSERT(again == bytes);
+  MR_ASSERT(without_expiry_rows(again, index, term) == without_expiry_rows(bytes, index, term));
   return 0;
 }

@@ -10,6 +10,7 @@
 #include "kv/idempotency.h"
 #include "kv/outcome.h"
 #include "kv/rocks/rocks_keys.h"
+#include "kv/rocks/tombstone_spans.h"
 #include "kv/stored_value.h"
 
 using namespace multiraft;
@@ -30,6 +31,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT(!token->empty() && bytes.ends_with(*token));
   }
   (void)kv::decode_expiry_row(bytes);
+  if (const auto spans = kv::decode_tombstones(bytes)) {
+    MR_ASSERT(kv::encode_tombstones(*spans) == bytes);
+  }
   const ApplyResult result{0, SharedBytes::copy_of(bytes)};
   if (const auto outcome = kv::decode_outcome(result, LogIndex(1)); outcome && !bytes.empty()) {
     const ApplyResult again = kv::encode_outcome(*outcome, LogIndex(1));

@@ -2,6 +2,7 @@
 // The settings with which a host starts.
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -73,9 +74,8 @@ struct HostOptions {
   /// Whether a client's command makes the state grow; such commands are refused while the disk is
   /// nearly full. Null: none does. Any thread.
   std::function<bool(GroupId, std::string_view command)> increases_state_size;
-  /// Frees disk space. Called repeatedly while space is low, on a thread of its own; may take long.
-  /// May be null.
-  std::function<void()> reclaim_space;
+  /// Frees disk space; see DiskGuard::Hooks::reclaim. May be null.
+  std::function<void(bool low, std::atomic<bool>& cancelled)> reclaim_space;
 
   uint64_t worker_buffer_bytes() const {
     return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);

@@ -118,8 +118,8 @@ class Runner {
   /// Like find(), for transactions, which may use a key a thousand times: reads its row only once,
   /// until it is written.
   Result<Present> look(std::string_view key);
-  /// `present` is null if the old value was not looked up. Then an old expiry time remains in its
-  /// space until it is reached, and has no effect.
+  /// `present` is null if the old value was not looked up. Then an old expiry time may remain in
+  /// its space, where it has no effect.
   void put(std::string_view key, std::string_view value, uint32_t ttl_seconds,
            const Present* present);
   void erase(std::string_view key, const StoredValue& present);
@@ -169,6 +169,7 @@ void Runner::put(std::string_view key, std::string_view value, uint32_t ttl_seco
 
 void Runner::erase(std::string_view key, const StoredValue& present) {
   drop_expiry(key, present);
+  rows_.count_erased(present.value.size());
   looked_.erase(key);
   rows_.erase(Space::kData, key, revision_);
 }

@@ -27,6 +27,8 @@ class RowStore {
                    std::string_view value) = 0;
   /// `at` is the revision of the removing command. Except in Space::kData the row need not exist.
   virtual void erase(Space space, std::string_view key, Revision at) = 0;
+  /// A value of this size is being erased.
+  virtual void count_erased(size_t /*value_bytes*/) {}
   /// In Space::kData.
   virtual Status erase_range(std::string_view start, std::string_view end, Revision at) = 0;
   /// Watchers cannot be told what the command at this revision has changed: for them history

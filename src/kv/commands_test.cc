@@ -310,8 +310,7 @@ TEST_P(CommandsTest, Ttl_KeyWrittenAgain_LivesOn) {
   run({encode_put("plain", "2"), encode_put("longer", "2", ttl(9)), encode_delete("deleted"),
        encode_put("same", "2", ttl(1))});
   EXPECT_EQ((*machine_->get("plain"))->expires_at, WallTime());
-  // A plain put reads nothing, so the index still contains the expiry of the old value.
-  EXPECT_THAT(expired(2'000), ElementsAre("2000 plain", "2000 same"));
+  EXPECT_THAT(expired(2'000), ElementsAre("2000 same"));
   run_one(encode_expire({{WallTime(2'000), "plain"},
                          {WallTime(2'000), "longer"},
                          {WallTime(2'000), "same"},

@@ -4,6 +4,7 @@
 //
 // Reads see the effects of apply() after the engine's commit(), atomically per group.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -152,8 +153,10 @@ class KvEngine : public StateMachineEngine {
   virtual Status flush() = 0;
   /// Groups in which KvReader::expired() may find keys. Any thread; takes time only for those.
   virtual std::vector<GroupId> groups_with_expired(WallTime now) const = 0;
-  /// Frees space because the disk is nearly full. May take long. Any thread.
-  virtual void reclaim() {}
+  /// Frees the space of deleted keys, where that is worth its cost. To be called about every two
+  /// seconds. `urgent`: the disk is nearly full. May take long, unless `cancelled` is set. Any
+  /// thread.
+  virtual void reclaim(bool /*urgent*/, std::atomic<bool>& /*cancelled*/) {}
   virtual KvEngineStats stats() const = 0;
 };
 

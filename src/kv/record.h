@@ -12,7 +12,9 @@ namespace multiraft::kv {
 enum class Space : uint8_t {
   kData = 1,         ///< key -> value
   kIdempotency = 2,  ///< A request's key and idempotency key -> its answer (idempotency.h).
-  kExpiry = 3,       ///< Time and key, for each key that expires. May contain outdated times.
+  /// Time and key, for each key that expires. An index that follows from the data: it may contain
+  /// outdated times, may differ between replicas, and is no part of the hash.
+  kExpiry = 3,
 };
 
 /// Its views must stay valid.

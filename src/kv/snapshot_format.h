@@ -38,8 +38,8 @@ class SnapshotEncoder {
   void begin(std::string& chunk) const;
   void record(const Record& record, std::string& chunk);
   void end(std::string& chunk) const;
-  /// The hash of all records so far, the index and the descriptor. At the end it is the result of
-  /// StateMachine::hash().
+  /// The hash of all records so far, the index and the descriptor. Before the first record of
+  /// Space::kExpiry it is the result of StateMachine::hash().
   uint64_t hash() const;
 
  private:

@@ -14,7 +14,7 @@ namespace multiraft::kv {
 std::unique_ptr<SnapshotReader> make_snapshot_reader(Position position,
                                                      std::unique_ptr<RecordCursor> cursor);
 
-/// Computes the hash of all records of the cursor.
+/// Computes the hash of the cursor's records, without those of Space::kExpiry.
 Result<uint64_t> hash_of(Position position, std::unique_ptr<RecordCursor> cursor);
 
 }  // namespace multiraft::kv

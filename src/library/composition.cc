@@ -59,7 +59,7 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
     host.increases_state_size = [](GroupId, std::string_view command) {
       return kv::grows(command);
     };
-    host.reclaim_space = [keys] { keys->reclaim(); };
+    host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, keys);
   }
   return host;
 }

@@ -46,7 +46,7 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.engine = [this](GroupId) -> StateMachineEngine& { return *engine_; };
   host.engines = {engine_.get()};
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
-  host.reclaim_space = [this] { engine_->reclaim(); };
+  host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, engine_.get());
   options.cluster.flush_engine = std::bind_front(&KvNode::flush_in_background, this);
   auto& describe = options.cluster.placement.describe;
   describe = [this, of_program = std::move(describe)](cluster::NodeLoad& load) {

@@ -88,10 +88,11 @@ void ExpirySweeper::Work::read(GroupId group, const host::ReadPermit& permit) {
   auto reader = static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader();
   const bool leads = permit.leader.node() == node_;
   // Followers look as well, so that the engine learns when the next key expires after the leader
-  // has deleted the first.
+  // has deleted the first. For that they need only one key.
   host_.pool().post(env::BlockingPool::Lane::kUrgent, [self = shared_from_this(), group, leads,
                                                        reader = std::move(reader)] {
-    Result<std::vector<kv::ExpiredKey>> keys = reader->expired(self->now(), kKeysAtOnce);
+    Result<std::vector<kv::ExpiredKey>> keys =
+        reader->expired(self->now(), leads ? kKeysAtOnce : 1);
     if (!keys || !leads) keys = std::vector<kv::ExpiredKey>();
     self->executor_.post([self, group, keys = std::move(*keys)] { self->remove(group, keys); });
   });

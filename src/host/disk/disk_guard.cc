@@ -100,6 +100,7 @@ void DiskGuard::start() {
 
 void DiskGuard::stop() {
   stopped_ = true;
+  reclaim_cancelled_ = true;
   if (thread_) thread_->stop();
   if (reclaim_thread_) reclaim_thread_->stop();
 }
@@ -108,7 +109,7 @@ void DiskGuard::poll() {
   if (stopped_ || lost_) return;
   read();
   keep_reserve();
-  if (low()) ask_to_reclaim();
+  ask_to_reclaim();
   // Once space is low, growing writes are refused, so it shrinks slowly.
   const bool near = state_ == DiskState::kOk && free_bytes_ < 2 * thresholds_.ok_bytes;
   thread_->run_at(env_.clock().now() + (near ? kPollNearNs : kPollNs), [this] { poll(); });
@@ -167,7 +168,7 @@ void DiskGuard::ask_to_reclaim() {
   reclaim_asked_ = env_.clock().now();
   reclaiming_ = true;
   reclaim_thread_->post([this] {
-    if (!stopped_) hooks_.reclaim();
+    if (!stopped_) hooks_.reclaim(low(), reclaim_cancelled_);
     reclaiming_ = false;
   });
 }

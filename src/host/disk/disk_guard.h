@@ -62,9 +62,9 @@ class DiskGuard {
   struct Hooks {
     /// Called when the state changed, with a text for the log. On the guard's thread.
     std::function<void(DiskState, const std::string&)> changed;
-    /// Called repeatedly, with pauses, while space is low: deletes what is not needed. Runs on a
-    /// thread of its own and may take long.
-    std::function<void()> reclaim;
+    /// Called every two seconds: deletes what is not needed, and tries harder if space is low. Runs
+    /// on a thread of its own and may take long; `cancelled` is set when the guard stops.
+    std::function<void(bool low, std::atomic<bool>& cancelled)> reclaim;
     /// The state directory is gone or cannot be read: the process must end (exit status 5).
     std::function<void(const Status&)> lost;
   };
@@ -111,6 +111,7 @@ class DiskGuard {
   std::atomic<uint64_t> free_files_{UINT64_MAX};
   std::atomic<bool> files_low_{false};
   std::atomic<bool> reclaiming_{false};
+  std::atomic<bool> reclaim_cancelled_{false};
   env::MonotonicTime reclaim_asked_;
   bool lost_ = false;
   bool reserve_held_ = false;

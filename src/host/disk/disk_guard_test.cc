@@ -62,7 +62,10 @@ class DiskGuardTest : public ::testing::Test {
     env_.disk().report_free_files(1'000);
     DiskGuard::Hooks hooks;
     hooks.changed = [this](DiskState state, const std::string&) { states_.push_back(state); };
-    hooks.reclaim = [this] { ++reclaims_; };
+    hooks.reclaim = [this](bool low, std::atomic<bool>& cancelled) {
+      ++(low ? reclaims_ : routine_reclaims_);
+      cancelled_ = &cancelled;
+    };
     hooks.lost = [this](const Status& status) { lost_ = status; };
     guard_ = std::make_unique<DiskGuard>(env_, "state", kSegment, NodeId(3), std::move(hooks));
     guard_->start();
@@ -83,6 +86,8 @@ class DiskGuardTest : public ::testing::Test {
   env::SimEnvironment env_;
   std::vector<DiskState> states_;
   int reclaims_ = 0;
+  int routine_reclaims_ = 0;
+  const std::atomic<bool>* cancelled_ = nullptr;
   Status lost_;
   std::unique_ptr<DiskGuard> guard_;
 };
@@ -110,6 +115,17 @@ TEST_F(DiskGuardTest, Disk_FillsAndEmpties_RefusesAndHealsByItself) {
   EXPECT_EQ(guard_->state(), DiskState::kOk);
   EXPECT_TRUE(has_reserve());
   EXPECT_EQ(states_, (std::vector{DiskState::kLow, DiskState::kCritical, DiskState::kOk}));
+}
+
+TEST_F(DiskGuardTest, Reclaim_WithEnoughSpace_RunsEveryTwoSecondsUntilItIsCancelled) {
+  routine_reclaims_ = 0;
+  run();
+  EXPECT_NEAR(routine_reclaims_, 5, 1);
+  EXPECT_EQ(reclaims_, 0);
+  ASSERT_NE(cancelled_, nullptr);
+  EXPECT_FALSE(*cancelled_);
+  guard_->stop();
+  EXPECT_TRUE(*cancelled_);
 }
 
 TEST_F(DiskGuardTest, Files_RunOut_RefusesAndHealsByItself) {

@@ -37,6 +37,7 @@ class MemoryRows final : public RowStore {
   }
   void put(Space space, std::string_view key, const ValueHead& head,
            std::string_view value) override {
+    if (space == Space::kData) state_.rows.drop_expiry(key);
     state_.rows.put(space, key, head.view(), value);
     if (space == Space::kExpiry) state_.schedule.expect(state_.group, decode_expiry_row(key)->at);
     if (space != Space::kData || !state_.watched) return;
@@ -54,7 +55,10 @@ class MemoryRows final : public RowStore {
          it.advance()) {
       keys.push_back(it->key);
     }
-    for (const SharedBytes& key : keys) map.erase(key.view());
+    for (const SharedBytes& key : keys) {
+      state_.rows.drop_expiry(key.view());
+      map.erase(key.view());
+    }
     if (keys.size() > kRangeChangesMax) {
       forget_changes(at);
       return Status::ok();
@@ -97,7 +101,14 @@ class MemoryWriter final : public SnapshotWriter {
 
   Status append(std::string_view chunk) override {
     return decoder_.append(chunk, [this](const Record& record) {
+      // The sender's may be outdated, so they are made from the data.
+      if (record.space == Space::kExpiry) return Status::ok();
       staged_.put(record.space, record.key, record.stored, {});
+      const StoredValue stored = *decode_stored(record.stored);
+      if (record.space == Space::kData && stored.expires_at) {
+        staged_.put(Space::kExpiry, expiry_row(stored.expires_at, record.key),
+                    ValueHead(stored.revision).view(), {});
+      }
       return Status::ok();
     });
   }

@@ -59,6 +59,13 @@ void RowMaps::put(Space space, std::string_view key, std::string_view head,
                 }));
 }
 
+void RowMaps::drop_expiry(std::string_view key) {
+  if (of(Space::kExpiry).size() == 0) return;
+  const CowMap::Entry* entry = of(Space::kData).find(key);
+  if (entry == nullptr) return;
+  if (const WallTime at = decode(*entry).expires_at) of(Space::kExpiry).erase(expiry_row(at, key));
+}
+
 RowMaps RowMaps::freeze() {
   RowMaps copy;
   for (size_t i = 0; i < maps_.size(); ++i) copy.maps_[i] = maps_[i].freeze();

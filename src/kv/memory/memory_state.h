@@ -17,12 +17,14 @@
 
 namespace multiraft::kv {
 
-/// One map for each Space.
+/// One map for each Space. That of Space::kExpiry has no outdated rows.
 class RowMaps {
  public:
   CowMap& of(Space space) { return maps_[static_cast<size_t>(space) - 1]; }
   const CowMap& of(Space space) const { return maps_[static_cast<size_t>(space) - 1]; }
   void put(Space space, std::string_view key, std::string_view head, std::string_view value);
+  /// Removes the expiry row of the key's current value, if it has one.
+  void drop_expiry(std::string_view key);
   /// Returns a copy that never changes.
   RowMaps freeze();
   /// Removes and returns the rows about this key and later ones.

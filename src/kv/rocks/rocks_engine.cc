@@ -2,7 +2,6 @@
 
 #include <rocksdb/env.h>
 #include <rocksdb/sst_file_manager.h>
-#include <rocksdb/table_properties.h>
 
 #include <algorithm>
 #include <utility>
@@ -53,6 +52,7 @@ RocksEngine::RocksEngine(const RocksOptions& options)
       rocks_options_(make_rocks_options(options, listener_)),
       room_(std::make_shared<CompactionRoom>(env_->GetFileSystem())) {
   rocks_options_.env = env_.get();
+  rocks_options_.table_properties_collector_factories.push_back(make_tombstone_collector());
   // Monitors the disk space: continues by itself after the disk was full, and does not start
   // compactions that might not fit.
   rocks_options_.sst_file_manager.reset(
@@ -77,6 +77,8 @@ Status RocksEngine::start() {
   const rocksdb::Status opened = rocksdb::DB::Open(rocks_options_, options_.directory, &db);
   MR_RETURN_IF_ERROR(from_rocks(opened, "open " + options_.directory));
   db_.reset(db);
+  expiry_.emplace(*db_);
+  garbage_.emplace(*this, *room_);
   // Only now, because opening took the lock: existing files are from an earlier process.
   MR_RETURN_IF_ERROR(from_rocks(env.CreateDirIfMissing(staging), "create " + staging));
   std::vector<std::string> leftovers;
@@ -154,6 +156,7 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   open_groups_[group] = state;
   // The first search will find out when the first key expires.
   if (position->expires) schedule_.expect(group, WallTime(1));
+  expiry_->doubt(*position);
   return make_rocks_state_machine(std::move(state));
 }
 
@@ -283,7 +286,11 @@ Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
   options.disableWAL = true;
   options.no_slowdown = no_slowdown;
   for (const auto& state : batch.dirty) state->begin_reshape();
+  std::shared_lock<std::shared_mutex> indexing;
+  if (batch.has_expiry_rows) indexing = expiry_->writing();
   const rocksdb::Status written = db_->Write(options, &writes);
+  if (indexing && written.ok()) expiry_->committed(batch.rows);
+  indexing = {};
   for (const auto& state : batch.dirty) state->end_reshape(written.ok());
   if (!written.ok()) {
     writes.RollbackToSavePoint();
@@ -307,9 +314,15 @@ void RocksEngine::committed(RocksBatch& batch) {
     if (state->closed) continue;
     // Only now, because the search for the first expired key sees committed rows only.
     if (state->expires_first) schedule_.expect(state->group, state->expires_first);
+    if (state->expiry_doubts >= kExpiryDoubtsMax) {
+      state->expiry_doubts = 0;
+      expiry_->doubt(state->applied);
+    }
     if (state->checkpoint && listeners().checkpoints != nullptr) take_checkpoint(*state);
   }
   if (!batch.watched.empty()) tell_watchers(batch);
+  if (batch.deleted_bytes > 0) garbage_->deleted(std::exchange(batch.deleted_bytes, 0));
+  batch.has_expiry_rows = false;
   batch.dirty.clear();
   batch.watched.clear();
   batch.rows.clear();
@@ -409,29 +422,8 @@ Status RocksEngine::keeps_up() const {
           "RocksDB's compactions fall behind the writes: write more slowly"};
 }
 
-bool RocksEngine::worth_compacting() {
-  rocksdb::TablePropertiesCollection tables;
-  if (!db_->GetPropertiesOfAllTables(&tables).ok()) return false;
-  uint64_t entries = 0;
-  uint64_t deletions = 0;
-  for (const auto& [path, table] : tables) {
-    entries += table->num_entries;
-    deletions += table->num_deletions + table->num_range_deletions;
-  }
-  // New tables are complete before old ones are deleted. Without many deletions they have the same
-  // size, and creating them would use the space that is missing.
-  return 5 * deletions >= entries && deletions > 0;
-}
-
-void RocksEngine::reclaim() {
-  // A flush allows logs to be compacted, and deleted data leaves the disk when its tables are
-  // rewritten. A failure is not a new problem: the next commit reports it.
-  if (!flush() || !worth_compacting()) return;
-  rocksdb::CompactRangeOptions options;
-  options.exclusive_manual_compaction = false;
-  options.allow_write_stall = true;
-  const CompactionRoom::Vouched vouched(*room_);
-  db_->CompactRange(options, nullptr, nullptr).PermitUncheckedError();
+void RocksEngine::reclaim(bool urgent, std::atomic<bool>& cancelled) {
+  garbage_->collect(urgent, cancelled);
 }
 
 Status RocksEngine::flush() {

@@ -24,6 +24,8 @@
 #include "kv/kv_engine.h"
 #include "kv/record.h"
 #include "kv/rocks/compaction_room.h"
+#include "kv/rocks/expiry_index.h"
+#include "kv/rocks/garbage_collector.h"
 #include "kv/rocks/passing_errors.h"
 #include "kv/rocks/pending_rows.h"
 #include "kv/rocks/rocks_extent.h"
@@ -40,6 +42,14 @@ Status from_rocks(const rocksdb::Status& status, std::string_view what);
 /// Without the environment and the manager for table files, which the engine adds.
 rocksdb::Options make_rocks_options(const RocksOptions& options,
                                     std::shared_ptr<rocksdb::EventListener> listener);
+
+/// The first committed keys of a span that is to be deleted.
+struct ListedSpan {
+  KeySpan span;
+  std::vector<std::string> keys{};
+  uint64_t bytes = 0;     ///< Of their rows.
+  bool complete = false;  ///< There are no more.
+};
 
 /// Shared by a state machine, its readers and its snapshot writers.
 class RocksState final : public KvReader {
@@ -58,6 +68,8 @@ class RocksState final : public KvReader {
 
   /// True if some writes of the group are not durable yet.
   bool has_unflushed();
+  /// The size of the keys and values that were put and are not in table files yet.
+  uint64_t unflushed_bytes() const;
   /// The group has committed up to this position.
   void set_applied(const StatePosition& position);
   /// The descriptor in `applied` has changed. Readers get the new one with the commit, between
@@ -115,6 +127,7 @@ class RocksState final : public KvReader {
     LogIndex at;
     Rows rows;
     std::optional<IdempotencyTable> executed;
+    std::vector<ListedSpan> spans{};  ///< Only for the next apply().
   };
   Prefetched prefetched;
 
@@ -125,6 +138,7 @@ class RocksState final : public KvReader {
   uint64_t pending_bytes = 0;  ///< Of keys and values that are put.
   WallTime expires_first;      ///< Earliest new expiry time; 0: none.
   LogIndex checkpoint;         ///< Set if the last entry is a checkpoint.
+  uint64_t expiry_doubts = 0;  ///< Puts that may have outdated a row of the expiry index.
 };
 
 /// A consistent view of one group's state. Used by one thread; must not outlive the engine.
@@ -166,6 +180,9 @@ Status read_status(const rocksdb::Status& status, GroupId group);
 Status damaged_value(GroupId group);
 Status closed_status();
 
+/// After so many RocksState::expiry_doubts the index is sampled.
+inline constexpr uint64_t kExpiryDoubtsMax = 1'024;
+
 /// What one worker's thread has applied but not committed.
 struct RocksBatch {
   PendingRows rows;
@@ -179,6 +196,8 @@ struct RocksBatch {
     Revision through;
   };
   std::vector<Segment> watched;
+  uint64_t deleted_bytes = 0;  ///< Of the rows that it deletes, and of their tombstones.
+  bool has_expiry_rows = false;
   /// A read failed during apply(), so the batch is incomplete and must never be written.
   Status failure;
 };
@@ -197,7 +216,7 @@ class RocksEngine final : public KvEngine {
   Status commit(uint32_t worker) override;
   void request_flush() override;
   Status keeps_up() const override;
-  void reclaim() override;
+  void reclaim(bool urgent, std::atomic<bool>& cancelled) override;
   Status flush() override;
   KvEngineStats stats() const override;
   std::vector<GroupId> groups_with_expired(WallTime now) const override {
@@ -207,7 +226,8 @@ class RocksEngine final : public KvEngine {
   rocksdb::DB& db() { return *db_; }
   const rocksdb::Options& rocks_options() const { return rocks_options_; }
   FlushTracker& tracker() { return listener_->tracker(); }
-  RocksListener& events() { return *listener_; }
+  ExpiryIndex& expiry() { return *expiry_; }
+  GarbageCollector& garbage() { return *garbage_; }
   /// The batch of the calling thread.
   RocksBatch& batch_of_thread();
   /// Writes the group's pending effects, waiting for a write stall to end. kUnavailable if they
@@ -235,7 +255,6 @@ class RocksEngine final : public KvEngine {
   /// True if a snapshot is being installed for a closed state machine of the group.
   bool is_installing(GroupId group);
   void wait_for_installation(GroupId group);
-  bool worth_compacting();
   Result<bool> has_state(GroupId group);
   Status find_tablets();
   void committed(RocksBatch& batch);
@@ -253,6 +272,8 @@ class RocksEngine final : public KvEngine {
   rocksdb::Options rocks_options_;
   std::shared_ptr<CompactionRoom> room_;
   std::unique_ptr<rocksdb::DB> db_;
+  std::optional<ExpiryIndex> expiry_;
+  std::optional<GarbageCollector> garbage_;
   std::atomic<uint64_t> next_tablet_{1};
   SharedTablets shared_tablets_;
   ExpirySchedule schedule_;
@@ -270,7 +291,8 @@ class RocksEngine final : public KvEngine {
   absl::flat_hash_map<const void*, std::unique_ptr<RocksBatch>> batches_;
 };
 
-/// A cursor over all rows of a group at `snapshot`, which it releases.
+/// A cursor over the rows of a group at `snapshot`, which it releases. Without Space::kExpiry; see
+/// expiry_cursor.h.
 std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, const StatePosition& state,
                                                 const rocksdb::Snapshot* snapshot);
 std::unique_ptr<SnapshotWriter> make_rocks_writer(std::shared_ptr<RocksState> state, LogIndex index,
@@ -287,13 +309,14 @@ class Erasure {
   void add(const StatePosition& state);
   /// To be covered by range tombstones.
   const std::vector<KeySpan>& spans() const { return spans_; }
-  /// Once these are written: deletes the remaining rows. May read the disk.
-  void leave_shared_tablets();
+  /// Call this once they are written.
+  void leave_tablets();
 
  private:
   RocksEngine& engine_;
   std::vector<KeySpan> spans_;
   std::vector<StatePosition> sharing_;  ///< Extents in tablets that others use as well.
+  std::vector<TabletId> emptied_;
 };
 /// The contents of the row absorbed_key() for this frozen range.
 std::string encode_absorbed(const RangeDescriptor& frozen);

@@ -255,18 +255,18 @@ TEST_F(RocksTest, Descriptors_UsedUp_FlushIsRefusedAndHeals) {
 TEST_F(RocksTest, Reclaim_WhatWasDeleted_LeavesTheDisk) {
   machine_ = open_group(*engine_, 1);
   fill(*machine_, 2'000);
-  engine_->reclaim();
+  reclaim();
   const uint64_t full = engine_->stats().disk_bytes;
   ASSERT_GT(full, 300'000u);
   EXPECT_EQ(machine_->durable_index(), machine_->applied_index());
   // Without deletions tables are not rewritten, because that would need space and free none.
-  engine_->reclaim();
+  reclaim();
   EXPECT_EQ(engine_->stats().disk_bytes, full);
 
   std::vector<SharedBytes> deletes;
   for (int i = 0; i < 1'900; ++i) deletes.push_back(encode_delete(key(i)));
   run(*engine_, *machine_, deletes);
-  engine_->reclaim();
+  reclaim();
   EXPECT_LT(engine_->stats().disk_bytes, full / 4);
   EXPECT_EQ(contents_of(*machine_).size(), 100u);
 }
@@ -282,14 +282,14 @@ TEST_F(RocksTest, Reclaim_AfterACompactionFoundNoRoom_GivesBackWhatWasDeleted) {
   const uint64_t full = engine_->stats().disk_bytes;
   disk_->set_free_bytes(full / 2);
   disk_->set_full(true);
-  engine_->reclaim();
+  reclaim();
   disk_->set_full(false);
   {
     const std::lock_guard lock(warnings_mutex_);
     ASSERT_THAT(warnings_, HasSubstr("No space left on device"));
   }
 
-  engine_->reclaim();
+  reclaim();
   EXPECT_LT(engine_->stats().disk_bytes, full / 4);
   EXPECT_EQ(contents_of(*machine_).size(), 100u);
 }
@@ -459,7 +459,7 @@ TEST_F(RocksTest, Destroy_Flushed_FreesTheSpaceSoon) {
   EXPECT_GT(engine_->stats().disk_bytes, 200'000u);
   machine_.reset();
   ASSERT_TRUE(engine_->destroy(GroupId(1)).is_ok());
-  while (engine_->stats().disk_bytes > 20'000) std::this_thread::yield();
+  while (engine_->stats().disk_bytes > 20'000) reclaim(/*urgent=*/false);
   EXPECT_EQ(contents_of(*neighbour).size(), 10u);
 }
 

@@ -14,6 +14,13 @@ std::string_view row_key(const rocksdb::Iterator& it) {
 
 }  // namespace
 
+uint64_t table_bytes(rocksdb::DB& db, const KeySpan& span) {
+  if (span.begin >= span.end) return 0;
+  const rocksdb::Range range(span.begin, span.end);
+  uint64_t bytes = 0;
+  return db.GetApproximateSizes(&range, 1, &bytes).ok() ? bytes : 0;
+}
+
 std::vector<StatePosition> extents_of(const StatePosition& state) {
   std::vector<StatePosition> extents;
   if (state.absorbed) return extents;

@@ -32,6 +32,10 @@ struct KeySpan {
   std::string end;
 };
 
+/// The size of the span's rows in table files, deleted ones included; precise to a block. May read
+/// the disk; 0 if that fails.
+uint64_t table_bytes(rocksdb::DB& db, const KeySpan& span);
+
 /// One state for each extent, as if it were a range of its own. None if the range was absorbed.
 std::vector<StatePosition> extents_of(const StatePosition& state);
 /// The tablet in which this row of the group is stored.

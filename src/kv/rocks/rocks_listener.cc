@@ -1,39 +1,8 @@
 #include "kv/rocks/rocks_listener.h"
 
-#include <rocksdb/experimental.h>
-
 #include <string>
-#include <vector>
-
-#include "kv/rocks/rocks_keys.h"
 
 namespace multiraft::kv {
-namespace {
-
-/// Each compaction moves a tombstone down by one level, and some are for other ranges.
-constexpr int kCompactionsPerErasedSpan = 32;
-
-/// Asks to move the range down by one level. False if nothing is left of it.
-bool compact_range(rocksdb::DB& db, const KeySpan& span) {
-  const rocksdb::Slice from = to_slice(span.begin);
-  const rocksdb::Slice to = to_slice(span.end);
-  const rocksdb::Range range(from, to);
-  uint64_t bytes = 0;
-  db.GetApproximateSizes(&range, 1, &bytes);
-  if (bytes == 0) return false;
-  rocksdb::experimental::SuggestCompactRange(&db, &from, &to).PermitUncheckedError();
-  return true;
-}
-
-}  // namespace
-
-void RocksListener::span_erased(rocksdb::DB& db, const KeySpan& span) {
-  {
-    const std::lock_guard lock(mutex_);
-    erased_.insert_or_assign(span.begin, Erased{span, kCompactionsPerErasedSpan});
-  }
-  compact_range(db, span);
-}
 
 void RocksListener::OnMemTableSealed(const rocksdb::MemTableInfo& info) {
   tracker_.sealed(info.first_seqno);
@@ -66,24 +35,8 @@ void RocksListener::measure(rocksdb::DB& db) {
   pressure_.update(level0_files(db), pending);
 }
 
-// No writes will cause compactions where rows were removed, so they are requested. One request is
-// not enough: it skips files that are being compacted, and only reaches the next level.
 void RocksListener::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo&) {
   measure(*db);
-  std::vector<KeySpan> spans;
-  {
-    const std::lock_guard lock(mutex_);
-    for (auto& [begin, erased] : erased_) {
-      --erased.compactions;
-      spans.push_back(erased.span);
-    }
-  }
-  for (const KeySpan& span : spans) {
-    const bool more = compact_range(*db, span);
-    const std::lock_guard lock(mutex_);
-    const auto it = erased_.find(span.begin);
-    if (it != erased_.end() && (!more || it->second.compactions <= 0)) erased_.erase(it);
-  }
 }
 
 }  // namespace multiraft::kv

@@ -93,6 +93,7 @@ void RocksState::set_applied(const StatePosition& position) {
   extent_count = 1 + position.further.size();
   committed_ = std::make_shared<const RangeDescriptor>(position.position.descriptor);
   bounded = committed_->kind == RangeDescriptor::Kind::kRange;
+  engine.expiry().own(position);
 }
 
 void RocksState::begin_reshape() {
@@ -106,6 +107,7 @@ void RocksState::end_reshape(bool done) {
     const std::lock_guard lock(mutex);
     committed_ = std::make_shared<const RangeDescriptor>(applied.position.descriptor);
     extent_count = 1 + applied.further.size();
+    engine.expiry().own(applied);
   }
   ++moves;
 }
@@ -156,8 +158,11 @@ class SpanScanner {
     options.iterate_lower_bound = &lower_bound;
     options.iterate_upper_bound = &upper_bound;
     const std::unique_ptr<rocksdb::Iterator> it(state_.engine.db().NewIterator(options));
+    const StepCount steps;
+    uint64_t found = 0;
     request_.reverse ? it->SeekToLast() : it->Seek(lower_bound);
     for (; it->Valid(); request_.reverse ? it->Prev() : it->Next()) {
+      ++found;
       if (request_.count_only) {
         if (++counted_ <= kKeysCountedAtOnce || !cached) continue;
         return {StatusCode::kUnavailable, "too many keys to count at once"};
@@ -169,6 +174,11 @@ class SpanScanner {
       if (!value) return damaged_value(state_.group);
       page_.add(key, request_.keys_only ? SharedBytes() : SharedBytes::copy_of(value->value),
                 *value);
+    }
+    if (it->status().ok() && steps.is_high(found)) {
+      KeySpan walked = span;
+      if (it->Valid()) (request_.reverse ? walked.begin : walked.end) = it->key().ToString();
+      state_.engine.garbage().stepped_over(std::move(walked), steps.rows());
     }
     return read_status(it->status(), state_.group);
   }
@@ -246,21 +256,13 @@ Result<std::vector<ExpiredKey>> RocksState::expired(WallTime now, size_t keys_ma
   engine.schedule().begin_check(group);
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
-  RowWalker rows(engine.db(), view.options(ReadTier::kAny), view.at(), Space::kExpiry);
-  const bool frozen = view.at().position.descriptor.frozen.has_value();
-  std::vector<ExpiredKey> keys;
-  WallTime first;
-  for (; !frozen && rows.valid() && keys.size() < keys_max; rows.next()) {
-    const std::optional<ExpiryRow> row = decode_expiry_row(rows.row().key);
-    if (!row) return damaged_value(group);
-    if (!first) first = row->at;
-    if (row->at > now) break;
-    keys.push_back({row->at, std::string(row->key)});
-  }
+  Result<ExpiryIndex::Due> due = ExpiryIndex::Due();
+  if (!view.at().position.descriptor.frozen)
+    due = engine.expiry().find_due(view.at(), now, keys_max);
   if (closed) return closed_status();
-  MR_RETURN_IF_ERROR(read_status(rows.status(), group));
-  engine.schedule().end_check(group, first);
-  return keys;
+  if (!due) return due.status();
+  engine.schedule().end_check(group, due->first);
+  return std::move(due->keys);
 }
 
 }  // namespace multiraft::kv

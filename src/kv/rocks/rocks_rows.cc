@@ -14,6 +14,25 @@ namespace {
 /// A deleted range with up to this many keys is removed key by key. A range tombstone is a single
 /// write, but slows down all reads of the database until it has reached the last level.
 constexpr size_t kKeysRemovedSingly = 1'000;
+/// Limit for the keys that are listed in advance.
+constexpr size_t kListedBytesMax = 4 * limits::kMiB;
+
+/// Passes the keys of the span from `from` on to `take`, until that returns false.
+rocksdb::Status list_more(RocksEngine& engine, rocksdb::ReadOptions options,
+                          const std::string& from, ListedSpan& listed,
+                          const std::function<bool(std::string_view)>& take) {
+  const rocksdb::Slice upper_bound = to_slice(listed.span.end);
+  options.iterate_upper_bound = &upper_bound;
+  const std::unique_ptr<rocksdb::Iterator> it(engine.db().NewIterator(options));
+  const StepCount steps;
+  for (it->Seek(to_slice(from)); it->Valid(); it->Next()) {
+    listed.bytes += it->key().size() + it->value().size();
+    if (!take(to_view(it->key()))) break;
+  }
+  listed.complete = !it->Valid();
+  if (steps.is_high(listed.keys.size())) engine.garbage().stepped_over(listed.span, steps.rows());
+  return it->status();
+}
 
 }  // namespace
 
@@ -55,46 +74,61 @@ void RocksRows::put(Space space, std::string_view key, const ValueHead& head,
   if (space == Space::kData) {
     state_.pending_bytes += key.size() + head.view().size() + value.size();
     if (!prefetched_.empty()) prefetched_.erase(key);
+    // It may have replaced, without reading it, a value that expires.
+    if (head.view().size() == sizeof(Revision)) ++state_.expiry_doubts;
     return;
   }
   if (space != Space::kExpiry) return;
+  batch_.has_expiry_rows = true;
   const WallTime at = decode_expiry_row(key)->at;
   if (!expires_first_ || at < expires_first_) expires_first_ = at;
 }
 
 void RocksRows::erase(Space space, std::string_view key, Revision at) {
   batch_.rows.erase(prefix_of(space, key).view(), key, at);
+  batch_.deleted_bytes += key.size() + kTombstoneBytes;
   if (space == Space::kData && !prefetched_.empty()) prefetched_.erase(key);
 }
 
-Result<std::vector<std::string>> RocksRows::keys_in(const KeySpan& span, size_t keys_max) {
-  const auto& [lower, upper] = span;
-  const TabletPrefix prefix(tablet_of(lower), Space::kData);
-  std::vector<std::string> keys;
+Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max) {
+  const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
+  ListedSpan listed{span};
+  const auto known = std::ranges::find_if(listed_, [&](const ListedSpan& other) {
+    return other.span.begin == span.begin && other.span.end == span.end;
+  });
+  if (known != listed_.end()) {
+    listed = std::move(*known);
+    listed_.erase(known);
+  }
+  const auto pending_row = [&](std::string_view key) -> std::optional<std::string_view> {
+    if (batch_.rows.empty()) return std::nullopt;
+    return batch_.rows.find(prefix.view(), key.substr(kTabletPrefixBytes));
+  };
+  const auto is_pending = [&](std::string_view key) { return pending_row(key).has_value(); };
+  std::vector<std::string>& keys = listed.keys;
+  const std::string rest = keys.empty() ? span.begin : keys.back() + '\0';
+  std::erase_if(keys, is_pending);
+  if (!listed.complete) {
+    const rocksdb::Status read =
+        list_more(state_.engine, rocksdb::ReadOptions(), rest, listed, [&](std::string_view key) {
+          if (!is_pending(key)) keys.emplace_back(key);
+          return keys.size() <= keys_max;
+        });
+    MR_RETURN_IF_ERROR(read_status(read, state_.group));
+  }
   // Rows that this batch has written.
+  const auto committed_keys = static_cast<std::ptrdiff_t>(keys.size());
   for (size_t i = state_.first_pending_row; i < batch_.rows.size(); ++i) {
-    const std::string_view key = batch_.rows.row(i).key;
-    if (key < lower || key >= upper) continue;
-    const auto pending = batch_.rows.find(prefix.view(), key.substr(kTabletPrefixBytes));
-    if (pending && !pending->empty()) keys.emplace_back(key);
+    const PendingRows::Row row = batch_.rows.row(i);
+    if (row.key < span.begin || row.key >= span.end) continue;
+    if (pending_row(row.key).value_or("").empty()) continue;
+    keys.emplace_back(row.key);
+    listed.bytes += row.key.size() + row.stored.size();
   }
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  const rocksdb::Slice upper_bound = to_slice(upper);
-  rocksdb::ReadOptions options;
-  options.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(state_.engine.db().NewIterator(options));
-  const size_t pending_keys = keys.size();
-  for (it->Seek(to_slice(lower)); it->Valid() && keys.size() <= keys_max; it->Next()) {
-    const std::string_view key = to_view(it->key());
-    const bool touched =
-        !batch_.rows.empty() && batch_.rows.find(prefix.view(), key.substr(kTabletPrefixBytes));
-    if (!touched) keys.emplace_back(key);
-  }
-  MR_RETURN_IF_ERROR(read_status(it->status(), state_.group));
-  std::inplace_merge(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(pending_keys),
-                     keys.end());
-  return keys;
+  std::sort(keys.begin() + committed_keys, keys.end());
+  keys.erase(std::unique(keys.begin() + committed_keys, keys.end()), keys.end());
+  std::inplace_merge(keys.begin(), keys.begin() + committed_keys, keys.end());
+  return listed;
 }
 
 Status RocksRows::erase_range(std::string_view start, std::string_view end, Revision at) {
@@ -108,21 +142,26 @@ Status RocksRows::erase_range(std::string_view start, std::string_view end, Revi
 Status RocksRows::erase_span(const KeySpan& span, Revision at) {
   const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
   const size_t keys_max = state_.watched ? kRangeChangesMax : kKeysRemovedSingly;
-  Result<std::vector<std::string>> keys = keys_in(span, keys_max);
-  if (!keys) return keys.status();
+  Result<ListedSpan> listed = keys_in(span, keys_max);
+  if (!listed) return listed.status();
   prefetched_.clear();
-  if (keys->size() <= kKeysRemovedSingly) {
-    for (const std::string& key : *keys) {
+  std::vector<std::string>& keys = listed->keys;
+  if (keys.empty()) return Status::ok();
+  state_.expiry_doubts = kExpiryDoubtsMax;
+  batch_.deleted_bytes += listed->bytes + keys.size() * kTombstoneBytes;
+  if (keys.size() <= kKeysRemovedSingly) {
+    for (const std::string& key : keys) {
       batch_.rows.erase(prefix.view(), std::string_view(key).substr(kTabletPrefixBytes), at);
     }
     return Status::ok();
   }
   MR_COVERAGE("kv: a range deleted as a whole");
-  if (keys->size() > keys_max) {
-    keys->clear();
+  if (!listed->complete) batch_.deleted_bytes += GarbageCollector::kFlushBytesMax;
+  if (keys.size() > keys_max) {
+    keys.clear();
     forget_changes(at);
   }
-  batch_.rows.erase_range(span.begin, span.end, *keys, at);
+  batch_.rows.erase_range(span.begin, span.end, keys, at);
   return Status::ok();
 }
 
@@ -147,6 +186,29 @@ void RocksRows::note(const StateReport& report) {
 
 Status RocksRows::for_each(Space space, const std::function<Status(const Record&)>& take) {
   return for_each_row(state_, space, take);
+}
+
+std::vector<ListedSpan> list_keys(const RocksState& state, LogIndex at, std::string_view start,
+                                  std::string_view end) {
+  RocksView view(state);
+  if (!view.open(ReadTier::kAny)) return {};
+  std::vector<ListedSpan> spans;
+  size_t key_bytes = 0;
+  for (const StatePosition& extent : extents_of(view.at())) {
+    ListedSpan listed{data_span(extent, start, end)};
+    if (listed.span.begin >= listed.span.end || key_bytes >= kListedBytesMax) continue;
+    const rocksdb::Status read =
+        list_more(state.engine, view.options(ReadTier::kAny), listed.span.begin, listed,
+                  [&](std::string_view key) {
+                    key_bytes += listed.keys.emplace_back(key).size();
+                    return key_bytes < kListedBytesMax && listed.keys.size() <= kRangeChangesMax;
+                  });
+    if (!read.ok()) return {};
+    spans.push_back(std::move(listed));
+  }
+  // Even then the reading was of use: it has filled the cache.
+  if (view.at().position.index != at) return {};
+  return spans;
 }
 
 Status for_each_row(const RocksState& state, Space space,

@@ -22,12 +22,15 @@ class RocksRows final : public RowStore {
   void put(Space space, std::string_view key, const ValueHead& head,
            std::string_view value) override;
   void erase(Space space, std::string_view key, Revision at) override;
+  void count_erased(size_t value_bytes) override { batch_.deleted_bytes += value_bytes; }
   Status erase_range(std::string_view start, std::string_view end, Revision at) override;
   void forget_changes(Revision) override { untold_ = true; }
   Result<RangeDescriptor> take_rows(const MergeStep& step) override;
   void note(const StateReport& report) override;
   Status for_each(Space space, const std::function<Status(const Record&)>& take) override;
 
+  /// Spans whose keys were read in advance, in the state before this apply().
+  void set_listed(std::vector<ListedSpan> spans) { listed_ = std::move(spans); }
   /// The earliest new expiry time; 0: none.
   WallTime expires_first() const { return expires_first_; }
   /// Returns true if not all changes can be reported to watchers.
@@ -37,8 +40,8 @@ class RocksRows final : public RowStore {
   TabletPrefix prefix_of(Space space, std::string_view key) const {
     return {layout_.further.empty() ? layout_.tablet : tablet_of_row(layout_, space, key), space};
   }
-  /// Keys that exist in the span, with pending effects: at most `keys_max` and one more.
-  Result<std::vector<std::string>> keys_in(const KeySpan& span, size_t keys_max);
+  /// Keys that exist in the span, with pending effects. Stops when it has more than `keys_max`.
+  Result<ListedSpan> keys_in(const KeySpan& span, size_t keys_max);
   Status erase_span(const KeySpan& span, Revision at);
 
   RocksState& state_;
@@ -46,6 +49,7 @@ class RocksRows final : public RowStore {
   RocksState::Rows& prefetched_;
   StatePosition& layout_;
   const std::optional<StatePosition>& neighbour_;
+  std::vector<ListedSpan> listed_;
   rocksdb::PinnableSlice found_;
   WallTime expires_first_;
   bool untold_ = false;
@@ -55,6 +59,11 @@ class RocksRows final : public RowStore {
 Result<std::string_view> find_committed(const RocksState& state, std::string_view prefix,
                                         std::string_view key, ReadTier tier,
                                         rocksdb::PinnableSlice& found);
+
+/// Lists the first keys of [start, end) for each extent, so that the worker that deletes them need
+/// not step over deleted ones. Nothing if the committed state is not at this index, or on an error.
+std::vector<ListedSpan> list_keys(const RocksState& state, LogIndex at, std::string_view start,
+                                  std::string_view end);
 
 /// Visits all committed rows of a space.
 Status for_each_row(const RocksState& state, Space space,

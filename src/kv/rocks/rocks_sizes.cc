@@ -14,6 +14,8 @@ namespace {
 
 /// Each step halves the remaining keys. More steps would be finer than the database's estimates.
 constexpr int kStepsMax = 40;
+/// The search for the middle ignores one part in so many of a range, if that saves a flush.
+constexpr uint64_t kUnflushedShare = 8;
 
 /// In table files only. The database's estimate for memtables depends on the random shape of a skip
 /// list: it can be zero for megabytes of rows, and stays so until the next write.
@@ -121,14 +123,20 @@ Result<uint64_t> RocksState::approximate_bytes() const {
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
   const Result<std::vector<uint64_t>> sizes = sizes_of(engine.db(), extents_of(view.at()));
   if (!sizes) return sizes.status();
+  return std::accumulate(sizes->begin(), sizes->end(), unflushed_bytes());
+}
+
+uint64_t RocksState::unflushed_bytes() const {
   const std::lock_guard lock(mutex);
-  return std::accumulate(sizes->begin(), sizes->end(),
-                         durability.bytes_after(engine.tracker().durable_epoch()));
+  return durability.bytes_after(engine.tracker().durable_epoch());
 }
 
 Result<std::optional<std::string>> RocksState::split_key() const {
-  // The search sees only table files. The split needs a flush anyway, which will then be short.
-  MR_RETURN_IF_ERROR(engine.flush());
+  // The search weighs only table files. But a flush concerns all groups, and a range that cannot be
+  // split is searched again and again.
+  const Result<uint64_t> bytes = approximate_bytes();
+  if (!bytes) return bytes.status();
+  if (unflushed_bytes() > *bytes / kUnflushedShare) MR_RETURN_IF_ERROR(engine.flush());
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
   const std::vector<StatePosition> extents = extents_of(view.at());

@@ -36,7 +36,7 @@ class RocksCursor final : public RecordCursor {
         if (status && check_) status = check_->ended();
         rows_.reset();
         from_.clear();
-        ended_ = !status || space_ == Space::kExpiry;
+        ended_ = !status || space_ == Space::kIdempotency;
         MR_RETURN_IF_ERROR(status);
         if (!ended_) space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
         continue;
@@ -231,8 +231,8 @@ Status RocksWriter::finish() {
   }
   ++state_->moves;
   MR_RETURN_IF_ERROR(installed);
-  erasure.leave_shared_tablets();
-  for (const KeySpan& span : erasure.spans()) engine.events().span_erased(engine.db(), span);
+  erasure.leave_tablets();
+  engine.expiry().doubt(position);
   engine.schedule().forget(state_->group);
   if (expires_) engine.schedule().expect(state_->group, WallTime(1));
   if (ChangeFeed* feed = engine.listeners().changes) {

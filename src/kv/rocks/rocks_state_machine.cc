@@ -10,6 +10,7 @@
 #include "kv/command.h"
 #include "kv/range_merge.h"
 #include "kv/range_split.h"
+#include "kv/rocks/expiry_cursor.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_rows.h"
 #include "kv/snapshot_stream.h"
@@ -28,14 +29,13 @@ constexpr size_t kStoredBytesKept = 4 * limits::kKiB;
 struct Wanted {
   RocksState::Rows known;
   std::vector<std::pair<TabletPrefix, std::string>> cold;
-  std::vector<std::pair<std::string, std::string>> ranges;  ///< To be deleted.
-  bool executed = false;                                    ///< The table of idempotency keys.
+  std::optional<std::pair<std::string, std::string>> range;  ///< To be deleted.
+  bool executed = false;                                     ///< The table of idempotency keys.
 
   bool enough() const {
-    return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || !ranges.empty() ||
-           executed;
+    return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || range || executed;
   }
-  bool needs_disk() const { return !cold.empty() || !ranges.empty() || executed; }
+  bool needs_disk() const { return !cold.empty() || range || executed; }
 };
 
 /// Calls `want` for each key whose row the command needs.
@@ -120,8 +120,10 @@ class RocksStateMachine final : public KvStateMachine {
     if (view.at().absorbed) {
       return Status(StatusCode::kUnavailable, "the range was merged into its neighbour");
     }
+    const rocksdb::Snapshot* snapshot = view.take();
     return make_snapshot_reader(view.at().position,
-                                make_rocks_cursor(engine_, view.at(), view.take()));
+                                with_expiry_rows(make_rocks_cursor(engine_, view.at(), snapshot),
+                                                 engine_.db(), view.at(), snapshot));
   }
   Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
     return make_rocks_writer(state_, index, term);
@@ -141,7 +143,7 @@ class RocksStateMachine final : public KvStateMachine {
   bool find_neighbour(const Command& command);
   Status write_offspring(const StatePosition& child, const StateMachineEngine::Birth& birth,
                          RocksBatch& batch);
-  static Status drop_offspring(const StatePosition& child, RocksBatch& batch);
+  Status drop_offspring(const StatePosition& child, RocksBatch& batch);
   void want(std::string_view key, Wanted& wanted) const;
 
   std::shared_ptr<RocksState> state_;
@@ -184,6 +186,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   MR_RETURN_IF_ERROR(batch.failure);
   LogIndex before;
   bool pending = false;
+  std::vector<ListedSpan> listed;
   {
     const std::lock_guard lock(state_->mutex);
     before = state_->applied.position.index;
@@ -192,6 +195,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     prefetched_.clear();
     if (prefetched.at == before) {
       prefetched_ = std::move(prefetched.rows);
+      listed = std::move(prefetched.spans);
       if (prefetched.executed) applier_.set_executed(std::move(*prefetched.executed));
     }
   }
@@ -206,6 +210,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
   RocksRows rows(*state_, batch, prefetched_, layout_, neighbour);
+  rows.set_listed(std::move(listed));
   batch.failure = applier_.apply(commands, descriptor_, rows, results);
   if (batch.failure.code() == StatusCode::kOverloaded) {
     // A refused batch would be tried again forever, but this one is incomplete.
@@ -305,7 +310,10 @@ Status RocksStateMachine::write_offspring(const StatePosition& child,
 /// This node has no replica that would use them.
 Status RocksStateMachine::drop_offspring(const StatePosition& child, RocksBatch& batch) {
   MR_COVERAGE("kv: a split drops the part that leaves");
+  state_->expiry_doubts = kExpiryDoubtsMax;
+  batch.deleted_bytes += GarbageCollector::kFlushBytesMax;
   for (const StatePosition& extent : extents_of(child)) {
+    engine_.expiry().disown(extent);
     for (const KeySpan& span : erasable_spans(extent, /*shared=*/true)) {
       const rocksdb::Status buffered =
           batch.rows.batch().DeleteRange(to_slice(span.begin), to_slice(span.end));
@@ -343,7 +351,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
       if (asked.insert(key).second) want(key, wanted);
     });
     if (!view.options.token.empty() && applier_.executed() == nullptr) wanted.executed = true;
-    if (view.kind == CommandKind::kDeleteRange) wanted.ranges.emplace_back(view.key, view.end);
+    if (view.kind == CommandKind::kDeleteRange) wanted.range.emplace(view.key, view.end);
     // The state is read at this command, so nothing may be applied together with it.
     if (view.kind == CommandKind::kCheckpoint) break;
     // Later commands are for half of the state and need the committed split.
@@ -363,11 +371,8 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
           find_committed(*state, prefix.view(), key, ReadTier::kAny, found);
       if (stored) keep(key, *stored, wanted.known);
     }
-    for (const auto& [start, end] : wanted.ranges) {
-      // The scan leaves what it reads in the cache.
-      (void)state->scan(
-          {.start = start, .end = end, .items_max = kRangeChangesMax, .keys_only = true});
-    }
+    std::vector<ListedSpan> spans;
+    if (wanted.range) spans = list_keys(*state, at, wanted.range->first, wanted.range->second);
     std::optional<IdempotencyTable> executed;
     if (wanted.executed) {
       IdempotencyLoader loader;
@@ -376,7 +381,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
       if (loaded) executed = loader.take();
     }
     const std::lock_guard lock(state->mutex);
-    state->prefetched = {at, std::move(wanted.known), std::move(executed)};
+    state->prefetched = {at, std::move(wanted.known), std::move(executed), std::move(spans)};
   };
   return {std::move(reads), covered};
 }

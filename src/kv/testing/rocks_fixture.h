@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -41,6 +42,10 @@ class RocksTest : public ::testing::Test {
     disk_->cut_unsynced(keep_seed);
     disk_ = std::make_unique<testing::FaultyDisk>();
     start();
+  }
+  void reclaim(bool urgent = true) {
+    std::atomic<bool> cancelled = false;
+    engine_->reclaim(urgent, cancelled);
   }
   /// Writes keys k0000.. whose values cannot be compressed.
   void fill(KvStateMachine& machine, int keys, size_t value_bytes = 200) {

@@ -1,0 +1,82 @@
+#pragma once
+// Frees the space of deleted rows without waiting for later writes (docs/adr/0036-*.md).
+//
+// RocksDB flushes and compacts because data arrives, so in a quiet database a deletion stays in the
+// memtable, and the rows that it hides stay on the disk. This class flushes after many deletions,
+// and compacts the spans that garbage_survey.h finds. Each compaction must be paid for, by deleted
+// bytes or by time that reads have lost, so that steady workloads are not rewritten over and over.
+
+#include <atomic>
+#include <cstdint>
+#include <mutex>
+#include <vector>
+
+#include "base/mutex.h"
+#include "kv/rocks/compaction_room.h"
+#include "kv/rocks/garbage_survey.h"
+
+namespace multiraft::kv {
+
+class RocksEngine;
+
+/// One per database. Thread-safe. It has no clock: its unit of time is the call of collect(), which
+/// is expected every two seconds.
+class GarbageCollector {
+ public:
+  /// More deleted bytes than this are always worth a flush.
+  static constexpr uint64_t kFlushBytesMax = 4 * limits::kMiB;
+
+  GarbageCollector(RocksEngine& engine, CompactionRoom& room);
+
+  /// Rows of this size were deleted, and the deletion is committed. Never blocks.
+  void deleted(uint64_t bytes) { deleted_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
+  /// A read has stepped over this many deleted rows in the span. Never waits for the disk.
+  void stepped_over(KeySpan span, uint64_t rows);
+  /// See KvEngine::reclaim().
+  void collect(bool urgent, std::atomic<bool>& cancelled);
+
+ private:
+  struct Obstacle {
+    KeySpan span;
+    uint64_t rows_stepped = 0;
+  };
+
+  bool note_deletions();
+  void flush_deletions(bool urgent);
+  void describe_old_files(const std::atomic<bool>& cancelled);
+  bool compact_best(bool urgent, std::atomic<bool>& cancelled);
+  void clear_obstacle(std::atomic<bool>& cancelled);
+  bool has_room(uint64_t output_bytes) const;
+  bool compact(const KeySpan& span, std::atomic<bool>& cancelled);
+
+  RocksEngine& engine_;
+  CompactionRoom& room_;
+  std::atomic<uint64_t> deleted_bytes_ = 0;
+
+  Mutex mutex_;
+  std::vector<Obstacle> obstacles_ MR_GUARDED_BY(mutex_);
+
+  std::mutex collecting_;  ///< Protects the rest.
+  GarbageSurvey survey_;
+  uint64_t calls_ = 0;
+  uint64_t calls_since_round_ = 0;
+  uint64_t surveyed_version_ = 0;  ///< Changes with the set of files.
+  uint64_t unflushed_bytes_ = 0;   ///< Deleted up to the following epoch.
+  uint64_t deletion_epoch_ = 0;
+  uint64_t credit_bytes_;  ///< How many live bytes may be rewritten.
+  bool scrubbing_ = false;
+};
+
+/// Counts the deleted rows that the iterators of the calling thread step over.
+class StepCount {
+ public:
+  StepCount();
+  /// True if they are worth a call of GarbageCollector::stepped_over().
+  bool is_high(uint64_t rows_found) const;
+  uint64_t rows() const;
+
+ private:
+  const uint64_t before_;
+};
+
+}  // namespace multiraft::kv

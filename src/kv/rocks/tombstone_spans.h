@@ -1,0 +1,61 @@
+#pragma once
+// Each table file says where its tombstones (deletion marks) are, in a property of its own
+// (docs/formats/kv.md). The borders of a file do not tell that: a flushed one reaches across the
+// whole database. Being in the files, this knowledge survives a restart.
+
+#include <rocksdb/table_properties.h>
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+
+namespace multiraft::kv {
+
+/// Keys of the database from `begin` on, before `end`, among which a file has tombstones.
+struct TombstoneSpan {
+  std::string begin;
+  std::string end;
+  uint64_t deletions = 0;  ///< Of single keys. 0: range tombstones, which hide all older rows.
+  friend bool operator==(const TombstoneSpan&, const TombstoneSpan&) = default;
+};
+
+inline constexpr std::string_view kTombstonesProperty = "multiraft.tombstones";
+inline constexpr uint8_t kTombstonesVersion = 1;
+
+inline std::string encode_tombstones(const std::vector<TombstoneSpan>& spans) {
+  std::string bytes;
+  ByteWriter out(bytes);
+  out.u8(kTombstonesVersion);
+  for (const TombstoneSpan& span : spans) {
+    out.u64(span.deletions);
+    out.sized(span.begin);
+    out.sized(span.end);
+  }
+  return bytes;
+}
+
+inline std::optional<std::vector<TombstoneSpan>> decode_tombstones(std::string_view bytes) {
+  ByteReader in(bytes);
+  if (in.u8() != kTombstonesVersion) return std::nullopt;
+  std::vector<TombstoneSpan> spans;
+  while (!in.failed() && in.remaining() > 0) {
+    TombstoneSpan& span = spans.emplace_back();
+    span.deletions = in.u64();
+    span.begin = in.sized();
+    span.end = in.sized();
+    if (span.begin >= span.end) in.fail();
+  }
+  if (in.failed()) return std::nullopt;
+  return spans;
+}
+
+/// Writes the property: up to 64 spans with about equally many deletions, and up to 1,024 for range
+/// tombstones. Long keys are shortened, which widens their spans.
+std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> make_tombstone_collector();
+
+}  // namespace multiraft::kv
