@@ -85,8 +85,10 @@ Status problem_of(const client::Response& response) {
 }
 
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) {
+  // In the standard alphabet, percent-encoded, the longest keys do not fit into a request line.
   const std::string query =
-      wanted.empty() ? "limit=1" : "key_base64=" + client::percent_encode(to_base64(wanted));
+      wanted.empty() ? "limit=1"
+                     : "key_base64=" + absl::WebSafeBase64Escape({wanted.data(), wanted.size()});
   const auto answer = get(client, "/v1/ranges?" + query);
   if (!answer) return answer.status();
   const json::value* ranges = field(*answer, "ranges");
