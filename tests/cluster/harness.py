@@ -110,6 +110,8 @@ class Node:
         self.log_path = folder / f"{node_id}.log"
         self.flags = list(flags)
         self.light = light  # See Cluster.
+        self.bin = BIN  # The folder of its program.
+        self.env = {}  # Further environment variables.
         self.join = None
         self.process = None
 
@@ -124,7 +126,7 @@ class Node:
     def command(self):
         command = ["ip", "netns", "exec", self.namespace] if self.namespace else []
         command += [
-            str(BIN / "multiraft"),
+            str(self.bin / "multiraft"),
             f"-state_dir={self.state_dir}",
             "-raft",
             self.raft_address,
@@ -144,8 +146,8 @@ class Node:
             # Small disks are mounted at the state directory, so they get a real one.
             self.state_dir.mkdir(parents=True)
             (self.state_dir / "reserve").touch()
-        env = {"MULTIRAFT_LOG_SEGMENT_MB": "13"} if self.light else None  # A flag overrides it.
-        self.process = launch(self.command() + list(extra), self.log_path, env)
+        env = {"MULTIRAFT_LOG_SEGMENT_MB": "13"} if self.light else {}  # A flag overrides it.
+        self.process = launch(self.command() + list(extra), self.log_path, {**env, **self.env})
         return self
 
     def is_alive(self):

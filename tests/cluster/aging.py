@@ -1,0 +1,73 @@
+"""Gives little data the shape of a large, old database: many files and levels, and a cold cache."""
+
+import base64
+import random
+import string
+
+from contents import Json, Shard, compare_replicas, get_json, group_space
+from harness import NOT_YET, Cluster, Node, eventually
+
+AGED = (
+    "-engine_buffer_kb=64",
+    "-engine_table_kb=8",
+    "-engine_files=32",
+    "-cache_mb=1",
+)
+BALLAST_GROUP = 99
+FILES_MIN = 64
+
+
+def table_files(node: Node) -> int:
+    return sum(1 for _ in (node.state_dir / "kv").glob("*.sst"))
+
+
+def filler(chance: random.Random, size: int) -> bytes:
+    """Text that hardly compresses."""
+    return base64.b64encode(chance.randbytes(size))[:size]
+
+
+def write_ballast(node: Node, space: str, keys: list[str], value_bytes: int = 1000) -> None:
+    """Writes the keys in random order, so that table files overlap and are compacted."""
+    chance = random.Random(space)
+    keys = chance.sample(keys, len(keys))
+    for first in range(0, len(keys), 50):
+        puts: list[Json] = [
+            {"put": {"key": key, "value": filler(chance, value_bytes).decode()}}
+            for key in keys[first:first + 50]
+        ]
+        answer = node.ask("POST", f"{space}/txn", {"then": puts}, again=(*NOT_YET, 429))
+        assert answer.status == 200, answer
+
+
+def age(cluster: Cluster, spaces: list[str]) -> None:
+    """Ages a cluster that runs with AGED, and restarts it.
+
+    BALLAST_GROUP keeps its keys. `spaces` end up empty, with deleted keys in many files.
+    """
+    first, ids = cluster[1], list(cluster.nodes)
+    assert first.ask("POST", "/v1/groups", {"id": BALLAST_GROUP, "members": ids}).status < 300
+    cluster.wait_serving(BALLAST_GROUP, ids)
+    letters = string.ascii_lowercase
+    for space in spaces:
+        write_ballast(first, space, [f"{c}{n or ''}" for c in letters for n in range(10)])
+    write_ballast(first, group_space(BALLAST_GROUP), [f"{n:04}" for n in range(1500)])
+    for node in cluster:
+        eventually(lambda: table_files(node) >= FILES_MIN, f"node {node.id} has many table files")
+    for space in spaces:
+        assert first.ask("DELETE", f"{space}/kv?prefix=").status == 204
+    compare_replicas(cluster)  # All have applied the deletions.
+    for node in cluster:
+        assert node.stop() == 0
+    for node in cluster:
+        node.start()
+    cluster.wait_ready()
+    cluster.wait_voters(1, ids)
+
+
+def cool(cluster: Cluster, shard: Shard, node: Node) -> None:
+    """Moves the latest writes of `shard` to table files, and out of the caches of `node`."""
+    for member in cluster:  # A member that lagged behind a cut log would need a snapshot.
+        get_json(member, f"{shard.space}/kv?limit=1&keys_only=true")
+    for member in cluster:
+        assert member.ask("POST", f"/v1/groups/{shard.id}/snapshot").status == 200
+    get_json(node, f"{group_space(BALLAST_GROUP)}/kv?limit=10000&keys_only=true")

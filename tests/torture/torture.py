@@ -1,0 +1,141 @@
+"""Runs five nodes with aged data under faults, and checks every answer against a model."""
+
+import argparse
+import pathlib
+import random
+import signal
+import sys
+import time
+import traceback
+
+import verdict
+from aging import AGED
+from client import Clients
+from faults import FAULTS, Faults
+from harness import BIN
+from model import Violation, require
+from servers import Servers, can_age
+from tally import Tally
+
+# A run goes on for at most this long after its time, while something has not happened yet.
+OVERTIME_S = 300
+REQUESTS_BETWEEN_FAULTS = 100
+ATTEMPTS_MAX = 10
+
+
+def fault_names(text: str) -> list[str]:
+    names = [] if text == "none" else text.split(",")
+    for name in names:
+        if name not in FAULTS:
+            raise argparse.ArgumentTypeError(f"{name!r} is not one of {', '.join(FAULTS)}")
+    return names
+
+
+def positive(text: str) -> int:
+    if int(text) <= 0:
+        raise argparse.ArgumentTypeError("must be at least 1")
+    return int(text)
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser("scripts/torture", description=__doc__)
+    add = parser.add_argument
+    add("--seconds", type=positive, default=60, help="duration of requests and faults (60)")
+    add("--seed", type=int, default=random.randrange(10**9), help="default: a new one")
+    add("--bin", type=pathlib.Path, default=BIN, help="folder of multiraft and multiraftctl")
+    add("--faults", type=fault_names, default=list(FAULTS), help=f"none, or of {','.join(FAULTS)}")
+    add("--value-bytes", type=positive, default=800, help="average size of a value (800)")
+    add("--disk-mb", type=positive, help="gives each node a tmpfs of this size; needs root")
+    add("flags", nargs="*", help="after --: further flags for the servers")
+    arguments = parser.parse_args()
+    if not (arguments.bin / "multiraft").is_file():
+        parser.error(f"there is no {arguments.bin / 'multiraft'}: build it, or give --bin")
+    return arguments
+
+
+class Run:
+    def __init__(self, arguments: argparse.Namespace) -> None:
+        self.seconds: int = arguments.seconds
+        self.fault_names: list[str] = arguments.faults
+        self.aged = can_age(arguments.bin)
+        flags = [*(AGED if self.aged else ()), *arguments.flags]
+        self.tally = Tally()
+        self.servers = Servers(arguments.bin.resolve(), flags, arguments.disk_mb or 0)
+        self.clients = Clients(
+            self.servers.nodes, arguments.seed, arguments.value_bytes, self.tally
+        )
+        self.faults = Faults(self.servers, self.clients, arguments.seed)
+        self.began = time.monotonic()
+
+    def say(self, text: str) -> None:
+        print(f"{time.monotonic() - self.began:7.1f} s  {text}", flush=True)
+
+    def missing(self) -> list[str]:
+        faults = [name for name in self.fault_names if not self.tally.events[f"fault: {name}"]]
+        return faults + self.clients.missing()
+
+    def inject(self, name: str) -> None:
+        for _ in range(ATTEMPTS_MAX):
+            if FAULTS[name](self.faults):
+                self.tally.event(f"fault: {name}")
+                self.say(f"{name}; {self.tally.total} requests so far")
+                return
+            self.clients.wait_requests(10)
+        self.say(f"{name} was declined")
+
+    def torment(self) -> None:
+        """Every fault has its turn before one is repeated."""
+        end = time.monotonic() + self.seconds
+        turns: list[str] = []
+        while time.monotonic() < end or self.missing():
+            require(time.monotonic() < end + OVERTIME_S, f"never happened: {self.missing()}")
+            turns = turns or self.faults.chance.sample(self.fault_names, len(self.fault_names))
+            if turns:
+                self.inject(turns.pop())
+            self.clients.wait_requests(REQUESTS_BETWEEN_FAULTS)
+            for node in self.servers.nodes:
+                self.servers.inspect(node)
+
+    def run(self) -> None:
+        if not self.aged:
+            self.say("this program has no flags for small table files")
+        self.servers.start_cluster()
+        self.faults.prepare()
+        self.clients.start()
+        self.clients.wait_filled()
+        self.say("the keys are written")
+        self.torment()
+        self.clients.stop()
+        self.clients.raise_failure()
+        self.say(verdict.check_data(self.servers, self.clients.models()))
+        self.say(verdict.check_resources(self.servers, self.clients.models(), self.aged))
+        for name, count in self.servers.counts.items():
+            self.tally.event(name, count)
+        required = ["change checked by a watch", "request forwarded to a range", "redirect"]
+        for name in required + ["read from a cold cache"] * self.aged:
+            require(self.tally.events[name], f"never happened: {name}")
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    print(f"seed {arguments.seed}, {arguments.seconds} s", flush=True)
+    run = Run(arguments)
+    failure = "interrupted"
+    try:
+        run.run()
+        failure = ""
+    except (Violation, AssertionError) as violation:
+        failure = str(violation)
+    except (Exception, KeyboardInterrupt):
+        failure = traceback.format_exc()
+    finally:
+        run.clients.stop()
+        run.servers.close(failed=bool(failure))
+    print(run.tally.report([node.id for node in run.servers.nodes]))
+    run.say(f"FAILED with seed {arguments.seed}: {failure}" if failure else "passed")
+    return 1 if failure else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
