@@ -1,0 +1,179 @@
+"""Lets the programs of a release write state directories and a backup, and packs them."""
+
+import argparse
+import dataclasses
+import datetime
+import pathlib
+import subprocess
+import sys
+import tarfile
+import time
+
+import isolation
+from contents import SHARDED, group_space, read_groups, read_ranges
+from expected import Expected
+from harness import STEADY, Cluster, Node, eventually
+from writer import Writer
+
+# Times to live and idempotency keys end. Those written in the future do not, whenever the tests
+# run, and those written in the past have.
+FUTURE = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC)
+PAST = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
+
+GROUPS = (1, 7)
+SPACES = (SHARDED, *map(group_space, GROUPS))
+RULES = {
+    "tail": {"start": "t", "constraints": ["disk!=tape"]},
+    "binary": {"start_base64": "//4=", "constraints": ["disk!=floppy"]},
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class Recipe:
+    name: str
+    engine: str
+    killed: bool
+    nodes: int = 1
+
+
+RECIPES = (
+    Recipe("rocksdb-stopped", "rocksdb", killed=False),
+    Recipe("rocksdb-killed", "rocksdb", killed=True),
+    Recipe("memory-stopped", "memory", killed=False),
+    Recipe("memory-killed", "memory", killed=True),
+    Recipe("three-nodes", "rocksdb", killed=True, nodes=3),
+)
+
+
+def start(nodes: list[Node], date: datetime.datetime) -> None:
+    source = pathlib.Path(__file__).with_name("shifted_clock.c")
+    library = nodes[0].state_dir.with_name("shifted_clock.so")
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
+    shift_s = int(date.timestamp() - time.time())
+    for node in nodes:
+        node.env = {"LD_PRELOAD": str(library), "CLOCK_SHIFT_S": str(shift_s)}
+        node.start()
+    for node in nodes:
+        node.wait_ready()
+
+
+def end(nodes: list[Node], killed: bool) -> None:
+    for node in nodes:
+        if killed:
+            node.kill()
+        else:
+            assert node.stop() == 0
+
+
+def save_states(node: Node) -> None:
+    """Moves everything from the log to table files, or to saved states."""
+    for shard in read_groups(node) + read_ranges(node):
+        assert node.ask("POST", f"/v1/groups/{shard.id}/snapshot").status == 200
+    assert node.ask("POST", "/v1/groups/0/snapshot").status == 200
+
+
+def write_round(writer: Writer, round_: str) -> None:
+    for space in SPACES:
+        writer.write_keys(space, round_)
+        writer.write_with_idempotency_keys(space, round_)
+    for group in GROUPS:
+        writer.write_by_original_route(group, group_space(group), f"original/{round_}")
+
+
+def write_history(cluster: Cluster, writer: Writer) -> None:
+    """Leaves each kind of change both in the states and, after them, in the logs."""
+    ids = list(cluster.nodes)
+    writer.send(201, "POST", "/v1/groups", {"id": 7, "members": [1]})
+    writer.send(201, "POST", "/v1/groups", {"id": 8, "members": ids})
+    writer.send(204, "PUT", "/8", {"Key": "k", "Value": "of a deleted group"})
+    writer.send(204, "DELETE", "/v1/groups/8")
+    writer.send(201, "POST", "/v1/groups", {"id": 9, "members": ids})
+    writer.items(group_space(9))  # It stays empty.
+    write_round(writer, "1")
+    for border in (b"c", b"k", b"m\xff", b"t"):
+        writer.split(border)
+    writer.send(200, "PUT", "/v1/placement/rules/tail", RULES["tail"])
+    write_round(writer, "2")
+    writer.merge(b"c")
+    save_states(cluster[1])
+    writer.send(200, "PUT", "/v1/groups/7/members", ids)  # The others get it as a snapshot.
+    for node in list(cluster)[1:]:
+        cluster.wait_serving(7, [node.id])
+        save_states(node)
+    writer.split(b"e")
+    writer.split(b"\xff\xfe")
+    writer.send(200, "PUT", "/v1/placement/rules/binary", RULES["binary"])
+    write_round(writer, "3")
+    writer.merge(b"k")
+    writer.note_layout()
+
+
+def pack(folder: pathlib.Path, names: list[str], archive: pathlib.Path) -> None:
+    def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+        if entry.isfile():
+            content = (folder / entry.name).read_bytes()
+            assert bytes(folder) not in content, f"{entry.name} contains a path of this machine"
+        entry.mtime, entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, 0, "", ""
+        return entry
+
+    with tarfile.open(archive, "w:xz") as tar:
+        for name in names:
+            tar.add(folder / name, name, filter=anonymous)
+    print(f"{archive}: {archive.stat().st_size} bytes")
+
+
+def make(recipe: Recipe, programs: pathlib.Path, out: pathlib.Path, cluster: Cluster) -> None:
+    for number in range(1, recipe.nodes + 1):
+        node = cluster.add(number, cluster.nodes.get(1), [f"-engine={recipe.engine}"])
+        node.bin, node.raft_port, node.api_port = programs, 8079 + number, 9089 + number
+        node.join = node.join and cluster[1].raft_address
+    nodes = list(cluster)
+    start(nodes, FUTURE)
+    cluster.wait_voters(1, list(cluster.nodes))
+    eventually(
+        lambda: [len(r.voters) for r in read_ranges(nodes[0])] == [recipe.nodes], "the first range"
+    )
+    cluster.wait_registry(recipe.nodes)
+    expected = Expected()
+    writer = Writer(nodes[0], expected, "compat")
+    write_history(cluster, writer)
+    for node in nodes:
+        expected.check(node)  # The release itself passes the check that its successors must pass.
+    end(nodes, recipe.killed)
+
+    start(nodes, PAST)
+    if recipe.nodes == 3:
+        end([nodes.pop()], killed=False)  # It misses the last writes.
+    for space in SPACES:
+        writer.put(space, b"last", b"of the second start")
+        for area in "bt":
+            writer.write_overdue(space, f"{area}/overdue")
+    expected.save(cluster.folder / "expected.json")
+    if recipe == RECIPES[0]:
+        save = ["--endpoints", nodes[0].url, "backup", "save", cluster.folder / "backup"]
+        subprocess.run([programs / "multiraftctl", *save], check=True)
+        pack(cluster.folder, ["expected.json", "backup"], out / "backup.tar.xz")
+    end(nodes, recipe.killed)
+    pack(cluster.folder, ["expected.json", *map(str, cluster.nodes)], out / f"{recipe.name}.tar.xz")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser("tests/compat/generate", description=__doc__)
+    parser.add_argument("programs", type=pathlib.Path, help="folder of multiraft and multiraftctl")
+    parser.add_argument("out", type=pathlib.Path, help="folder for the archives")
+    arguments = parser.parse_args()
+    if not (arguments.programs / "multiraft").is_file():
+        parser.error(f"there is no {arguments.programs / 'multiraft'}")
+    if not isolation.isolate():
+        parser.error("it needs root, for a network namespace")
+    arguments.out.mkdir(parents=True, exist_ok=True)
+    for recipe in RECIPES:
+        cluster = Cluster([*STEADY, "-workers=2"], host="127.0.0.1", light=True)
+        try:
+            make(recipe, arguments.programs.resolve(), arguments.out, cluster)
+        finally:
+            cluster.close(failed=sys.exc_info()[0] is not None)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,99 @@
+"""What a release has stored opens whole, takes writes, and is still there after the next start."""
+
+import pathlib
+import subprocess
+import tarfile
+
+import pytest
+from archives import RECIPES, SPACES
+from contents import SHARDED, compare_replicas, get_json, key_path, read_ranges, wait_compared
+from expected import Expected, layout_of
+from harness import BIN, eventually
+from writer import YEAR_S, Writer
+
+RELEASES = sorted((pathlib.Path(__file__).parent / "testdata").iterdir())
+FLAGS = ["-election_ms=2000", "-compare_every_s=2"]
+
+pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
+
+
+def unpack(archive, cluster):
+    with tarfile.open(archive) as tar:
+        tar.extractall(cluster.folder)
+    return Expected.load(cluster.folder / "expected.json")
+
+
+def start_all(cluster):
+    for node in cluster:
+        node.start()
+    cluster.wait_ready()
+
+
+def wait_newest_version(node):
+    def risen():
+        told = get_json(node, "/v1/cluster")
+        return told["cluster_version"] == told["supported_versions"]["max"]
+
+    eventually(risen, "the cluster version rises")
+
+
+def write_more(node, expected):
+    """Conditions on old ETags, every kind of write, and changes of the old borders."""
+    writer = Writer(node, expected, "after the upgrade")
+    for space in SPACES:
+        for key, item in list(writer.items(space).items())[::9]:
+            writer.send(412, "PUT", key_path(space, key), b"refused", If_None_Match="*")
+            writer.put(space, key, b"upgraded", If_Match=f'"{item.etag}"')
+            assert writer.items(space)[key].etag > item.etag
+        writer.put(space, b"new/ttl", b"for a year", YEAR_S)
+        writer.delete_prefix(space, b"h/2/")
+        writer.write_keys(space, "4")
+        writer.write_with_idempotency_keys(space, "4")
+    writer.split(b"h/2")
+    writer.merge(b"m\xff")
+    writer.put(SHARDED, b"n/merged", b"v")
+    writer.note_layout()
+
+
+def check_writes_and_restart(cluster, expected):
+    write_more(cluster[1], expected)
+    cluster.kill_all()
+    start_all(cluster)
+    expected.check(list(cluster)[-1])
+    compare_replicas(cluster)
+    wait_compared(cluster)
+
+
+@pytest.mark.parametrize("recipe", RECIPES, ids=lambda recipe: recipe.name)
+def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
+    if recipe.nodes > 1 and not is_isolated:
+        pytest.skip("the nodes would call their former ports, and a network namespace needs root")
+    expected = unpack(release / f"{recipe.name}.tar.xz", cluster)
+    for number in range(1, recipe.nodes + 1):
+        cluster.add(number, flags=[*FLAGS, f"-engine={recipe.engine}"])
+    if recipe.nodes > 1:
+        for node in cluster:  # All have new ports.
+            node.join = ",".join(other.raft_address for other in cluster)
+    start_all(cluster)
+    for node in cluster:
+        expected.check(node)
+    compare_replicas(cluster)
+    wait_newest_version(cluster[1])
+    check_writes_and_restart(cluster, expected)
+
+
+def test_Backup_IsRestoredWhole(cluster, release):
+    expected = unpack(release / "backup.tar.xz", cluster)
+    backup = cluster.folder / "backup"
+    subprocess.run([BIN / "multiraftctl", "backup", "verify", backup], check=True)
+    node = cluster.add(1, flags=FLAGS).start().wait_ready()
+    eventually(lambda: read_ranges(node), "the first range")
+    restore = ["--endpoints", node.url, "--timeout", "60", "backup", "restore", backup, "--yes"]
+    subprocess.run([BIN / "multiraftctl", *restore], check=True)
+    # Neither idempotency keys nor the ids of ranges come back.
+    expected.replays.clear()
+    layout = layout_of(node)
+    assert [r[1:] for r in layout["ranges"]] == [r[1:] for r in expected.layout["ranges"]]
+    expected.layout["ranges"] = layout["ranges"]
+    expected.check(node)
+    check_writes_and_restart(cluster, expected)
