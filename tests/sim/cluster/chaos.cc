@@ -210,6 +210,9 @@ void Chaos::inject(Fault fault) {
     case Fault::kDuringSnapshot:
       await_snapshot();
       break;
+    case Fault::kChangeRules:
+      operators_.change_rules();
+      break;
     case Fault::kLostDatagrams:
       machines_.network().set_loss(0.1 * static_cast<double>(random_.below(6)));
       break;

@@ -52,6 +52,9 @@ constexpr const char* kRequiredPoints[] = {
     "older state directory refused",
     "sim: node with an older disk rejoins",
     "sim: machine gone for good",
+    "sim: all members of a group are set at once",
+    "sim: change refused because of another one",
+    "meta: change refused that would lose the quorum",
     "sim: all groups go on without one node",
     // Ranges and their placement.
     "sim: range divides",
@@ -80,6 +83,15 @@ constexpr const char* kRequiredPoints[] = {
     "sim: target dies when the joint change ends",
     "sim: target of a move has a full disk",
     "sim: move waits while group 0 has no quorum",
+    // Labels, rules and upkeep.
+    "sim: range is spread over zones",
+    "sim: range has the replicas that its own rule adds",
+    "sim: range avoids a node by its rule",
+    "placement: small ranges are merged",
+    "upkeep: a range is full",
+    "upkeep: a follower learns that its range is full",
+    "sim: write to a full range refused",
+    "sim: replicas find their states equal",
 };
 
 /// For runs with --merge, in place of the others.

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "base/coverage.h"
+#include "placement_rules.h"
 
 namespace multiraft::sim {
 namespace {
@@ -56,6 +57,9 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.worker_buffer_bytes = settings_.worker_buffer_bytes;
   node.range_bytes_max = settings_.range_bytes_max;
   node.merges = settings_.merges;
+  node.merges_all = settings_.merges_all;
+  node.compares = settings_.compares;
+  node.labels = labels_of(settings_, id);
   node.leases = settings_.leases;
   node.heartbeat_ns = settings_.heartbeat_ns;
   node.election_ns = settings_.election_ns();

@@ -31,6 +31,11 @@ void NodeJudge::look_at(uint64_t node) {
   const auto still_runs = [this, node, number = processes_[node].number] {
     return processes_[node].number == number;
   };
+  const node::KvNodeStats compared = machines_.node(node).stats();
+  if (compared.states_equal > 0) MR_COVERAGE("sim: replicas find their states equal");
+  if (compared.states_different > 0) {
+    machines_.violate("DIVERGED: node " + std::to_string(node) + " reports replicas that differ");
+  }
   host::NodeHost& host = machines_.node(node).host();
   host.list(executor_, [this, node, still_runs](const std::vector<host::ReplicaStatus>& replicas) {
     // A damaged disk does not keep promises. Then the judges of the clients decide.

@@ -4,6 +4,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "placement_rules.h"
 
 namespace multiraft::sim {
 namespace {
@@ -13,14 +14,6 @@ constexpr GroupId kFirst{1};
 constexpr uint64_t kGroupsMadeLaterMax = 8;
 /// The share of changes that skip the check for a live majority.
 constexpr double kForced = 0.5;
-
-/// True if the range has three replicas, or one on each node of a smaller cluster.
-bool is_placed(const registry::RegistryView& view, const registry::GroupRecord& range) {
-  for (const registry::NodeRecord& node : view.nodes()) {
-    if (node.state == registry::NodeState::kLeaving && range.member_on(node.id)) return false;
-  }
-  return range.members.size() == std::min<size_t>(3, view.nodes().size());
-}
 
 template <class T>
 Callback<void(service::Reply<T>)> as_status(Callback<void(Status)> done) {
@@ -212,6 +205,13 @@ void Operators::merge(GroupId left) {
     change("merge range " + to_string(left) + " with its neighbour", registry::MergeRanges{left});
 }
 
+void Operators::change_rules() {
+  if (members_fixed_) return;
+  const placement::Rule rule = draw_rule(random_, settings_);
+  if (random_.chance(0.2)) return change("delete " + rule.id, service::DeleteRule{rule.id});
+  change("put " + rule.id + " from " + rule.start, service::PutRule{rule});
+}
+
 void Operators::cancel_change(GroupId group) {
   const auto registry = view();
   const registry::OperationRecord* const running =
@@ -234,10 +234,14 @@ void Operators::give_up_machine(uint64_t id, int64_t lives_on_ns) {
 void Operators::repeat_requests() {
   if (machines_.now() < repeated_at_ + 2 * settings_.election_ns()) return;
   repeated_at_ = machines_.now();
+  if (settings_.labels) ask_for_probations();
   const auto registry = view();
   for (const registry::NodeRecord& node : registry->nodes()) {
     if (!node.draining || !ends_drains_) continue;
     change("end the drain of node " + to_string(node.id), registry::DrainNode{node.id, false});
+  }
+  for (const placement::Rule& rule : registry->rules()) {
+    if (ends_rules_) change("delete " + rule.id, service::DeleteRule{rule.id});
   }
   if (given_up_ == 0) return;
   bool has_explicit_group = false;
@@ -251,6 +255,23 @@ void Operators::repeat_requests() {
     change("remove node " + to_string(node->id), registry::RemoveNode{node->id, {}},
            /*force=*/true);
   }
+}
+
+void Operators::ask_for_probations() {
+  const uint64_t leader = machines_.leader(registry::kRegistryGroup);
+  if (leader == 0 || !machines_.node(leader).serves()) return;
+  const auto take = [this](const service::Reply<service::PlacementStatus>& reply) {
+    if (!reply.is_ok()) return;
+    on_probation_.clear();
+    for (const cluster::PlacedNode& node : reply.value().nodes) {
+      if (std::ranges::count(node.report.reasons,
+                             "takes no replicas: it was silent not long ago")) {
+        on_probation_.insert(node.report.id);
+      }
+    }
+  };
+  machines_.node(leader).post(
+      [take](service::Service& service) { service.administration().explain_placement({}, take); });
 }
 
 void Operators::transfer(GroupId group, uint64_t to) {
@@ -288,7 +309,8 @@ bool Operators::can_lose_disk(uint64_t id) {
 
 bool Operators::are_idle() {
   const auto registry = view();
-  if (std::ranges::any_of(registry->nodes(), &registry::NodeRecord::draining)) {
+  if (std::ranges::any_of(registry->nodes(), &registry::NodeRecord::draining) ||
+      !registry->rules().empty()) {
     repeat_requests();
     return false;
   }
@@ -369,9 +391,10 @@ bool Operators::settled(std::string& missing) {
   bool all = true;
   registry->for_each_group([&](const registry::GroupRecord& group) {
     all = all && settled(group, missing);
-    if (!all || !group.range || is_placed(*registry, group)) return;
-    missing += " is not placed as its rule demands";
-    all = false;
+    if (!all || !group.range) return;
+    const std::string wrong = misplacement(*registry, group, settings_, on_probation_);
+    missing += wrong;
+    all = wrong.empty();
   });
   return all && !has_leftovers(*registry, missing);
 }

@@ -47,6 +47,10 @@ class Operators {
   void move_replica(GroupId range, uint64_t to);
   /// Merges the range with its right neighbour.
   void merge(GroupId left);
+  /// Adds, replaces or deletes a placement rule.
+  void change_rules();
+  /// From now on look() and are_idle() delete all rules.
+  void end_rules() { ends_rules_ = true; }
   /// Cancels the change of the group's members, if one is running.
   void cancel_change(GroupId group);
   /// Removes the node from all groups, if they work without it, and switches its machine off for
@@ -57,8 +61,8 @@ class Operators {
   /// voters and no change is in progress. If true, no further changes are started.
   bool can_lose_disk(uint64_t node);
 
-  /// True if all requests are answered, and no node is leaving or drained. Call it after
-  /// end_drains().
+  /// True if all requests are answered, and no node is leaving or drained, and there is no rule.
+  /// Call it after end_drains() and end_rules().
   bool are_idle();
   /// Call this when the cluster has recovered from the loss of a disk or a machine.
   void allow_changes() {
@@ -100,6 +104,7 @@ class Operators {
   void ask_to_remove(GroupId group, uint64_t id);
   void change(const std::string& what, service::Change change, bool force = false);
   void repeat_requests();
+  void ask_for_probations();
   std::vector<NodeId> some_nodes();
   const host::ReplicaStatus* status(uint64_t node, GroupId group) const;
   bool settled(const registry::GroupRecord& group, std::string& missing) const;
@@ -117,6 +122,8 @@ class Operators {
   bool has_shrunk_a_range_ = false;
   uint64_t given_up_ = 0;
   bool ends_drains_ = false;
+  bool ends_rules_ = false;
+  std::set<NodeId> on_probation_;  ///< See misplacement().
   env::MonotonicTime repeated_at_;
   std::map<uint64_t, std::map<GroupId, host::ReplicaStatus>> seen_;
   std::map<std::pair<uint64_t, GroupId>, Hash> hashes_;

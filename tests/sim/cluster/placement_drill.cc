@@ -29,6 +29,7 @@ bool PlacementDrill::is_needed() const {
 bool PlacementDrill::run(int64_t limit_ns, std::string& missing) {
   MR_COVERAGE("sim: seed that needs a drill");
   machines_.say(0, "the drill begins");
+  operators_.end_rules();  // They may leave no node to which a replica can go.
   if (!await_rest(limit_ns, missing)) return false;
   operators_.allow_changes();
   if (!provide_spare_node(limit_ns, missing)) return false;

@@ -137,6 +137,7 @@ void RangeClients::refused(Number number, const service::Error& error) {
     }
     return moved(number);
   }
+  if (error.reason == "range_too_large") MR_COVERAGE("sim: write to a full range refused");
   if (error.code == StatusCode::kUnknownOutcome) return lost(number);
   finish(number, walk.maybe_applied ? Outcome::kUnknown : Outcome::kFail);
 }

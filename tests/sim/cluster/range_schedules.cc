@@ -1,9 +1,12 @@
 #include "range_schedules.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "base/coverage.h"
+#include "kv/command.h"
 #include "random_time.h"
+#include "upkeep/split_policy.h"
 
 namespace multiraft::sim {
 
@@ -44,6 +47,8 @@ void RangeSchedules::steer() {
       return move_keys();
     case Schedule::kPages:
       return divide_everything();
+    case Schedule::kFullRange:
+      return overfill();
     default:
       return;
   }
@@ -257,6 +262,39 @@ void RangeSchedules::divide_everything() {
     if (!pass(elections(1))) return;
   }
   pass(elections(3));
+}
+
+// -- Ranges that cannot be split.
+
+/// A split needs group 0. So a majority of its voters is cut off, but none of the range, which then
+/// gets two values that are far above its limit.
+void RangeSchedules::overfill() {
+  const std::string key = any_border();
+  const auto view = operators_.view();
+  const registry::GroupRecord* const range = view->group(orders_.range_of(key));
+  const uint64_t leader = orders_.leader_of(key);
+  if (!range || leader == 0 || !machines_.node(leader).serves()) return;
+  std::vector<NodeId> voters;
+  for (const registry::MemberRecord& member : view->group(registry::kRegistryGroup)->members) {
+    if (member.voter && member.replica.node().value != leader) {
+      voters.push_back(member.replica.node());
+    }
+  }
+  std::stable_partition(voters.begin(), voters.end(),
+                        [&](NodeId id) { return !range->member_on(id); });
+  const auto all = std::ranges::count_if(view->group(registry::kRegistryGroup)->members,
+                                         &registry::MemberRecord::voter);
+  voters.resize(std::min(voters.size(), static_cast<size_t>(all + 1) / 2));
+  const int64_t ns = upkeep::SplitPolicy::kGraceNs + 10 * settings_.election_ns();
+  for (const NodeId id : voters) machines_.cut_off(id.value, ns);
+  host::NodeHost& host = machines_.node(leader).host();
+  for (const char* const suffix : {"!a", "!b"}) {
+    std::string value = "filler " + std::to_string(++fillers_);
+    value.resize(upkeep::SplitPolicy::kFullFactor * settings_.range_bytes_max, '.');
+    host.write(range->id, kv::encode_put(key + suffix, value), host.executor(0),
+               [](const host::WriteResult&) {});
+  }
+  pass(ns);
 }
 
 }  // namespace multiraft::sim

@@ -31,6 +31,7 @@ class RangeSchedules {
   void pause_parent();
   void move_keys();
   void divide_everything();
+  void overfill();
 
   /// A border that cuts off all keys once more.
   std::string next_border();
@@ -44,6 +45,7 @@ class RangeSchedules {
   const Settings& settings_;
   Prng random_;
   uint64_t borders_ = 0;
+  uint64_t fillers_ = 0;  ///< No value may be written twice.
 };
 
 }  // namespace multiraft::sim

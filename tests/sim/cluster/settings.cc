@@ -39,7 +39,8 @@ constexpr std::array<std::string_view, kFaults> kFaultNames = {
     "node drained",
     "replica moved",
     "snapshot disturbed",
-    "datagrams lost and duplicated"};
+    "datagrams lost and duplicated",
+    "rules changed"};
 
 constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "swarm",
@@ -73,6 +74,7 @@ constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "repeated-writes",
     "pages",
     "moves",
+    "full-range",
     "merge-pages",
     "merge-leaders",
     "merge-cancelled",
@@ -146,6 +148,15 @@ void divide(Prng& prng, Settings& s) {
   s.weight(Fault::kSplit) = 1 + static_cast<uint32_t>(prng.below(4));
 }
 
+/// Whatever the schedule, some seeds have labels, rules, merges and comparisons.
+void draw_upkeep(Prng& prng, Settings& s) {
+  s.labels = prng.chance(0.4);
+  s.weight(Fault::kChangeRules) = prng.chance(s.labels ? 0.5 : 0.1) ? 2 : 0;
+  s.merges = prng.chance(0.2) || s.merges;
+  s.merges_all = s.merges && s.range_bytes_max == 0 && prng.chance(0.5);
+  s.compares = prng.chance(0.2);
+}
+
 /// Turns off all faults except these.
 void only(Settings& s, std::initializer_list<std::pair<Fault, uint32_t>> weights) {
   s.weights.fill(0);
@@ -201,6 +212,14 @@ void bias_to_ranges(Prng& prng, Settings& s) {
       break;
     case Schedule::kMoves:
       s.nodes = prng.between(4, 5);
+      break;
+    case Schedule::kFullRange:
+      // Five nodes, so that a range can have a majority where group 0 has none.
+      s.nodes = 5;
+      s.heartbeat_ns = 100 * env::kMillisecond;
+      s.value_bytes = 0;
+      s.range_bytes_max = 100;
+      s.reads = 0.2;
       break;
     default:
       break;
@@ -301,8 +320,8 @@ void bias(Prng& prng, Settings& s) {
 /// Most errors need a coincidence, not a large cluster. Many short runs with few nodes meet more
 /// coincidences in the same time than a few long ones, and their traces are easier to read.
 void make_small(Prng& prng, Settings& s) {
-  const uint64_t nodes_min =
-      s.schedule == Schedule::kMoves || s.schedule == Schedule::kCrashLoop ? 4 : 3;
+  uint64_t nodes_min = s.schedule == Schedule::kMoves || s.schedule == Schedule::kCrashLoop ? 4 : 3;
+  if (s.schedule == Schedule::kFullRange) nodes_min = 5;
   s.nodes = std::min(s.nodes, prng.chance(0.8) ? nodes_min : 5);
   s.groups = std::min(s.groups, prng.between(2, 3));
   s.workers_max = prng.chance(0.7) ? 1 : 2;
@@ -352,6 +371,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   s.conditions = prng.chance(0.7) ? 0.5 : 0;
   bias(prng, s);
   divide(prng, s);
+  draw_upkeep(prng, s);
   if (!prng.chance(kLargeRuns)) make_small(prng, s);
   s.nodes = std::max<uint64_t>(s.nodes, 4);  // Replicas can only move if there is a spare node.
   return s;

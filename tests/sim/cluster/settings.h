@@ -50,8 +50,9 @@ enum class Fault : uint8_t {
   kMoveReplica,
   kDuringSnapshot,
   kLostDatagrams,
+  kChangeRules,
 };
-inline constexpr size_t kFaults = 34;
+inline constexpr size_t kFaults = 35;
 std::string_view fault_name(Fault fault);
 
 /// Biased schedules find errors that uniformly random faults miss.
@@ -88,6 +89,7 @@ enum class Schedule : uint8_t {
   kRepeatedWrites,        ///< Writes are sent again after their keys have moved.
   kPages,                 ///< Scans go on while every range divides.
   kMoves,                 ///< Moves are cancelled, and their targets fail at each step.
+  kFullRange,             ///< A range outgrows its limit while group 0 has no quorum.
   // Ranges that merge.
   kMergePages,       ///< Scans and conditional writes go on while every range splits and merges.
   kMergeLeaders,     ///< Leaders change and messages are lost at each step.
@@ -99,7 +101,7 @@ enum class Schedule : uint8_t {
   /// Clocks break the assumption of leases, so a stale read is expected. No seed chooses it.
   kBrokenClocks,
 };
-inline constexpr size_t kSchedules = 39;
+inline constexpr size_t kSchedules = 40;
 std::string_view schedule_name(Schedule schedule);
 std::optional<Schedule> schedule_by_name(std::string_view name);
 inline constexpr bool is_about_ranges(Schedule schedule) {
@@ -124,7 +126,9 @@ struct Settings {
   int64_t heartbeat_ns = 0;
   int64_t heartbeats_per_election = 10;
   bool leases = false;
-  bool uring = false;  ///< Write the log through the simulated io_uring.
+  bool labels = false;    ///< Nodes are in zones, and one has a slow disk.
+  bool compares = false;  ///< Replicas compare their states during the run.
+  bool uring = false;     ///< Write the log through the simulated io_uring.
   SimEngineOptions engine;
   uint64_t log_entries = 0;  ///< Longer logs are shortened.
   /// For each worker's waiting writes, cached entries and queued messages.
@@ -147,6 +151,7 @@ struct Settings {
   uint64_t ranges_max = 14;      ///< Operators ask for no more; they would only cost time.
   uint64_t range_bytes_max = 0;  ///< Larger ranges are split automatically. 0: none are.
   bool merges = false;           ///< Operators and placement merge ranges.
+  bool merges_all = false;       ///< All ranges are small enough for placement to merge them.
   double repeatable_writes = 0;  ///< Share of writes with an idempotency key.
 
   // -- The faults.

@@ -81,6 +81,7 @@ node::KvNodeOptions SimNode::kv_node_options() const {
   options.measure_interval_ns = 2 * settings_.election_ns;
   options.measure_idle_interval_ns = 6 * settings_.election_ns;
   options.balance_interval_ns = 10 * settings_.election_ns;
+  if (settings_.compares) options.compare_interval_ns = 72 * settings_.election_ns;
   return options;
 }
 
@@ -99,9 +100,11 @@ cluster::ControllerOptions SimNode::controller_options() const {
   options.placement.dead_after_ns = 5 * settings_.election_ns;
   options.placement.range_bytes_max =
       settings_.merges ? std::max<uint64_t>(settings_.range_bytes_max, 1) : 1;
+  if (settings_.merges_all) options.placement.range_bytes_max = 64 * limits::kMiB;
   options.placement.merges = settings_.merges;
   options.placement.merge_after_ns = 3 * settings_.election_ns;
-  options.placement.describe = [](cluster::NodeLoad& load) {
+  options.placement.describe = [labels = settings_.labels](cluster::NodeLoad& load) {
+    load.labels = labels;
     load.disk_total_bytes = uint64_t{1} << 40;
     load.disk_free_bytes = std::min(load.disk_free_bytes, load.disk_total_bytes);
   };

@@ -27,6 +27,9 @@ struct NodeSettings {
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
   uint64_t range_bytes_max = 0;  ///< Larger ranges are divided; 0: none is.
   bool merges = false;           ///< Placement merges small ranges.
+  bool merges_all = false;       ///< For it all ranges are small.
+  bool compares = false;         ///< Replicas compare their states soon and often.
+  std::string labels;
   bool leases = false;
   int64_t heartbeat_ns = 20 * env::kMillisecond;
   int64_t election_ns = 200 * env::kMillisecond;
@@ -101,6 +104,7 @@ class SimNode final : public node::NodeListener {
   cluster::Controller& controller() { return node_->node().controller(); }
   env::SimEnvironment& environment() { return env_; }
   env::SimFileSystem& disk() { return env_.disk(); }
+  node::KvNodeStats stats() const { return node_->stats(); }
   SimEngine& engine() { return *engine_; }
   /// Runs the task on the first worker, with its service; never if the process ends first. Only if
   /// serves().
