@@ -22,6 +22,7 @@
 #include "fuzz/log/directory.h"
 #include "host/replica/propose_codec.h"
 #include "host/snapshot/snapshot_file.h"
+#include "keyspace/range_codec.h"
 #include "kv/command.h"
 #include "kv/idempotency.h"
 #include "kv/outcome.h"
@@ -284,6 +285,53 @@ void wire_seeds() {
   frame("batch", wire::FrameKind::kBatch, batch);
 }
 
+void keyspace_seeds() {
+  using Kind = keyspace::RangeRequest::Kind;
+  constexpr std::string_view kCorpus = "keyspace/corpus/messages";
+  const SharedBytes value = SharedBytes::copy_of("value");
+  const kv::Outcome outcome{kv::ResultCode::kApplied,
+                            true,
+                            kv::Revision(7),
+                            true,
+                            {{kv::Operation::Kind::kGet, true, kv::Revision(5), {}, value}}};
+  const kv::ScanPage page{{{"a", value, kv::Revision(5)}}, 1, kv::Revision(7), "b"};
+  keyspace::RangeRequest request;
+  request.key = request.token = "key";
+  request.span = {"a", "z", 10};
+  keyspace::RangeReply reply;
+  reply.range = {kFirstRangeGroup, 2, "a", "m"};
+  const auto add = [&](const std::string& name, Kind kind, keyspace::RangeAnswer answer) {
+    request.kind = kind;
+    reply.result = std::move(answer);
+    put(kCorpus, name, 0, keyspace::encode_request(request));
+    put(kCorpus, name + "_reply", static_cast<uint8_t>(kind), keyspace::encode_reply(reply));
+  };
+  request.command = kv::encode_put("key", "value", {{}, 60, "once"});
+  add("write", Kind::kWrite, service::WriteAnswer());
+  request.command = kv::encode_transaction({{}, {{kv::Operation::Kind::kGet, "key"}}, {}});
+  add("transaction", Kind::kTransaction, service::WriteAnswer{outcome});
+  add("read", Kind::kRead, service::ReadAnswer{value, kv::Revision(5), {}, 0, nullptr});
+  add("scan", Kind::kScan, service::ScanAnswer{page, nullptr});
+  add("erase", Kind::kErase, service::WriteAnswer());
+  add("split", Kind::kSplit, service::Done());
+  reply.result = service::Error{StatusCode::kWrongNode, "text", {{NodeId(2), ":1"}}, "no_owner"};
+  put(kCorpus, "error", 1, keyspace::encode_reply(reply));
+
+  const auto http = [](const char* name, Kind kind, uint16_t status, std::string_view body) {
+    std::string bytes;
+    ByteWriter(bytes).u16(status);
+    put("keyspace/corpus/http_reply", name, static_cast<uint8_t>(static_cast<int>(kind) - 1),
+        bytes.append(body));
+  };
+  http("read", Kind::kRead, 200,
+       R"({"key":"a","value_base64":"/w==","etag":"5","expires_at":"2030-01-02T03:04:05.678Z"})");
+  http("scan", Kind::kScan, 200, R"({"items":[{"key":"a","etag":"5"}],"next_page_token":"YWI"})");
+  http("transaction", Kind::kTransaction, 200,
+       R"({"succeeded":true,"index":"7","results":[{"get":{"found":true,"value":"v"}}]})");
+  http("error", Kind::kWrite, 307,
+       R"({"code":"wrong_node","members":[{"id":2,"api_address":":1"}]})");
+}
+
 void host_seeds() {
   host::WriteResult result;
   result.index = LogIndex(8);
@@ -515,6 +563,7 @@ int main(int argc, char** argv) {
   kv_state_seeds();
   wire_seeds();
   host_seeds();
+  keyspace_seeds();
   transport_seeds();
   nodes_seeds();
   meta_seeds();

@@ -1,7 +1,7 @@
 mr_module(api
-  PUBLIC change_body.h json_body.h node_answers.h problem.h query.h text.h
+  PUBLIC change_body.h json_body.h problem.h query.h text.h
          group_id.h placement_json.h transaction_body.h
-  SOURCES change_body.cc json_body.cc json_document.cc node_answers.cc problem.cc
+  SOURCES change_body.cc json_body.cc json_document.cc problem.cc
           placement_json.cc query.cc text.cc transaction_body.cc
   DEPS mr_service mr_http mr_kv mr_base
   PRIVATE_DEPS Boost::headers Boost::json)

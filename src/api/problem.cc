@@ -138,6 +138,8 @@ Problem protocol_problem(http::ProtocolError error, std::string_view detail) {
 }
 
 Problem status_problem(const service::Error& error, NodeId leader, bool retry_is_safe) {
+  if (error.reason == "no_owner") return no_owner();
+  if (error.reason == "cross_range") return cross_range(error.detail);
   Problem problem;
   switch (error.code) {
     case StatusCode::kInvalidArgument:

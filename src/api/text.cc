@@ -177,6 +177,25 @@ std::string time_text(uint64_t unix_ms) {
   return {text, static_cast<size_t>(n)};
 }
 
+std::optional<uint64_t> parse_time(std::string_view text) {
+  namespace chrono = std::chrono;
+  if (text.size() != std::string_view("1970-01-01T00:00:00.000Z").size()) return std::nullopt;
+  const auto field = [text](size_t at, size_t digits) {
+    uint64_t number = 0;
+    return parse_number(text.substr(at, digits), number) ? static_cast<unsigned>(number) : 0U;
+  };
+  const chrono::year_month_day date(chrono::year(static_cast<int>(field(0, 4))),
+                                    chrono::month(field(5, 2)), chrono::day(field(8, 2)));
+  if (!date.ok() || date.year() < chrono::year(1970)) return std::nullopt;
+  const chrono::milliseconds moment = chrono::sys_days(date).time_since_epoch() +
+                                      chrono::hours(field(11, 2)) + chrono::minutes(field(14, 2)) +
+                                      chrono::seconds(field(17, 2)) +
+                                      chrono::milliseconds(field(20, 3));
+  const auto unix_ms = static_cast<uint64_t>(moment.count());
+  // This also checks the separators and the time of day.
+  return time_text(unix_ms) == text ? std::optional(unix_ms) : std::nullopt;
+}
+
 std::optional<int64_t> parse_duration(std::string_view text) {
   struct Unit {
     std::string_view name;

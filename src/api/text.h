@@ -27,6 +27,8 @@ std::optional<std::string> decode_base64(std::string_view text);
 
 /// "2026-12-17T21:04:05.678Z"
 std::string time_text(uint64_t unix_ms);
+/// The opposite of time_text(), for the years 1970 to 9999.
+std::optional<uint64_t> parse_time(std::string_view text);
 /// Parses "30s", "500ms", "2m" or "1h"; without a unit it means seconds. Returns nanoseconds.
 std::optional<int64_t> parse_duration(std::string_view text);
 

@@ -1,10 +1,12 @@
 #include "backup/save.h"
 
+#include <future>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "backup/answers.h"
+#include "base/backoff.h"
 #include "base/limits.h"
 #include "registry/types.h"
 #include "registry/view.h"
@@ -15,6 +17,18 @@ namespace {
 /// Attempts per file before its group counts as unreachable. Each may take as long as a call.
 constexpr int kSaveAttempts = 5;
 constexpr uint64_t kReportBytes = 4 * limits::kMiB;  ///< Between two reports.
+
+/// The index learns of a split or a merge a moment after the range does.
+void wait_for_index(env::Environment& env, int failures) {
+  const Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
+  const env::MonotonicTime until =
+      env.clock().now() + pauses.after_ns(static_cast<uint32_t>(failures));
+  std::promise<void> over;
+  const std::unique_ptr<env::Executor> timer = env.start_executor("pause");
+  timer->post([&] { timer->run_at(until, [&over] { over.set_value(); }); });
+  over.get_future().wait();
+  timer->stop();
+}
 
 /// A file that is written from its beginning to its end.
 class NewFile {
@@ -73,8 +87,11 @@ Status Saver::save_ranges() {
     // without the version growing, so that it is found sooner or later.
     if (!*saved || !(*saved)->descriptor.owns(key)) {
       if (*saved) MR_RETURN_IF_ERROR(drop_last_file());
-      if (++attempts < kSaveAttempts) continue;
-      return {StatusCode::kUnavailable, "no range is found that holds the next key"};
+      if (++attempts == kSaveAttempts) {
+        return {StatusCode::kUnavailable, "no range is found that holds the next key"};
+      }
+      wait_for_index(env_, attempts);
+      continue;
     }
     attempts = 0;
     const kv::RangeDescriptor& borders = (*saved)->descriptor;

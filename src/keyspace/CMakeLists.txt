@@ -1,5 +1,10 @@
 mr_module(keyspace
-  PUBLIC member_choice.h peers.h remote_ranges.h retry.h router.h
+  PUBLIC host_peers.h member_choice.h peers.h remote_ranges.h retry.h router.h
          watch/part_source.h watch/watches.h
-  SOURCES member_choice.cc
+  SOURCES member_choice.cc batch.cc local_ranges.cc range_caller.cc remote_ranges.cc router.cc
+          span_walk.cc split.cc range_codec.cc host_peers.cc
   DEPS mr_service mr_kv mr_env mr_base)
+
+mr_test(keyspace_test
+  SOURCES range_codec_test.cc router_test.cc
+  DEPS mr_keyspace mr_rest_testing mr_env_sim)

@@ -8,6 +8,7 @@
 
 #include "base/caller.h"
 #include "base/task.h"
+#include "kv/command.h"
 #include "service/service.h"
 
 namespace multiraft::keyspace {
@@ -17,6 +18,10 @@ namespace multiraft::keyspace {
 inline constexpr std::string_view kNoOwner = "no_owner";
 /// kConflict: the keys of a transaction are in several ranges.
 inline constexpr std::string_view kCrossRange = "cross_range";
+
+/// The static text of a reason that another node has named; empty if requests for keys have no
+/// such.
+std::string_view known_reason(std::string_view name);
 
 /// A reply, and the range that gave it. Its id is 0 if no range was found.
 template <class T>
@@ -30,7 +35,7 @@ struct RangeRequest {
   /// The numbers are sent between nodes.
   enum class Kind : uint8_t {
     kWrite = 1,        ///< `command`, a put or a delete of `key`.
-    kTransaction = 2,  ///< `command`; `key` is its first one.
+    kTransaction = 2,  ///< Made by transaction_request().
     kRead = 3,         ///< `key`, with `options`.
     kScan = 4,         ///< `span`, with `options`: one page, or a count.
     kErase = 5,        ///< The keys of `span`, with `token`.
@@ -41,13 +46,36 @@ struct RangeRequest {
   SharedBytes command;
   service::ScanQuery span;
   service::ReadOptions options;
-  std::string token;  ///< An idempotency key, or empty. Commands contain their own.
+  std::string token;  ///< An idempotency key, or empty. That of kWrite is only in its command.
+  // -- For kTransaction, whose `key` is its first one.
+  std::string lowest_key;
+  std::string highest_key;
+  bool writes = false;
+};
+
+/// `command` is the encoded transaction.
+RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command);
+
+/// A command as a client sends it, taken apart.
+class ClientCommand {
+ public:
+  explicit ClientCommand(SharedBytes command);
+  /// Null if it is malformed. Valid as long as this object.
+  const kv::CommandView* view() const { return is_valid_ ? &view_ : nullptr; }
+
+ private:
+  SharedBytes payload_;
+  kv::CommandView view_;
+  bool is_valid_ = false;
 };
 
 /// WriteAnswer for kWrite, kTransaction and kErase; Done for kSplit.
 using RangeAnswer =
     std::variant<service::Done, service::WriteAnswer, service::ReadAnswer, service::ScanAnswer>;
-using RangeReply = Routed<RangeAnswer>;
+struct RangeReply : Routed<RangeAnswer> {
+  /// Where the range ended within the span, in the direction of the request. Empty: it had all.
+  std::string border;
+};
 
 /// One per worker, used on its thread.
 class RemoteRanges {
@@ -55,9 +83,10 @@ class RemoteRanges {
   virtual ~RemoteRanges() = default;
 
   /// Lets the member try the request once, without forwarding it. `range` is where this node
-  /// expects the keys, and a span lies within it. `done` comes at most once, after this returns,
-  /// with the member's reply, which may be an error. Without one: kUnknownOutcome if the request
-  /// may have arrived, and any other code if it has not. The arguments need not outlive the call.
+  /// expects the keys, and a span lies within it. `done` comes at most once, possibly during the
+  /// call, with the member's reply, which may be an error. Without one: kUnknownOutcome if the
+  /// request may have arrived, and any other code if it has not. The arguments need not outlive the
+  /// call.
   virtual void execute(const service::MemberAddress& member, const Caller& caller,
                        const service::KeyRange& range, const RangeRequest& request,
                        Callback<void(Result<RangeReply>)> done) = 0;

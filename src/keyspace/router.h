@@ -45,6 +45,10 @@ struct RouterOptions {
   size_t batch_answer_bytes_max = 64 * limits::kMiB;
 };
 
+/// The reason of kUnknownOutcome if some ranges have removed their keys, and the next one has
+/// failed.
+inline constexpr std::string_view kPartlyErased = "partly_erased";
+
 struct EraseAnswer {
   /// kApplied; or kOtherRequest if a range knows the idempotency key for other keys.
   kv::ResultCode code = kv::ResultCode::kApplied;
@@ -64,7 +68,8 @@ class Router {
   template <class T>
   using Done = Callback<void(Routed<T>)>;
 
-  /// All must outlive the router. Answers of other nodes are counted in `budget`.
+  /// All must outlive the router, and the router every callback of the service. Answers of other
+  /// nodes are counted in `budget`.
   Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
          std::shared_ptr<MemoryBudget> budget, const RouterOptions& options = {});
   ~Router();
@@ -89,7 +94,7 @@ class Router {
   void scan(const Caller& caller, service::ScanQuery query, const service::ReadOptions& options,
             Done<service::ScanAnswer> done, IsAbandoned is_abandoned = {});
   /// Deletes the keys in [start, end), one range after the other. An empty `end` is the end of the
-  /// keyspace. kUnknownOutcome if only some ranges have done so.
+  /// keyspace. kPartlyErased if only some ranges have done so.
   void erase(const Caller& caller, std::string start, std::string end, std::string token,
              Done<EraseAnswer> done, IsAbandoned is_abandoned = {});
   /// Executes the operations of each range as one transaction, in their order. Together they must
@@ -115,6 +120,7 @@ class Router {
   Peers& peers() const;
   env::Executor& executor() const;
   env::Clock& clock() const;
+  const std::shared_ptr<MemoryBudget>& budget() const;
   /// The retry policy for a new request.
   Retry new_retry() const;
 

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
+#include "base/worker_budgets.h"
 #include "cluster/members/leader_fitness.h"
 #include "kv/command.h"
 #include "upkeep/expiry_sweeper.h"
@@ -33,6 +35,7 @@ KvNode::~KvNode() { destroy_host(); }
 Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) {
   engine_ = std::move(engine);
   connect_engine(options);
+  options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
   MR_RETURN_IF_ERROR(node_.start(std::move(options)));
   start_upkeep();
   start_services();
@@ -124,10 +127,25 @@ void KvNode::start_services() {
   context_.is_leaderless = [this](GroupId group) { return node_.gossip().is_leaderless(group); };
   context_.on_range_read = std::bind_front(&upkeep::RangeMeter::count_read, &ranges_.meter());
   context_.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &ranges_.meter());
+  const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,
+                                           options_.held_bytes_max);
   for (uint32_t i = 0; i < host.workers(); ++i) {
     context_.read_slices.push_back(std::make_unique<service::ReadSlices>(host.executor(i)));
     services_.push_back(std::make_unique<service::NodeService>(context_, host.executor(i)));
+    services_[i]->set_budget(budgets[i]);
+    peers_.push_back(std::make_unique<keyspace::HostPeers>(host, node_.controller(), i));
+    routers_.push_back(std::make_unique<keyspace::Router>(
+        *services_[i], *peers_[i], host.executor(i), env_.clock(), budgets[i], options_.router));
   }
+  serves_keys_ = true;
+}
+
+void KvNode::serve_keys(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {
+  if (!serves_keys_) return done(Status(StatusCode::kUnavailable, "it is still starting"));
+  for (const auto& router : routers_) {
+    if (router->executor().in_executor()) return router->serve(request, std::move(done));
+  }
+  MR_UNREACHABLE("requests of other nodes arrive on workers");
 }
 
 KvNodeStats KvNode::stats() const {
@@ -150,6 +168,9 @@ void KvNode::drain() {
 
 void KvNode::stop() {
   stop_upkeep();
+  for (const auto& router : routers_) {
+    router->executor().run_and_wait([&router] { router->stop(); });
+  }
   node_.stop();
 }
 
@@ -164,6 +185,8 @@ void KvNode::destroy_host() {
   stop_upkeep();
   // The host first: the tasks that its executors still hold refer to the services.
   node_.abandon();
+  routers_.clear();
+  peers_.clear();
   services_.clear();
   // Waiting reads hold readers, which must not outlive the engine.
   cold_reads_.reset();

@@ -8,6 +8,7 @@
 //   stop()          ends all work; afterwards the program destroys what uses the services
 //   close()         flushes the engine and destroys the parts
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -15,6 +16,8 @@
 #include <vector>
 
 #include "env/event_history.h"
+#include "keyspace/host_peers.h"
+#include "keyspace/router.h"
 #include "kv/kv_engine.h"
 #include "node/node.h"
 #include "service/node_service.h"
@@ -51,6 +54,10 @@ struct KvNodeOptions {
   /// How often the leaders of explicit groups are balanced. 0: never.
   int64_t balance_interval_ns = 0;
   int64_t compare_interval_ns = upkeep::StateComparerOptions().interval_ns;
+  /// Memory for large requests and answers: of each worker, and of all together.
+  size_t held_bytes_per_worker_max = 256 * limits::kMiB;
+  size_t held_bytes_max = SIZE_MAX;
+  keyspace::RouterOptions router;
   ProcessFacts process;
 };
 
@@ -89,8 +96,9 @@ class KvNode {
 
   // -- From a successful start() until close().
   bool started() const { return !services_.empty(); }
-  /// Use it only on node().host().executor(worker), and give it a budget first.
+  /// Use these two only on node().host().executor(worker).
   service::Service& service(uint32_t worker) { return *services_[worker]; }
+  keyspace::Router& router(uint32_t worker) { return *routers_[worker]; }
   service::WatchFeed& watch_feed() { return watch_feed_; }
   /// Any thread.
   KvNodeStats stats() const;
@@ -102,6 +110,7 @@ class KvNode {
   void start_upkeep();
   void stop_upkeep();
   void start_services();
+  void serve_keys(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
   void destroy_host();
 
   env::Environment& env_;
@@ -117,6 +126,9 @@ class KvNode {
   std::unique_ptr<upkeep::LeaderBalancer> balancer_;
   std::unique_ptr<service::ColdReads> cold_reads_;
   std::vector<std::unique_ptr<service::NodeService>> services_;
+  std::vector<std::unique_ptr<keyspace::HostPeers>> peers_;
+  std::vector<std::unique_ptr<keyspace::Router>> routers_;
+  std::atomic<bool> serves_keys_{false};  ///< The workers may use the routers.
 };
 
 }  // namespace multiraft::node

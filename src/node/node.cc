@@ -11,8 +11,12 @@ namespace multiraft::node {
 /// listener.
 class Node::HostReports final : public host::HostListener {
  public:
-  HostReports(NodeListener& listener, cluster::Controller& controller, Gossip& gossip)
-      : listener_(listener), controller_(controller), gossip_(gossip) {}
+  HostReports(NodeListener& listener, cluster::Controller& controller, Gossip& gossip,
+              KeyServer serve_keys)
+      : listener_(listener),
+        controller_(controller),
+        gossip_(gossip),
+        serve_keys_(std::move(serve_keys)) {}
 
   void on_leadership(GroupId group, const raft::SoftState& state, Term term) override {
     listener_.on_leadership(group, state, term);
@@ -33,7 +37,9 @@ class Node::HostReports final : public host::HostListener {
   }
   void on_request(NodeId from, wire::Request request,
                   Callback<void(StatusCode, SharedBytes)> respond) override {
-    if (nodes::gossip::is_exchange(request.payload)) {
+    if (request.kind == wire::RequestKind::kKeys) {
+      serve_keys(std::move(request.payload), std::move(respond));
+    } else if (nodes::gossip::is_exchange(request.payload)) {
       gossip_.on_request(std::move(request.payload), std::move(respond));
     } else {
       controller_.on_request(from, std::move(request), std::move(respond));
@@ -61,9 +67,21 @@ class Node::HostReports final : public host::HostListener {
   void on_fatal(const Status& status) override { controller_.on_fatal(status); }
 
  private:
+  void serve_keys(SharedBytes request, Callback<void(StatusCode, SharedBytes)> respond) {
+    if (!serve_keys_) {
+      return respond(StatusCode::kUnavailable, SharedBytes::copy_of("it does not serve keys"));
+    }
+    serve_keys_(std::move(request),
+                [respond = std::move(respond)](Result<SharedBytes> reply) mutable {
+                  if (reply) return respond(StatusCode::kOk, std::move(*reply));
+                  respond(reply.status().code(), SharedBytes::copy_of(reply.status().message()));
+                });
+  }
+
   NodeListener& listener_;
   cluster::Controller& controller_;
   Gossip& gossip_;
+  const KeyServer serve_keys_;
 };
 
 Node::Node(env::Environment& env, NodeListener& listener) : env_(env), listener_(listener) {}
@@ -85,7 +103,8 @@ Status Node::start(NodeOptions options) {
   const ClusterId cluster = identity_->facts().cluster;
   make_gossip(options);
   start_controller(std::move(options.cluster));
-  host_reports_ = std::make_unique<HostReports>(listener_, *controller_, *gossip_);
+  host_reports_ = std::make_unique<HostReports>(listener_, *controller_, *gossip_,
+                                                std::move(options.serve_keys));
   auto host = host::NodeHost::start(complete(options), env_, *host_reports_);
   if (!host) return host.status();
   host_ = std::move(*host);

@@ -8,6 +8,7 @@
 //   stop()   the controller first, then the host: nothing calls the listener afterwards
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -38,6 +39,9 @@ class NodeListener : public cluster::ControllerListener {
   virtual void on_disk_state(host::DiskState, const std::string&) {}
 };
 
+/// Answers a request for keys from another node (wire::RequestKind::kKeys), on a worker's thread.
+using KeyServer = std::function<void(SharedBytes, Callback<void(Result<SharedBytes>)>)>;
+
 struct NodeOptions {
   NodeId id;
   std::string state_dir;
@@ -46,6 +50,7 @@ struct NodeOptions {
   /// and callbacks. `host.engine` is called for every group except group 0.
   host::HostOptions host;
   GossipOptions gossip;
+  KeyServer serve_keys;  ///< Empty: such requests are refused.
 };
 
 /// Not thread-safe, except for host() and controller(); see there for their methods.

@@ -1,12 +1,12 @@
 mr_module(rest
   PUBLIC operation_text.h rest_server.h
-  SOURCES accept.cc admin_handler.cc batch_run.cc cluster_handlers.cc etag.cc forwarder.cc
-          key_bounds.cc key_text.cc key_walk.cc keyspace_handlers.cc kv_handlers.cc listing.cc
+  SOURCES accept.cc admin_handler.cc remote/http_ranges.cc cluster_handlers.cc etag.cc forwarder.cc
+          key_bounds.cc key_text.cc remote/http_reply.cc keyspace_handlers.cc kv_handlers.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
           failure_log.cc merged_watch.cc remote_stream.cc watch_position.cc watch_stream.cc
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc watch_handlers.cc
-  DEPS mr_service mr_http mr_env mr_base
+  DEPS mr_keyspace mr_service mr_http mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
 
 mr_testing(mr_rest_testing

@@ -295,7 +295,7 @@ void RestHandler::metrics(Call& call) {
   service_.metrics([this, exchange = std::move(call.exchange)](std::string text) {
     if (exchange->is_abandoned()) return;
     text += http::AccessStats::render(config_.all_stats);
-    text += Forwarder::render_metrics(config_.all_forwarders);
+    text += forwarding_metrics(config_.all_routers, config_.all_forwarders);
     fill_text(*exchange, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
     exchange->finish();
   });

@@ -24,7 +24,6 @@ constexpr size_t kChargeStepBytes = 64 * limits::kKiB;
 /// If a server stops, its idle connections are closed. A request sent at that moment gets no
 /// answer, so keep connections only briefly.
 constexpr int64_t kIdleNs = 2 * env::kSecond;
-constexpr size_t kIdlePerServerMax = 16;
 /// If a server hangs, its connections are all in use until the requests on them time out. Others
 /// wait this long for one of them, but not too many.
 constexpr int64_t kWaitNs = 5 * env::kSecond;
@@ -39,7 +38,7 @@ constexpr std::array<std::string_view, 14> kPassedOn = {"Allow",
                                                         "Multiraft-Deleted",
                                                         "Multiraft-Index",
                                                         "Multiraft-Leader",
-                                                        "Multiraft-Range",
+                                                        "Vary",
                                                         "Multiraft-Term",
                                                         "Retry-After",
                                                         "X-Content-Type-Options",
@@ -77,12 +76,6 @@ bool take_parameter(std::string_view target, std::string_view parameter, std::st
   return found;
 }
 
-std::string with_parameter(std::string_view target, std::string_view parameter) {
-  std::string out(target);
-  out += target.find('?') == std::string_view::npos ? '?' : '&';
-  return out.append(parameter);
-}
-
 std::shared_ptr<client::Request> request_to_forward(const http::RequestHead& head,
                                                     std::string target, std::string_view body,
                                                     std::string_view request_id) {
@@ -108,14 +101,12 @@ std::shared_ptr<client::Request> request_to_forward(const http::RequestHead& hea
 }
 
 void Forwarder::ask(std::shared_ptr<MemoryBudget> budget, std::vector<std::string> servers,
-                    std::shared_ptr<const client::Request> request, bool follows, Done done) {
-  forwards_.add();
+                    std::shared_ptr<const client::Request> request, Done done) {
   const uint64_t id = next_id_++;
   Call call;
   call.budget = std::move(budget);
   call.servers = std::move(servers);
   call.request = std::move(request);
-  call.follows = follows;
   call.done = std::move(done);
   calls_.emplace(id, std::move(call));
   ask_next(id);
@@ -163,8 +154,9 @@ void Forwarder::give_place_back(Call& call) {
   server.waiting.pop_front();
   calls_.at(next).waits = false;
   calls_.at(next).has_place = true;
-  // The caller may be in the middle of the call that ends.
-  after(0, [this, next] { connect(next); });
+  // The caller may be in the middle of the call that ends, whose connection is put back before
+  // this.
+  executor_.post(if_alive(lifetime_, [this, next] { connect(next); }));
 }
 
 /// The request was not sent.
@@ -244,26 +236,14 @@ void Forwarder::answered(uint64_t id, Result<client::Response> response) {
   }
   if (response) {
     if (!call.body.empty()) response->body = std::move(call.body);
-    keep(call.host, std::move(call.connection));
-    if (follow(id, *response)) return;
+    // The answer may be read before the callback of the request's write has run, and until then the
+    // connection looks unusable.
+    Task put_back = [this, host = call.host, connection = std::move(call.connection)]() mutable {
+      keep(host, std::move(connection));
+    };
+    executor_.post(if_alive(lifetime_, std::move(put_back)));
   }
   finish(id, std::move(response));
-}
-
-/// A redirected request was not applied.
-bool Forwarder::follow(uint64_t id, const client::Response& response) {
-  Call& call = calls_.at(id);
-  if (response.status != 307 || !std::exchange(call.follows, false)) return false;
-  const Result<client::Location> where = client::parse_location(response.field("Location"));
-  if (!where) return false;
-  MR_COVERAGE("forwarded request follows a redirect");
-  auto request = std::make_shared<client::Request>(*call.request);
-  request->target = where->target;
-  call.request = std::move(request);
-  call.servers = {std::string(response.field("Location"))};
-  call.next = 0;
-  ask_next(id);
-  return true;
 }
 
 void Forwarder::finish(uint64_t id, Result<client::Response> response) {
@@ -289,7 +269,7 @@ std::unique_ptr<client::Connection> Forwarder::take_idle(const std::string& host
 void Forwarder::keep(const std::string& host, std::unique_ptr<client::Connection> connection) {
   if (!connection->is_open()) return;
   std::vector<Idle>& idle = servers_[host].idle;
-  if (idle.size() >= kIdlePerServerMax) idle.erase(idle.begin());
+  if (idle.size() >= connections_max_) idle.erase(idle.begin());
   idle.push_back({env_.clock().now(), std::move(connection)});
   if (!std::exchange(closing_idle_, true)) after(kIdleNs, [this] { close_idle(); });
 }
@@ -317,32 +297,31 @@ void Forwarder::after(int64_t ns, Task task) {
   executor_.run_at(env_.clock().now() + ns, if_alive(lifetime_, std::move(task)));
 }
 
-void Forwarder::retry_after(int64_t ns, Task task) {
-  retries_.add();
-  after(ns, std::move(task));
-}
-
-std::string Forwarder::render_metrics(std::span<const Forwarder* const> all) {
-  const auto render = [all](const std::string& name, const char* help,
-                            Counter Forwarder::*counter) {
-    uint64_t sum = 0;
-    for (const Forwarder* each : all) sum += (each->*counter).value();
-    return "# HELP " + name + " " + help + "\n# TYPE " + name + " counter\n" + name + " " +
-           std::to_string(sum) + "\n";
-  };
-  return render("multiraft_router_forwards_total",
-                "Requests, or parts of them, that were forwarded to another node",
-                &Forwarder::forwards_) +
-         render("multiraft_router_retries_total",
-                "Requests, or parts of them, that were repeated because they missed their range",
-                &Forwarder::retries_);
-}
-
 void Forwarder::stop() {
   lifetime_.end();
   held_.clear();
   calls_.clear();
   servers_.clear();
+}
+
+std::string forwarding_metrics(std::span<const keyspace::Router* const> routers,
+                               std::span<const Forwarder* const> forwarders) {
+  uint64_t forwards = 0;
+  uint64_t retries = 0;
+  for (const Forwarder* each : forwarders) forwards += each->forwards.value();
+  for (const keyspace::Router* each : routers) {
+    forwards += each->forwards();
+    retries += each->retries();
+  }
+  const auto render = [](const std::string& name, const char* help, uint64_t count) {
+    return "# HELP " + name + " " + help + "\n# TYPE " + name + " counter\n" + name + " " +
+           std::to_string(count) + "\n";
+  };
+  return render("multiraft_router_forwards_total",
+                "Requests, or parts of them, that were forwarded to another node", forwards) +
+         render("multiraft_router_retries_total",
+                "Requests, or parts of them, that were repeated because they missed their range",
+                retries);
 }
 
 void pass_on(http::Exchange& exchange, const Result<client::Response>& response) {

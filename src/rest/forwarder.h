@@ -1,6 +1,6 @@
 #pragma once
-// Forwards requests to other nodes and returns their answers. Requests for the sharded keyspace are
-// always forwarded, those for an explicit group only if the client asks for it with "?forward=1".
+// Sends HTTP requests to other nodes: those for an explicit group with "?forward=1", and those of
+// the router in a cluster whose nodes know no other way (remote/http_ranges.h).
 
 #include <cstdint>
 #include <deque>
@@ -19,6 +19,7 @@
 #include "env/env.h"
 #include "http/exchange.h"
 #include "http/message.h"
+#include "keyspace/router.h"
 #include "rest/remote_stream.h"
 
 namespace multiraft::rest {
@@ -26,8 +27,6 @@ namespace multiraft::rest {
 /// Removes a parameter such as "forward=1" from a target. False if it is absent; then `rest` is
 /// empty.
 bool take_parameter(std::string_view target, std::string_view parameter, std::string& rest);
-/// Appends the parameter "name=value" to the target.
-std::string with_parameter(std::string_view target, std::string_view parameter);
 
 /// Builds the request to be sent to the other node.
 std::shared_ptr<client::Request> request_to_forward(const http::RequestHead& head,
@@ -44,12 +43,12 @@ class Forwarder {
   Forwarder(env::Environment& env, env::Executor& executor, size_t connections_max)
       : env_(env), executor_(executor), connections_max_(connections_max) {}
 
-  /// Sends the request to the first of `servers` (URLs) that can be reached. If `follows` is set,
-  /// one redirect is followed. kUnavailable: none was reached; kUnknownOutcome: the request was
-  /// sent but no answer came; kOverloaded: not enough memory in `budget` for the answer, which is
-  /// counted there until `done` gets it, or the server answers too slowly for all who ask it.
+  /// Sends the request to the first of `servers` (URLs) that can be reached. kUnavailable: none was
+  /// reached; kUnknownOutcome: the request was sent but no answer came; kOverloaded: not enough
+  /// memory in `budget` for the answer, which is counted there until `done` gets it, or the server
+  /// answers too slowly for all who ask it.
   void ask(std::shared_ptr<MemoryBudget> budget, std::vector<std::string> servers,
-           std::shared_ptr<const client::Request> request, bool follows, Done done);
+           std::shared_ptr<const client::Request> request, Done done);
   /// Null if too many streams are open. They do not use the connections of ask().
   std::unique_ptr<RemoteStream> open_stream(RemoteStream::Options options);
   /// Keeps a request that waits for streams alive, until release() or stop().
@@ -57,20 +56,16 @@ class Forwarder {
   void release(const std::shared_ptr<void>& request) { held_.erase(request); }
   /// Runs `task` later, unless stop() is called before.
   void after(int64_t ns, Task task);
-  /// Like after(), for a request that has missed its range. Counts it.
-  void retry_after(int64_t ns, Task task);
   /// Pending requests get no answer any more.
   void stop();
 
-  /// The counters of all workers, in Prometheus text format. Any thread.
-  static std::string render_metrics(std::span<const Forwarder* const> all);
+  Counter forwards;  ///< Requests for explicit groups. The router counts its own.
 
  private:
   struct Call {
     std::shared_ptr<MemoryBudget> budget;
     std::vector<std::string> servers;
     std::shared_ptr<const client::Request> request;
-    bool follows = false;
     Done done;
     size_t next = 0;  ///< In `servers`.
     std::string host;
@@ -107,7 +102,6 @@ class Forwarder {
   /// False if the answer is too long, or if there is no memory for it.
   static bool take(Call& call, std::string_view bytes);
   void answered(uint64_t id, Result<client::Response> response);
-  bool follow(uint64_t id, const client::Response& response);
   void finish(uint64_t id, Result<client::Response> response);
   std::unique_ptr<client::Connection> take_idle(const std::string& host);
   void keep(const std::string& host, std::unique_ptr<client::Connection> connection);
@@ -123,10 +117,12 @@ class Forwarder {
   std::set<std::shared_ptr<void>> held_;
   /// Each open stream has a reference to it.
   const std::shared_ptr<const void> streams_ = std::make_shared<char>();
-  Counter forwards_;
-  Counter retries_;
   Lifetime lifetime_;
 };
+
+/// The counters of all workers, in Prometheus text format. Any thread.
+std::string forwarding_metrics(std::span<const keyspace::Router* const> routers,
+                               std::span<const Forwarder* const> forwarders);
 
 /// Answers with the response of another node, which came from Forwarder::ask().
 void pass_on(http::Exchange& exchange, const Result<client::Response>& response);

@@ -150,7 +150,7 @@ TEST(ForwarderConnections, ServerThatHangs_TakesOnlySoMany) {
     auto request = std::make_shared<client::Request>();
     request->target = "/1/key";
     forwarder.ask(std::make_shared<MemoryBudget>(limits::kMiB), {"http://there:9090/1/key"},
-                  std::move(request), false, [&](const Result<client::Response>& response) {
+                  std::move(request), [&](const Result<client::Response>& response) {
                     ended.push_back(response.status().code());
                   });
   };

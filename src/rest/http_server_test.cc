@@ -445,8 +445,7 @@ TEST(HttpServer_CommandsThatWait_AreCharged, UntilTheyAreAnswered) {
 TEST(HttpServer_CommandsThatWait_CountForTheNode, WhicheverWorkerHasThem) {
   RestOptions options;
   options.limits.held_bytes_per_worker_max = 300'000;
-  options.held_bytes_max = 400'000;
-  TestServer s(options, 2);
+  TestServer s(options, 2, true, {}, /*held_bytes_max=*/400'000);
   s.cluster.hold();
   auto one = s.connect();
   one->send(put("a", std::string(100'000, 'x')));
@@ -539,7 +538,9 @@ TEST(HttpServer_PortInUse_IsSaid, AtTheStart) {
   FakeService service(cluster, env, *executor, true);
   RestOptions options;
   options.listen = {"127.0.0.1", s.server().port()};
-  const auto second = RestServer::start(options, env, {executor.get()}, {&service});
+  OldPeers peers;
+  keyspace::Router router(service, peers, *executor, env.clock(), nullptr);
+  const auto second = RestServer::start(options, env, {&router});
   ASSERT_FALSE(second);
   EXPECT_EQ(second.status().code(), StatusCode::kUnavailable);
   EXPECT_THAT(second.status().message(), HasSubstr("in use"));

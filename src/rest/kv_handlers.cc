@@ -15,8 +15,8 @@ constexpr size_t kKeptBytesMax = 64 * limits::kKiB;
 
 }  // namespace
 
-bool RestHandler::hold(http::Exchange& exchange, const SharedBytes& command) {
-  if (exchange.hold(command.size())) return true;
+bool RestHandler::hold(http::Exchange& exchange, size_t bytes) {
+  if (exchange.hold(bytes)) return true;
   MR_COVERAGE("write refused for the bytes that wait");
   fill_problem(exchange, api::overloaded("too many bytes of writes and answers are being held"));
   return false;

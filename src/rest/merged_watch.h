@@ -5,10 +5,18 @@
 
 #include <string>
 
-#include "rest/range_calls.h"
+#include "rest/forwarder.h"
 #include "rest/watch_position.h"
+#include "service/service.h"
 
 namespace multiraft::rest {
+
+/// All of it must outlive the request.
+struct RangeCallContext {
+  service::Service& service;
+  Forwarder& forwarder;
+  Caller caller;
+};
 
 /// Watches the keys in [start, end) after `from`, or from now on if that is empty. Answers once all
 /// ranges are being watched.

@@ -4,14 +4,11 @@
 #include <set>
 #include <utility>
 
-#include "api/node_answers.h"
 #include "api/text.h"
 #include "api/transaction_body.h"
 #include "base/limits.h"
 #include "rest/key_bounds.h"
 #include "rest/listing.h"
-#include "rest/range_calls.h"
-#include "rest/redirect.h"
 #include "rest/rest_handler.h"
 
 namespace multiraft::rest {
@@ -105,131 +102,6 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   std::set<NodeId> silent_;  ///< A node that hangs delays the list only once.
 };
 
-/// The range of the key according to the index, without hints: lists must agree with the answer.
-std::optional<service::KeyRange> indexed_range(const service::Service& service,
-                                               std::string_view key) {
-  std::vector<service::KeyRange> ranges = service.ranges().list(key, 1);
-  if (ranges.empty() || !ranges.front().contains(key)) return std::nullopt;
-  return std::move(ranges.front());
-}
-
-/// Creates one border after the other. Each split is done by the leader of the range with the key.
-class SplitRun : public std::enable_shared_from_this<SplitRun> {
- public:
-  SplitRun(const RangeCallContext& context, http::ExchangePtr exchange,
-           std::vector<std::string> keys, uint32_t sticky_seconds)
-      : context_(context),
-        exchange_(std::move(exchange)),
-        keys_(std::move(keys)),
-        sticky_seconds_(sticky_seconds) {}
-
-  void next() {
-    if (exchange_->is_abandoned()) return;
-    if (done_ == keys_.size()) return answer();
-    const std::optional<service::KeyRange> range = indexed_range(context_.service, keys_[done_]);
-    if (!range) return refuse(api::no_owner());
-    if (range->start == keys_[done_]) return key_done();
-    context_.service.split_range(
-        context_.caller, range->id, keys_[done_],
-        [self = shared_from_this()](const service::Reply<service::Done>& reply) {
-          if (reply.is_ok()) return self->key_done();
-          self->failed(reply.error());
-        });
-  }
-
- private:
-  /// A new range soon has a leader and its record in the registry.
-  static constexpr int kAttemptsMax = 8;
-  static constexpr int64_t kPauseNs = 5 * env::kMillisecond;
-
-  void key_done() {
-    ++done_;
-    attempts_ = 0;
-    next();
-  }
-  void failed(const service::Error& error) {
-    if (exchange_->is_abandoned()) return;
-    if (error.code == StatusCode::kWrongNode && context_.forwards) return ask_there(error);
-    if (error.code == StatusCode::kUnavailable && again_later()) return;
-    refuse(api::status_problem(error, error.leader, true));
-  }
-  void ask_there(const service::Error& error) {
-    auto request = std::make_shared<client::Request>();
-    request->method = "POST";
-    request->target = "/v1/ranges/split?redirect=1";
-    request->content_type = std::string(kJsonType);
-    request->fields.push_back({"X-Request-Id", exchange_->request_id});
-    request->body = "{\"keys_base64\":[\"";
-    api::append_base64(request->body, keys_[done_]);
-    request->body += "\"]}";
-    context_.forwarder.ask(exchange_->budget(),
-                           redirect_locations(error.members, exchange_->target, exchange_->host,
-                                              exchange_->local_address()),
-                           std::move(request), true,
-                           [self = shared_from_this()](const Result<client::Response>& response) {
-                             self->answered_there(response);
-                           });
-  }
-  void answered_there(const Result<client::Response>& response) {
-    if (exchange_->is_abandoned()) return;
-    if (response && response->status == 200) return key_done();
-    if (api::is_not_there(response) && again_later()) return;
-    pass_on(*exchange_, response);
-    exchange_->finish();
-  }
-  bool again_later() {
-    if (++attempts_ > kAttemptsMax) return false;
-    context_.forwarder.after(kPauseNs << attempts_, [self = shared_from_this()] { self->next(); });
-    return true;
-  }
-  void refuse(const api::Problem& problem) {
-    fill_problem(*exchange_, problem);
-    exchange_->finish();
-  }
-  /// This node's copy of the registry does not show all new borders yet.
-  void await_index() {
-    if (again_later()) return;
-    const service::Error error{StatusCode::kUnknownOutcome,
-                               "the ranges were split, but this node does not know the new ones "
-                               "yet; the request can be repeated at any node",
-                               {}};
-    refuse(api::status_problem(error, error.leader, true));
-  }
-  void keep_borders() {
-    context_.service.administration().change(
-        service::KeepBorders{keys_, std::exchange(sticky_seconds_, 0)}, {},
-        [self = shared_from_this()](const service::Reply<service::ChangeAnswer>& reply) {
-          if (reply.is_ok() || self->exchange_->is_abandoned()) return self->next();
-          self->refuse(api::status_problem({StatusCode::kUnknownOutcome,
-                                            "the ranges were split, but their borders may not be "
-                                            "sticky; the request can be repeated: " +
-                                                reply.error().detail,
-                                            {}},
-                                           NodeId(), true));
-        });
-  }
-  /// Answers with the ranges that begin with the given keys.
-  void answer() {
-    std::vector<service::KeyRange> ranges;
-    for (const std::string& key : keys_) {
-      std::optional<service::KeyRange> range = indexed_range(context_.service, key);
-      if (!range || range->start != key) return await_index();
-      ranges.push_back(std::move(*range));
-    }
-    if (sticky_seconds_ > 0) return keep_borders();
-    std::make_shared<RangeList>(context_.service, std::move(exchange_), std::move(ranges),
-                                std::string())
-        ->start_awaiting_leaders(context_.forwarder);
-  }
-
-  const RangeCallContext context_;
-  http::ExchangePtr exchange_;
-  const std::vector<std::string> keys_;
-  uint32_t sticky_seconds_;  ///< 0 once that is done.
-  size_t done_ = 0;
-  int attempts_ = 0;
-};
-
 }  // namespace
 
 void RestHandler::split_ranges(Call& call) {
@@ -238,12 +110,18 @@ void RestHandler::split_ranges(Call& call) {
   if (std::string wrong = api::parse_keys_body(call.body, keys, &sticky_seconds); !wrong.empty()) {
     return refuse_with(*call.exchange, std::move(wrong));
   }
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  const RangeCallContext context{service_, forwarder_, state_of(*call.exchange).forward != nullptr,
-                                 call.caller};
-  std::make_shared<SplitRun>(context, std::move(call.exchange), std::move(keys), sticky_seconds)
-      ->next();
+  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
+  auto done = [this, exchange = std::move(call.exchange)](
+                  const keyspace::Routed<std::vector<service::KeyRange>>& reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) {
+      return refuse_with(*exchange, api::status_problem(reply.error(), reply.error().leader, true));
+    }
+    std::make_shared<RangeList>(service_, std::move(exchange), reply.value(), std::string())
+        ->start_awaiting_leaders(forwarder_);
+  };
+  router_.split(call.caller, std::move(keys), sticky_seconds, std::move(done),
+                std::move(is_abandoned));
 }
 
 void RestHandler::list_ranges(Call& call) {
@@ -267,7 +145,9 @@ void RestHandler::list_ranges(Call& call) {
   std::vector<service::KeyRange> ranges;
   std::string token;
   if (key) {
-    if (auto range = indexed_range(service_, *key)) ranges.push_back(std::move(*range));
+    // From the index without hints, like the other lists.
+    ranges = service_.ranges().list(*key, 1);
+    std::erase_if(ranges, [&key](const service::KeyRange& range) { return !range.contains(*key); });
   } else {
     ranges = service_.ranges().list(bounds.start, static_cast<size_t>(limit));
     if (ranges.size() == limit && !ranges.back().end.empty()) {

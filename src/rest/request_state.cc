@@ -28,8 +28,6 @@ void RequestState::clear() {
   clear_for_reuse(key, http::kReusedTextBytesMax);
   scan = {};
   forward.reset();
-  crosses_ranges = false;
-  repetitions = 0;
 }
 
 RequestState& state_of(http::Exchange& exchange) {
@@ -58,18 +56,19 @@ void fill_text(http::Exchange& exchange, std::string_view type, std::string text
   exchange.response.text = std::move(text);
 }
 
-void fill_charged_text(http::Exchange& exchange, std::string_view type, const std::string& text) {
+void fill_charged_text(http::Exchange& exchange, std::string_view type, const std::string& text,
+                       bool only_read) {
   if (text.size() < kChargedBytesMin) return fill_text(exchange, type, text);
   std::shared_ptr<const MemoryCharge> charge = MemoryCharge::take(exchange.budget(), text.size());
-  if (!charge) return fill_no_room(exchange);
+  if (!charge) return fill_no_room(exchange, only_read);
   fill_text(exchange, type, {});
   exchange.response.value = SharedBytes::copy_of(text);
   exchange.response.charge = std::move(charge);
 }
 
-void fill_no_room(http::Exchange& exchange) {
+void fill_no_room(http::Exchange& exchange, bool only_read) {
   MR_COVERAGE("rest: no memory for an answer");
-  const bool safe = http::is_safe(exchange.method);
+  const bool safe = only_read || http::is_safe(exchange.method);
   const service::Error error{safe ? StatusCode::kOverloaded : StatusCode::kUnknownOutcome,
                              "too many bytes of answers are waiting for their clients",
                              {}};

@@ -34,13 +34,8 @@ struct RequestState final : http::HandlerState {
     bool count_only = false;
   };
   Scan scan;
-  /// A copy of the request, for sending it to another node or repeating it here. Null: the client
-  /// is redirected.
+  /// A copy of a request for a group, for sending it to a member. Null: the client is redirected.
   std::shared_ptr<client::Request> forward;
-  /// The keys of the transaction are in several ranges, so that it cannot be executed, but it may
-  /// have been before the ranges were divided.
-  bool crosses_ranges = false;
-  int repetitions = 0;  ///< How often the request was repeated here.
 
   void clear() override;
 };
@@ -56,9 +51,11 @@ void fill_problem(http::Exchange& exchange, const api::Problem& problem);
 void fill_text(http::Exchange& exchange, std::string_view type, std::string text);
 
 /// The same for a text that may be large: it is counted in the worker's budget until it is sent.
-void fill_charged_text(http::Exchange& exchange, std::string_view type, const std::string& text);
+void fill_charged_text(http::Exchange& exchange, std::string_view type, const std::string& text,
+                       bool only_read = false);
 /// There is no memory for the answer: 429, or 504 if the request may have changed something.
-void fill_no_room(http::Exchange& exchange);
+/// `only_read`: it has not, whatever its method.
+void fill_no_room(http::Exchange& exchange, bool only_read = false);
 
 inline constexpr std::string_view kJsonType = "application/json";
 inline constexpr std::string_view kTextType = "text/plain; charset=utf-8";

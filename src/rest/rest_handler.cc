@@ -1,11 +1,11 @@
 #include "rest/rest_handler.h"
 
-#include "api/node_answers.h"
+#include <algorithm>
+
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "http/uri.h"
 #include "rest/listing.h"
-#include "rest/missed_range.h"
 #include "rest/redirect.h"
 
 namespace multiraft::rest {
@@ -93,30 +93,17 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
   const bool asked = take_wish(head.target, path, target);
   state.caller.forwarded = is_keyspace && asked;
   // A stream may never end, so it cannot be carried as a whole.
-  const bool is_carried =
-      asked != is_keyspace && path.is_found() && path.route->returns != Body::kEvents;
-  if (is_carried) {
+  if (asked && !is_keyspace && path.is_found() && path.route->returns != Body::kEvents) {
     // The copy counts as memory until the group here, or another node, has taken the request.
     if (!exchange->hold(body.size())) {
       fill_problem(*exchange, api::overloaded("too many bytes of requests are waiting"));
       return exchange->finish();
     }
-    // The other node must not forward the request again.
-    std::string there = is_keyspace ? with_parameter(head.target, "redirect=1") : target;
-    // A batch is first divided by ranges; for it this only means that parts may be forwarded.
-    const bool is_divided = path.route->path == "/v1/batch";
-    state.forward = request_to_forward(
-        head, std::move(there), is_divided ? std::string_view() : body, exchange->request_id);
+    state.forward = request_to_forward(head, target, body, exchange->request_id);
   }
   if (asked && !is_keyspace) exchange->target = target;
-  serve(std::move(exchange), path, head, body);
-}
-
-void RestHandler::serve(http::ExchangePtr exchange, const RouteMatch& path,
-                        const http::RequestHead& head, std::string_view body) {
   if (!admit(*exchange, path, head)) return exchange->finish();
-  const Caller caller = state_of(*exchange).caller;
-  Call call{std::move(exchange), head, body, path, query_, caller};
+  Call call{std::move(exchange), head, body, path, query_, state.caller};
   path.route->handler(*this, call);
 }
 
@@ -205,22 +192,16 @@ void RestHandler::refuse_with(http::Exchange& exchange, const api::Problem& prob
 }
 
 void RestHandler::forward(http::ExchangePtr exchange, const service::Error& error) {
-  std::vector<std::string> servers = redirect_locations(error.members, exchange->target,
-                                                        exchange->host, exchange->local_address());
+  std::vector<service::MemberAddress> members = error.members;
+  std::stable_partition(members.begin(), members.end(),
+                        [this](const auto& each) { return !router_.peers().is_silent(each.node); });
+  std::vector<std::string> servers =
+      redirect_locations(members, exchange->target, exchange->host, exchange->local_address());
   const std::shared_ptr<client::Request> request = state_of(*exchange).forward;
-  const bool is_keyspace = is_for_keyspace(*exchange);
-  std::shared_ptr<MemoryBudget> budget = exchange->budget();
-  forwarder_.ask(std::move(budget), std::move(servers), request, is_keyspace,
-                 [this, is_keyspace, exchange = std::move(exchange)](
-                     const Result<client::Response>& response) mutable {
+  forwarder_.forwards.add();
+  forwarder_.ask(router_.budget(), std::move(servers), request,
+                 [exchange = std::move(exchange)](const Result<client::Response>& response) {
                    if (exchange->is_abandoned()) return;
-                   if (is_keyspace) {
-                     if (api::is_not_there(response) && serve_later(exchange)) return;
-                     if (is_sent_elsewhere(response)) {
-                       return refuse_with(*exchange, range_not_found());
-                     }
-                     exchange->response.clear();  // The other node adds the header for the range.
-                   }
                    pass_on(*exchange, response);
                    exchange->finish();
                  });

@@ -11,10 +11,12 @@
 #include "api/query.h"
 #include "http/access_stats.h"
 #include "http/connection_set.h"
+#include "keyspace/router.h"
 #include "kv/command.h"
 #include "rest/admin_handler.h"
 #include "rest/failure_log.h"
 #include "rest/forwarder.h"
+#include "rest/key_bounds.h"
 #include "rest/recovery_handler.h"
 #include "rest/report_handler.h"
 #include "rest/request_state.h"
@@ -36,19 +38,21 @@ class RestHandler final : public http::Handler {
         service::Consistency::kLinearizable;          ///< Unless the request says otherwise.
     std::vector<const http::AccessStats*> all_stats;  ///< One per worker, for /metrics.
     std::vector<const Forwarder*> all_forwarders;     ///< Likewise.
+    std::vector<const keyspace::Router*> all_routers;
   };
 
-  /// `env` and `forwarder` must outlive it.
-  RestHandler(Config config, env::Environment& env, service::Service& service, Forwarder& forwarder)
+  /// `env`, `router` and `forwarder` must outlive it.
+  RestHandler(Config config, env::Environment& env, keyspace::Router& router, Forwarder& forwarder)
       : config_(std::move(config)),
-        service_(service),
+        router_(router),
+        service_(router.service()),
         forwarder_(forwarder),
         failures_(env),
-        admin_(service, [this](http::Exchange& exchange, const service::Error& error,
-                               NodeId leader) { fail(exchange, error, leader); }),
-        recovery_(service, [this](http::Exchange& exchange, const service::Error& error,
-                                  NodeId leader) { fail(exchange, error, leader); }),
-        reports_(service.administration()) {}
+        admin_(service_, [this](http::Exchange& exchange, const service::Error& error,
+                                NodeId leader) { fail(exchange, error, leader); }),
+        recovery_(service_, [this](http::Exchange& exchange, const service::Error& error,
+                                   NodeId leader) { fail(exchange, error, leader); }),
+        reports_(service_.administration()) {}
 
   /// From now on /readyz fails.
   void begin_drain() { draining_ = true; }
@@ -66,17 +70,15 @@ class RestHandler final : public http::Handler {
 
   /// Checks whether the route accepts the request. If not, fills the response and returns false.
   bool admit(http::Exchange& exchange, const RouteMatch& path, const http::RequestHead& head);
-  void serve(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
-             std::string_view body);
   /// Sends a command to its group, where it may wait for a leader. Its memory is counted meanwhile.
   template <auto on_value>
   void write(http::ExchangePtr exchange, GroupId group, SharedBytes command) {
-    if (!hold(*exchange, command)) return exchange->finish();
+    if (!hold(*exchange, command.size())) return exchange->finish();
     const Caller caller = state_of(*exchange).caller;
     service_.write(caller, group, std::move(command),
                    answer<on_value, service::WriteAnswer>(std::move(exchange)));
   }
-  static bool hold(http::Exchange& exchange, const SharedBytes& command);
+  static bool hold(http::Exchange& exchange, size_t bytes);
 
   // -- Keys and values (kv_handlers.cc).
   void put_json(Call& call);
@@ -103,26 +105,15 @@ class RestHandler final : public http::Handler {
   void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer);
 
   // -- The sharded keyspace (keyspace_handlers.cc).
-  /// The group of the request: the one in its path, or the range that contains the key. If there is
-  /// none, fills the response and returns nullopt.
-  std::optional<GroupId> place(http::Exchange& exchange, const RouteMatch& route,
-                               std::string_view key);
-  /// The same for several keys, which must be in the same range.
-  std::optional<GroupId> place(http::Exchange& exchange, const RouteMatch& route,
-                               const kv::Transaction& transaction);
-  void keyspace_keys(Call& call);
-  void scan_range(http::ExchangePtr exchange, service::ScanQuery query,
-                  const service::ReadOptions& options);
+  void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOptions& options);
+  void erase_keyspace(Call& call, KeyBounds bounds, std::string_view token);
   void batch(Call& call);
   void list_ranges(Call& call);
   void show_range(Call& call);
   void look_up_ranges(Call& call);
   void split_ranges(Call& call);
-  /// If the request may succeed on another node, or a moment later, takes the exchange and tries
-  /// that.
-  bool recover(http::ExchangePtr& exchange, const service::Error& error);
-  bool serve_later(http::ExchangePtr& exchange);
-  void serve_again(http::ExchangePtr exchange);
+  static void name_range(http::Exchange& exchange, const service::KeyRange& range);
+  static keyspace::IsAbandoned client_has_gone(const http::ExchangePtr& exchange);
 
   // -- Watches (watch_handlers.cc).
   void watch(Call& call);
@@ -171,15 +162,31 @@ class RestHandler final : public http::Handler {
     // Captures two pointers, so it fits into the Callback without an allocation.
     return [this, exchange = std::move(exchange)](service::Reply<T> reply) mutable {
       if (exchange->is_abandoned()) return;
-      if (!reply.is_ok() && recover(exchange, reply.error())) return;
-      add_position(*exchange, reply.position);
-      if (reply.is_ok()) {
-        (this->*on_value)(*exchange, reply.value());
-      } else {
-        fail(*exchange, reply.error(), reply.position.leader);
+      if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
+          state_of(*exchange).forward) {
+        return forward(std::move(exchange), reply.error());
       }
-      exchange->finish();
+      send_reply<on_value>(*exchange, reply);
     };
+  }
+  /// The same for the router.
+  template <auto on_value, class T>
+  keyspace::Router::Done<T> routed(http::ExchangePtr exchange) {
+    return [this, exchange = std::move(exchange)](const keyspace::Routed<T>& reply) {
+      if (exchange->is_abandoned()) return;
+      name_range(*exchange, reply.range);
+      send_reply<on_value, T>(*exchange, reply);
+    };
+  }
+  template <auto on_value, class T>
+  void send_reply(http::Exchange& exchange, const service::Reply<T>& reply) {
+    add_position(exchange, reply.position);
+    if (reply.is_ok()) {
+      (this->*on_value)(exchange, reply.value());
+    } else {
+      fail(exchange, reply.error(), reply.position.leader);
+    }
+    exchange.finish();
   }
   void forward(http::ExchangePtr exchange, const service::Error& error);
   static void add_position(http::Exchange& exchange, const service::Position& position);
@@ -192,6 +199,7 @@ class RestHandler final : public http::Handler {
   void redirect(http::Exchange& exchange, const service::Error& error, NodeId leader);
 
   const Config config_;
+  keyspace::Router& router_;
   service::Service& service_;
   Forwarder& forwarder_;
   FailureLog failures_;

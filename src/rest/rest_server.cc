@@ -1,56 +1,43 @@
 #include "rest/rest_server.h"
 
-#include <algorithm>
 #include <cstdio>
 
 #include "base/assert.h"
 #include "http/server.h"
 #include "rest/forwarder.h"
+#include "rest/remote/http_ranges.h"
 #include "rest/rest_handler.h"
 
 namespace multiraft::rest {
 namespace {
 
-/// The budget of each worker. The largest requests need a whole one, so workers share budgets if
-/// the node cannot afford one for each.
-std::vector<std::shared_ptr<MemoryBudget>> make_budgets(const RestOptions& options,
-                                                        size_t workers) {
-  const size_t bytes_each = options.limits.held_bytes_per_worker_max;
-  const size_t affordable = std::max<size_t>(1, options.held_bytes_max / bytes_each);
-  std::vector<std::shared_ptr<MemoryBudget>> budgets(workers);
-  for (size_t i = 0; i < workers; ++i) {
-    budgets[i] =
-        i < affordable ? std::make_shared<MemoryBudget>(bytes_each) : budgets[i % affordable];
-  }
-  return budgets;
-}
-
 class RestServerImpl final : public RestServer {
  public:
   RestServerImpl(const RestOptions& options, env::Environment& env,
-                 const std::vector<env::Executor*>& workers,
-                 const std::vector<service::Service*>& services)
-      : grace_ns_(options.stop_grace_ns),
-        executors_(workers),
-        budgets_(make_budgets(options, workers.size())) {
+                 std::vector<keyspace::Router*> routers)
+      : grace_ns_(options.stop_grace_ns), routers_(std::move(routers)) {
     RestHandler::Config config;
     config.redirect = options.redirect;
     config.reads = options.reads;
     config.version = options.version;
     config.advertised_host = options.advertised_host;
-    for (size_t i = 0; i < workers.size(); ++i) {
+    for (size_t i = 0; i < routers_.size(); ++i) {
       stats_.push_back(std::make_unique<http::AccessStats>(kRouteClassNames));
       config.all_stats.push_back(stats_.back().get());
     }
-    for (env::Executor* worker : workers) {
+    for (keyspace::Router* router : routers_) {
       forwarders_.push_back(
-          std::make_unique<Forwarder>(env, *worker, options.forward_connections_max));
+          std::make_unique<Forwarder>(env, router->executor(), options.forward_connections_max));
       config.all_forwarders.push_back(forwarders_.back().get());
+      config.all_routers.push_back(router);
+      fallbacks_.push_back(
+          std::make_unique<HttpRanges>(*forwarders_.back(), router->peers(), router->budget()));
+      router->executor().post(
+          [router, way = fallbacks_.back().get()] { router->set_fallback(way); });
     }
-    for (service::Service* service : services) {
-      service->set_budget(budgets_[handlers_.size()]);
+    for (size_t i = 0; i < routers_.size(); ++i) {
       handlers_.push_back(
-          std::make_unique<RestHandler>(config, env, *service, *forwarders_[handlers_.size()]));
+          std::make_unique<RestHandler>(config, env, *routers_[i], *forwarders_[i]));
     }
   }
 
@@ -59,13 +46,14 @@ class RestServerImpl final : public RestServer {
   Status listen(const RestOptions& options, env::Environment& env, NodeId node) {
     const uint64_t run = env.random_u64();
     std::vector<http::Server::WorkerParts> parts;
-    for (size_t i = 0; i < executors_.size(); ++i) {
+    for (size_t i = 0; i < routers_.size(); ++i) {
       http::ConnectionSet::Config config;
       config.limits = options.limits;
-      config.budget = budgets_[i];
+      config.budget = routers_[i]->budget();
       config.request_id_prefix = request_id_prefix(node, run, i);
       config.common_headers = "Multiraft-Served-By: " + to_string(node) + "\r\n";
-      parts.push_back({executors_[i], handlers_[i].get(), stats_[i].get(), std::move(config)});
+      parts.push_back(
+          {&routers_[i]->executor(), handlers_[i].get(), stats_[i].get(), std::move(config)});
     }
     auto server = http::Server::start(options.listen, env, std::move(parts));
     if (!server) return server.status();
@@ -76,16 +64,19 @@ class RestServerImpl final : public RestServer {
   uint16_t port() const override { return server_->port(); }
 
   void begin_drain() override {
-    for (size_t i = 0; i < executors_.size(); ++i) {
-      executors_[i]->post([handler = handlers_[i].get()] { handler->begin_drain(); });
+    for (size_t i = 0; i < routers_.size(); ++i) {
+      routers_[i]->executor().post([handler = handlers_[i].get()] { handler->begin_drain(); });
     }
     server_->begin_drain();
   }
 
   void stop() override {
     if (server_) server_->stop(grace_ns_);
-    for (size_t i = 0; i < executors_.size(); ++i) {
-      executors_[i]->run_and_wait([forwarder = forwarders_[i].get()] { forwarder->stop(); });
+    for (size_t i = 0; i < routers_.size(); ++i) {
+      routers_[i]->executor().run_and_wait([this, i] {
+        routers_[i]->set_fallback(nullptr);
+        forwarders_[i]->stop();
+      });
     }
   }
 
@@ -100,10 +91,10 @@ class RestServerImpl final : public RestServer {
   }
 
   const int64_t grace_ns_;
-  const std::vector<env::Executor*> executors_;
+  const std::vector<keyspace::Router*> routers_;
   std::vector<std::unique_ptr<http::AccessStats>> stats_;
-  std::vector<std::shared_ptr<MemoryBudget>> budgets_;
   std::vector<std::unique_ptr<Forwarder>> forwarders_;
+  std::vector<std::unique_ptr<HttpRanges>> fallbacks_;
   std::vector<std::unique_ptr<RestHandler>> handlers_;
   std::unique_ptr<http::Server> server_;  ///< The last member: stops first.
 };
@@ -111,11 +102,11 @@ class RestServerImpl final : public RestServer {
 }  // namespace
 
 Result<std::unique_ptr<RestServer>> RestServer::start(RestOptions options, env::Environment& env,
-                                                      std::vector<env::Executor*> workers,
-                                                      std::vector<service::Service*> services) {
-  MR_ASSERT(!workers.empty() && workers.size() == services.size());
-  auto server = std::make_unique<RestServerImpl>(options, env, workers, services);
-  MR_RETURN_IF_ERROR(server->listen(options, env, services.front()->node()));
+                                                      std::vector<keyspace::Router*> routers) {
+  MR_ASSERT(!routers.empty());
+  const NodeId node = routers.front()->service().node();
+  auto server = std::make_unique<RestServerImpl>(options, env, std::move(routers));
+  MR_RETURN_IF_ERROR(server->listen(options, env, node));
   return std::unique_ptr<RestServer>(std::move(server));
 }
 

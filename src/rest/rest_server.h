@@ -7,6 +7,7 @@
 
 #include "env/env.h"
 #include "http/connection_set.h"
+#include "keyspace/router.h"
 #include "multiraft/status.h"
 #include "service/service.h"
 
@@ -21,8 +22,6 @@ struct RestOptions {
   std::string advertised_host;
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
-  /// For large bodies and values of all workers together; raised to the limit of one worker.
-  size_t held_bytes_max = SIZE_MAX;
   /// Connections of each worker to each other node, for forwarded requests.
   size_t forward_connections_max = 128;
   int64_t stop_grace_ns = 5 * env::kSecond;  ///< For requests in progress during stop().
@@ -30,11 +29,11 @@ struct RestOptions {
 
 class RestServer {
  public:
-  /// Binds at once; an error names the address and the reason. services[i] is called on
-  /// workers[i]'s thread. Executors and services must outlive the server.
+  /// Binds at once; an error names the address and the reason. There is one router per worker,
+  /// which also gives the executor, the service and the memory budget. They must outlive the
+  /// server.
   static Result<std::unique_ptr<RestServer>> start(RestOptions options, env::Environment& env,
-                                                   std::vector<env::Executor*> workers,
-                                                   std::vector<service::Service*> services);
+                                                   std::vector<keyspace::Router*> routers);
   virtual ~RestServer() = default;
 
   /// The actual port.

@@ -58,8 +58,6 @@ std::string RestHandler::take_read_options(service::ReadOptions& options) const 
 
 void RestHandler::v1_key(Call& call) {
   if (!take_key(*call.exchange, call.path.name, key_)) return call.exchange->finish();
-  const std::optional<GroupId> group = place(*call.exchange, call.path, key_);
-  if (!group) return call.exchange->finish();
   if (is_safe(call.head.method)) {
     service::ReadOptions options;
     if (std::string wrong = take_read_options(options); !wrong.empty()) {
@@ -71,8 +69,13 @@ void RestHandler::v1_key(Call& call) {
     state.if_none_match = joined(call.head.if_none_match);
     state.wants_json = accepts_json(call.head.accept);
     if (state.wants_json) state.key = key_;
+    if (!call.path.has_group) {
+      return router_.read(
+          call.caller, key_, options,
+          routed<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
+    }
     return service_.read(
-        call.caller, *group, key_, options,
+        call.caller, call.path.group, key_, options,
         answer<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
   }
   kv::WriteOptions options;
@@ -87,13 +90,20 @@ void RestHandler::v1_key(Call& call) {
     options.ttl_seconds = static_cast<uint32_t>(std::clamp<int64_t>(seconds, 0, UINT32_MAX));
   }
   if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
-  if (call.head.method == http::Method::kDelete) {
-    return write<&RestHandler::on_written_v1>(std::move(call.exchange), *group,
-                                              kv::encode_delete(key_, options));
+  const bool deletes = call.head.method == http::Method::kDelete;
+  if (!deletes && !kv::valid_value(call.body)) {
+    return refuse_with(*call.exchange, api::value_too_large());
   }
-  if (!kv::valid_value(call.body)) return refuse_with(*call.exchange, api::value_too_large());
-  write<&RestHandler::on_written_v1>(std::move(call.exchange), *group,
-                                     kv::encode_put(key_, call.body, options));
+  SharedBytes command =
+      deletes ? kv::encode_delete(key_, options) : kv::encode_put(key_, call.body, options);
+  if (call.path.has_group) {
+    return write<&RestHandler::on_written_v1>(std::move(call.exchange), call.path.group,
+                                              std::move(command));
+  }
+  if (!hold(*call.exchange, command.size())) return call.exchange->finish();
+  router_.write(
+      call.caller, key_, std::move(command),
+      routed<&RestHandler::on_written_v1, service::WriteAnswer>(std::move(call.exchange)));
 }
 
 void RestHandler::on_written_v1(http::Exchange& exchange, const service::WriteAnswer& answer) {

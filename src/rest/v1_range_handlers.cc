@@ -47,6 +47,7 @@ void RestHandler::v1_keys(Call& call) {
     if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
     RequestState& state = state_of(*call.exchange);
     state.scan = {query.reverse, query.keys_only, query.count_only};
+    if (!call.path.has_group) return scan_keyspace(call, std::move(query), options);
     return service_.scan(
         call.caller, call.path.group, std::move(query), options,
         answer<&RestHandler::on_page, service::ScanAnswer>(std::move(call.exchange)));
@@ -62,6 +63,7 @@ void RestHandler::v1_keys(Call& call) {
     wrong = "conditions are not supported here, because several keys have no common ETag";
   }
   if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
+  if (!call.path.has_group) return erase_keyspace(call, std::move(range), options.token);
   write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
                                   kv::encode_delete_range(range.start, range.end, options.token));
 }
@@ -96,16 +98,21 @@ void RestHandler::transaction(Call& call) {
         api::status_problem({StatusCode::kTooLarge, status.message(), {}}, {}, false));
   }
   request.transaction.token = options.token;
-  const std::optional<GroupId> group = place(*call.exchange, call.path, request.transaction);
-  if (!group) return call.exchange->finish();
+  if (!call.path.has_group) {
+    // The command is no longer than its JSON.
+    if (!hold(*call.exchange, call.body.size())) return call.exchange->finish();
+    return router_.transact(
+        call.caller, request.transaction,
+        routed<&RestHandler::on_transaction, service::WriteAnswer>(std::move(call.exchange)));
+  }
   SharedBytes command = kv::encode_transaction(request.transaction);
   if (request.transaction.writes() || !options.token.empty()) {
-    return write<&RestHandler::on_transaction>(std::move(call.exchange), *group,
+    return write<&RestHandler::on_transaction>(std::move(call.exchange), call.path.group,
                                                std::move(command));
   }
-  if (!hold(*call.exchange, command)) return call.exchange->finish();
+  if (!hold(*call.exchange, command.size())) return call.exchange->finish();
   service_.read_transaction(
-      call.caller, *group, std::move(command),
+      call.caller, call.path.group, std::move(command),
       answer<&RestHandler::on_transaction, service::WriteAnswer>(std::move(call.exchange)));
 }
 

@@ -95,8 +95,8 @@ void RestHandler::keyspace_watch(Call& call) {
                        api::cross_range("\"from_index\" and \"confirm\" are for keys of one range: "
                                         "continue a watch of several with Last-Event-ID"));
   }
-  watch_ranges({service_, forwarder_, true, call.caller}, std::move(call.exchange), request.key,
-               end, from);
+  watch_ranges({service_, forwarder_, call.caller}, std::move(call.exchange), request.key, end,
+               from);
 }
 
 }  // namespace multiraft::rest

@@ -13,7 +13,7 @@ struct MemoryPlan {
   uint64_t watch_history_bytes = 0;
   /// For each of the three uses of HostOptions::buffer_bytes.
   uint64_t buffer_bytes = 0;
-  uint64_t http_bytes = 0;   ///< RestOptions::held_bytes_max.
+  uint64_t http_bytes = 0;   ///< KvNodeOptions::held_bytes_max.
   uint32_t workers_max = 0;  ///< For a new state directory.
 };
 

@@ -151,6 +151,7 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.split_limits = {options_.range_bytes_max, options_.split_ops_per_s};
   options.balance_interval_ns = options_.balance_leaders_s * env::kSecond;
   options.compare_interval_ns = options_.compare_interval_ns;
+  options.held_bytes_max = memory_.http_bytes;
   options.process.version = MULTIRAFT_VERSION;
   options.process.events = &event_history();
   options.process.leaders = [this] { return watch_->leaders(); };
@@ -258,12 +259,8 @@ Status ServerImpl::start_rest() {
   watch_ = std::make_unique<ProcessWatch>(env_, node_.host(), caught_up_, [this] { be_ready(); });
   const DescriptorPlan plan = descriptors(node_.host().workers());
   http_connections_max_ = plan.http_connections_max;
-  std::vector<env::Executor*> executors;
-  std::vector<service::Service*> services;
-  for (uint32_t i = 0; i < node_.host().workers(); ++i) {
-    executors.push_back(&node_.host().executor(i));
-    services.push_back(&kv_node_.service(i));
-  }
+  std::vector<keyspace::Router*> routers;
+  for (uint32_t i = 0; i < node_.host().workers(); ++i) routers.push_back(&kv_node_.router(i));
   rest::RestOptions options;
   options.listen = options_.api;
   options.redirect = options_.redirect;
@@ -271,10 +268,9 @@ Status ServerImpl::start_rest() {
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = plan.http_connections_max;
   options.limits.probe_connections_max = plan.http_probes_max;
-  options.held_bytes_max = memory_.http_bytes;
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
-  auto rest = rest::RestServer::start(options, env_, std::move(executors), std::move(services));
+  auto rest = rest::RestServer::start(options, env_, std::move(routers));
   if (!rest) return rest.status();
   rest_ = std::move(*rest);
   return Status::ok();

@@ -337,8 +337,8 @@ void NodeService::split_range(const Caller&, GroupId range, std::string key,
         if (status) return done({Done{}, {}});
         if (status.code() == StatusCode::kConflict) return done(failure<Done>(range_moved()));
         if (status.code() == StatusCode::kNotFound) {
-          return finder_.find(range, [done = std::move(done)](Error error) mutable {
-            done(failure<Done>(std::move(error)));
+          return finder_.find(range, [range, done = std::move(done)](Error error) mutable {
+            done(failure<Done>(for_keys_of(range, std::move(error))));
           });
         }
         if (status.code() != StatusCode::kNotLeader) {

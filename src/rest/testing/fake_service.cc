@@ -7,6 +7,7 @@
 #include <future>
 
 #include "base/assert.h"
+#include "base/worker_budgets.h"
 #include "env/posix/posix_env.h"
 #include "kv/command.h"
 #include "service/replies.h"
@@ -474,10 +475,12 @@ void FakeService::read_transaction(const Caller&, GroupId group, SharedBytes com
                                    Callback<void(service::Reply<service::WriteAnswer>)> done) {
   answer<service::WriteAnswer>(
       group, "read transaction " + to_string(group), std::move(done),
-      [group, command](FakeCluster& c) MR_REQUIRES(c.mutex_) {
+      [group, command](FakeCluster& c) MR_REQUIRES(c.mutex_) -> AnswerOr<service::WriteAnswer> {
         kv::CommandView view;
         MR_ASSERT(kv::decode_command(command, view) == kv::ResultCode::kApplied);
-        return service::WriteAnswer{*c.state_of(group).reader()->read(view.transaction)};
+        Result<kv::Outcome> outcome = c.state_of(group).reader()->read(view.transaction);
+        if (!outcome) return c.refuse_keys();
+        return service::WriteAnswer{std::move(*outcome)};
       });
 }
 
@@ -590,22 +593,26 @@ void FakeService::metrics(Callback<void(std::string)> done) {
 }
 
 TestServer::TestServer(RestOptions options, size_t workers, bool asynchronous,
-                       service::HistoryLimits history)
+                       service::HistoryLimits history, size_t held_bytes_max)
     : cluster(history),
       env_(env::make_posix_environment()),
       client_executor_(env_->start_executor("client")) {
   cluster.add_group(1);
   options.listen = {"127.0.0.1", 0};
-  std::vector<env::Executor*> executors;
-  std::vector<service::Service*> services;
+  std::vector<keyspace::Router*> routers;
+  const auto budgets =
+      make_worker_budgets(workers, options.limits.held_bytes_per_worker_max, held_bytes_max);
   for (size_t i = 0; i < workers; ++i) {
     executors_.push_back(env_->start_executor("worker"));
     services_.push_back(
         std::make_unique<FakeService>(cluster, *env_, *executors_.back(), asynchronous));
-    executors.push_back(executors_.back().get());
-    services.push_back(services_.back().get());
+    services_.back()->set_budget(budgets[i]);
+    routers_.push_back(std::make_unique<keyspace::Router>(
+        *services_.back(), peers_, *executors_.back(), env_->clock(), budgets[i],
+        keyspace::RouterOptions{.patience_ns = env::kSecond / 2}));
+    routers.push_back(routers_.back().get());
   }
-  auto server = RestServer::start(options, *env_, executors, services);
+  auto server = RestServer::start(options, *env_, routers);
   MR_ASSERT_MSG(server.is_ok(), server.status().message().c_str());
   server_ = std::move(*server);
 }

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/mutex.h"
 #include "env/env.h"
 #include "kv/kv_engine.h"
@@ -198,11 +199,22 @@ class FakeService final : public service::Service, service::RangeDirectory {
   std::shared_ptr<MemoryBudget> budget_;
 };
 
+/// The nodes of a cluster that is too old for requests on the wire, so that they go over HTTP.
+class OldPeers final : public keyspace::Peers {
+ public:
+  uint32_t cluster_version() const override { return keyspace::kKeysOnWireVersion - 1; }
+  bool is_silent(NodeId) const override { return false; }
+  std::string host_of(NodeId) const override { return "127.0.0.1"; }
+  void ask(NodeId, SharedBytes, int64_t, Callback<void(Result<SharedBytes>)>) override {
+    MR_UNREACHABLE("an old node would close the connection");
+  }
+};
+
 /// A server with its workers, and an executor for a client.
 class TestServer {
  public:
   explicit TestServer(RestOptions options = {}, size_t workers = 2, bool asynchronous = true,
-                      service::HistoryLimits history = {});
+                      service::HistoryLimits history = {}, size_t held_bytes_max = SIZE_MAX);
   ~TestServer();
 
   FakeCluster cluster;
@@ -218,6 +230,8 @@ class TestServer {
   std::unique_ptr<env::Executor> client_executor_;
   std::vector<std::unique_ptr<env::Executor>> executors_;
   std::vector<std::unique_ptr<FakeService>> services_;
+  OldPeers peers_;
+  std::vector<std::unique_ptr<keyspace::Router>> routers_;
   std::unique_ptr<RestServer> server_;
 };
 

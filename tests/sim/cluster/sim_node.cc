@@ -12,8 +12,6 @@ namespace multiraft::sim {
 namespace {
 
 constexpr const char* kStateDir = "state";
-/// For what the clients of a worker read at a time. A page reserves 4 MiB.
-constexpr size_t kBudgetBytes = 256 * limits::kMiB;
 
 }  // namespace
 
@@ -63,11 +61,7 @@ Status SimNode::compose() {
   options.state_dir = kStateDir;
   options.cluster = controller_options();
   options.host = host_options();
-  MR_RETURN_IF_ERROR(node_->start(std::move(options), std::move(engine)));
-  for (uint32_t worker = 0; worker < settings_.workers; ++worker) {
-    node_->service(worker).set_budget(std::make_shared<MemoryBudget>(kBudgetBytes));
-  }
-  return Status::ok();
+  return node_->start(std::move(options), std::move(engine));
 }
 
 void SimNode::post(Callback<void(service::Service&)> task) {

@@ -1,0 +1,35 @@
+// Requests for keys and their replies. A first byte of 0 selects a request, any other the reply to
+// a request of that kind. A valid request must encode to the same bytes. A reply may lose a reason
+// that this program does not know, and is stable from then on.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "base/assert.h"
+#include "fuzz/input.h"
+#include "keyspace/range_codec.h"
+
+using namespace multiraft;
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using Kind = keyspace::RangeRequest::Kind;
+  fuzz::Input input(fuzz::view_of(data, size));
+  const int selector = input.u8() % (static_cast<int>(Kind::kSplit) + 1);
+  const SharedBytes bytes = SharedBytes::copy_of(input.rest());
+  if (selector == 0) {
+    const Result<keyspace::RangeRequest> request = keyspace::decode_request(bytes);
+    MR_ASSERT(request ? keyspace::encode_request(*request) == bytes
+                      : request.status().code() == StatusCode::kInvalidArgument);
+    return 0;
+  }
+  const auto kind = static_cast<Kind>(selector);
+  const Result<keyspace::RangeReply> reply = keyspace::decode_reply(kind, bytes);
+  if (!reply) {
+    MR_ASSERT(reply.status().code() == StatusCode::kUnknownOutcome);
+    return 0;
+  }
+  const SharedBytes encoded = keyspace::encode_reply(*reply);
+  const Result<keyspace::RangeReply> again = keyspace::decode_reply(kind, encoded);
+  MR_ASSERT(again && keyspace::encode_reply(*again) == encoded);
+  return 0;
+}

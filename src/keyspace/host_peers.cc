@@ -1,0 +1,28 @@
+#include "keyspace/host_peers.h"
+
+#include <utility>
+
+#include "cluster/controller.h"
+#include "host/node_host.h"
+#include "nodes/node_table.h"
+
+namespace multiraft::keyspace {
+
+uint32_t HostPeers::cluster_version() const { return controller_.view()->cluster_version(); }
+
+bool HostPeers::is_silent(NodeId node) const { return host_.is_silent(worker_, node); }
+
+std::string HostPeers::host_of(NodeId node) const {
+  const std::optional<env::Address> address = host_.transport().nodes().address(node);
+  if (!address) return {};
+  const std::string text = address->to_string();
+  return text.substr(0, text.rfind(':'));
+}
+
+void HostPeers::ask(NodeId node, SharedBytes request, int64_t timeout_ns,
+                    Callback<void(Result<SharedBytes>)> done) {
+  host_.ask(node, wire::RequestKind::kKeys, std::move(request), timeout_ns, host_.executor(worker_),
+            std::move(done));
+}
+
+}  // namespace multiraft::keyspace

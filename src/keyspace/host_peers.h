@@ -1,0 +1,36 @@
+#pragma once
+// Peers on the connections and the pulses of a NodeHost.
+
+#include <cstdint>
+#include <string>
+
+#include "keyspace/peers.h"
+
+namespace multiraft::cluster {
+class Controller;
+}
+namespace multiraft::host {
+class NodeHost;
+}
+
+namespace multiraft::keyspace {
+
+class HostPeers final : public Peers {
+ public:
+  /// Both must outlive this object, which is used on the thread of `worker`.
+  HostPeers(host::NodeHost& host, const cluster::Controller& controller, uint32_t worker)
+      : host_(host), controller_(controller), worker_(worker) {}
+
+  uint32_t cluster_version() const override;
+  bool is_silent(NodeId node) const override;
+  std::string host_of(NodeId node) const override;
+  void ask(NodeId node, SharedBytes request, int64_t timeout_ns,
+           Callback<void(Result<SharedBytes>)> done) override;
+
+ private:
+  host::NodeHost& host_;
+  const cluster::Controller& controller_;
+  const uint32_t worker_;
+};
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,145 @@
+#include "keyspace/local_ranges.h"
+
+#include <initializer_list>
+#include <memory>
+#include <utility>
+#include <vector>
+
+namespace multiraft::keyspace {
+namespace {
+
+/// Finds out whether a range that has refused a transaction has looked its idempotency key up. It
+/// has not if it was frozen for a merge, or had given the first key away, and the refusal is the
+/// same. Each of these changes raises its version. So it has if it now serves the first key, and
+/// after that still has the version that it had before the transaction was sent.
+class Recall : public std::enable_shared_from_this<Recall> {
+ public:
+  using Reply = service::Reply<service::WriteAnswer>;
+
+  Recall(service::Service& service, const Caller& caller, const service::KeyRange& range,
+         const RangeRequest& request, Callback<void(Reply)> done)
+      : service_(service),
+        caller_(caller),
+        range_(range),
+        request_(request),
+        done_(std::move(done)) {}
+
+  void start() {
+    service_.write(caller_, range_.id, request_.command, [self = shared_from_this()](Reply reply) {
+      if (!is_moved(reply)) return self->done_(std::move(reply));
+      self->probe({self->request_.key}, &Recall::first_key_probed);
+    });
+  }
+
+ private:
+  static bool is_moved(const Reply& reply) {
+    return !reply.is_ok() && reply.error().reason == service::kRangeMoved;
+  }
+
+  /// A linearizable read that returns no values.
+  void probe(std::initializer_list<std::string_view> keys, void (Recall::*then)(Reply)) {
+    kv::Transaction transaction;
+    for (const std::string_view key : keys) {
+      transaction.compares.push_back({kv::Compare::Kind::kExists, key});
+    }
+    service_.read_transaction(
+        caller_, range_.id, kv::encode_transaction(transaction),
+        [self = shared_from_this(), then](Reply reply) { ((*self).*then)(std::move(reply)); });
+  }
+
+  void first_key_probed(Reply reply) {
+    if (!reply.is_ok()) return done_(std::move(reply));
+    // With this refusal the directory learns the range's present version.
+    probe({request_.lowest_key, request_.highest_key}, &Recall::all_keys_probed);
+  }
+
+  void all_keys_probed(Reply reply) {
+    if (!reply.is_ok() && !is_moved(reply)) return done_(std::move(reply));
+    const std::optional<service::KeyRange> now = service_.ranges().find(range_.start);
+    const bool is_unchanged =
+        is_moved(reply) && now && now->id == range_.id && now->version == range_.version;
+    done_({is_unchanged ? cross_range_error() : moved_error(), {}});
+  }
+
+  service::Service& service_;
+  const Caller& caller_;
+  const service::KeyRange& range_;
+  const RangeRequest& request_;
+  Callback<void(Reply)> done_;
+};
+
+}  // namespace
+
+service::Error no_owner_error() {
+  return {StatusCode::kUnavailable,
+          "this node has not learned the ranges yet, or the sharded keyspace does not exist yet: "
+          "it is created once all nodes run a version that supports it",
+          {},
+          kNoOwner};
+}
+
+service::Error cross_range_error() {
+  return {StatusCode::kConflict,
+          "the keys of a transaction must be in one range: GET /v1/ranges shows the borders, and "
+          "POST /v1/batch accepts keys of several ranges",
+          {},
+          kCrossRange};
+}
+
+service::Error moved_error() {
+  return {StatusCode::kUnavailable,
+          "the range no longer holds these keys: try again",
+          {},
+          service::kRangeMoved};
+}
+
+std::optional<service::KeyRange> find_range(const service::RangeDirectory& ranges,
+                                            const RangeRequest& request) {
+  switch (request.kind) {
+    case RangeRequest::Kind::kWrite:
+    case RangeRequest::Kind::kTransaction:
+    case RangeRequest::Kind::kRead:
+      return ranges.find(request.key);
+    case RangeRequest::Kind::kScan:
+    case RangeRequest::Kind::kErase:
+      return request.span.reverse ? ranges.find_below(request.span.end)
+                                  : ranges.find(request.span.start);
+    case RangeRequest::Kind::kSplit:
+      break;
+  }
+  return indexed_range(ranges, request.key);
+}
+
+std::optional<service::KeyRange> indexed_range(const service::RangeDirectory& ranges,
+                                               std::string_view key) {
+  std::vector<service::KeyRange> found = ranges.list(key, 1);
+  if (found.empty() || !found.front().contains(key)) return std::nullopt;
+  return std::move(found.front());
+}
+
+bool crosses(const service::KeyRange& range, const RangeRequest& request) {
+  return request.kind == RangeRequest::Kind::kTransaction &&
+         !(range.contains(request.lowest_key) && range.contains(request.highest_key));
+}
+
+std::string border_within(const service::KeyRange& range, const RangeRequest& request) {
+  if (request.kind != RangeRequest::Kind::kScan && request.kind != RangeRequest::Kind::kErase) {
+    return {};
+  }
+  const service::ScanQuery& span = request.span;
+  if (span.reverse) return span.start < range.start ? range.start : std::string();
+  return span.end.empty() || range.end < span.end ? range.end : std::string();
+}
+
+service::ScanQuery span_up_to(const std::string& border, service::ScanQuery span) {
+  if (!border.empty()) (span.reverse ? span.start : span.end) = border;
+  return span;
+}
+
+void recall_transaction(service::Service& service, const Caller& caller,
+                        const service::KeyRange& range, const RangeRequest& request,
+                        Callback<void(service::Reply<service::WriteAnswer>)> done) {
+  std::make_shared<Recall>(service, caller, range, request, std::move(done))->start();
+}
+
+}  // namespace multiraft::keyspace

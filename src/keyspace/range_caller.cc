@@ -1,0 +1,358 @@
+#include "keyspace/range_caller.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/coverage.h"
+#include "keyspace/local_ranges.h"
+#include "keyspace/member_choice.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+using Kind = RangeRequest::Kind;
+
+bool changes_something(const RangeRequest& request) {
+  if (request.kind == Kind::kTransaction) return request.writes || !request.token.empty();
+  return request.kind != Kind::kRead && request.kind != Kind::kScan;
+}
+
+/// True if a second execution has no effect of its own.
+bool is_idempotent(const RangeRequest& request) {
+  if (request.kind == Kind::kWrite) {
+    const ClientCommand command(request.command);
+    return command.view() != nullptr && !command.view()->options.token.empty();
+  }
+  return request.kind == Kind::kSplit || !request.token.empty() || !changes_something(request);
+}
+
+/// True if the node has not executed the request, and another one may.
+bool is_refusal(StatusCode code) {
+  return code == StatusCode::kUnavailable || code == StatusCode::kNotLeader ||
+         code == StatusCode::kCancelled;
+}
+
+/// Counts the values that another node has sent. False if there is no memory for them.
+bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& answer) {
+  const auto take = [&](size_t bytes, std::shared_ptr<const MemoryCharge>& charge) {
+    if (bytes < kChargedBytesMin) return true;
+    charge = MemoryCharge::take(budget, bytes);
+    return charge != nullptr;
+  };
+  if (auto* read = std::get_if<service::ReadAnswer>(&answer)) {
+    return take(read->value ? read->value->size() : 0, read->charge);
+  }
+  auto* scanned = std::get_if<service::ScanAnswer>(&answer);
+  if (scanned == nullptr) return true;
+  size_t bytes = 0;
+  for (const kv::KvItem& item : scanned->page.items) bytes += item.key.size() + item.value.size();
+  return take(bytes, scanned->charge);
+}
+
+service::Error stopping_error() {
+  return {StatusCode::kUnavailable, "this node is shutting down: ask another one", {}};
+}
+
+}  // namespace
+
+service::Error abandoned_error() {
+  return {StatusCode::kCancelled, "nobody waits for the answer any more", {}};
+}
+
+struct RangeCaller::Call {
+  Call(const Caller& who, RangeRequest what, Repeat how, Done then, int64_t patience_ns)
+      : caller(who),
+        request(std::move(what)),
+        repeat(how),
+        done(std::move(then)),
+        retry(patience_ns) {}
+
+  const Caller caller;
+  const RangeRequest request;
+  const Repeat repeat;
+  Done done;
+  Retry retry;
+  /// An attempt may have been applied, or may still be.
+  bool in_doubt = false;
+  // -- The present round.
+  service::KeyRange range;
+  MemberChoice members;
+  NodeId asked;
+  RangeReply failure;  ///< The last one; it is the answer if no attempt follows.
+};
+
+RangeCaller::RangeCaller(service::Service& the_service, Peers& the_peers,
+                         env::Executor& the_executor, env::Clock& the_clock,
+                         std::shared_ptr<MemoryBudget> the_budget, const RouterOptions& the_options)
+    : service(the_service),
+      peers(the_peers),
+      executor(the_executor),
+      clock(the_clock),
+      budget(std::move(the_budget)),
+      options(the_options) {}
+
+RangeCaller::~RangeCaller() = default;
+
+void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat, Done done) {
+  begin_round(std::make_unique<Call>(caller, std::move(request), repeat, std::move(done),
+                                     options.patience_ns));
+}
+
+// -- On this node.
+
+void RangeCaller::begin_round(CallPtr call) {
+  if (lifetime_.ended()) return fail(std::move(call), stopping_error());
+  std::optional<service::KeyRange> range = find_range(service.ranges(), call->request);
+  call->range = std::move(range).value_or(service::KeyRange());
+  if (!call->range.id) return fail(std::move(call), no_owner_error());
+  if (crosses(call->range, call->request) && call->request.token.empty()) {
+    return fail(std::move(call), cross_range_error());
+  }
+  if (!call->caller.forwarded) {
+    if (const auto* members = routes_.find(call->range.id, clock)) {
+      return forward(std::move(call), *members);
+    }
+  }
+  const Call& attempt = *call;
+  execute_here(service, attempt.caller, attempt.range, attempt.request,
+               [this, call = std::move(call)](auto answer) mutable {
+                 RangeReply reply;
+                 reply.position = answer.position;
+                 if (answer.is_ok()) {
+                   reply.result.emplace<RangeAnswer>(std::get<0>(std::move(answer.result)));
+                 } else {
+                   reply.result = std::get<1>(std::move(answer.result));
+                 }
+                 answered_here(std::move(call), std::move(reply));
+               });
+}
+
+void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
+  if (reply.is_ok()) return finish(std::move(call), std::move(reply));
+  const service::Error& error = reply.error();
+  const bool is_split = call->request.kind == Kind::kSplit;
+  if (error.code == StatusCode::kWrongNode && !call->caller.forwarded) {
+    // Only the leader splits, so a split may be sent away although the range is here.
+    if (!is_split) routes_.add(call->range.id, error.members, clock.now());
+    return forward(std::move(call), error.members);
+  }
+  // Other requests have waited for a leader already; a split does not.
+  if (error.reason == service::kRangeMoved || (is_split && is_refusal(error.code))) {
+    return refused(std::move(call), std::move(reply));
+  }
+  finish(std::move(call), std::move(reply));
+}
+
+// -- On other nodes.
+
+void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress>& members) {
+  forwards.add();
+  (void)call->retry.has_time(clock.now());
+  call->members.clear();
+  call->members.add(members);
+  ask_next(std::move(call));
+}
+
+void RangeCaller::ask_next(CallPtr call) {
+  if (lifetime_.ended()) return fail(std::move(call), stopping_error());
+  const std::optional<service::MemberAddress> member = call->members.next(peers);
+  if (!member) return end_round(std::move(call));
+  RemoteRanges* const remote = peers.cluster_version() >= kKeysOnWireVersion ? &wire_ : fallback_;
+  if (remote == nullptr) {
+    return fail(std::move(call),
+                {StatusCode::kUnsupported,
+                 "the range is on other nodes, and asking them needs cluster version " +
+                     std::to_string(kKeysOnWireVersion) + ": upgrade all nodes first",
+                 {}});
+  }
+  const Load& load = loads_[member->node];
+  if (load.requests >= options.requests_per_node_max || load.bytes >= options.bytes_per_node_max) {
+    return fail(std::move(call), {StatusCode::kOverloaded,
+                                  "too many requests are waiting for node " +
+                                      to_string(member->node) + ": try again after a moment",
+                                  {}});
+  }
+  send(std::move(call), *member, *remote);
+}
+
+void RangeCaller::send(CallPtr call, const service::MemberAddress& member, RemoteRanges& remote) {
+  Load& load = loads_[member.node];
+  ++load.requests;
+  load.bytes += call->request.command.size();
+  call->asked = member.node;
+  const uint64_t id = next_id_++;
+  const Call& sent = *waiting_.emplace_hint(waiting_.end(), id, std::move(call))->second;
+  look_for_silence_later();
+  auto done = if_alive(lifetime_, [this, id](Result<RangeReply> reply) {
+    CallPtr answered = take_waiting(id);
+    if (!answered) return;
+    if (reply) return answered_there(std::move(answered), std::move(*reply));
+    lost(std::move(answered), reply.status());
+  });
+  const std::string border = border_within(sent.range, sent.request);
+  if (border.empty()) {
+    return remote.execute(member, sent.caller, sent.range, sent.request, std::move(done));
+  }
+  RangeRequest part = sent.request;
+  part.span = span_up_to(border, std::move(part.span));
+  remote.execute(member, sent.caller, sent.range, part, std::move(done));
+}
+
+RangeCaller::CallPtr RangeCaller::take_waiting(uint64_t id) {
+  auto entry = waiting_.extract(id);
+  if (entry.empty()) return nullptr;
+  Load& load = loads_[entry.mapped()->asked];
+  --load.requests;
+  load.bytes -= entry.mapped()->request.command.size();
+  return std::move(entry.mapped());
+}
+
+void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
+  if (reply.is_ok()) {
+    if (reply.position.leader != call->asked) routes_.prefer(call->range.id, reply.position.leader);
+    if (charge_answer(budget, std::get<RangeAnswer>(reply.result))) {
+      return finish(std::move(call), std::move(reply));
+    }
+    return fail(
+        std::move(call),
+        {StatusCode::kOverloaded, "too many bytes of answers are waiting for their clients", {}});
+  }
+  const service::Error& error = reply.error();
+  if (error.code != StatusCode::kWrongNode && !is_refusal(error.code)) {
+    return finish(std::move(call), std::move(reply));
+  }
+  routes_.forget(call->range.id);
+  if (error.reason == service::kRangeMoved) return refused(std::move(call), std::move(reply));
+  if (error.code == StatusCode::kWrongNode) {
+    MR_COVERAGE("forwarded request follows a redirect");
+    call->members.add(error.members);
+    // The caller has not asked for a redirect. This is the end if a leader dies right after a split
+    // that the other members have not applied yet.
+    reply.result = service::Error{
+        StatusCode::kUnavailable, "no node that was asked has the range yet: try again", {}};
+  }
+  if (!call->retry.has_time(clock.now())) return finish(std::move(call), std::move(reply));
+  call->failure = std::move(reply);
+  ask_next(std::move(call));
+}
+
+void RangeCaller::lost(CallPtr call, const Status& why) {
+  routes_.forget(call->range.id);
+  service::Error error{
+      why.code(), "the node that the request was passed on to: " + std::string(why.message()), {}};
+  if (why.code() == StatusCode::kUnknownOutcome) {
+    call->in_doubt = call->in_doubt || changes_something(call->request);
+    if (!is_idempotent(call->request)) return fail(std::move(call), std::move(error));
+    error.code = StatusCode::kUnavailable;
+  }
+  // Finding that a node is silent takes an election timeout, which may exceed the patience.
+  const bool goes_on = error.code == StatusCode::kUnavailable &&
+                       (peers.is_silent(call->asked) || call->retry.has_time(clock.now()));
+  if (!goes_on) return fail(std::move(call), std::move(error));
+  call->failure = {};
+  call->failure.result = std::move(error);
+  ask_next(std::move(call));
+}
+
+void RangeCaller::look_for_silence_later() {
+  if (std::exchange(looks_for_silence_, true)) return;
+  executor.run_at(clock.now() + kSilenceLookNs,
+                  if_alive(lifetime_, [this] { leave_silent_nodes(); }));
+}
+
+void RangeCaller::leave_silent_nodes() {
+  looks_for_silence_ = false;
+  std::erase_if(loads_, [](const auto& each) { return each.second.requests == 0; });
+  std::vector<uint64_t> left;
+  for (const auto& [node, load] : loads_) {
+    if (!peers.is_silent(node)) continue;
+    for (const auto& [id, call] : waiting_) {
+      if (call->asked == node) left.push_back(id);
+    }
+  }
+  for (const uint64_t id : left) {
+    if (CallPtr call = take_waiting(id)) {
+      lost(std::move(call), {StatusCode::kUnknownOutcome, "it has stopped responding"});
+    }
+  }
+  if (!waiting_.empty()) look_for_silence_later();
+}
+
+// -- Between rounds.
+
+/// The range has refused, so its other members would, too.
+void RangeCaller::refused(CallPtr call, RangeReply reply) {
+  if (call->repeat != Repeat::kAll) return finish(std::move(call), std::move(reply));
+  MR_COVERAGE("request is served again: its range has moved");
+  call->failure = std::move(reply);
+  end_round(std::move(call));
+}
+
+void RangeCaller::end_round(CallPtr call) {
+  routes_.forget(call->range.id);
+  if (call->failure.is_ok()) {
+    call->failure.result = service::Error{
+        StatusCode::kUnavailable, "none of the nodes that have the range responds: try again", {}};
+  }
+  const std::optional<int64_t> pause_ns = call->retry.next_pause_ns(clock.now());
+  if (!pause_ns || lifetime_.ended()) {
+    RangeReply failure = std::move(call->failure);
+    return finish(std::move(call), std::move(failure));
+  }
+  after(*pause_ns, [this, call = std::move(call)]() mutable { begin_round(std::move(call)); });
+}
+
+bool RangeCaller::pause(Retry& retry, Task task) {
+  const std::optional<int64_t> pause_ns = retry.next_pause_ns(clock.now());
+  if (!pause_ns || lifetime_.ended()) return false;
+  after(*pause_ns, std::move(task));
+  return true;
+}
+
+void RangeCaller::after(int64_t pause_ns, Task task) {
+  retries.add();
+  const uint64_t id = next_id_++;
+  paused_.emplace(id, std::move(task));
+  executor.run_at(clock.now() + pause_ns,
+                  if_alive(lifetime_, [this, id] { paused_.extract(id).mapped()(); }));
+}
+
+void RangeCaller::stop() {
+  lifetime_.end();
+  while (!waiting_.empty()) {
+    lost(take_waiting(waiting_.begin()->first),
+         {StatusCode::kUnknownOutcome, "it had not answered when this node shut down"});
+  }
+  for (auto& [id, task] : std::exchange(paused_, {})) task();
+}
+
+// -- The end.
+
+void RangeCaller::fail(CallPtr call, service::Error error) {
+  RangeReply reply;
+  reply.result = std::move(error);
+  finish(std::move(call), std::move(reply));
+}
+
+void RangeCaller::finish(CallPtr call, RangeReply reply) {
+  if (call->in_doubt && !reply.is_ok()) {
+    reply.result =
+        service::Error{StatusCode::kUnknownOutcome,
+                       "the request may have been applied by a node that has not answered; " +
+                           reply.error().detail,
+                       {}};
+  } else if (call->in_doubt && call->request.kind == Kind::kErase &&
+             std::get<service::WriteAnswer>(reply.value()).outcome.code ==
+                 kv::ResultCode::kOtherRequest) {
+    // The "other request" may be the first attempt, made when the range had other borders.
+    reply.result = service::Error{
+        StatusCode::kUnknownOutcome, "the range has changed while its keys were being removed", {}};
+  }
+  // The node that has executed the request may know newer borders.
+  if (reply.border.empty()) reply.border = border_within(call->range, call->request);
+  if (!reply.range.id) reply.range = std::move(call->range);
+  call->done(std::move(reply));
+}
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,96 @@
+#pragma once
+// Takes one request to one range, wherever that is. Every verb of the router is made of such calls.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "base/counter.h"
+#include "base/lifetime.h"
+#include "keyspace/route_cache.h"
+#include "keyspace/router.h"
+#include "keyspace/wire_ranges.h"
+
+namespace multiraft::keyspace {
+
+/// A call goes in rounds: find the range; try it here; ask its members one after the other; pause.
+/// The router's contract holds for it.
+class RangeCaller {
+ public:
+  using Done = Callback<void(RangeReply)>;
+
+  /// What is repeated after a pause.
+  enum class Repeat : uint8_t {
+    kNothing,
+    kUnreached,  ///< A call that no member has taken, but none whose keys have moved.
+    kAll,
+  };
+  /// The node that has forwarded a request repeats it, with all that it has learned by then.
+  static Repeat repeat_for(const Caller& caller) {
+    return caller.forwarded ? Repeat::kNothing : Repeat::kAll;
+  }
+
+  RangeCaller(service::Service& the_service, Peers& the_peers, env::Executor& the_executor,
+              env::Clock& the_clock, std::shared_ptr<MemoryBudget> the_budget,
+              const RouterOptions& the_options);
+  ~RangeCaller();
+
+  void call(const Caller& caller, RangeRequest request, Repeat repeat, Done done);
+  /// Runs `task` after the next pause of `retry`, or at stop(). False if it is time to give up.
+  bool pause(Retry& retry, Task task);
+  void set_fallback(RemoteRanges* fallback) { fallback_ = fallback; }
+  void stop();
+
+  service::Service& service;
+  Peers& peers;
+  env::Executor& executor;
+  env::Clock& clock;
+  const std::shared_ptr<MemoryBudget> budget;
+  const RouterOptions options;
+  Counter forwards;
+  Counter retries;
+
+ private:
+  struct Call;
+  using CallPtr = std::unique_ptr<Call>;
+  /// The calls that wait for one node.
+  struct Load {
+    size_t requests = 0;
+    size_t bytes = 0;
+  };
+
+  void begin_round(CallPtr call);
+  void answered_here(CallPtr call, RangeReply reply);
+  void forward(CallPtr call, const std::vector<service::MemberAddress>& members);
+  void ask_next(CallPtr call);
+  void send(CallPtr call, const service::MemberAddress& member, RemoteRanges& remote);
+  /// Null if the call has been given up.
+  CallPtr take_waiting(uint64_t id);
+  void answered_there(CallPtr call, RangeReply reply);
+  /// The member has not answered. `why` is as RemoteRanges::execute() describes it.
+  void lost(CallPtr call, const Status& why);
+  void refused(CallPtr call, RangeReply reply);
+  void end_round(CallPtr call);
+  void look_for_silence_later();
+  void leave_silent_nodes();
+  void after(int64_t pause_ns, Task task);
+  static void finish(CallPtr call, RangeReply reply);
+  static void fail(CallPtr call, service::Error error);
+
+  WireRanges wire_{peers};
+  RemoteRanges* fallback_ = nullptr;
+  RouteCache routes_;
+  uint64_t next_id_ = 1;
+  // -- Ordered, so that a simulation is repeatable.
+  std::map<uint64_t, CallPtr> waiting_;  ///< For another node.
+  std::map<uint64_t, Task> paused_;
+  std::map<NodeId, Load> loads_;
+  bool looks_for_silence_ = false;
+  Lifetime lifetime_;  ///< Ends with stop().
+};
+
+/// The reply to a request whose sender has gone.
+service::Error abandoned_error();
+
+}  // namespace multiraft::keyspace

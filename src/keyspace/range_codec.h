@@ -1,0 +1,19 @@
+#pragma once
+// Requests for ranges and their replies as bytes (docs/formats/wire.md, "Requests for keys").
+
+#include "keyspace/remote_ranges.h"
+#include "multiraft/bytes.h"
+#include "multiraft/status.h"
+
+namespace multiraft::keyspace {
+
+SharedBytes encode_request(const RangeRequest& request);
+/// kInvalidArgument unless it is a request that a client could have made.
+Result<RangeRequest> decode_request(const SharedBytes& bytes);
+
+SharedBytes encode_reply(const RangeReply& reply);
+/// `kind` is that of the request. Values share the buffer of `bytes`. kUnknownOutcome if the reply
+/// is malformed, since the request may have been executed.
+Result<RangeReply> decode_reply(RangeRequest::Kind kind, const SharedBytes& bytes);
+
+}  // namespace multiraft::keyspace

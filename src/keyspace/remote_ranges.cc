@@ -1,0 +1,49 @@
+#include "keyspace/remote_ranges.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/range_descriptor.h"
+
+namespace multiraft::keyspace {
+
+std::string_view known_reason(std::string_view name) {
+  for (const std::string_view known :
+       {service::kRangeMoved, kNoOwner, kCrossRange, std::string_view("too_stale"),
+        std::string_view("range_too_large")}) {
+    if (name == known) return known;
+  }
+  return {};
+}
+
+RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {
+  const std::string_view first = kv::remembering_key(transaction);
+  std::string_view lowest = first;
+  std::string_view highest = first;
+  const auto include = [&](const auto& items) {
+    for (const auto& item : items) {
+      lowest = std::min(lowest, item.key);
+      highest = std::max(highest, item.key);
+    }
+  };
+  include(transaction.compares);
+  include(transaction.then);
+  include(transaction.otherwise);
+  RangeRequest request;
+  request.kind = RangeRequest::Kind::kTransaction;
+  request.key = first;
+  request.token = transaction.token;
+  request.lowest_key = lowest;
+  request.highest_key = highest;
+  request.writes = transaction.writes();
+  request.command = std::move(command);
+  return request;
+}
+
+ClientCommand::ClientCommand(SharedBytes command) : payload_(std::move(command)) {
+  // The decoder reads log entries, to which the leader has appended its time.
+  if (kv::takes_time(payload_)) payload_ = kv::with_time(payload_, kv::WallTime(1));
+  is_valid_ = kv::decode_command(payload_, view_) == kv::ResultCode::kApplied;
+}
+
+}  // namespace multiraft::keyspace

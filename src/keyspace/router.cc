@@ -1,0 +1,98 @@
+#include "keyspace/router.h"
+
+#include <utility>
+
+#include "keyspace/range_caller.h"
+#include "keyspace/range_codec.h"
+#include "keyspace/several_ranges.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+template <class T>
+void call_range(RangeCaller& ranges, const Caller& caller, RangeRequest&& request,
+                Router::Done<T> done) {
+  ranges.call(
+      caller, std::move(request), RangeCaller::repeat_for(caller),
+      [done = std::move(done)](RangeReply reply) mutable { done(reply_as<T>(std::move(reply))); });
+}
+
+}  // namespace
+
+Router::Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
+               std::shared_ptr<MemoryBudget> budget, const RouterOptions& options)
+    : ranges_(std::make_unique<RangeCaller>(service, peers, executor, clock, std::move(budget),
+                                            options)) {}
+
+Router::~Router() = default;
+
+void Router::write(const Caller& caller, std::string key, SharedBytes command,
+                   Done<service::WriteAnswer> done) {
+  RangeRequest request;
+  request.kind = RangeRequest::Kind::kWrite;
+  request.key = std::move(key);
+  request.command = std::move(command);
+  call_range(*ranges_, caller, std::move(request), std::move(done));
+}
+
+void Router::read(const Caller& caller, std::string key, const service::ReadOptions& options,
+                  Done<service::ReadAnswer> done) {
+  RangeRequest request;
+  request.kind = RangeRequest::Kind::kRead;
+  request.key = std::move(key);
+  request.options = options;
+  call_range(*ranges_, caller, std::move(request), std::move(done));
+}
+
+void Router::transact(const Caller& caller, const kv::Transaction& transaction,
+                      Done<service::WriteAnswer> done) {
+  call_range(*ranges_, caller,
+             transaction_request(transaction, kv::encode_transaction(transaction)),
+             std::move(done));
+}
+
+void Router::scan(const Caller& caller, service::ScanQuery query,
+                  const service::ReadOptions& options, Done<service::ScanAnswer> done,
+                  IsAbandoned is_abandoned) {
+  scan_ranges({*ranges_, caller, std::move(is_abandoned)}, std::move(query), options,
+              std::move(done));
+}
+
+void Router::erase(const Caller& caller, std::string start, std::string end, std::string token,
+                   Done<EraseAnswer> done, IsAbandoned is_abandoned) {
+  erase_ranges({*ranges_, caller, std::move(is_abandoned)}, std::move(start), std::move(end),
+               std::move(token), std::move(done));
+}
+
+void Router::batch(const Caller& caller, std::vector<kv::Operation> operations,
+                   Callback<void(BatchAnswer)> done, IsAbandoned is_abandoned) {
+  run_batch({*ranges_, caller, std::move(is_abandoned)}, std::move(operations), std::move(done));
+}
+
+void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
+                   Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned) {
+  split_ranges({*ranges_, caller, std::move(is_abandoned)}, std::move(keys), sticky_seconds,
+               std::move(done));
+}
+
+void Router::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {
+  Result<RangeRequest> decoded = decode_request(request);
+  if (!decoded) return done(decoded.status());
+  ranges_->call(
+      Caller{.forwarded = true}, std::move(*decoded), RangeCaller::Repeat::kNothing,
+      [done = std::move(done)](const RangeReply& reply) mutable { done(encode_reply(reply)); });
+}
+
+void Router::set_fallback(RemoteRanges* fallback) { ranges_->set_fallback(fallback); }
+void Router::stop() { ranges_->stop(); }
+
+service::Service& Router::service() const { return ranges_->service; }
+Peers& Router::peers() const { return ranges_->peers; }
+env::Executor& Router::executor() const { return ranges_->executor; }
+env::Clock& Router::clock() const { return ranges_->clock; }
+const std::shared_ptr<MemoryBudget>& Router::budget() const { return ranges_->budget; }
+Retry Router::new_retry() const { return Retry(ranges_->options.patience_ns); }
+uint64_t Router::forwards() const { return ranges_->forwards.value(); }
+uint64_t Router::retries() const { return ranges_->retries.value(); }
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,350 @@
+// Routers of four nodes in one thread, on a clock that the test owns. Node 1 has no range.
+
+#include "keyspace/router.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/range_groups.h"
+#include "env/sim/sim_environment.h"
+#include "rest/testing/fake_service.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+using testing::ElementsAre;
+using Op = kv::Operation::Kind;
+using Written = Routed<service::WriteAnswer>;
+
+constexpr uint64_t kRange = kFirstRangeGroup.value;
+constexpr uint64_t kNodes = 4;
+const Caller kClient;
+
+class RouterTest : public ::testing::Test {
+ protected:
+  /// What becomes of the requests for a node.
+  enum class Link : uint8_t { kWorks, kRefuses, kHangs, kLosesAnswers };
+
+  struct TestNode final : Peers {
+    TestNode(RouterTest& the_test, const RouterOptions& options)
+        : test(the_test),
+          service(cluster, test.env_, *test.executor_, true),
+          router(service, *this, *test.executor_, test.env_.clock(), budget, options) {}
+
+    uint32_t cluster_version() const override { return test.cluster_version_; }
+    bool is_silent(NodeId node) const override { return test.silent_.contains(node.value); }
+    std::string host_of(NodeId) const override { return {}; }
+    void ask(NodeId node, SharedBytes request, int64_t,
+             Callback<void(Result<SharedBytes>)> done) override {
+      test.asked_.push_back(node.value);
+      test.executor_->post([&to = test.node(node.value), request,
+                            done = std::move(done)]() mutable {
+        if (to.link == Link::kRefuses) return done(Status(StatusCode::kUnavailable, "refused"));
+        if (to.link == Link::kHangs) return;
+        to.router.serve(request, [&to, done = std::move(done)](Result<SharedBytes> reply) mutable {
+          if (to.link == Link::kWorks) return done(std::move(reply));
+          done(Status(StatusCode::kUnknownOutcome, "broke"));
+        });
+      });
+    }
+
+    RouterTest& test;
+    Link link = Link::kWorks;
+    rest::FakeCluster cluster;
+    rest::FakeService service;
+    const std::shared_ptr<MemoryBudget> budget = std::make_shared<MemoryBudget>(limits::kMiB);
+    Router router;
+  };
+
+  RouterTest() { start({}); }
+
+  void start(const RouterOptions& options) {
+    for (uint64_t id = 1; id <= kNodes; ++id)
+      nodes_[id] = std::make_unique<TestNode>(*this, options);
+  }
+  TestNode& node(uint64_t id) { return *nodes_.at(id); }
+  Router& gateway() { return node(1).router; }
+
+  /// The members do not replicate: each has its own copy, which shows who has executed a request.
+  void add_range(uint64_t id, const std::string& start, const std::string& end,
+                 const std::vector<uint64_t>& members) {
+    std::vector<service::MemberAddress> addresses;
+    for (const uint64_t member : members) {
+      node(member).cluster.add_range(id, start, end);
+      addresses.push_back({NodeId(member), ""});
+    }
+    index_.push_back({GroupId(id), 1, start, end});
+    for (auto& [number, each] : nodes_) {
+      each->cluster.add_elsewhere(id, addresses);
+      each->cluster.set_ranges(index_);
+    }
+  }
+  /// One range for each letter from "a" on, on nodes 2 to 4 in turn.
+  void add_lettered_ranges(uint64_t count) {
+    const auto letter = [](uint64_t i) { return std::string(1, static_cast<char>('a' + i)); };
+    for (uint64_t i = 0; i < count; ++i) {
+      add_range(kRange + i, i == 0 ? "" : letter(i), i + 1 == count ? "" : letter(i + 1),
+                {2 + i % 3});
+    }
+  }
+
+  /// `begin` gets the callback of a request.
+  template <class Answer, class Begin>
+  Answer await(Begin begin) {
+    std::optional<Answer> answer;
+    begin([&answer](Answer given) { answer = std::move(given); });
+    MR_ASSERT(env_.scheduler().run_until([&] { return answer.has_value(); }, 60 * env::kSecond));
+    return std::move(*answer);
+  }
+  Written put(const std::string& key, const std::string& value = "v", std::string_view token = {}) {
+    return await<Written>([&](auto done) {
+      gateway().write(kClient, key, kv::encode_put(key, value, {.token = token}), done);
+    });
+  }
+  Routed<service::ReadAnswer> get(const std::string& key) {
+    return await<Routed<service::ReadAnswer>>(
+        [&](auto done) { gateway().read(kClient, key, {}, done); });
+  }
+  Written transact(Router& router, const kv::Transaction& transaction) {
+    return await<Written>([&](auto done) { router.transact(kClient, transaction, done); });
+  }
+  Routed<service::ScanAnswer> scan(Router& router, const service::ScanQuery& query,
+                                   const Caller& caller = kClient) {
+    return await<Routed<service::ScanAnswer>>(
+        [&](auto done) { router.scan(caller, query, {}, done); });
+  }
+  Routed<EraseAnswer> erase(const std::string& start, const std::string& token) {
+    return await<Routed<EraseAnswer>>(
+        [&](auto done) { gateway().erase(kClient, start, "", token, done); });
+  }
+  BatchAnswer batch(const std::vector<kv::Operation>& operations) {
+    return await<BatchAnswer>([&](auto done) { gateway().batch(kClient, operations, done); });
+  }
+  template <class T>
+  static StatusCode code_of(const Routed<T>& reply) {
+    return reply.is_ok() ? StatusCode::kOk : reply.error().code;
+  }
+  static size_t count_of(const BatchAnswer& answer, StatusCode code) {
+    return static_cast<size_t>(std::ranges::count_if(answer.results, [code](const auto& result) {
+      const auto* error = std::get_if<service::Error>(&result);
+      return (error != nullptr ? error->code : StatusCode::kOk) == code;
+    }));
+  }
+  void after(int64_t ns, Task task) { executor_->run_at(env_.clock().now() + ns, std::move(task)); }
+  void freeze(uint64_t id) {
+    node(id).link = Link::kHangs;
+    after(env::kSecond, [this, id] { silent_.insert(id); });
+  }
+
+  env::SimEnvironment env_;
+  const std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
+  std::map<uint64_t, std::unique_ptr<TestNode>> nodes_;
+  std::vector<service::KeyRange> index_;
+  uint32_t cluster_version_ = kKeysOnWireVersion;
+  std::set<uint64_t> silent_;
+  std::vector<uint64_t> asked_;
+};
+
+TEST_F(RouterTest, KeyOfAnotherNode_IsWrittenAndRead) {
+  add_range(kRange, "", "", {2, 3});
+  const Written written = put("k", "value");
+  ASSERT_TRUE(written.is_ok());
+  EXPECT_EQ(written.range.id, GroupId(kRange));
+  const auto read = get("k");
+  EXPECT_EQ(read.value().value.value_or(SharedBytes()).view(), "value");
+  EXPECT_EQ(read.value().revision, written.value().outcome.revision);
+  EXPECT_FALSE(get("other").value().value.has_value());
+  // Only the first request has looked for the range here.
+  EXPECT_EQ(node(1).cluster.calls().size(), 1U);
+}
+
+TEST_F(RouterTest, MemberThatCannotBeReached_OrRefuses_IsPassedOver) {
+  add_range(kRange, "", "", {2, 3, 4});
+  node(2).link = Link::kRefuses;
+  node(3).cluster.fail_with(service::Error{StatusCode::kUnavailable, "draining", {}});
+  EXPECT_TRUE(put("k").is_ok());
+  EXPECT_THAT(asked_, ElementsAre(2, 3, 4));
+}
+
+TEST_F(RouterTest, FormerMember_NamesThePresentOne_AndDoesNotForward) {
+  add_range(kRange, "", "", {3});
+  node(1).cluster.add_elsewhere(kRange, {{NodeId(2), ""}});
+  EXPECT_TRUE(put("k").is_ok());
+  EXPECT_THAT(asked_, ElementsAre(2, 3));
+  EXPECT_EQ(node(2).router.forwards(), 0U);
+}
+
+TEST_F(RouterTest, ReadAtAFrozenNode_GoesOnOnceThatIsSilent) {
+  add_range(kRange, "", "", {2, 3});
+  freeze(2);
+  const env::MonotonicTime began = env_.clock().now();
+  EXPECT_TRUE(get("k").is_ok());
+  EXPECT_LE(env_.clock().now() - began, env::kSecond + kSilenceLookNs);
+  EXPECT_TRUE(put("k").is_ok());
+  EXPECT_THAT(asked_, ElementsAre(2, 3, 3));
+}
+
+TEST_F(RouterTest, WriteInDoubt_IsRepeatedOnlyWithAnIdempotencyKey) {
+  add_range(kRange, "", "", {2, 3});
+  node(2).link = Link::kLosesAnswers;
+  EXPECT_EQ(code_of(put("plain")), StatusCode::kUnknownOutcome);
+  const kv::Transaction transaction{{}, {{Op::kPut, "plain", "v"}}, {}};
+  EXPECT_EQ(code_of(transact(gateway(), transaction)), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(code_of(erase("x", "")), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(count_of(batch(transaction.then), StatusCode::kUnknownOutcome), 1U);
+  EXPECT_THAT(node(3).cluster.calls(), ElementsAre());
+  EXPECT_TRUE(put("keyed", "v", "once").is_ok());
+  EXPECT_EQ(node(3).cluster.value_of(kRange, "keyed"), "v");
+}
+
+TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
+  add_range(kRange, "", "", {2, 3});
+  node(2).link = Link::kLosesAnswers;
+  for (const StatusCode refusal :
+       {StatusCode::kUnavailable, StatusCode::kOverloaded, StatusCode::kNoSpace}) {
+    node(3).cluster.fail_with(service::Error{refusal, "no", {}});
+    EXPECT_EQ(code_of(put("k", "v", "once")), StatusCode::kUnknownOutcome);
+    EXPECT_EQ(code_of(get("k")), refusal);
+  }
+}
+
+TEST_F(RouterTest, RangeThatNobodyServes_IsUnavailableAfterThePatience) {
+  add_range(kRange, "", "", {2});
+  silent_ = {2};
+  const env::MonotonicTime began = env_.clock().now();
+  EXPECT_EQ(code_of(put("k")), StatusCode::kUnavailable);
+  EXPECT_GE(env_.clock().now() - began, Retry::kPatienceNs);
+  EXPECT_LE(env_.clock().now() - began, Retry::kPatienceNs + Retry::kLongestPauseNs);
+  EXPECT_THAT(asked_, ElementsAre());
+}
+
+TEST_F(RouterTest, TooManyRequestsForOneNode_AreRefused_AndStopEndsTheOthers) {
+  start({.requests_per_node_max = 2});
+  add_range(kRange, "", "", {2});
+  node(2).link = Link::kHangs;
+  std::vector<StatusCode> codes;
+  for (int i = 0; i < 3; ++i) {
+    gateway().write(kClient, "k", kv::encode_put("k", "v"),
+                    [&](const Written& reply) { codes.push_back(code_of(reply)); });
+  }
+  env_.run_until_idle();
+  gateway().stop();
+  EXPECT_THAT(codes, ElementsAre(StatusCode::kOverloaded, StatusCode::kUnknownOutcome,
+                                 StatusCode::kUnknownOutcome));
+  EXPECT_EQ(code_of(put("k")), StatusCode::kUnavailable);
+}
+
+TEST_F(RouterTest, ValueOfAnotherNode_IsCountedInTheBudget) {
+  add_range(kRange, "", "", {2});
+  ASSERT_TRUE(put("k", std::string(600 * limits::kKiB, 'v')).is_ok());
+  const auto held = get("k");
+  EXPECT_TRUE(held.is_ok());
+  EXPECT_EQ(code_of(get("k")), StatusCode::kOverloaded);
+}
+
+TEST_F(RouterTest, OldCluster_IsNotAskedOnTheWire) {
+  add_range(kRange, "", "", {2});
+  cluster_version_ = kKeysOnWireVersion - 1;
+  EXPECT_EQ(code_of(put("k")), StatusCode::kUnsupported);
+  EXPECT_THAT(asked_, ElementsAre());
+}
+
+TEST_F(RouterTest, Scan_GetsPastEmptyRanges_AndARetryKeepsItsProgress) {
+  add_lettered_ranges(20);
+  ASSERT_TRUE(put("s1").is_ok());
+  asked_.clear();
+  node(4).link = Link::kRefuses;
+  after(env::kMillisecond / 2, [this] { node(4).link = Link::kWorks; });
+  const kv::ScanPage page = scan(gateway(), {"", "", 10}).value().page;
+  ASSERT_EQ(page.items.size(), 1U);
+  EXPECT_EQ(page.items[0].key, "s1");
+  EXPECT_EQ(page.next, "t");
+  EXPECT_EQ(asked_.size(), 19U + 1);
+  EXPECT_EQ(scan(gateway(), {"", "s", 10, true}).value().page.next, std::nullopt);
+  EXPECT_EQ(scan(gateway(), {"", "", 0, false, false, true}).value().page.count, 1U);
+}
+
+TEST_F(RouterTest, ForwardedScan_EndsWithAnEmptyPageWhereItsRangesEnd) {
+  add_lettered_ranges(3);
+  const Caller forwarded{.forwarded = true};
+  EXPECT_EQ(scan(node(2).router, {"", "", 10}, forwarded).value().page.next, "b");
+  EXPECT_EQ(code_of(scan(node(2).router, {"b", "", 10}, forwarded)), StatusCode::kWrongNode);
+}
+
+TEST_F(RouterTest, OutdatedIndex_IsCorrectedByTheMembers) {
+  add_range(kRange, "", "m", {2});
+  add_range(kRange + 1, "m", "", {2});
+  node(1).cluster.set_ranges({{GroupId(kRange), 0, "", ""}});
+  EXPECT_EQ(count_of(batch({{Op::kPut, "a", "1"}, {Op::kPut, "z", "2"}}), StatusCode::kOk), 2U);
+  EXPECT_EQ(get("z").range.id, GroupId(kRange + 1));
+  EXPECT_EQ(scan(gateway(), {"", "", 0, false, false, true}).value().page.count, 2U);
+  EXPECT_TRUE(erase("", "").is_ok());
+  EXPECT_EQ(node(2).cluster.value_of(kRange + 1, "z"), "(absent)");
+}
+
+TEST_F(RouterTest, Removal_ReportsReplays_OtherRequests_AndPartialWork) {
+  add_lettered_ranges(3);
+  EXPECT_FALSE(erase("", "once").value().replayed);
+  EXPECT_TRUE(erase("", "once").value().replayed);
+  EXPECT_EQ(erase("b1", "once").value().code, kv::ResultCode::kOtherRequest);
+  node(3).cluster.fail_with(service::Error{StatusCode::kOverloaded, "busy", {}});
+  EXPECT_EQ(code_of(erase("", "")), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(code_of(erase("b", "")), StatusCode::kOverloaded);
+}
+
+TEST_F(RouterTest, TransactionAcrossRanges_IsRefusedOnlyAfterItsKeyWasLookedUp) {
+  add_lettered_ranges(2);
+  const kv::Transaction transaction{{}, {{Op::kPut, "b", "1"}, {Op::kPut, "a", "1"}}, {}, "once"};
+  EXPECT_EQ(transact(gateway(), transaction).error().reason, kCrossRange);
+  // The range changes between the request and its refusal, and so may not have looked.
+  index_[1].version = 3;
+  node(3).cluster.set_ranges_after_refusal(index_);
+  EXPECT_EQ(transact(node(3).router, transaction).error().reason, kCrossRange);
+  EXPECT_EQ(node(3).router.retries(), 1U);
+  node(3).cluster.apply(kRange + 1,
+                        kv::encode_merge_step(kv::CommandKind::kFreeze,
+                                              {GroupId(kRange), GroupId(kRange + 1), 1, 1}));
+  EXPECT_EQ(transact(gateway(), transaction).error().reason, service::kRangeMoved);
+}
+
+TEST_F(RouterTest, Batch_HasOneLimitForAllItsValues) {
+  constexpr size_t kValueBytes = 10'000;
+  start({.batch_answer_bytes_max = 3 * kValueBytes});
+  add_lettered_ranges(20);
+  std::vector<std::string> keys;
+  for (char letter = 'a'; letter < 'a' + 20; ++letter) keys.emplace_back(1, letter);
+  std::vector<kv::Operation> gets;
+  for (const std::string& key : keys) {
+    ASSERT_TRUE(put(key, std::string(kValueBytes, 'v')).is_ok());
+    gets.push_back({Op::kGet, key});
+  }
+  asked_.clear();
+  const BatchAnswer answer = batch(gets);
+  EXPECT_EQ(count_of(answer, StatusCode::kOk), 3U);
+  EXPECT_EQ(count_of(answer, StatusCode::kTooLarge), 17U);
+  EXPECT_LT(asked_.size(), keys.size());
+  EXPECT_EQ(node(1).budget->used(), 3 * kValueBytes);
+}
+
+TEST_F(RouterTest, Split_IsAnsweredWhenTheIndexHereHasIt) {
+  add_range(kRange, "", "", {2});
+  after(env::kSecond, [this] {
+    node(1).cluster.set_ranges({{GroupId(kRange), 2, "", "m"}, {GroupId(kRange + 1), 2, "m", ""}});
+  });
+  const auto answer = await<Routed<std::vector<service::KeyRange>>>([&](auto done) {
+    gateway().split(kClient, {"m", "m"}, 0, done);
+  });
+  ASSERT_EQ(answer.value().size(), 1U);
+  EXPECT_EQ(answer.value()[0].id, GroupId(kRange + 1));
+  EXPECT_THAT(node(2).cluster.calls(), ElementsAre("split " + std::to_string(kRange) + " m"));
+}
+
+}  // namespace
+}  // namespace multiraft::keyspace
