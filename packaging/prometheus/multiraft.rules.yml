@@ -76,13 +76,13 @@ groups:
           description: 'See docs/operations.md, "An engine that takes nothing"'
       - alert: MultiraftStatesDiffer
         expr: >-
-          increase(multiraft_states_different_total[1d]) > 0
+          increase(multiraft_states_different_total[1d]) > 0 or multiraft_groups_differing > 0
         for: 0m
         labels:
           severity: critical
         annotations:
           summary: 'Replicas of a group differ'
-          description: 'Look for "replicas differ" in the log of {{ $labels.instance }}'
+          description: 'multiraftctl health names the groups; see docs/operations.md, "Replicas that differ"'
       - alert: MultiraftSlowRequests
         expr: >-
           histogram_quantile(0.99, sum by (le, instance) (rate(multiraft_http_request_duration_seconds_bucket{route="kv"}[5m]))) > 0.5

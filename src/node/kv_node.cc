@@ -79,6 +79,7 @@ upkeep::StateComparerOptions KvNode::comparer_options() {
   options.on_difference = [this](const std::string& text) {
     env_.event_log().error("replicas differ", {{"where", text}});
   };
+  options.registry = [this] { return node_.controller().view(); };
   return options;
 }
 
@@ -156,6 +157,9 @@ KvNodeStats KvNode::stats() const {
   stats.led_ranges = ranges_.metrics();
   stats.states_equal = comparer_.equal();
   stats.states_different = comparer_.different();
+  node_.controller().view()->for_each_group([&](const registry::GroupRecord& group) {
+    stats.groups_differing += group.differs() ? 1 : 0;
+  });
   return stats;
 }
 

@@ -69,6 +69,7 @@ struct KvNodeStats {
   upkeep::RangeMetrics led_ranges;
   uint64_t states_equal = 0;
   uint64_t states_different = 0;
+  uint64_t groups_differing = 0;  ///< In the whole cluster.
 };
 
 /// Not thread-safe unless a method says so.

@@ -82,6 +82,7 @@ class Node {
   const state_dir::SavedIdentity& facts() const { return identity_->facts(); }
   host::NodeHost& host() { return *host_; }
   cluster::Controller& controller() { return *controller_; }
+  const cluster::Controller& controller() const { return *controller_; }
   Gossip& gossip() { return *gossip_; }
   bool started() const { return host_ != nullptr; }
 

@@ -358,6 +358,8 @@ void add_process(const MetricsInput& input, Families& f) {
   f.counter("multiraft_states_different_total",
             "Comparisons that found a member whose state differs from the others'",
             number(input.kv.states_different));
+  f.gauge("multiraft_groups_differing", "Groups of the cluster whose replicas are known to differ",
+          number(input.kv.groups_differing));
   f.gauge("multiraft_uptime_seconds", "Time since the process started", seconds(input.uptime_ns));
   f.counter("process_cpu_seconds_total", "CPU time of the process",
             seconds(usage.cpu_user_ns + usage.cpu_system_ns));

@@ -44,18 +44,3 @@ def test_States_ComparedUnderLoad_AreEqual(new_cluster):
         eventually(lambda: all(n.metric(EQUAL) >= goals[n] for n in cluster), "comparisons")
     load.raise_errors()
     assert [node.metric(DIFFERENT) for node in cluster] == [0, 0, 0]
-
-
-def test_Member_WithDamagedMemory_IsNamedByAll_AndNotRepaired(new_cluster):
-    cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
-    victim = cluster.followers()[0]
-    value = os.urandom(32).hex()
-    cluster[1].write(1, "k", value)
-    for node in cluster:
-        assert node.read(1, "k").text() == value + "\n"
-    damage_memory(victim, value.encode())
-    line = rf"group 1 at index \d+: the state of node {victim.id} differs from that of the majority"
-    for node in cluster:
-        eventually(lambda node=node: re.search(line, node.log_path.read_text()), "the report")
-        assert node.metric(DIFFERENT) > 0
-        assert node.read(1, "k").text().strip() == ("?" + value[1:] if node is victim else value)

@@ -1,0 +1,106 @@
+"""Replicas that differ make health degraded, and are replaced if a majority agrees."""
+
+import os
+import re
+import signal
+
+import pytest
+from harness import STEADY, eventually
+from test_state_comparison import DIFFERENT, EQUAL, damage_memory
+
+FLAGS = [*STEADY, "-compare_every_s=1"]
+DIFFERING = "multiraft_groups_differing"
+
+
+def health(node):
+    return node.ask("GET", "/v1/health").json()
+
+
+def own_copy(node, path):
+    """None while the node has no replica that can answer."""
+    not_forwarded = "&redirect=1" if path.startswith("/v1/kv") else ""
+    answer = node.request("GET", f"{path}?consistency=local{not_forwarded}")
+    return answer.text() if answer.status == 200 else None
+
+
+def wait_repaired(cluster, path, value):
+    for node in cluster:
+        eventually(lambda node=node: own_copy(node, path) == value, "the right value")
+    for node in cluster:
+        eventually(lambda node=node: health(node)["status"] == "ok", "health")
+
+
+def store(cluster, kind):
+    """Returns the group, the path of a new key in it, and its value."""
+    group, path = 1, "/v1/groups/1/kv/k"
+    if kind == "range":
+        cluster.wait_placed(3)
+        group, path = int(cluster[1].ask("GET", "/v1/ranges").json()["ranges"][0]["id"]), "/v1/kv/k"
+    value = os.urandom(32).hex()
+    assert cluster[1].ask("PUT", path, value.encode()).status == 204
+    for node in cluster:
+        eventually(lambda node=node: own_copy(node, path) == value, "the value")
+    return group, path, value
+
+
+@pytest.mark.parametrize("kind", ["group", "range"])
+def test_Minority_IsNamedAndReplaced_AsFollowerAndThenAsLeader(new_cluster, kind):
+    cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
+    for pick in (lambda group: cluster.followers(group)[0], cluster.leader):
+        group, path, value = store(cluster, kind)
+        victim = pick(group)
+        before = {node: node.metric(DIFFERENT) for node in cluster}
+        damage_memory(victim, value.encode())
+        line = rf"group {group} at index \d+: the state of node {victim.id} differs from that of"
+        for node in cluster:
+            if node is not victim:
+                eventually(lambda node=node: node.metric(DIFFERENT) > before[node], "the count")
+                assert re.search(line, node.log_path.read_text())
+        wait_repaired(cluster, path, value)
+        cluster.wait_voters(group, [1, 2, 3])
+
+
+@pytest.mark.parametrize("kind", ["group", "range"])
+def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind):
+    cluster = new_cluster(flags=[*STEADY, "-compare_every_s=3", "-engine=memory"]).start(3)
+    group, path, value = store(cluster, kind)
+    # Two faults that do not agree with each other, between two comparisons.
+    other = os.urandom(32).hex()
+    assert cluster[1].ask("PUT", path + "2", other.encode()).status == 204
+    eventually(lambda: own_copy(cluster[3], path + "2") == other, "the second value")
+    rounds = cluster[2].metric(EQUAL)
+    eventually(lambda: cluster[2].metric(EQUAL) >= rounds + 2, "a comparison of both groups")
+    cluster[3].signal(signal.SIGSTOP)
+    damage_memory(cluster[1], value.encode())
+    damage_memory(cluster[3], other.encode())
+    for node in cluster:
+        eventually(lambda node=node: node.metric(DIFFERING) == 1, "the gauge")
+    eventually(lambda: health(cluster[2])["status"] == "degraded", "health")
+    assert any("member set NODE" in reason for reason in health(cluster[2])["reasons"])
+    assert own_copy(cluster[1], path) == "?" + value[1:]
+
+    members = f"/v1/groups/{group}/members"
+    assert cluster[2].ask("PUT", members + "?wait=30s", [2]).status == 200
+    if kind == "group":
+        assert cluster[2].ask("PUT", members + "?wait=30s", [1, 2, 3]).status == 200
+    cluster.wait_voters(group, [1, 2, 3])
+    wait_repaired(cluster, path, value)
+    wait_repaired(cluster, path + "2", other)
+
+
+def test_DamagedTableFile_IsFoundWithoutAReader_AndNoKeyIsLost(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    values = {f"/v1/groups/1/kv/k{i:03}": os.urandom(500).hex() for i in range(100)}
+    for path, value in values.items():
+        assert cluster[1].ask("PUT", path, value.encode()).status == 204
+    victim = cluster[3]
+    eventually(lambda: own_copy(victim, max(values)) is not None, "the last key")
+    victim.stop()
+    table = max((victim.state_dir / "kv").glob("*.sst"), key=lambda file: file.stat().st_size)
+    data = bytearray(table.read_bytes())
+    data[len(data) // 2] ^= 1
+    table.write_bytes(data)
+    victim.start()
+    cluster[1].wait_logged("the state of node 3 differs from that of the majority")
+    for path, value in values.items():
+        wait_repaired(cluster, path, value)
