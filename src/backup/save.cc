@@ -156,7 +156,8 @@ Result<std::optional<StateSummary>> Saver::save(GroupId group, const std::string
     bytes_saved_ += file.bytes();
     return std::optional<StateSummary>(summary);
   }
-  return Status(last.code(), "group " + to_string(group) + ": " + last.message());
+  return Status(last.code(), "group " + to_string(group) + ": " + last.message() +
+                                 ". If that node is up, its log says why it cannot send the group");
 }
 
 void Saver::report(const std::string& name, uint64_t bytes) {

@@ -102,5 +102,7 @@ def test_DamagedTableFile_IsFoundWithoutAReader_AndNoKeyIsLost(new_cluster):
     table.write_bytes(data)
     victim.start()
     cluster[1].wait_logged("the state of node 3 differs from that of the majority")
+    victim.wait_logged(table.name)
+    # The node itself ends as soon as a compaction meets the file.
     for path, value in values.items():
-        wait_repaired(cluster, path, value)
+        assert cluster[1].ask("GET", path).text() == value

@@ -21,6 +21,12 @@ constexpr uint64_t kManifestBytesMax = 16 * limits::kMiB;
 /// Disk space to allocate in advance. RocksDB's 4 MiB are too much for a small disk.
 constexpr size_t kManifestBytesAhead = 64 * limits::kKiB;
 
+/// RocksDB warns like this whenever it opens a table file of a snapshot or of an older release.
+bool is_routine(std::string_view format) {
+  return format.find("Tail prefetch size") != format.npos ||
+         format.find("without unique ID to verify") != format.npos;
+}
+
 /// A thread that finds a memtable full also logs. With a log file on a disk that hangs it would
 /// block, even with no_slowdown (trap 37).
 class WarningLogger final : public rocksdb::Logger {
@@ -29,7 +35,7 @@ class WarningLogger final : public rocksdb::Logger {
       : rocksdb::Logger(rocksdb::WARN_LEVEL), sink_(std::move(sink)) {}
   using rocksdb::Logger::Logv;
   void Logv(const char* format, va_list arguments) override {
-    if (!sink_) return;
+    if (!sink_ || is_routine(format)) return;
     std::array<char, kWarningBytesMax> text;
     const int length = std::vsnprintf(text.data(), text.size(), format, arguments);
     if (length > 0) {

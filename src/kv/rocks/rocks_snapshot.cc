@@ -29,24 +29,11 @@ class RocksCursor final : public RecordCursor {
   RocksCursor& operator=(const RocksCursor&) = delete;
 
   Result<bool> next(Record& out) override {
-    while (!ended_) {
-      rows_ ? rows_->next() : resume();
-      if (!rows_->valid()) {
-        Status status = from_rocks(rows_->status(), "read a group's state");
-        if (status && check_) status = check_->ended();
-        rows_.reset();
-        from_.clear();
-        ended_ = !status || space_ == Space::kIdempotency;
-        MR_RETURN_IF_ERROR(status);
-        if (!ended_) space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
-        continue;
-      }
-      out = rows_->row();
-      if (check_) MR_RETURN_IF_ERROR(check_->saw(out));
-      if (decode_stored(out.stored)) return true;
-      return Status(StatusCode::kCorruption, "a value of a group's state does not decode");
-    }
-    return false;
+    Result<bool> more = step(out);
+    // The receiver of a snapshot or a backup only sees a stream that breaks off.
+    if (!more)
+      rocksdb::Error(engine_.rocks_options().info_log, "%s", more.status().message().c_str());
+    return more;
   }
 
   // An iterator prevents memtables and table files from being freed; a snapshot does not.
@@ -56,13 +43,32 @@ class RocksCursor final : public RecordCursor {
   }
 
  private:
+  Result<bool> step(Record& out) {
+    while (!ended_) {
+      rows_ ? rows_->next() : resume();
+      if (!rows_->valid()) {
+        Status status = from_rocks(rows_->status(), "read a group's state");
+        if (status) status = check_->ended();
+        rows_.reset();
+        from_.clear();
+        ended_ = !status || space_ == Space::kIdempotency;
+        MR_RETURN_IF_ERROR(status);
+        if (!ended_) space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
+        continue;
+      }
+      out = rows_->row();
+      MR_RETURN_IF_ERROR(check_->saw(out));
+      if (decode_stored(out.stored)) return true;
+      return Status(StatusCode::kCorruption, "a value of a group's state does not decode");
+    }
+    return false;
+  }
+
   void resume() {
     rocksdb::ReadOptions options;
     options.snapshot = snapshot_;
     options.fill_cache = false;  // Reading everything must not evict hot data.
     rows_.emplace(engine_.db(), options, state_, space_, from_);
-    check_.reset();
-    if (space_ == Space::kExpiry) return;
     check_.emplace(engine_.db(), options, engine_.table_borders(), state_, space_, from_);
   }
 
