@@ -59,6 +59,7 @@ add_subdirectory(registry)
 add_subdirectory(server)
 add_subdirectory(state_dir)
 add_subdirectory(transport)
+add_subdirectory(watch)
 add_subdirectory(wire)
 
 if(NOT MULTIRAFT_FUZZ)

@@ -133,6 +133,7 @@ Result<std::optional<StateSummary>> Saver::save(GroupId group, const std::string
     Status written;
     client::Request request;
     request.target = "/v1/groups/" + to_string(group) + "/backup";
+    if (asks_for_forwarding_) request.target += "?forward=1";
     const Result<client::Response> answer =
         client_.call(std::move(request), [&](std::string_view bytes) {
           written = file.append(bytes);
@@ -148,6 +149,8 @@ Result<std::optional<StateSummary>> Saver::save(GroupId group, const std::string
     if (answer && answer->status != 200) return problem_of(*answer);
     // A connection that broke, or bytes that changed on the way: once more.
     if (!answer) last = answer.status();
+    // Perhaps the members cannot be reached from here, but only the node that names them.
+    asks_for_forwarding_ |= !answer && file.bytes() == 0;
     if (last) last = reader.finish();
     if (!last) continue;
     MR_RETURN_IF_ERROR(file.finish());

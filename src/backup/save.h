@@ -52,6 +52,7 @@ class Saver {
   Archive archive_;
   uint64_t bytes_saved_ = 0;
   uint64_t reported_ = 0;  ///< Bytes.
+  bool asks_for_forwarding_ = false;
 };
 
 }  // namespace multiraft::backup

@@ -198,6 +198,15 @@ void print_event(Session& session, const ServerEvent& event) {
   session.flush();
 }
 
+/// Only the last change of an index has the index as its id, but all have it as their etag.
+ServerEvent with_own_index(ServerEvent event) {
+  boost::system::error_code error;
+  const json::value data = json::parse(event.data, error);
+  if (error || !data.is_object()) return event;
+  if (std::string etag = bytes_of(data, "etag"); !etag.empty()) event.id = std::move(etag);
+  return event;
+}
+
 /// Where a watch continues. Several changes can have the same index, and a stream can break between
 /// them. Such an index is requested again, and the changes that were printed are skipped.
 class WatchPosition {
@@ -261,8 +270,8 @@ Exit run_watch(Session& session, const Arguments& arguments) {
         for (const ServerEvent& change : std::exchange(unconfirmed, {}))
           print_event(session, change);
         merged_id = event.id;
-      } else if (position.take(event)) {
-        print_event(session, event);
+      } else if (const ServerEvent indexed = with_own_index(event); position.take(indexed)) {
+        print_event(session, indexed);
       }
     });
     auto response = session.client().call(std::move(request), [&](std::string_view bytes) {

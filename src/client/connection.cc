@@ -57,6 +57,7 @@ void Connection::exchange(const Request& request, BodySink sink, Limits limits, 
   delivered_ = false;
   sink_ended_ = false;
   too_long_ = false;
+  is_paused_ = false;
   limits_ = limits;
   done_ = std::move(done);
   parser_.emplace(request.method == "HEAD",
@@ -102,7 +103,19 @@ void Connection::on_read(const Result<size_t>& n) {
     if (open_) read();
     return complete();
   }
+  if (is_paused_) {
+    if (timer_ != 0) executor_.cancel(std::exchange(timer_, 0));
+    skipped_read_ = true;
+    return;
+  }
   if (parser_->has_head()) set_deadline(limits_.silence_ns);
+  read();
+}
+
+void Connection::resume() {
+  is_paused_ = false;
+  if (!std::exchange(skipped_read_, false)) return;
+  set_deadline(limits_.silence_ns);
   read();
 }
 

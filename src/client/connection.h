@@ -40,6 +40,12 @@ class Connection {
   bool is_open() const { return open_ && !writing_; }
   /// True if the sink got a part of the last answer, so that the request must not be repeated.
   bool has_delivered() const { return delivered_; }
+  /// For the sink: the answer whose body it gets.
+  const Response& head() const { return response_; }
+  /// For the sink: after the bytes that were read already, it gets none until resume(). Meanwhile
+  /// the server's silence has no limit.
+  void pause() { is_paused_ = true; }
+  void resume();
 
  private:
   static constexpr size_t kBufferBytes = 64 * 1024;
@@ -70,6 +76,8 @@ class Connection {
   bool delivered_ = false;
   bool sink_ended_ = false;
   bool too_long_ = false;
+  bool is_paused_ = false;
+  bool skipped_read_ = false;  ///< Because of the pause.
   Limits limits_;
   Done done_;
   env::MonotonicTime deadline_;

@@ -3,8 +3,10 @@ mr_module(keyspace
          watch/part_source.h watch/watches.h
   SOURCES member_choice.cc batch.cc local_ranges.cc range_caller.cc remote_ranges.cc router.cc
           span_walk.cc split.cc range_codec.cc host_peers.cc
+          watch/local_parts.cc watch/merged_watch.cc watch/poll_messages.cc watch/poll_server.cc
+          watch/polled_parts.cc watch/watches.cc
   DEPS mr_service mr_kv mr_env mr_base)
 
 mr_test(keyspace_test
-  SOURCES range_codec_test.cc router_test.cc
+  SOURCES range_codec_test.cc router_test.cc watch/poll_messages_test.cc watch/watches_test.cc
   DEPS mr_keyspace mr_rest_testing mr_env_sim)

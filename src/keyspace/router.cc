@@ -5,6 +5,7 @@
 #include "keyspace/range_caller.h"
 #include "keyspace/range_codec.h"
 #include "keyspace/several_ranges.h"
+#include "keyspace/watch/watches.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -22,7 +23,9 @@ void call_range(RangeCaller& ranges, const Caller& caller, RangeRequest&& reques
 Router::Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
                std::shared_ptr<MemoryBudget> budget, const RouterOptions& options)
     : ranges_(std::make_unique<RangeCaller>(service, peers, executor, clock, std::move(budget),
-                                            options)) {}
+                                            options)),
+      watches_(std::make_unique<Watches>(service, peers, executor, clock, ranges_->budget,
+                                         options.random)) {}
 
 Router::~Router() = default;
 
@@ -76,6 +79,7 @@ void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t
 }
 
 void Router::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {
+  if (Watches::is_for_watches(request)) return watches_->serve(request, std::move(done));
   Result<RangeRequest> decoded = decode_request(request);
   if (!decoded) return done(decoded.status());
   ranges_->call(
@@ -84,7 +88,10 @@ void Router::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>
 }
 
 void Router::set_fallback(RemoteRanges* fallback) { ranges_->set_fallback(fallback); }
-void Router::stop() { ranges_->stop(); }
+void Router::stop() {
+  ranges_->stop();
+  watches_->stop();
+}
 
 service::Service& Router::service() const { return ranges_->service; }
 Peers& Router::peers() const { return ranges_->peers; }

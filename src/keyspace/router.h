@@ -34,6 +34,7 @@
 namespace multiraft::keyspace {
 
 class RangeCaller;
+class Watches;
 
 struct RouterOptions {
   /// How long a request, or each part of it, is repeated.
@@ -43,6 +44,8 @@ struct RouterOptions {
   size_t bytes_per_node_max = 64 * limits::kMiB;
   /// The values that one batch returns. Gets beyond it fail with kTooLarge.
   size_t batch_answer_bytes_max = 64 * limits::kMiB;
+  /// Names the watches of this worker on other nodes: must be random for each router.
+  uint64_t random = 0;
 };
 
 /// The reason of kUnknownOutcome if some ranges have removed their keys, and the next one has
@@ -106,6 +109,9 @@ class Router {
   void split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
              Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned = {});
 
+  /// Streams of changes (watch/watches.h).
+  Watches& watches() const { return *watches_; }
+
   // -- For the node.
 
   /// Answers what the router of another node has sent with Peers::ask().
@@ -130,6 +136,7 @@ class Router {
 
  private:
   const std::unique_ptr<RangeCaller> ranges_;
+  const std::unique_ptr<Watches> watches_;
 };
 
 }  // namespace multiraft::keyspace

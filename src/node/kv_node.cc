@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/worker_budgets.h"
 #include "cluster/members/leader_fitness.h"
+#include "keyspace/watch/watches.h"
 #include "kv/command.h"
 #include "upkeep/expiry_sweeper.h"
 #include "upkeep/leader_balancer.h"
@@ -135,8 +136,10 @@ void KvNode::start_services() {
     services_.push_back(std::make_unique<service::NodeService>(context_, host.executor(i)));
     services_[i]->set_budget(budgets[i]);
     peers_.push_back(std::make_unique<keyspace::HostPeers>(host, node_.controller(), i));
+    keyspace::RouterOptions router = options_.router;
+    router.random = env_.random_u64();
     routers_.push_back(std::make_unique<keyspace::Router>(
-        *services_[i], *peers_[i], host.executor(i), env_.clock(), budgets[i], options_.router));
+        *services_[i], *peers_[i], host.executor(i), env_.clock(), budgets[i], router));
   }
   serves_keys_ = true;
 }
@@ -187,6 +190,11 @@ void KvNode::close() {
 
 void KvNode::destroy_host() {
   stop_upkeep();
+  // Watches have timers on the executors of the host, which may or may not have ended by now.
+  for (const auto& router : routers_) {
+    router->executor().run_and_wait([&router] { router->watches().stop(); });
+    router->watches().stop();
+  }
   // The host first: the tasks that its executors still hold refer to the services.
   node_.abandon();
   routers_.clear();

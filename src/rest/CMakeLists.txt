@@ -4,8 +4,9 @@ mr_module(rest
           key_bounds.cc key_text.cc remote/http_reply.cc keyspace_handlers.cc kv_handlers.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
-          failure_log.cc merged_watch.cc remote_stream.cc watch_position.cc watch_stream.cc
-          placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc watch_handlers.cc
+          failure_log.cc stream_relay.cc remote_stream.cc watch/position_text.cc watch/event_streams.cc
+          placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
+          watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc
   DEPS mr_keyspace mr_service mr_http mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
 
@@ -17,7 +18,7 @@ mr_test(rest_test REBINDS_PORTS
   SOURCES accept_test.cc admin_test.cc etag_test.cc forwarder_test.cc http_server_test.cc
           keyspace_test.cc report_test.cc
           redirect_test.cc request_state_test.cc
-          rest_server_test.cc v1_keys_test.cc watch_position_test.cc watch_test.cc
-          routes/document_test.cc routes/match_test.cc
+          rest_server_test.cc v1_keys_test.cc watch/position_text_test.cc watch_test.cc
+          routes/document_test.cc routes/match_test.cc watch/event_reader_test.cc
   DEPS mr_rest_testing mr_env_sim Boost::json
   DEFINES MULTIRAFT_API_DOCUMENT="${CMAKE_SOURCE_DIR}/docs/api.md")

@@ -84,7 +84,7 @@ TEST_F(ForwarderTest, IdempotencyKey_GoesWithTheRequest) {
   EXPECT_EQ(again.header("etag"), first.header("etag"));
 }
 
-// A stream may never end, so it is not collected here but redirected.
+// Below cluster version 3 the watch of a group is not forwarded.
 TEST_F(ForwarderTest, Watch_IsRedirected) {
   EXPECT_EQ(here_.request("GET", "/v1/groups/5/watch?forward=1").status, 307);
 }

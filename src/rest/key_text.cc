@@ -88,17 +88,4 @@ std::string outcome_text(const kv::Outcome& outcome) {
   return out;
 }
 
-void append_event(std::string& out, const kv::Change& change) {
-  out.append("id: ").append(to_string(change.revision));
-  out += change.removed ? "\nevent: delete\ndata: {" : "\nevent: put\ndata: {";
-  api::append_bytes(out, "key", change.key);
-  if (!change.removed) {
-    out += ',';
-    api::append_bytes(out, "value", change.value);
-  }
-  out += ',';
-  api::append_number(out, "etag", change.revision.value);
-  out += "}\n\n";
-}
-
 }  // namespace multiraft::rest

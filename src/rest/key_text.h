@@ -15,7 +15,5 @@ std::string key_text(std::string_view key, const service::ReadAnswer& answer);
 std::string page_text(const kv::ScanPage& page, bool keys_only, std::string_view token);
 /// {"succeeded":true,"index":"9","results":[...]}
 std::string outcome_text(const kv::Outcome& outcome);
-/// Appends a change as a server-sent event.
-void append_event(std::string& out, const kv::Change& change);
 
 }  // namespace multiraft::rest

@@ -321,8 +321,20 @@ TEST_F(KeyspaceTest, WatchOfSeveralRanges_MergesThem_AndContinuesAnywhere) {
   EXPECT_THAT(client->receive_until("\"etag\""), HasSubstr("\"key\":\"z\""));
 }
 
+TEST_F(KeyspaceTest, WatchOfOneRangeElsewhere_IsForwarded_WithTheLargestValue) {
+  auto client = here_.connect();
+  client->send("GET /v1/watch?prefix=z HTTP/1.1\r\nHost: x\r\n\r\n");
+  client->receive_until("progress\ndata: {}\n\n");
+  const std::string largest(limits::kValueBytesMax, 'v');
+  there_.cluster.apply(kHigh, kv::encode_put("z1", largest));
+  there_.cluster.apply(kHigh, kv::encode_put("z2", "next"));
+  const std::string events = client->receive_until("\"next\"");
+  EXPECT_TRUE(events.find(largest) != std::string::npos);
+  EXPECT_TRUE(events.find("lagging") == std::string::npos);
+}
+
 TEST_F(KeyspaceTest, WatchOfOneRange_IsServedByItsMembers) {
-  EXPECT_EQ(here_.request("GET", "/v1/watch?prefix=z").status, 307);
+  EXPECT_EQ(here_.request("GET", "/v1/watch?prefix=z&redirect=1").status, 307);
   EXPECT_EQ(code_of(here_.request("GET", "/v1/watch?from_index=1")), "cross_range");
   auto client = here_.connect();
   client->send("GET /v1/watch?prefix=a HTTP/1.1\r\nHost: x\r\n\r\n");

@@ -14,6 +14,7 @@
 #include "rest/change_options.h"
 #include "rest/operation_text.h"
 #include "rest/request_state.h"
+#include "rest/stream_relay.h"
 
 namespace multiraft::rest {
 namespace {
@@ -66,6 +67,10 @@ void RecoveryHandler::backup(Call& call) {
                 [this, group = call.path.group, exchange = std::move(call.exchange)](
                     service::Reply<service::BackupAnswer> reply) mutable {
                   if (exchange->is_abandoned()) return;
+                  if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
+                      state_of(*exchange).forward) {
+                    return relay_stream(forwarder_, std::move(exchange), reply.error().members);
+                  }
                   if (!reply.is_ok()) return fail(*exchange, reply.error(), reply.position.leader);
                   auto& answer = std::get<service::BackupAnswer>(reply.result);
                   http::Response& response = exchange->response;

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "http/connection_set.h"
+#include "rest/forwarder.h"
 #include "rest/routes/route.h"
 #include "service/administration.h"
 
@@ -16,8 +17,11 @@ class RecoveryHandler {
   /// Answers with an error; what is on another node is redirected there.
   using Fail = std::function<void(http::Exchange&, const service::Error&, NodeId leader)>;
 
-  RecoveryHandler(service::Service& service, Fail fail)
-      : service_(service), admin_(service.administration()), fail_(std::move(fail)) {}
+  RecoveryHandler(service::Service& service, Forwarder& forwarder, Fail fail)
+      : service_(service),
+        admin_(service.administration()),
+        forwarder_(forwarder),
+        fail_(std::move(fail)) {}
 
   void backup(Call& call);
   void load(Call& call);
@@ -29,6 +33,7 @@ class RecoveryHandler {
 
   service::Service& service_;
   service::Administration& admin_;
+  Forwarder& forwarder_;
   const Fail fail_;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// The endless body of another node's answer, such as a watch, on a connection of its own.
+// The long or endless body of another node's answer, on a connection of its own.
 
 #include <memory>
 #include <string>
@@ -12,16 +12,15 @@
 
 namespace multiraft::rest {
 
-/// Used on its executor's thread. The stream ends, possibly in the middle of an event, if the
-/// connection breaks or if next() is not called often enough. The destructor closes the connection.
+/// Used on its executor's thread. It stops reading while next() is not called, so it holds little
+/// memory, and the other node slows down. The destructor closes the connection.
 class RemoteStream final : public http::BodyStream {
  public:
   struct Options {
     std::string url;
-    std::shared_ptr<MemoryBudget> budget;  ///< Counts the bytes that were received.
-    /// Called once, with 200 when the body begins, another HTTP status, or 0 without an answer.
-    /// Unless it is 200, it may destroy the stream.
-    Callback<void(int status)> opened;
+    /// Called once: with the head of a 200 when its body begins, or with whatever came instead.
+    /// Only in the second case it may destroy the stream.
+    Callback<void(const Result<client::Response>&)> opened;
     Task wake;  ///< next() has news. Must not destroy the stream.
   };
 
@@ -29,22 +28,21 @@ class RemoteStream final : public http::BodyStream {
   RemoteStream(env::Environment& env, env::Executor& executor, Options options,
                std::shared_ptr<const void> place);
 
-  /// Returns all that has arrived.
+  /// Returns all that has arrived. kBroken comes after the last of it.
   State next(size_t bytes_max, bool closing, std::vector<http::BodyPiece>& pieces) override;
 
  private:
   void connect();
-  bool receive(std::string_view bytes);
-  void end(int status);
+  void receive(std::string_view bytes);
+  void end(const Result<client::Response>& response);
 
   env::Environment& env_;
   env::Executor& executor_;
   Options options_;
   const std::shared_ptr<const void> place_;
   std::unique_ptr<client::Connection> connection_;
-  std::vector<http::BodyPiece> unread_;
-  size_t unread_bytes_ = 0;
-  bool ended_ = false;
+  std::string unread_;
+  State state_ = State::kOpen;
   Lifetime lifetime_;
 };
 

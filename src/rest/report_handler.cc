@@ -9,6 +9,7 @@
 #include "api/text.h"
 #include "http/body_stream.h"
 #include "rest/request_state.h"
+#include "rest/watch/event_streams.h"
 
 namespace multiraft::rest {
 namespace {
@@ -105,10 +106,8 @@ void ReportHandler::events(Call& call) {
   if (call.head.accept.find("text/event-stream") != std::string_view::npos) {
     // The exchange owns the stream, which owns the watch: so the exchange still exists here.
     Task wake = [stream = &*call.exchange] { stream->resume(); };
-    call.exchange->response.content_type = "text/event-stream";
-    call.exchange->response.headers.append("Cache-Control: no-store\r\n");
-    call.exchange->response.stream =
-        std::make_unique<EventStream>(admin_.watch_events(since, std::move(wake)));
+    send_events(call.exchange->response,
+                std::make_unique<EventStream>(admin_.watch_events(since, std::move(wake))));
     return call.exchange->finish();
   }
   json::array list;

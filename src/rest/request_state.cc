@@ -35,6 +35,14 @@ RequestState& state_of(http::Exchange& exchange) {
   return static_cast<RequestState&>(*exchange.state);
 }
 
+void add_position(http::Exchange& exchange, const service::Position& position) {
+  http::Response& response = exchange.response;
+  state_of(exchange).term = position.term;
+  if (position.term) response.add_header("Multiraft-Term", position.term.value);
+  if (position.index) response.add_header("Multiraft-Index", position.index.value);
+  if (position.leader) response.add_header("Multiraft-Leader", position.leader.value);
+}
+
 void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
   http::Response& response = exchange.response;
   response.status = problem.status;

@@ -44,6 +44,8 @@ struct RequestState final : http::HandlerState {
 /// RequestState or none.
 RequestState& state_of(http::Exchange& exchange);
 
+/// Adds the Multiraft-* fields that are known.
+void add_position(http::Exchange& exchange, const service::Position& position);
 /// Fills the response; existing headers stay. For a failed write it says whether it may have been
 /// applied. Without a method (a malformed request) it was not.
 void fill_problem(http::Exchange& exchange, const api::Problem& problem);

@@ -92,8 +92,7 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
   std::string target;
   const bool asked = take_wish(head.target, path, target);
   state.caller.forwarded = is_keyspace && asked;
-  // A stream may never end, so it cannot be carried as a whole.
-  if (asked && !is_keyspace && path.is_found() && path.route->returns != Body::kEvents) {
+  if (asked && !is_keyspace && path.is_found()) {
     // The copy counts as memory until the group here, or another node, has taken the request.
     if (!exchange->hold(body.size())) {
       fill_problem(*exchange, api::overloaded("too many bytes of requests are waiting"));
@@ -171,14 +170,6 @@ void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head
     }
   }
   fill_problem(exchange, api::protocol_problem(error, detail));
-}
-
-void RestHandler::add_position(http::Exchange& exchange, const service::Position& position) {
-  http::Response& response = exchange.response;
-  state_of(exchange).term = position.term;
-  if (position.term) response.add_header("Multiraft-Term", position.term.value);
-  if (position.index) response.add_header("Multiraft-Index", position.index.value);
-  if (position.leader) response.add_header("Multiraft-Leader", position.leader.value);
 }
 
 void RestHandler::fail(http::Exchange& exchange, const service::Error& error, NodeId leader) {

@@ -1,6 +1,7 @@
 #pragma once
 // The HTTP interface: turns requests into calls of the service, and its replies into answers.
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,7 +22,7 @@
 #include "rest/report_handler.h"
 #include "rest/request_state.h"
 #include "rest/routes/route.h"
-#include "rest/watch_stream.h"
+#include "rest/watch/watch_handler.h"
 #include "service/service.h"
 
 namespace multiraft::rest {
@@ -48,10 +49,9 @@ class RestHandler final : public http::Handler {
         service_(router.service()),
         forwarder_(forwarder),
         failures_(env),
-        admin_(service_, [this](http::Exchange& exchange, const service::Error& error,
-                                NodeId leader) { fail(exchange, error, leader); }),
-        recovery_(service_, [this](http::Exchange& exchange, const service::Error& error,
-                                   NodeId leader) { fail(exchange, error, leader); }),
+        admin_(service_, failer()),
+        recovery_(service_, forwarder, failer()),
+        watches_(service_, router.watches(), forwarder, failer()),
         reports_(service_.administration()) {}
 
   /// From now on /readyz fails.
@@ -114,12 +114,6 @@ class RestHandler final : public http::Handler {
   void split_ranges(Call& call);
   static void name_range(http::Exchange& exchange, const service::KeyRange& range);
   static keyspace::IsAbandoned client_has_gone(const http::ExchangePtr& exchange);
-
-  // -- Watches (watch_handlers.cc).
-  void watch(Call& call);
-  void keyspace_watch(Call& call);
-  void watch_group(http::ExchangePtr exchange, GroupId group, service::WatchRequest request);
-  std::string take_watch(service::WatchRequest& request) const;
 
   // -- The cluster (cluster_handlers.cc).
   void members(Call& call);
@@ -189,8 +183,9 @@ class RestHandler final : public http::Handler {
     exchange.finish();
   }
   void forward(http::ExchangePtr exchange, const service::Error& error);
-  static void add_position(http::Exchange& exchange, const service::Position& position);
   void fail(http::Exchange& exchange, const service::Error& error, NodeId leader);
+  /// fail(), for the other handlers.
+  AdminHandler::Fail failer() { return std::bind_front(&RestHandler::fail, this); }
   /// Answers with a problem.
   static void refuse_with(http::Exchange& exchange, const api::Problem& problem);
   static void refuse_with(http::Exchange& exchange, std::string wrong) {
@@ -205,10 +200,10 @@ class RestHandler final : public http::Handler {
   FailureLog failures_;
   AdminHandler admin_;
   RecoveryHandler recovery_;
+  WatchHandler watches_;
   ReportHandler reports_;
   bool draining_ = false;
   size_t listings_ = 0;  ///< Number of lists in progress.
-  const std::shared_ptr<LastEvent> last_event_ = std::make_shared<LastEvent>();
   // -- Members only so that their memory is reused.
   api::PutBody put_;
   api::Query query_;  ///< The current request's query, below /v1.

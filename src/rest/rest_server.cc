@@ -7,6 +7,7 @@
 #include "rest/forwarder.h"
 #include "rest/remote/http_ranges.h"
 #include "rest/rest_handler.h"
+#include "rest/watch/http_parts.h"
 
 namespace multiraft::rest {
 namespace {
@@ -32,8 +33,13 @@ class RestServerImpl final : public RestServer {
       config.all_routers.push_back(router);
       fallbacks_.push_back(
           std::make_unique<HttpRanges>(*forwarders_.back(), router->peers(), router->budget()));
+      watch_fallbacks_.push_back(std::make_unique<HttpPartSources>(
+          *forwarders_.back(), router->peers(), router->budget()));
       router->executor().post(
-          [router, way = fallbacks_.back().get()] { router->set_fallback(way); });
+          [router, way = fallbacks_.back().get(), watch_way = watch_fallbacks_.back().get()] {
+            router->set_fallback(way);
+            router->watches().set_fallback(watch_way);
+          });
     }
     for (size_t i = 0; i < routers_.size(); ++i) {
       handlers_.push_back(
@@ -75,6 +81,8 @@ class RestServerImpl final : public RestServer {
     for (size_t i = 0; i < routers_.size(); ++i) {
       routers_[i]->executor().run_and_wait([this, i] {
         routers_[i]->set_fallback(nullptr);
+        // Watches that are still opening may have sources of the fallback.
+        routers_[i]->watches().stop();
         forwarders_[i]->stop();
       });
     }
@@ -95,6 +103,7 @@ class RestServerImpl final : public RestServer {
   std::vector<std::unique_ptr<http::AccessStats>> stats_;
   std::vector<std::unique_ptr<Forwarder>> forwarders_;
   std::vector<std::unique_ptr<HttpRanges>> fallbacks_;
+  std::vector<std::unique_ptr<HttpPartSources>> watch_fallbacks_;
   std::vector<std::unique_ptr<RestHandler>> handlers_;
   std::unique_ptr<http::Server> server_;  ///< The last member: stops first.
 };

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/coverage.h"
+#include "base/range_groups.h"
 #include "kv/command.h"
 #include "rest/testing/fake_service.h"
 
@@ -34,7 +36,8 @@ TEST_F(WatchStreamTest, Changes_AreEvents) {
   const auto client = watch("?prefix=a");
   const std::string head = client->receive_until("event: progress\ndata: {}\n\n");
   EXPECT_THAT(head, StartsWith("HTTP/1.1 200 OK\r\n"));
-  EXPECT_THAT(head, HasSubstr("Content-Type: text/event-stream\r\n"));
+  EXPECT_THAT(head, HasSubstr("Content-Type: text/event-stream; charset=utf-8\r\n"));
+  EXPECT_THAT(head, HasSubstr("X-Accel-Buffering: no\r\n"));
   EXPECT_THAT(head, HasSubstr("id: 0\n"));
   put("b", "not asked for");
   put("a", "1\n2");
@@ -52,6 +55,15 @@ TEST_F(WatchStreamTest, BrokenConnection_IsContinuedBehindTheLastEvent) {
   EXPECT_THAT(watch("?key=k&from_index=12")->receive_until("\n\n"), HasSubstr("id: 13\n"));
   const auto client = watch("?key=k&from_index=11", "Last-Event-ID: 13\r\n");
   EXPECT_THAT(client->receive_until("\n\n"), HasSubstr("id: 14\n"));
+}
+
+TEST_F(WatchStreamTest, ChangesOfOneEntry_AreAllRepeatedAfterAnyButTheLast) {
+  put("a", "1");
+  put("b", "2");
+  s_.cluster.apply(1, kv::encode_delete_range("a", "c", {}));  // 13.
+  EXPECT_THAT(watch("?from_index=12")->receive_until("event: progress"),
+              HasSubstr("id: 12\nevent: delete\ndata: {\"key\":\"a\",\"etag\":\"13\"}\n\n"
+                        "id: 13\nevent: delete\ndata: {\"key\":\"b\",\"etag\":\"13\"}\n\n"));
 }
 
 TEST_F(WatchStreamTest, IndexBeyondTheLog_IsNotConfirmed) {
@@ -86,7 +98,8 @@ TEST_F(WatchStreamTest, Mistakes_AreRefused) {
   }
   EXPECT_EQ(watch("", "Last-Event-ID: x\r\n")->receive().status, 400);
   EXPECT_EQ(s_.request("GET", "/v1/groups/77/watch").status, 404);
-  EXPECT_EQ(s_.request("HEAD", "/v1/groups/1/watch").header("content-type"), "text/event-stream");
+  EXPECT_EQ(s_.request("HEAD", "/v1/groups/1/watch").header("content-type"),
+            "text/event-stream; charset=utf-8");
 }
 
 TEST_F(WatchStreamTest, Drain_EndsTheStream) {
@@ -105,6 +118,45 @@ TEST_F(WatchStreamTest, ClientThatDoesNotRead_IsToldSo) {
   // Only changes that arrive while the server is still sending count against the client.
   for (int i = 0; i < 8; ++i) put("k", value);
   EXPECT_THAT(client->receive_all(), HasSubstr("\nevent: lagging\ndata: {}\n\n\r\n0\r\n\r\n"));
+}
+
+/// One worker, and ranges with these borders.
+std::unique_ptr<TestServer> server_with_ranges(const std::vector<std::string>& borders) {
+  auto server = std::make_unique<TestServer>(RestOptions(), 1);
+  std::vector<service::KeyRange> ranges;
+  for (size_t i = 0; i <= borders.size(); ++i) {
+    ranges.push_back({GroupId(kFirstRangeGroup.value + i), 2, i > 0 ? borders[i - 1] : "",
+                      i < borders.size() ? borders[i] : ""});
+    server->cluster.add_range(ranges.back().id.value, ranges.back().start, ranges.back().end);
+  }
+  server->cluster.set_ranges(ranges);
+  return server;
+}
+
+TEST(MergedStream, PositionThatNoHeaderCanHold_IsRefused) {
+  std::vector<std::string> borders;
+  for (const char c : {'a', 'b', 'c', 'd'}) borders.emplace_back(3'000, c);
+  const Answer answer = server_with_ranges(borders)->request("GET", "/v1/watch");
+  EXPECT_EQ(answer.status, 409);
+  EXPECT_THAT(answer.body, HasSubstr("divide the keys"));
+}
+
+TEST(MergedStream, WithoutMemory_WaitsInsteadOfEnding) {
+  const auto server = server_with_ranges({"m"});
+  const auto client = server->connect();
+  client->send("GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n");
+  client->receive_until("event: progress");
+  auto others = MemoryCharge::take(server->budget(0),
+                                   http::Limits().held_bytes_per_worker_max - 64 * limits::kKiB);
+  ASSERT_NE(others, nullptr);
+  const auto waits = [] { return CoverageMark::hits_of("watch waits for memory"); };
+  const uint64_t before = waits();
+  server->cluster.apply(kFirstRangeGroup.value,
+                        kv::encode_put("a", std::string(limits::kMiB, 'v')));
+  for (int i = 0; i < 1'000 && waits() == before; ++i) server->request("GET", "/livez");
+  ASSERT_GT(waits(), before);
+  others.reset();
+  EXPECT_TRUE(client->receive_until("\"etag\"").ends_with("vvv\",\"etag\""));
 }
 
 class CompactedWatchTest : public WatchStreamTest {

@@ -3,7 +3,7 @@
 // are merged into one stream. It goes on across splits, merges, moves and failures of other nodes.
 // See docs/adr/0031.
 //
-// There is one Watches per worker. All calls, also those of its streams and their destructors, are
+// Each Router has one Watches. All calls, also those of its streams and their destructors, are
 // made on that worker's thread, and every callback comes there, never during a call.
 
 #include <cstddef>
@@ -97,7 +97,8 @@ class Watches {
   /// The way to ranges on other nodes below kKeysOnWireVersion. Without one such watches get
   /// kUnsupported. It must live until it is replaced; null is allowed.
   void set_fallback(PartSources* fallback);
-  /// Ends all watches, also those of other nodes, and refuses later ones.
+  /// Ends all watches, also those of other nodes, and refuses later ones. Call it before the
+  /// executor is destroyed; on any thread once the executor has ended. Idempotent.
   void stop();
 
  private:

@@ -11,7 +11,8 @@ namespace multiraft::rest {
 struct RouteTable {
   template <class Part>
   static void run_on(RestHandler& rest, void (Part::*handler)(Call&), Call& call) {
-    (std::get<Part&>(std::tie(rest, rest.admin_, rest.recovery_, rest.reports_)).*handler)(call);
+    (std::get<Part&>(std::tie(rest, rest.admin_, rest.recovery_, rest.reports_, rest.watches_)).*
+     handler)(call);
   }
   /// Calls a method of RestHandler, or of one of the handlers that it contains.
   template <auto handler>
@@ -82,7 +83,7 @@ std::span<const Route> RouteTable::rows() {
        run<&RestHandler::transaction>},
       {kGet, "/v1/groups/{group}/watch", kReader, kGroupWatch, Body::kNone,
        "key key_base64 prefix prefix_base64 from_index", Body::kEvents, "200 410",
-       "Streams changes as server-sent events", run<&RestHandler::watch>},
+       "Streams changes as server-sent events", run<&WatchHandler::group>},
 
       {kGet, "/v1/kv/{key:rest}", kReader, kKeyspace, Body::kNone, kReadQuery, Body::kValueOrJson,
        "200 304 404 412", "Reads a key of the sharded keyspace", run<&RestHandler::v1_key>},
@@ -101,7 +102,7 @@ std::span<const Route> RouteTable::rows() {
       {kGet, "/v1/watch", kReader, kKeyspaceWatch, Body::kNone,
        "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm",
        Body::kEvents, "200 409 410", "Streams changes of keys of the sharded keyspace",
-       run<&RestHandler::keyspace_watch>},
+       run<&WatchHandler::keys>},
       {kGet, "/v1/ranges", kMonitor, kLists, Body::kNone,
        "key key_base64 start start_base64 node limit page_token", Body::kJson, "200",
        "Lists the ranges of the sharded keyspace", run<&RestHandler::list_ranges>},

@@ -220,6 +220,7 @@ class TestServer {
   FakeCluster cluster;
   RestServer& server() { return *server_; }
   env::Environment& env() { return *env_; }
+  const std::shared_ptr<MemoryBudget>& budget(size_t worker) { return routers_[worker]->budget(); }
   std::unique_ptr<TestClient> connect();
   /// Sends one request on a new connection, with Host and Connection: close. `headers` are lines.
   Answer request(std::string_view method, std::string_view target, std::string_view body = "",

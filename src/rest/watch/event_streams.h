@@ -1,20 +1,22 @@
 #pragma once
-// The body of GET .../watch: sends changes as server-sent events.
+// The bodies of GET .../watch: they send changes as server-sent events.
 
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/memory_budget.h"
 #include "http/body_stream.h"
+#include "http/exchange.h"
 #include "http/message.h"
+#include "keyspace/watch/watches.h"
+#include "rest/forwarder.h"
 #include "service/watch/watch.h"
 
 namespace multiraft::rest {
-
-/// Tells the client to reconnect, starting after the last event it has received.
-inline constexpr std::string_view kLaggingEvent = "event: lagging\ndata: {}\n\n";
-inline constexpr std::string_view kProgressEvent = "event: progress\ndata: {}\n\n";
 
 /// Makes `events` the body of the response.
 void send_events(http::Response& response, std::unique_ptr<http::BodyStream> events);
@@ -36,6 +38,7 @@ class LastEvent {
   http::BodyPiece event_;
 };
 
+/// The changes of a replica here.
 class WatchStream final : public http::BodyStream {
  public:
   /// Events are counted in `budget` until the client has received them.
@@ -49,6 +52,34 @@ class WatchStream final : public http::BodyStream {
   const std::unique_ptr<service::Watch> watch_;
   const std::shared_ptr<MemoryBudget> budget_;
   const std::shared_ptr<LastEvent> last_;
+};
+
+/// The changes of any ranges, on any nodes.
+class MergedStream final : public http::BodyStream {
+ public:
+  /// `is_one_range`: the events look like those of a WatchStream. Otherwise only `progress` has an
+  /// id, which is the position. `exchange` owns the stream.
+  MergedStream(std::unique_ptr<keyspace::ChangeStream> changes, bool is_one_range,
+               http::Exchange& exchange, Forwarder& timer)
+      : changes_(std::move(changes)),
+        is_one_range_(is_one_range),
+        exchange_(exchange),
+        timer_(timer) {}
+
+  State next(size_t bytes_max, bool closing, std::vector<http::BodyPiece>& pieces) override;
+
+ private:
+  std::string batch_text();
+
+  const std::unique_ptr<keyspace::ChangeStream> changes_;
+  const bool is_one_range_;
+  http::Exchange& exchange_;
+  Forwarder& timer_;
+  std::optional<keyspace::ChangeBatch> batch_;  ///< It waits for memory.
+  bool is_last_batch_ = false;
+  bool is_pausing_ = false;
+  int pauses_ = 0;
+  Lifetime lifetime_;
 };
 
 }  // namespace multiraft::rest

@@ -1,0 +1,21 @@
+// A poll or its answer, if it is accepted, is encoded to the same bytes.
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "base/assert.h"
+#include "keyspace/watch/poll_messages.h"
+
+using namespace multiraft;
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  if (const auto poll = keyspace::decode_poll(bytes)) {
+    MR_ASSERT(keyspace::encode_poll(*poll).view() == bytes);
+  }
+  if (const auto news = keyspace::decode_news(bytes)) {
+    MR_ASSERT(keyspace::encode_news(*news).view() == bytes);
+  }
+  return 0;
+}

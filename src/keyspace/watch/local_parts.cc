@@ -1,0 +1,114 @@
+#include "keyspace/watch/local_parts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+/// About what a change needs in a message or a batch, besides its key and value.
+constexpr size_t kChangeOverheadBytes = 32;
+
+}  // namespace
+
+void LocalParts::add(PartRequest part) {
+  const PartId id = part.id;
+  auto charge = context_.charge_part(part.start.size() + part.end.size());
+  if (!charge || parts_.contains(id)) {
+    verdicts_.push_back({id, PartNews::Kind::kRefused, {}, {}});
+    return wake_();
+  }
+  parts_[id].charge = std::move(charge);
+  service::WatchRequest request;
+  request.key = std::move(part.start);
+  request.end = std::move(part.end);
+  request.from = part.from;
+  request.patient = true;
+  Task wake = [this, id] {
+    // A watch wakes nobody after it is destroyed, but the part may be removed before it arrives.
+    if (const auto found = parts_.find(id); found != parts_.end()) make_ready(id, found->second);
+    wake_();
+  };
+  context_.service.watch(
+      caller_, part.group, std::move(request), if_alive(lifetime_, std::move(wake)),
+      if_alive(lifetime_, [this, id](service::Reply<service::WatchAnswer> reply) {
+        opened(id, std::move(reply));
+      }));
+}
+
+void LocalParts::opened(PartId id, service::Reply<service::WatchAnswer> reply) {
+  const auto found = parts_.find(id);
+  if (found == parts_.end()) return;
+  Part& part = found->second;
+  if (reply.is_ok()) part.watch = std::move(std::get<service::WatchAnswer>(reply.result).watch);
+  if (part.watch) {
+    verdicts_.push_back({id, PartNews::Kind::kOpened, part.watch->from(), {}});
+    make_ready(id, part);
+  } else {
+    const auto kind = reply.is_ok() ? PartNews::Kind::kNoHistory : PartNews::Kind::kRefused;
+    verdicts_.push_back({id, kind, {}, {}});
+    parts_.erase(found);
+  }
+  wake_();
+}
+
+void LocalParts::make_ready(PartId id, Part& part) {
+  if (part.watch && !std::exchange(part.is_ready, true)) ready_.push_back(id);
+}
+
+bool LocalParts::next(size_t bytes_max, News& news) {
+  news.parts = std::exchange(verdicts_, {});
+  bool is_worth_sending = !news.parts.empty();
+  bytes_max = std::min(bytes_max, kNewsBytesMax);
+  size_t bytes = 0;
+  for (size_t turns = ready_.size(); turns > 0 && bytes < bytes_max; --turns) {
+    const auto found = parts_.find(ready_.front());
+    ready_.pop_front();
+    if (found == parts_.end()) continue;
+    found->second.is_ready = false;
+    is_worth_sending |= read(found->first, found->second, bytes_max - bytes, bytes, news);
+  }
+  // A write to other keys of a range moves its parts on, too. That is no reason for a message, but
+  // it goes along with other news: neighbours can be joined only at the same revision.
+  if (!is_worth_sending) news = {};
+  return true;
+}
+
+bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes, News& news) {
+  service::Watch::Batch& batch = part.batch;
+  if (batch.changes.empty()) part.state = part.watch->next(bytes_max, batch);
+  PartNews& out = news.parts.emplace_back();
+  out.id = id;
+  for (; part.handed_out < batch.changes.size() && bytes < kNewsBytesMax; ++part.handed_out) {
+    const kv::Change& change = out.changes.emplace_back(batch.changes[part.handed_out]);
+    bytes += kChangeOverheadBytes + change.key.size() + change.value.size();
+  }
+  news.owners.insert(news.owners.end(), batch.owners.begin(), batch.owners.end());
+  if (part.handed_out < batch.changes.size()) {
+    MR_COVERAGE("watch: changes are handed out in pieces");
+    out.through = kv::Revision(batch.changes[part.handed_out].revision.value - 1);
+    part.is_ready = true;
+    ready_.push_front(id);
+    return true;
+  }
+  const service::Watch::Batch done = std::exchange(batch, {});
+  part.handed_out = 0;
+  out.through =
+      std::max(done.through.value_or(kv::Revision()), done.reached.value_or(kv::Revision()));
+  if (!done.changes.empty()) out.through = std::max(out.through, done.changes.back().revision);
+  if (part.state != service::Watch::State::kOpen) {
+    out.kind = PartNews::Kind::kEnded;
+    parts_.erase(id);
+    return true;
+  }
+  if (done.reached) {
+    out.kind = PartNews::Kind::kCaughtUp;
+  } else if (!done.changes.empty()) {
+    make_ready(id, part);
+  }
+  return done.progress || !done.changes.empty();
+}
+
+}  // namespace multiraft::keyspace

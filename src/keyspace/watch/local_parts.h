@@ -1,0 +1,55 @@
+#pragma once
+// Watches parts in the replicas of this node, for a merged watch here or on another node.
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "base/limits.h"
+#include "keyspace/watch/part_source.h"
+#include "keyspace/watch/watch_context.h"
+
+namespace multiraft::keyspace {
+
+/// One call of next() takes no further change once it has this much, not even of the same log
+/// entry: the deletion of a prefix may have more changes than fit into a message.
+inline constexpr size_t kNewsBytesMax = limits::kMiB;
+
+class LocalParts final : public PartSource {
+ public:
+  /// `wake` may be called during add(). It must not call the source.
+  LocalParts(const WatchContext& context, const Caller& caller, Task wake)
+      : context_(context), caller_(caller), wake_(std::move(wake)) {}
+
+  void add(PartRequest part) override;
+  void remove(PartId id) override { parts_.erase(id); }
+  bool next(size_t bytes_max, News& news) override;
+
+ private:
+  struct Part {
+    std::shared_ptr<const MemoryCharge> charge;
+    std::unique_ptr<service::Watch> watch;
+    bool is_ready = false;  ///< It is in `ready_`.
+    // -- The last result of the watch, until all of its changes are handed out.
+    service::Watch::Batch batch;
+    service::Watch::State state = service::Watch::State::kOpen;
+    size_t handed_out = 0;
+  };
+
+  void opened(PartId id, service::Reply<service::WatchAnswer> reply);
+  void make_ready(PartId id, Part& part);
+  /// Adds the part's news, and their size to `bytes`. False if they only say how far it is.
+  bool read(PartId id, Part& part, size_t bytes_max, size_t& bytes, News& news);
+
+  const WatchContext& context_;
+  const Caller caller_;
+  Task wake_;
+  std::map<PartId, Part> parts_;
+  std::deque<PartId> ready_;  ///< Parts take turns, so that a busy one cannot starve the others.
+  std::vector<PartNews> verdicts_;  ///< Whether parts were opened.
+  Lifetime lifetime_;
+};
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,343 @@
+#include "keyspace/watch/merged_watch.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+#include <vector>
+
+#include "base/coverage.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+/// A position is as long as the list of parts. Beyond this many it is not reported after each
+/// change, or most of the stream would be positions.
+constexpr size_t kPartsReportedAtOnceMax = 32;
+constexpr int64_t kReportIntervalNs = 100 * env::kMillisecond;
+
+service::Error history_is_gone() {
+  return {StatusCode::kNotFound, "no member has these changes any more", {}, kCompacted};
+}
+
+service::Error watch_unavailable(std::string detail) {
+  return {StatusCode::kUnavailable, std::move(detail), {}};
+}
+
+}  // namespace
+
+MergedWatch::MergedWatch(std::shared_ptr<WatchHub> hub, const Caller& caller, Task wake,
+                         Watches::Done done)
+    : hub_(std::move(hub)),
+      number_(hub_->next_number++),
+      caller_(caller),
+      wake_(std::move(wake)),
+      done_(std::move(done)) {
+  hub_->watches[number_] = this;
+}
+
+MergedWatch::~MergedWatch() {
+  hub_->watches.erase(number_);
+  for (const auto& [node, source] : sources_) hub_->release(*this, node);
+}
+
+void MergedWatch::start(WatchSpec spec) {
+  if (hub_->is_stopped) return stop();
+  group_ = spec.group;
+  ranges_max_ = spec.ranges_max;
+  if (spec.from.empty()) add_part(spec.start, spec.end, std::nullopt, false);
+  for (auto from = spec.from.begin(); from != spec.from.end() && !error_; ++from) {
+    const auto next = std::next(from);
+    add_part(from->first, next == spec.from.end() ? spec.end : next->first, from->second, false);
+  }
+  for (PartAt at = parts_.begin(); at != parts_.end(); ++at) later(0, &MergedWatch::look_up, at);
+}
+
+void MergedWatch::stop() {
+  fail(watch_unavailable("the node is stopping: watch on another one"));
+  for (const auto& [node, source] : sources_) hub_->release(*this, node);
+  sources_.clear();
+}
+
+void MergedWatch::fail(service::Error error) {
+  if (!error_) error_ = std::move(error);
+  wake_soon();
+}
+
+/// Through the executor, so that neither the sources nor the reader are ever entered twice.
+void MergedWatch::wake_soon() {
+  if (std::exchange(will_wake_, true)) return;
+  hub_->executor.post(if_alive(lifetime_, [this] {
+    will_wake_ = false;
+    done_ ? answer_if_open() : wake_();
+  }));
+}
+
+void MergedWatch::answer_if_open() {
+  ChangeBatch none;
+  read_sources(0, none);
+  if (!error_ && never_open_ > 0) return;
+  std::unique_ptr<ChangeStream> self = std::move(hub_->opening.extract(number_).mapped());
+  Watches::Done done = std::exchange(done_, nullptr);
+  if (error_) return done({*error_, {}});
+  wake_soon();
+  done({std::move(self), {}});
+}
+
+// -- Finding a member.
+
+MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string end,
+                                          std::optional<kv::Revision> position, bool was_open) {
+  auto charge = hub_->charge_part(start.size() + end.size());
+  if (parts_.size() >= ranges_max_) {
+    fail({StatusCode::kConflict, "the keys are in too many ranges", {}, kTooManyRanges});
+  } else if (!charge) {
+    fail({StatusCode::kOverloaded, "there is no memory to watch so many ranges", {}});
+  }
+  if (error_) return parts_.end();
+  const PartAt at = parts_.try_emplace(start).first;
+  at->second.end = std::move(end);
+  at->second.position = position;
+  at->second.was_open = was_open;
+  at->second.charge = std::move(charge);
+  if (!was_open) ++never_open_;
+  return at;
+}
+
+/// `at` stays valid, because only open parts are ever removed.
+void MergedWatch::later(int64_t pause_ns, void (MergedWatch::*step)(PartAt), PartAt at) {
+  hub_->after(pause_ns, if_alive(lifetime_, [this, step, at] {
+                if (!error_) (this->*step)(at);
+              }));
+}
+
+void MergedWatch::look_up(PartAt at) {
+  at->second.range = group_;
+  if (group_) return begin_round(at);
+  while (at != parts_.end()) {
+    Part& part = at->second;
+    const std::optional<service::KeyRange> range = hub_->service.ranges().find(at->first);
+    if (!range) return pause(at);
+    PartAt rest = parts_.end();
+    if (!range->end.empty() && (part.end.empty() || range->end < part.end)) {
+      // Both halves of a split continue the revisions of the whole.
+      rest = add_part(range->end, part.end, part.position, part.was_open);
+      if (error_) return;
+      part.end = range->end;
+    }
+    part.range = range->id;
+    begin_round(at);
+    at = rest;
+  }
+}
+
+void MergedWatch::begin_round(PartAt at) {
+  Part& part = at->second;
+  std::vector<service::MemberAddress> members = hub_->service.members_of(part.range);
+  part.members = std::max<size_t>(members.size(), 1);
+  part.without_history = 0;
+  const NodeId here = hub_->service.node();
+  // The registry does not know a range yet that a replica here has just split off.
+  const bool is_here = members.empty() || std::erase_if(members, [here](const auto& member) {
+                                            return member.node == here;
+                                          }) > 0;
+  // Different watches begin at different members, and each stays with the nodes that it has.
+  if (!members.empty()) {
+    std::ranges::rotate(members,
+                        members.begin() + static_cast<ptrdiff_t>(number_ % members.size()));
+  }
+  std::ranges::stable_partition(
+      members, [this](const service::MemberAddress& m) { return sources_.contains(m.node); });
+  part.choice.clear();
+  part.choice.add(members);
+  is_here ? ask(at, {here, {}}) : ask_next(at);
+}
+
+void MergedWatch::ask_next(PartAt at) {
+  Part& part = at->second;
+  if (const auto member = part.choice.next(hub_->peers)) return ask(at, *member);
+  // One member's word is not enough: a replica that has just moved there has no history yet.
+  if (part.without_history >= part.members) return fail(history_is_gone());
+  pause(at);
+}
+
+void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
+  Part& part = at->second;
+  if (!sources_.contains(member.node)) {
+    std::unique_ptr<PartSource> source = hub_->connect(*this, member);
+    if (!source && part.without_history > 0) return fail(history_is_gone());
+    if (!source) {
+      return fail({StatusCode::kUnsupported,
+                   "watching keys on other nodes needs cluster version " +
+                       std::to_string(kKeysOnWireVersion) + ": upgrade all nodes first",
+                   {}});
+    }
+    sources_[member.node].parts = std::move(source);
+  }
+  part.attempt = ++last_attempt_;
+  part.node = member.node;
+  attempts_.emplace(part.attempt, at);
+  Source& source = sources_.at(member.node);
+  ++source.attempts;
+  source.parts->add({part.attempt, part.range, at->first, part.end, part.position});
+  wake_soon();
+}
+
+void MergedWatch::pause(PartAt at) {
+  Part& part = at->second;
+  if (const std::optional<int64_t> pause_ns = part.retry.next_pause_ns(hub_->clock.now())) {
+    return later(*pause_ns, &MergedWatch::look_up, at);
+  }
+  fail(part.without_history > 0
+           ? history_is_gone()
+           : watch_unavailable("no member of one of the ranges can be watched now: try again"));
+}
+
+void MergedWatch::end_attempt(Part& part) {
+  attempts_.erase(std::exchange(part.attempt, 0));
+  --sources_.at(part.node).attempts;
+  part.is_open = part.is_caught_up = false;
+}
+
+void MergedWatch::interrupted(PartAt at) {
+  Part& part = at->second;
+  const bool was_served = part.is_open;
+  end_attempt(part);
+  if (part.is_mid_entry) {
+    // Another member would send the entry from its beginning, but a stream repeats nothing.
+    MR_COVERAGE("watch: interrupted within an entry");
+    return fail(watch_unavailable("a node was lost in the middle of a large change"));
+  }
+  if (!was_served) return later(0, &MergedWatch::ask_next, at);
+  part.without_history = 0;
+  pause(at);
+}
+
+// -- Reading.
+
+std::optional<service::Error> MergedWatch::next(size_t bytes_max, ChangeBatch& batch) {
+  read_sources(std::max<size_t>(bytes_max, 1), batch);
+  batch.progress = is_progress_due();
+  return error_;
+}
+
+WatchPosition MergedWatch::position() const {
+  WatchPosition position;
+  for (const auto& [start, part] : parts_) {
+    position.emplace_hint(position.end(), start, part.position.value_or(kv::Revision()));
+  }
+  return position;
+}
+
+void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
+  size_t bytes = 0;
+  const auto is_full = [&] { return error_ || (bytes_max > 0 && bytes >= bytes_max); };
+  for (size_t turns = sources_.size(); turns > 0 && !is_full(); --turns) {
+    auto turn = sources_.upper_bound(last_read_);
+    if (turn == sources_.end()) turn = sources_.begin();
+    const NodeId node = last_read_ = turn->first;
+    Source& source = turn->second;
+    bool works = node == hub_->service.node() || !hub_->peers.is_silent(node);
+    while (works && source.attempts > 0 && !is_full()) {
+      News news;
+      works = source.parts->next(bytes_max - std::min(bytes, bytes_max), news);
+      if (news.parts.empty()) break;
+      for (const PartNews& part : news.parts) bytes += take(part, batch);
+      batch.owners.insert(batch.owners.end(), news.owners.begin(), news.owners.end());
+    }
+    if (!works) leave(node);
+    if (source.attempts > 0) continue;
+    hub_->release(*this, node);
+    sources_.erase(turn);
+  }
+}
+
+size_t MergedWatch::take(const PartNews& news, ChangeBatch& batch) {
+  const auto found = attempts_.find(news.id);
+  if (found == attempts_.end()) return 0;  // It was joined with its neighbour.
+  const PartAt at = found->second;
+  Part& part = at->second;
+  switch (news.kind) {
+    case PartNews::Kind::kOpened:
+      part.is_open = true;
+      if (!part.position) part.position = news.through;
+      if (!std::exchange(part.was_open, true)) --never_open_;
+      return 0;
+    case PartNews::Kind::kNoHistory:
+      ++part.without_history;
+      [[fallthrough]];
+    case PartNews::Kind::kRefused:
+      interrupted(at);
+      return 0;
+    case PartNews::Kind::kChanges:
+    case PartNews::Kind::kCaughtUp:
+    case PartNews::Kind::kEnded:
+      break;
+  }
+  size_t bytes = 0;
+  for (const kv::Change& change : news.changes) bytes += change.key.size() + change.value.size();
+  batch.changes.insert(batch.changes.end(), news.changes.begin(), news.changes.end());
+  const bool advances = news.through > part.position;
+  if (advances) part.position = news.through;
+  mid_entry_ -= part.is_mid_entry ? 1 : 0;
+  part.is_mid_entry = news.changes.empty() ? part.is_mid_entry && !advances
+                                           : news.changes.back().revision > part.position;
+  mid_entry_ += part.is_mid_entry ? 1 : 0;
+  has_unreported_news_ = true;
+  if (advances || news.kind != PartNews::Kind::kEnded) part.retry.progress();
+  part.is_caught_up = news.kind == PartNews::Kind::kCaughtUp && news.through == part.position;
+  if (news.kind == PartNews::Kind::kEnded) {
+    interrupted(at);
+  } else if (part.is_caught_up) {
+    join_with_next(at);
+    if (at != parts_.begin()) join_with_next(std::prev(at));
+  }
+  return bytes;
+}
+
+void MergedWatch::leave(NodeId node) {
+  MR_COVERAGE("watch: a node is left");
+  std::vector<PartAt> there;
+  for (const auto& [attempt, at] : attempts_) {
+    if (at->second.node == node) there.push_back(at);
+  }
+  for (const PartAt at : there) interrupted(at);
+}
+
+/// Equal positions alone do not allow it. Before a merge the two ranges count their revisions
+/// independently, and the earlier changes of the right one are not in the left one's history. Once
+/// both parts have caught up with the same range, that is behind them.
+void MergedWatch::join_with_next(PartAt left) {
+  const PartAt right = std::next(left);
+  if (right == parts_.end()) return;
+  const bool are_level = left->second.is_caught_up && right->second.is_caught_up &&
+                         left->second.position == right->second.position;
+  if (!are_level || left->second.range != right->second.range) return;
+  MR_COVERAGE("watch: neighbours are joined");
+  for (Part* part : {&left->second, &right->second}) {
+    sources_.at(part->node).parts->remove(part->attempt);
+    end_attempt(*part);
+  }
+  left->second.end = std::move(right->second.end);
+  parts_.erase(right);
+  later(0, &MergedWatch::look_up, left);
+}
+
+bool MergedWatch::is_progress_due() {
+  if (!has_unreported_news_ || mid_entry_ > 0) return false;
+  if (parts_.size() > kPartsReportedAtOnceMax && !error_) {
+    const env::MonotonicTime now = hub_->clock.now();
+    if (now < next_report_) {
+      if (std::exchange(will_report_, true)) return false;
+      hub_->after(next_report_ - now, if_alive(lifetime_, [this] {
+                    will_report_ = false;
+                    wake_soon();
+                  }));
+      return false;
+    }
+    next_report_ = now + kReportIntervalNs;
+  }
+  has_unreported_news_ = false;
+  return true;
+}
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,78 @@
+#include "keyspace/watch/polled_parts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/limits.h"
+#include "keyspace/watch/poll_messages.h"
+#include "keyspace/watch/poll_server.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+constexpr int64_t kPollTimeoutNs = PollServer::kWaitNs + 10 * env::kSecond;
+/// Each poll costs a round trip, which limits how fast a watch can catch up.
+constexpr uint32_t kPollBytes = 256 * limits::kKiB;
+/// Even with the longest borders a poll fits into a message.
+constexpr size_t kAddedPerPollMax = 1'024;
+
+struct HeldAnswer {
+  SharedBytes bytes;
+  std::shared_ptr<const MemoryCharge> charge;
+};
+
+}  // namespace
+
+PolledParts::~PolledParts() {
+  if (sent_ == 0 || context_.is_stopped) return;
+  // If this is lost, the session expires.
+  context_.peers.ask(node_, encode_poll({session_, 0, 0, {}, {}}), kPollTimeoutNs,
+                     [](const Result<SharedBytes>&) {});
+}
+
+bool PolledParts::next(size_t bytes_max, News& news) {
+  while (auto answer = answers_.extract(handed_out_ + 1)) {
+    ++handed_out_;
+    news = std::move(answer.mapped());
+    if (!news.parts.empty()) return true;
+  }
+  if (is_broken_) return false;
+  // The next poll is sent only now that the last answer was taken, which is the back-pressure. A
+  // second one makes the other node answer the first at once.
+  const uint64_t open = sent_ - handed_out_;
+  const bool has_more_to_say =
+      !added_.empty() || !removed_.empty() || (bytes_max > 0 && !asks_for_changes_);
+  if (open == 0 || (open == 1 && has_more_to_say)) poll(bytes_max);
+  return true;
+}
+
+void PolledParts::poll(size_t bytes_max) {
+  asks_for_changes_ = bytes_max > 0;
+  Poll poll{session_, ++sent_, asks_for_changes_ ? kPollBytes : 0, std::exchange(removed_, {}), {}};
+  for (; !added_.empty() && poll.added.size() < kAddedPerPollMax; added_.pop_front()) {
+    poll.added.push_back(std::move(added_.front()));
+  }
+  context_.peers.ask(node_, encode_poll(poll), kPollTimeoutNs,
+                     if_alive(lifetime_, [this, sequence = sent_](Result<SharedBytes> answer) {
+                       is_broken_ |= !keep(sequence, std::move(answer));
+                       wake_();
+                     }));
+}
+
+bool PolledParts::keep(uint64_t sequence, Result<SharedBytes> answer) {
+  if (!answer) return false;
+  const auto held = std::make_shared<HeldAnswer>(HeldAnswer{std::move(*answer), nullptr});
+  if (held->bytes.size() >= kChargedBytesMin) {
+    held->charge = MemoryCharge::take(context_.budget, held->bytes.size());
+    if (!held->charge) {
+      MR_COVERAGE("watch: no memory for the changes of another node");
+      return false;
+    }
+  }
+  std::optional<std::vector<PartNews>> parts = decode_news(held->bytes.view());
+  if (parts) answers_[sequence] = {std::move(*parts), {held}};
+  return parts.has_value();
+}
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,47 @@
+#pragma once
+// Watches parts on another node by long polls on the connection between the nodes. However many
+// parts there are, they share one session (poll_server.h), and one poll waits for all of them.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "keyspace/watch/part_source.h"
+#include "keyspace/watch/watch_context.h"
+
+namespace multiraft::keyspace {
+
+/// Nothing is ever sent again: after any failure the source is broken, and the merged watch opens
+/// its parts again at their positions.
+class PolledParts final : public PartSource {
+ public:
+  PolledParts(const WatchContext& context, NodeId node, uint64_t session, Task wake)
+      : context_(context), node_(node), session_(session), wake_(std::move(wake)) {}
+  ~PolledParts() override;
+
+  void add(PartRequest part) override { added_.push_back(std::move(part)); }
+  void remove(PartId id) override { removed_.push_back(id); }
+  bool next(size_t bytes_max, News& news) override;
+
+ private:
+  void poll(size_t bytes_max);
+  /// False if the answer cannot be used.
+  bool keep(uint64_t sequence, Result<SharedBytes> answer);
+
+  const WatchContext& context_;
+  const NodeId node_;
+  const uint64_t session_;
+  Task wake_;
+  std::deque<PartRequest> added_;  ///< Not sent yet, like `removed_`.
+  std::vector<PartId> removed_;
+  uint64_t sent_ = 0;                 ///< Sequence number of the last poll.
+  uint64_t handed_out_ = 0;           ///< That of the last answer that next() has returned.
+  bool asks_for_changes_ = false;     ///< The last poll does.
+  std::map<uint64_t, News> answers_;  ///< By sequence number; a short one may overtake a long one.
+  bool is_broken_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace multiraft::keyspace

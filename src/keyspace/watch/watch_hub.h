@@ -1,0 +1,39 @@
+#pragma once
+// What the merged watches of one worker share: their ways to the nodes, and one timer that looks
+// for silent nodes on behalf of all of them.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "keyspace/watch/part_source.h"
+#include "keyspace/watch/watch_context.h"
+
+namespace multiraft::keyspace {
+
+class MergedWatch;
+
+struct WatchHub : WatchContext, std::enable_shared_from_this<WatchHub> {
+  WatchHub(WatchContext context, uint64_t random)
+      : WatchContext(std::move(context)), next_number(random) {}
+
+  /// Null if there is no way to the node. Until release(), `watch` is woken if the node is silent.
+  std::unique_ptr<PartSource> connect(MergedWatch& watch, const service::MemberAddress& member);
+  void release(const MergedWatch& watch, NodeId node);
+  bool uses_node_connections() const { return peers.cluster_version() >= kKeysOnWireVersion; }
+
+  /// For watches and sessions. It starts at random, so that those of other workers differ. Maps
+  /// are ordered by it and not by address, so that a simulation can be repeated.
+  uint64_t next_number;
+  PartSources* fallback = nullptr;
+  std::map<uint64_t, MergedWatch*> watches;
+  std::map<uint64_t, std::unique_ptr<MergedWatch>> opening;  ///< Not handed to their callers yet.
+
+ private:
+  void look_for_silence();
+
+  std::map<NodeId, std::map<uint64_t, MergedWatch*>> users_;  ///< Of other nodes.
+  bool will_look_ = false;
+};
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,86 @@
+#include "keyspace/watch/watches.h"
+
+#include <utility>
+
+#include "base/lifetime.h"
+#include "keyspace/watch/local_parts.h"
+#include "keyspace/watch/merged_watch.h"
+#include "keyspace/watch/poll_messages.h"
+#include "keyspace/watch/poll_server.h"
+#include "keyspace/watch/polled_parts.h"
+#include "keyspace/watch/watch_hub.h"
+
+namespace multiraft::keyspace {
+
+std::unique_ptr<PartSource> WatchHub::connect(MergedWatch& watch,
+                                              const service::MemberAddress& member) {
+  Task wake = [&watch] { watch.wake_soon(); };  // The watch owns the source.
+  if (member.node == service.node()) {
+    return std::make_unique<LocalParts>(*this, watch.caller(), std::move(wake));
+  }
+  std::unique_ptr<PartSource> source;
+  if (uses_node_connections()) {
+    source = std::make_unique<PolledParts>(*this, member.node, next_number++, std::move(wake));
+  } else if (fallback != nullptr && watch.is_of_keyspace()) {
+    source = fallback->connect(member, watch.caller(), std::move(wake));
+  }
+  if (!source) return nullptr;
+  users_[member.node][watch.number()] = &watch;
+  if (!will_look_) look_for_silence();
+  return source;
+}
+
+void WatchHub::release(const MergedWatch& watch, NodeId node) {
+  const auto found = users_.find(node);
+  if (found == users_.end()) return;
+  found->second.erase(watch.number());
+  if (found->second.empty()) users_.erase(found);
+}
+
+void WatchHub::look_for_silence() {
+  will_look_ = !users_.empty() && !is_stopped;
+  if (!will_look_) return;
+  for (const auto& [node, users] : users_) {
+    if (!peers.is_silent(node)) continue;
+    for (const auto& [number, watch] : users) watch->wake_soon();
+  }
+  after(kSilenceLookNs, if_alive(weak_from_this(), [this] { look_for_silence(); }));
+}
+
+Watches::Watches(service::Service& service, Peers& peers, env::Executor& executor,
+                 env::Clock& clock, std::shared_ptr<MemoryBudget> budget, uint64_t random)
+    : hub_(std::make_shared<WatchHub>(
+          WatchContext{service, peers, executor, clock, std::move(budget)}, random)),
+      server_(std::make_unique<PollServer>(*hub_)) {}
+
+Watches::~Watches() {
+  hub_->is_stopped = true;
+  hub_->opening.clear();  // They refer to the hub.
+}
+
+void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
+  auto watch = std::make_unique<MergedWatch>(hub_, caller, std::move(wake), std::move(done));
+  watch->start(std::move(spec));
+  const uint64_t number = watch->number();
+  hub_->opening[number] = std::move(watch);
+}
+
+bool Watches::is_for_watches(const SharedBytes& request) {
+  return request.view().starts_with(static_cast<char>(kPollOperation));
+}
+
+void Watches::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {
+  server_->serve(request, std::move(done));
+}
+
+bool Watches::uses_node_connections() const { return hub_->uses_node_connections(); }
+
+void Watches::set_fallback(PartSources* fallback) { hub_->fallback = fallback; }
+
+void Watches::stop() {
+  if (std::exchange(hub_->is_stopped, true)) return;
+  server_->stop();
+  for (const auto& [number, watch] : hub_->watches) watch->stop();
+}
+
+}  // namespace multiraft::keyspace

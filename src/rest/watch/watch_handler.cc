@@ -1,0 +1,170 @@
+#include "rest/watch/watch_handler.h"
+
+#include <utility>
+
+#include "api/text.h"
+#include "base/coverage.h"
+#include "base/range_groups.h"
+#include "rest/key_bounds.h"
+#include "rest/request_state.h"
+#include "rest/watch/position_text.h"
+
+namespace multiraft::rest {
+namespace {
+
+std::string take_watch(const api::Query& query, service::WatchRequest& request) {
+  std::optional<std::string> key, prefix;
+  std::string wrong = query.take_bytes("key", key);
+  if (wrong.empty()) wrong = query.take_bytes("prefix", prefix);
+  uint64_t from = 0;
+  if (wrong.empty()) wrong = query.take_number("from_index", 0, UINT64_MAX, from);
+  if (!wrong.empty()) return wrong;
+  if (key && prefix) return "watch a \"key\" or a \"prefix\", not both";
+  if (key && key->empty()) return "a key must have at least one byte";
+  request.prefix = !key;
+  request.key = (key ? key : prefix).value_or("");
+  if (query.find("from_index") != nullptr) request.from = kv::Revision(from);
+  KeyBounds bounds;
+  wrong = take_bounds(query, bounds);
+  if (!wrong.empty()) return wrong;
+  if (bounds.given && !prefix) {
+    if (key) return "\"key\" cannot be combined with \"start\" and \"end\"";
+    request.key = std::move(bounds.start);
+    request.end = std::move(bounds.end);
+  }
+  return query.take_flag("confirm", request.confirm);
+}
+
+void refuse_watch(http::Exchange& exchange, const api::Problem& problem) {
+  fill_problem(exchange, problem);
+  exchange.finish();
+}
+
+api::Problem not_an_event_id() {
+  return api::bad_request("Last-Event-ID is not the id of an event");
+}
+
+api::Problem position_too_long() {
+  return api::cross_range(
+      "the keys are in so many ranges that the position of the watch would not fit into the " +
+      std::to_string(kPositionBytesMax) +
+      " bytes of a Last-Event-ID: divide the keys with \"start\" and \"end\"");
+}
+
+api::Problem watch_problem(service::Error error, bool is_one_range) {
+  if (error.reason == keyspace::kCompacted) return api::history_compacted();
+  if (error.reason == keyspace::kTooManyRanges) {
+    if (!is_one_range) return position_too_long();
+    error = {StatusCode::kUnavailable,
+             "the range has just been split: try again",
+             {},
+             service::kRangeMoved};
+  }
+  return api::status_problem(error, NodeId(), true);
+}
+
+/// The exchange owns the stream, which owns the watch. So the exchange exists whenever this runs.
+Task resumer_of(http::Exchange& exchange) {
+  return [&exchange] { exchange.resume(); };
+}
+
+}  // namespace
+
+void WatchHandler::group(Call& call) {
+  service::WatchRequest request;
+  if (std::string wrong = take_watch(call.query, request); !wrong.empty()) {
+    return refuse_watch(*call.exchange, api::bad_request(std::move(wrong)));
+  }
+  // A client that reconnects repeats its request and sends the last event that it has received.
+  if (!call.head.last_event_id.empty() &&
+      !api::parse_number(call.head.last_event_id, request.from.emplace().value)) {
+    return refuse_watch(*call.exchange, not_an_event_id());
+  }
+  watch_replica(call, call.path.group, std::move(request));
+}
+
+void WatchHandler::keys(Call& call) {
+  http::Exchange& exchange = *call.exchange;
+  service::WatchRequest request;
+  if (std::string wrong = take_watch(call.query, request); !wrong.empty()) {
+    return refuse_watch(exchange, api::bad_request(std::move(wrong)));
+  }
+  keyspace::WatchSpec spec{request.key, request.keys_end(), {}, kPositionRangesMax, {}};
+  if (!call.head.last_event_id.empty()) {
+    auto last = parse_position(call.head.last_event_id, spec.start, spec.end);
+    if (!last) return refuse_watch(exchange, not_an_event_id());
+    spec.from = std::move(*last);
+    request.from = spec.from.begin()->second;
+  }
+  const std::optional<service::KeyRange> range = service_.ranges().find(spec.start);
+  if (!range) return refuse_watch(exchange, api::no_owner());
+  if (spec.from.size() <= 1 &&
+      (range->end.empty() || (!spec.end.empty() && spec.end <= range->end))) {
+    exchange.response.add_header("Multiraft-Range",
+                                 to_string(range->id) + ";" + std::to_string(range->version));
+    return watch_replica(call, range->id, std::move(request));
+  }
+  // The index of an answer of one range says nothing about the others.
+  if (request.confirm || (request.from && spec.from.empty())) {
+    return refuse_watch(
+        exchange, api::cross_range("\"from_index\" and \"confirm\" are for keys of one range: "
+                                   "continue a watch of several with Last-Event-ID"));
+  }
+  watch_anywhere(std::move(call.exchange), call.caller, std::move(spec));
+}
+
+void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchRequest request) {
+  const bool is_range = is_range_group(group);
+  keyspace::WatchSpec spec{request.key, request.keys_end(), {}, 1, is_range ? GroupId() : group};
+  if (request.from) spec.from[spec.start] = *request.from;
+  const bool asks_others = is_range ? !call.caller.forwarded : watches_.uses_node_connections();
+  const bool redirects = !is_range && state_of(*call.exchange).forward == nullptr;
+  Task wake = resumer_of(*call.exchange);
+  service_.watch(
+      call.caller, group, std::move(request), std::move(wake),
+      [this, asks_others, redirects, caller = call.caller, spec = std::move(spec),
+       exchange = std::move(call.exchange)](service::Reply<service::WatchAnswer> reply) mutable {
+        if (exchange->is_abandoned()) return;
+        // A replica that has just moved here has no history yet, but the other members have.
+        const bool is_elsewhere =
+            reply.is_ok() ? !reply.value().watch
+                          : (reply.error().code == StatusCode::kWrongNode && !redirects) ||
+                                reply.error().reason == service::kRangeMoved;
+        if (is_elsewhere && asks_others) {
+          return watch_anywhere(std::move(exchange), caller, std::move(spec));
+        }
+        add_position(*exchange, reply.position);
+        if (!reply.is_ok()) {
+          fail_(*exchange, reply.error(), reply.position.leader);
+        } else if (auto& watch = std::get<service::WatchAnswer>(reply.result).watch; !watch) {
+          MR_COVERAGE("watch refused: history gone");
+          fill_problem(*exchange, api::history_compacted());
+        } else {
+          send_events(exchange->response, std::make_unique<WatchStream>(
+                                              std::move(watch), exchange->budget(), last_event_));
+        }
+        exchange->finish();
+      });
+}
+
+void WatchHandler::watch_anywhere(http::ExchangePtr exchange, const Caller& caller,
+                                  keyspace::WatchSpec spec) {
+  const bool is_one_range = spec.ranges_max == 1;
+  Task wake = resumer_of(*exchange);
+  watches_.open(caller, std::move(spec), std::move(wake),
+                [this, is_one_range, exchange = std::move(exchange)](
+                    service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply) mutable {
+                  if (exchange->is_abandoned()) return;
+                  if (!reply.is_ok())
+                    return refuse_watch(*exchange, watch_problem(reply.error(), is_one_range));
+                  if (position_text(reply.value()->position()).size() > kPositionBytesMax) {
+                    return refuse_watch(*exchange, position_too_long());
+                  }
+                  send_events(exchange->response,
+                              std::make_unique<MergedStream>(std::get<0>(std::move(reply.result)),
+                                                             is_one_range, *exchange, forwarder_));
+                  exchange->finish();
+                });
+}
+
+}  // namespace multiraft::rest
