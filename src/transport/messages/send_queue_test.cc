@@ -48,6 +48,18 @@ TEST_F(SendQueueTest, Records_LeaveTogetherAfterAFlush) {
   EXPECT_EQ(budgets_->bulk.used(), 0u);
 }
 
+TEST_F(SendQueueTest, Heartbeat_OvertakesRequestsForKeys_AndTheirAnswers) {
+  wire::Request request = a_write(1, 100 * limits::kKiB);
+  request.kind = wire::RequestKind::kKeys;
+  EXPECT_TRUE(queue_.add(request));
+  EXPECT_TRUE(queue_.add(wire::Response{2, StatusCode::kOk, request.payload}));
+  EXPECT_TRUE(queue_.add(a_heartbeat()));
+  queue_.flush();
+  wire::BatchEncoder* first = queue_.start_next(kNow);
+  ASSERT_NE(first, nullptr);
+  EXPECT_LT(first->frame_bytes(), limits::kKiB);
+}
+
 TEST_F(SendQueueTest, Heartbeat_OvertakesABacklogOfWrites) {
   for (uint64_t id = 1; id <= 3; ++id) {
     EXPECT_TRUE(queue_.add_write(a_write(id, 100 * limits::kKiB), true));
