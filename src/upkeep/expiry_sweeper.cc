@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/command.h"
+#include "kv/reader_of.h"
 
 namespace multiraft::upkeep {
 namespace {
@@ -85,7 +86,7 @@ void ExpirySweeper::Work::read(GroupId group, const host::ReadPermit& permit) {
     executor_.post([self = shared_from_this(), group] { self->done(group); });
     return;
   }
-  auto reader = static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader();
+  auto reader = kv::reader_of(*permit.state_machine);
   const bool leads = permit.leader.node() == node_;
   // Followers look as well, so that the engine learns when the next key expires after the leader
   // has deleted the first. For that they need only one key.

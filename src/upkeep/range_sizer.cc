@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/kv_engine.h"
+#include "kv/reader_of.h"
 
 namespace multiraft::upkeep {
 namespace {
@@ -107,9 +108,8 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
       return post([this, id] { measured(id, Reading()); });
     }
     host_.pool().post(
-        env::BlockingPool::Lane::kUrgent,
-        [this, self = shared_from_this(), id, leader,
-         reader = static_cast<const kv::KvStateMachine&>(*permit.state_machine).reader()] {
+        env::BlockingPool::Lane::kUrgent, [this, self = shared_from_this(), id, leader,
+                                           reader = kv::reader_of(*permit.state_machine)] {
           // The version first: a size from before a split must not count for the new borders.
           const uint64_t version = reader->descriptor().version;
           const Result<uint64_t> bytes = reader->approximate_bytes();

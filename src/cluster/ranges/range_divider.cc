@@ -9,6 +9,7 @@
 #include "cluster/members/former_leader.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
+#include "kv/reader_of.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -204,8 +205,8 @@ void RangeDivider::read_descriptor(GroupId range, const host::ReplicaStatus& lea
         if (!permit.status) {
           facts = permit.status;
         } else if (permit.term == term && permit.leader == id) {
-          const auto& state = static_cast<const kv::KvStateMachine&>(*permit.state_machine);
-          facts = Facts{term, id, std::move(members), state.reader()->descriptor()};
+          const auto reader = kv::reader_of(*permit.state_machine);
+          facts = Facts{term, id, std::move(members), reader->descriptor()};
         }
         context_.executor.post(context_.guard(
             [facts = std::move(facts), done = std::move(done)]() mutable { done(facts); }));
