@@ -139,7 +139,10 @@ class Pair {
         return Hindrance::kMemberUnwell;
       }
     }
-    return fit_of(model_, range).is_met() ? Hindrance::kNone : Hindrance::kUnmet;
+    Fit fit = fit_of(model_, range);
+    // A range that is on every node of a small cluster has no repair to wait for.
+    if (fit.missing > 0 && range.replicas.size() == model_.lasting_labels().size()) fit.missing = 0;
+    return fit.is_met() ? Hindrance::kNone : Hindrance::kUnmet;
   }
 
   bool has_space() const {

@@ -141,6 +141,14 @@ TEST_F(Merge, Members_AreHealthyVoters) {
   expect_hindered("one of them is under way");
 }
 
+TEST_F(Merge, FewerNodesThanTheRuleWants_DoesNotHinderIt) {
+  start(3, {{1, 2, 3}, {2, 3, 1}});
+  Rule rule = default_rule();
+  rule.voters = 5;
+  cluster_.planner().set_rules({rule});
+  EXPECT_THAT(merges(60), SizeIs(1)) << cluster_.planner().explain(range_id(0))->reasons.back();
+}
+
 TEST_F(Merge, NodeOfTheLeftRangeWithoutSpace_HindersIt) {
   start_pair();
   cluster_.change_node(1, [](Node& node) { node.disk_total_bytes = 8 * kMiB; });
