@@ -326,6 +326,11 @@ Status RocksStateMachine::drop_offspring(const StatePosition& child, RocksBatch&
 void RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
   rocksdb::PinnableSlice found;
   const TabletPrefix prefix(tablet_of_row(layout_, Space::kData, key), Space::kData);
+  // After so many misses the other keys of the command are probably not in memory either.
+  if (wanted.cold.size() >= kColdKeysAtOnce) {
+    wanted.cold.emplace_back(prefix, key);
+    return;
+  }
   const Result<std::string_view> stored =
       find_committed(*state_, prefix.view(), key, ReadTier::kCached, found);
   if (stored) {
