@@ -34,7 +34,7 @@ def load(cluster, **options):
             send(node, "POST", "/v1/txn", {"then": half})
     for each in cluster:
         each.ask("GET", "/v1/kv?count_only=true")
-        send(each, "POST", "/v1/groups/1/snapshot")
+        send(each, "POST", f"/v1/groups/{ranges_of(node)[-1]['id']}/snapshot")
     return {each: table_bytes(each) for each in cluster}
 
 
