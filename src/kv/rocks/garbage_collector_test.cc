@@ -242,6 +242,30 @@ TEST_F(GarbageTest, DeletionOfARange_LeavesDeletedKeysToThePool) {
   EXPECT_EQ(count(), 0u);
 }
 
+TEST_F(GarbageTest, ManyColdKeys_NeighboursOrNot_AreReadAsTheyAre) {
+  put(0, 2'000, 20);
+  erase(0, 2'000, 50);
+  for (const auto& [first, step] : {std::pair(0, 1), std::pair(500, 3)}) {
+    restart();
+    std::vector<std::string> keys;
+    for (int i = 0; i < 400; ++i) keys.push_back(key(first + i * step));
+    Transaction transaction;
+    for (const std::string& name : keys)
+      transaction.then.push_back({Operation::Kind::kDelete, name});
+    const SharedBytes payload = encode_transaction(transaction);
+    const Command command{machine_->applied_index() + 1, Term(1), payload.view()};
+    StateMachine::Prefetch prefetch = machine_->prefetch({&command, 1});
+    ASSERT_NE(prefetch.reads, nullptr);
+    prefetch.reads();
+    const Outcome outcome = testing::outcomes_of(*machine_, {payload}).front();
+    ASSERT_TRUE(testing::commit(*engine_).is_ok());
+    for (int i = 0; i < 400; ++i) {
+      ASSERT_EQ(outcome.results.at(static_cast<size_t>(i)).found, (first + i * step) % 50 != 0)
+          << i;
+    }
+  }
+}
+
 TEST_F(GarbageTest, FileThatDoesNotNameItsTombstones_IsFreedToo) {
   put(0, 900);
   const uint64_t full = flushed_bytes();

@@ -17,6 +17,12 @@ constexpr size_t kKeysRemovedSingly = 1'000;
 /// Limit for the keys that are listed in advance.
 constexpr size_t kListedBytesMax = 4 * limits::kMiB;
 
+/// Rows that are deleted or expire together are often neighbours, and the step to the next row
+/// costs a tenth of a lookup. It is tried for so many keys or more, until it has failed so often
+/// more than it has succeeded.
+constexpr size_t kNeighboursMin = 64;
+constexpr int kMissesMax = 4;
+
 /// Passes the keys of the span from `from` on to `take`, until that returns false.
 rocksdb::Status list_more(RocksEngine& engine, rocksdb::ReadOptions options,
                           const std::string& from, ListedSpan& listed,
@@ -186,6 +192,33 @@ void RocksRows::note(const StateReport& report) {
 
 Status RocksRows::for_each(Space space, const std::function<Status(const Record&)>& take) {
   return for_each_row(state_, space, take);
+}
+
+void read_rows(const RocksState& state, std::vector<std::string> keys,
+               const std::function<void(std::string_view key, std::string_view stored)>& take) {
+  std::ranges::sort(keys);
+  std::unique_ptr<rocksdb::Iterator> it;
+  if (keys.size() >= kNeighboursMin) {
+    rocksdb::ReadOptions options;
+    options.max_skippable_internal_keys = kNeighboursMin;
+    it.reset(state.engine.db().NewIterator(options));
+  }
+  int misses = 0;
+  rocksdb::PinnableSlice found;
+  for (const std::string& key : keys) {
+    if (it != nullptr) {
+      const auto is_there = [&] { return it->Valid() && to_view(it->key()) == key; };
+      if (it->Valid()) it->Next();
+      misses += is_there() ? -1 : 1;
+      if (!is_there()) it->Seek(to_slice(key));
+      const bool taken = is_there() && !it->value().empty();
+      if (taken) take(key, to_view(it->value()));
+      if (misses > kMissesMax) it.reset();
+      if (taken) continue;
+    }
+    const Result<std::string_view> stored = find_committed(state, key, {}, ReadTier::kAny, found);
+    if (stored) take(key, *stored);
+  }
 }
 
 std::vector<ListedSpan> list_keys(const RocksState& state, LogIndex at, std::string_view start,

@@ -60,6 +60,11 @@ Result<std::string_view> find_committed(const RocksState& state, std::string_vie
                                         std::string_view key, ReadTier tier,
                                         rocksdb::PinnableSlice& found);
 
+/// Passes the committed contents of many rows to `take`, by their keys in the database; empty if
+/// there is none. Leaves out those that cannot be read. Reads the disk.
+void read_rows(const RocksState& state, std::vector<std::string> keys,
+               const std::function<void(std::string_view key, std::string_view stored)>& take);
+
 /// Lists the first keys of [start, end) for each extent, so that the worker that deletes them need
 /// not step over deleted ones. Nothing if the committed state is not at this index, or on an error.
 std::vector<ListedSpan> list_keys(const RocksState& state, LogIndex at, std::string_view start,

@@ -28,7 +28,7 @@ constexpr size_t kStoredBytesKept = 4 * limits::kKiB;
 /// The data that commands will need, as far as that is known before they are applied.
 struct Wanted {
   RocksState::Rows known;
-  std::vector<std::pair<TabletPrefix, std::string>> cold;
+  std::vector<std::string> cold;                             ///< Keys of the database.
   std::optional<std::pair<std::string, std::string>> range;  ///< To be deleted.
   bool executed = false;                                     ///< The table of idempotency keys.
 
@@ -328,7 +328,7 @@ void RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
   const TabletPrefix prefix(tablet_of_row(layout_, Space::kData, key), Space::kData);
   // After so many misses the other keys of the command are probably not in memory either.
   if (wanted.cold.size() >= kColdKeysAtOnce) {
-    wanted.cold.emplace_back(prefix, key);
+    wanted.cold.push_back(prefix.with(key));
     return;
   }
   const Result<std::string_view> stored =
@@ -336,7 +336,7 @@ void RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
   if (stored) {
     keep(key, *stored, wanted.known);
   } else if (stored.status().code() == StatusCode::kUnavailable) {
-    wanted.cold.emplace_back(prefix, key);
+    wanted.cold.push_back(prefix.with(key));
   }
 }
 
@@ -370,12 +370,10 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   }
   Task reads = [state = state_, at, wanted = std::move(wanted)]() mutable {
     // Errors are ignored here: apply() meets and reports them again.
-    rocksdb::PinnableSlice found;
-    for (const auto& [prefix, key] : wanted.cold) {
-      const Result<std::string_view> stored =
-          find_committed(*state, prefix.view(), key, ReadTier::kAny, found);
-      if (stored) keep(key, *stored, wanted.known);
-    }
+    wanted.known.reserve(wanted.known.size() + wanted.cold.size());
+    read_rows(*state, std::move(wanted.cold), [&](std::string_view key, std::string_view stored) {
+      keep(key.substr(kTabletPrefixBytes), stored, wanted.known);
+    });
     std::vector<ListedSpan> spans;
     if (wanted.range) spans = list_keys(*state, at, wanted.range->first, wanted.range->second);
     std::optional<IdempotencyTable> executed;
