@@ -20,7 +20,7 @@ mr_testing(mr_kv_testing
   SOURCES testing/faulty_disk.cc
   DEPS mr_kv multiraft::rocksdb)
 
-mr_test(kv_aged_test SOURCES rocks/rocks_aged_test.cc DEPS mr_kv_testing)
+mr_test(kv_aged_test SOURCES rocks/rocks_aged_test.cc answer_budget_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_test
   SOURCES command_test.cc commands_test.cc kv_engine_test.cc merges_test.cc model_test.cc

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "kv/answer_budget.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "kv/memory/memory_state.h"
@@ -262,8 +263,19 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
     return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
   }
   size_t covered = 0;
-  while (covered < commands.size() && !is_merge_step(commands[covered].data)) {
+  AnswerBudget answers;
+  CommandView view;
+  const std::lock_guard lock(state_->mutex);
+  const auto stored_bytes = [this](std::string_view key) {
+    const CowMap::Entry* entry = state_->rows.of(Space::kData).find(key);
+    return entry == nullptr ? 0 : entry->value.size();
+  };
+  while (covered < commands.size() && !answers.used_up() &&
+         !is_merge_step(commands[covered].data)) {
     const std::string_view command = commands[covered++].data;
+    if (decode_command(command, view) == ResultCode::kApplied) {
+      answers.add(view, applier_.executed(), stored_bytes);
+    }
     if (is_checkpoint(command) || is_split(command)) break;
   }
   return {nullptr, covered};

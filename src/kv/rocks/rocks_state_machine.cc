@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/task.h"
+#include "kv/answer_budget.h"
 #include "kv/command.h"
 #include "kv/range_merge.h"
 #include "kv/range_split.h"
@@ -30,10 +31,12 @@ struct Wanted {
   RocksState::Rows known;
   std::vector<std::string> cold;                             ///< Keys of the database.
   std::optional<std::pair<std::string, std::string>> range;  ///< To be deleted.
-  bool executed = false;                                     ///< The table of idempotency keys.
+  AnswerBudget answers;
+  bool executed = false;  ///< The table of idempotency keys.
 
   bool enough() const {
-    return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || range || executed;
+    return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || range || executed ||
+           answers.used_up();
   }
   bool needs_disk() const { return !cold.empty() || range || executed; }
 };
@@ -144,7 +147,8 @@ class RocksStateMachine final : public KvStateMachine {
   Status write_offspring(const StatePosition& child, const StateMachineEngine::Birth& birth,
                          RocksBatch& batch);
   Status drop_offspring(const StatePosition& child, RocksBatch& batch);
-  void want(std::string_view key, Wanted& wanted) const;
+  /// Returns the size of the key's row, or the limit for values if that is not in memory.
+  size_t want(std::string_view key, Wanted& wanted) const;
 
   std::shared_ptr<RocksState> state_;
   RocksEngine& engine_;
@@ -323,21 +327,22 @@ Status RocksStateMachine::drop_offspring(const StatePosition& child, RocksBatch&
   return Status::ok();
 }
 
-void RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
+size_t RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
   rocksdb::PinnableSlice found;
   const TabletPrefix prefix(tablet_of_row(layout_, Space::kData, key), Space::kData);
   // After so many misses the other keys of the command are probably not in memory either.
   if (wanted.cold.size() >= kColdKeysAtOnce) {
     wanted.cold.push_back(prefix.with(key));
-    return;
+    return limits::kValueBytesMax;
   }
   const Result<std::string_view> stored =
       find_committed(*state_, prefix.view(), key, ReadTier::kCached, found);
   if (stored) {
     keep(key, *stored, wanted.known);
-  } else if (stored.status().code() == StatusCode::kUnavailable) {
-    wanted.cold.push_back(prefix.with(key));
+    return stored->size();
   }
+  if (stored.status().code() == StatusCode::kUnavailable) wanted.cold.push_back(prefix.with(key));
+  return limits::kValueBytesMax;
 }
 
 StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> commands) {
@@ -347,14 +352,15 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
   }
   Wanted wanted;
-  absl::flat_hash_set<std::string_view> asked;  // Including values too large to keep.
+  absl::flat_hash_map<std::string_view, size_t> sizes;  // Including values too large to keep.
   CommandView view;
   size_t covered = 0;
   while (covered < commands.size() && !wanted.enough() && !is_merge_step(commands[covered].data)) {
     if (decode_command(commands[covered++].data, view) != ResultCode::kApplied) continue;
     for_each_key(view, [&](std::string_view key) {
-      if (asked.insert(key).second) want(key, wanted);
+      if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);
     });
+    wanted.answers.add(view, applier_.executed(), [&](std::string_view key) { return sizes[key]; });
     if (!view.options.token.empty() && applier_.executed() == nullptr) wanted.executed = true;
     if (view.kind == CommandKind::kDeleteRange) wanted.range.emplace(view.key, view.end);
     // The state is read at this command, so nothing may be applied together with it.

@@ -1,0 +1,55 @@
+#pragma once
+// Limits the answers of commands that are applied together.
+
+#include <algorithm>
+#include <cstddef>
+#include <string_view>
+
+#include "base/limits.h"
+#include "kv/command.h"
+#include "kv/idempotency.h"
+
+namespace multiraft::kv {
+
+/// The host holds the results of all commands of one apply(), and a transaction of a few bytes can
+/// read megabytes. So prefetch() adds up what the commands may return, and ends with the one that
+/// uses up the budget.
+class AnswerBudget {
+ public:
+  static constexpr size_t kBytesMax = 16 * limits::kMiB;
+
+  bool used_up() const { return bytes_ >= kBytesMax; }
+
+  /// `stored_bytes(key)` is the size of the key's value before these commands, or an upper limit.
+  /// `executed` is null while the table of idempotency keys is not loaded.
+  template <class StoredBytes>
+  void add(const CommandView& command, const IdempotencyTable* executed,
+           const StoredBytes& stored_bytes) {
+    if (!command.options.token.empty()) {
+      // It may be a repetition, which gets the stored answer.
+      if (executed == nullptr) {
+        bytes_ = kBytesMax;
+      } else if (const IdempotencyTable::Entry* entry = executed->find(command.options.token)) {
+        bytes_ += entry->answer_bytes;
+      }
+    }
+    if (command.kind == CommandKind::kPut) note_put(command.value);
+    if (command.kind == CommandKind::kLoad) put_bytes_max_ = limits::kValueBytesMax;
+    if (command.kind != CommandKind::kTransaction) return;
+    for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
+      for (const Operation& operation : *branch) {
+        if (operation.kind == Operation::Kind::kPut) note_put(operation.value);
+        if (operation.kind != Operation::Kind::kGet || used_up()) continue;
+        bytes_ += std::max(put_bytes_max_, size_t{stored_bytes(operation.key)});
+      }
+    }
+  }
+
+ private:
+  void note_put(std::string_view value) { put_bytes_max_ = std::max(put_bytes_max_, value.size()); }
+
+  size_t bytes_ = 0;
+  size_t put_bytes_max_ = 0;  ///< A get may find what an earlier one of these commands has put.
+};
+
+}  // namespace multiraft::kv
