@@ -15,3 +15,5 @@ mr_test(service_test
   SOURCES cold_reads_test.cc health_test.cc node_service_cluster_test.cc node_service_reads_test.cc
           range_hints_test.cc read_slices_test.cc redirect_order_test.cc watch/watch_test.cc
   DEPS mr_service mr_cluster_testing mr_env_posix mr_env_sim)
+
+mr_test(history_test SOURCES watch/change_history_test.cc DEPS mr_service)

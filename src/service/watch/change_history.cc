@@ -26,29 +26,39 @@ constexpr size_t kBlocksPerHistory = 8;
 
 }  // namespace
 
-void HistoryBudget::sealed(std::weak_ptr<ChangeHistory> history, uint64_t end) {
-  {
-    const MutexLock lock(mutex_);
-    oldest_first_.push_back({std::move(history), end});
-    if (oldest_first_.size() > sweep_at_) {
-      // Histories also drop blocks by their own limits.
-      std::erase_if(oldest_first_, [](const Sealed& block) {
-        const auto owner = block.history.lock();
-        return !owner || !owner->read(block.end - 1);
-      });
-      sweep_at_ = 2 * oldest_first_.size();
-    }
-  }
+void HistoryBudget::enqueue(Sealed block) {
+  const MutexLock lock(mutex_);
+  oldest_first_.push_back(std::move(block));
+  if (oldest_first_.size() <= sweep_at_) return;
+  // Histories also drop blocks by their own limits.
+  std::erase_if(oldest_first_, [](const Sealed& queued) {
+    const auto owner = queued.history.lock();
+    return !owner || (!queued.is_last && !owner->read(queued.end - 1));
+  });
+  sweep_at_ = 2 * oldest_first_.size();
+}
+
+void HistoryBudget::shrink(const ChangeHistory& writer) {
+  std::optional<Sealed> own;
   while (used() > limits_.bytes_per_node) {
     Sealed oldest;
     {
       const MutexLock lock(mutex_);
-      if (oldest_first_.empty()) return;
+      if (oldest_first_.empty()) break;
       oldest = std::move(oldest_first_.front());
       oldest_first_.pop_front();
     }
-    if (const auto owner = oldest.history.lock()) owner->drop_through(oldest.end);
+    const auto owner = oldest.history.lock();
+    if (!owner) continue;
+    if (!oldest.is_last) {
+      owner->drop_through(oldest.end);
+    } else if (owner.get() == &writer) {
+      own = Sealed{owner, owner->end().offset, true};
+    } else if (const auto end = owner->drop_if_idle(oldest.end)) {
+      enqueue({owner, *end, true});
+    }
   }
+  if (own) enqueue(std::move(*own));
 }
 
 ChangeHistory::ChangeHistory(std::shared_ptr<HistoryBudget> budget, kv::Revision applied)
@@ -68,6 +78,7 @@ ChangeHistory::Block::Block(HistoryBudget& the_budget, size_t the_capacity, Offs
 
 void ChangeHistory::add(const kv::Change& change) {
   const size_t bytes = sizeof(Head) + change.key.size() + change.value.size();
+  if (tail_ == nullptr) tail_ = last_.lock();
   if (tail_ == nullptr || tail_->capacity - tail_->written.bytes < bytes) add_block(bytes);
   Block& tail = *tail_;
   if (unpublished_.empty() || unpublished_.back() != tail_) unpublished_.push_back(tail_);
@@ -93,10 +104,13 @@ void ChangeHistory::add_block(size_t bytes) {
 void ChangeHistory::publish(kv::Revision applied) {
   through_ = applied;
   std::vector<Offset> sealed;
+  bool queues_last = false;
   {
     const MutexLock lock(mutex_);
     for (const std::shared_ptr<Block>& block : unpublished_) {
-      if (block->published.bytes == 0) {
+      // It is new, or the budget has dropped it while a reader or the writer still held it.
+      if (blocks_.empty() || blocks_.back() != block) {
+        block->published = {};
         if (!blocks_.empty()) sealed.push_back(block->begin);
         blocks_.push_back(block);
       }
@@ -113,9 +127,13 @@ void ChangeHistory::publish(kv::Revision applied) {
       drop_front();
     }
     next_block_bytes_ = std::clamp(bytes_ / kBlocksPerHistory, kBlockBytesMin, kBlockBytesMax);
+    queues_last = !blocks_.empty() && !std::exchange(last_is_queued_, true);
   }
   unpublished_.clear();
-  for (const Offset end : sealed) budget_->sealed(weak_from_this(), end);
+  if (tail_ != nullptr) last_ = std::exchange(tail_, nullptr);
+  for (const Offset end : sealed) budget_->enqueue({weak_from_this(), end});
+  if (queues_last) budget_->enqueue({weak_from_this(), next_offset_, true});
+  if (queues_last || !sealed.empty()) budget_->shrink(*this);
 }
 
 void ChangeHistory::restart(kv::Revision applied) {
@@ -126,6 +144,7 @@ void ChangeHistory::restart(kv::Revision applied) {
   end_ = {++next_offset_, applied};
   known_from_ = applied;
   tail_ = nullptr;
+  last_.reset();
   unpublished_.clear();
 }
 
@@ -141,6 +160,14 @@ void ChangeHistory::drop_through(Offset end) {
   MR_COVERAGE("service: changes forgotten for those of other groups");
   const MutexLock lock(mutex_);
   while (blocks_.size() > 1 && blocks_.front()->begin < end) drop_front();
+}
+
+std::optional<ChangeHistory::Offset> ChangeHistory::drop_if_idle(Offset end) {
+  const MutexLock lock(mutex_);
+  if (end != end_.offset) return end_.offset;
+  while (!blocks_.empty()) drop_front();
+  last_is_queued_ = false;
+  return std::nullopt;
 }
 
 std::optional<ChangeHistory::Offset> ChangeHistory::find(kv::Revision after) const {

@@ -40,9 +40,13 @@ class HistoryBudget {
   struct Sealed {
     std::weak_ptr<ChangeHistory> history;
     uint64_t end = 0;
+    bool is_last = false;  ///< The history's last block, which may have grown since.
   };
-  /// The block that ends at `end` is complete and may be dropped.
-  void sealed(std::weak_ptr<ChangeHistory> history, uint64_t end);
+  /// The changes before `block.end` may be dropped, after those of all earlier calls.
+  void enqueue(Sealed block);
+  /// Drops the oldest changes of the node while it is over its limit, but not the last block of
+  /// `writer`, whose readers have had no time to see it.
+  void shrink(const ChangeHistory& writer);
   void take(size_t bytes) { used_.fetch_add(bytes, std::memory_order_relaxed); }
   void give_back(size_t bytes) { used_.fetch_sub(bytes, std::memory_order_relaxed); }
 
@@ -121,10 +125,13 @@ class ChangeHistory : public std::enable_shared_from_this<ChangeHistory> {
   void add_block(size_t bytes);
   void drop_front() MR_REQUIRES(mutex_);
   void drop_through(Offset end);
+  /// Drops everything if the history still ends at `end`. Otherwise returns where it ends now.
+  std::optional<Offset> drop_if_idle(Offset end);
 
   const std::shared_ptr<HistoryBudget> budget_;
   // -- Used by the writer.
-  std::shared_ptr<Block> tail_;
+  std::shared_ptr<Block> tail_;  ///< Only between add() and publish().
+  std::weak_ptr<Block> last_;    ///< The same block afterwards, which the budget may then free.
   std::vector<std::shared_ptr<Block>> unpublished_;  ///< Blocks with unpublished changes.
   kv::Revision through_;
   Offset next_offset_ = 0;
@@ -136,6 +143,7 @@ class ChangeHistory : public std::enable_shared_from_this<ChangeHistory> {
   size_t changes_ MR_GUARDED_BY(mutex_) = 0;
   kv::Revision known_from_ MR_GUARDED_BY(mutex_);  ///< All later changes are here.
   End end_ MR_GUARDED_BY(mutex_);
+  bool last_is_queued_ MR_GUARDED_BY(mutex_) = false;  ///< In the budget.
 };
 
 }  // namespace multiraft::service
