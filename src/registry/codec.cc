@@ -21,8 +21,9 @@ constexpr uint32_t kRangesSnapshotVersion = 4;
 /// From cluster version 3 on: adds the results of comparisons.
 constexpr uint32_t kSnapshotVersion = 5;
 
-uint32_t version_to_write(const RegistryView& view) {
+uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
+  if (purpose == RegistryWriter::Purpose::kBackup) return kRangesSnapshotVersion;
   return view.cluster_version() < kComparisonsVersion ? kRangesSnapshotVersion : kSnapshotVersion;
 }
 constexpr uint8_t kVoterFlag = 1;
@@ -63,7 +64,7 @@ void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
     out.u8(static_cast<uint8_t>((m.voter ? kVoterFlag : 0) | (m.leaving ? kLeavingFlag : 0) |
                                 (m.confirmed ? kConfirmedFlag : 0) |
                                 (m.node_stays ? kNodeStaysFlag : 0) |
-                                (m.differs ? kDiffersFlag : 0)));
+                                (m.differs && version >= 5 ? kDiffersFlag : 0)));
   }
   out.u32(static_cast<uint32_t>(group.founders.size()));
   for (ReplicaId founder : group.founders) out.u64(founder.value);
@@ -197,18 +198,19 @@ bool sensible(const GroupRecord& group, uint32_t next_serial) {
 
 }  // namespace
 
-RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view)
-    : view_(std::move(view)), groups_(view_->groups()) {}
+RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose purpose)
+    : view_(std::move(view)),
+      version_(version_to_write(*view_, purpose)),
+      groups_(view_->groups()) {}
 
 RegistryWriter::~RegistryWriter() = default;
 
 void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   piece.clear();
   ByteWriter out(piece);
-  const uint32_t version = version_to_write(*view_);
   if (!header_written_) {
     header_written_ = true;
-    out.u32(version);
+    out.u32(version_);
     out.u64(view_->cluster().value);
     out.u32(view_->cluster_version());
     out.u32(view_->next_serial());
@@ -223,12 +225,12 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
     out.u32(static_cast<uint32_t>(groups_.size()));
   }
   while (nodes_written_ < view_->nodes().size() && piece.size() < bytes_target) {
-    encode(view_->nodes()[nodes_written_++], version, out);
+    encode(view_->nodes()[nodes_written_++], version_, out);
   }
   while (groups_written_ < groups_.size() && piece.size() < bytes_target) {
-    encode(*groups_[groups_written_++], version, out);
+    encode(*groups_[groups_written_++], version_, out);
   }
-  if (version < 4 || groups_written_ < groups_.size() || piece.size() >= bytes_target) return;
+  if (version_ < 4 || groups_written_ < groups_.size() || piece.size() >= bytes_target) return;
   const OperationTable::Records& operations = view_->operations().all();
   FieldEncoder io{out};
   if (!std::exchange(remaining_written_, true)) {
@@ -330,7 +332,10 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (!in.complete()) return corrupt("its length is wrong");
-  if (version != version_to_write(view)) return corrupt("another version than its cluster has");
+  if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
+      version != version_to_write(view, RegistryWriter::Purpose::kBackup)) {
+    return corrupt("another version than its cluster has");
+  }
   if (!ranges_fit(view)) return corrupt("ranges that overlap");
   // Commands rely on the existence of group 0 once there is a cluster.
   if (view.empty() ? groups != 0 : !view.group(kRegistryGroup)) return corrupt("no group 0");

@@ -14,7 +14,12 @@ namespace multiraft::registry {
 /// Encodes a state piece by piece. The size of the pieces does not change the bytes.
 class RegistryWriter {
  public:
-  explicit RegistryWriter(std::shared_ptr<const RegistryView> view);
+  /// A backup leaves out the results of comparisons. They say nothing about a restored cluster, and
+  /// without them the programs of cluster version 2 can read it.
+  enum class Purpose : uint8_t { kSnapshot, kBackup };
+
+  explicit RegistryWriter(std::shared_ptr<const RegistryView> view,
+                          Purpose purpose = Purpose::kSnapshot);
   ~RegistryWriter();
 
   /// Replaces `piece` by the next one, of about `bytes_target` bytes. Empty means the end.
@@ -22,6 +27,7 @@ class RegistryWriter {
 
  private:
   std::shared_ptr<const RegistryView> view_;
+  uint32_t version_;
   std::vector<const GroupRecord*> groups_;
   size_t nodes_written_ = 0;
   size_t groups_written_ = 0;

@@ -87,6 +87,17 @@ TEST_F(RegistryComparisons, DuringASplit_NothingIsReplaced_AndBothHalvesStayInDo
   EXPECT_TRUE(apply_.group(offspring.value).differs());
 }
 
+TEST_F(RegistryComparisons, Backup_KeepsTheFormatOfClusterVersion2) {
+  const ReplicaId wrong = apply_.replica(1, 3);
+  apply_(third_differs(1));
+  std::string bytes;
+  RegistryWriter(apply_.registry.share(), RegistryWriter::Purpose::kBackup).next(SIZE_MAX, bytes);
+  EXPECT_EQ(bytes[0], 4);
+  const Result<RegistryView> read = RegistryReader::read(bytes);
+  ASSERT_TRUE(read.is_ok()) << read.status().to_string();
+  EXPECT_TRUE(read->group(GroupId(1))->member(wrong)->leaving);
+}
+
 TEST_F(RegistryComparisons, ResultThatNamesAllVoters_LeavesOne) {
   RecordComparison result = third_differs(1);
   result.differing = result.members;

@@ -46,6 +46,7 @@ Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
   if (is_range_group(group) && kv::reader_of(*permit.state_machine)->descriptor().frozen) {
     return Status(StatusCode::kUnavailable, "the range is being merged: try again");
   }
+  if (group == registry::kRegistryGroup) return read_registry_for_backup(*permit.state_machine);
   return permit.state_machine->snapshot();
 }
 
