@@ -4,7 +4,7 @@ import base64
 import random
 import string
 
-from contents import Json, Shard, compare_replicas, get_json, group_space
+from contents import Json, compare_replicas, get_json, group_space
 from harness import NOT_YET, Cluster, Node, eventually
 
 AGED = (
@@ -64,10 +64,18 @@ def age(cluster: Cluster, spaces: list[str]) -> None:
     cluster.wait_voters(1, ids)
 
 
-def cool(cluster: Cluster, shard: Shard, node: Node) -> None:
-    """Moves the latest writes of `shard` to table files, and out of the caches of `node`."""
-    for member in cluster:  # A member that lagged behind a cut log would need a snapshot.
-        get_json(member, f"{shard.space}/kv?limit=1&keys_only=true")
-    for member in cluster:
-        assert member.ask("POST", f"/v1/groups/{shard.id}/snapshot").status == 200
-    get_json(node, f"{group_space(BALLAST_GROUP)}/kv?limit=10000&keys_only=true")
+def newest_table_file(node: Node) -> int:
+    return max(int(file.stem) for file in (node.state_dir / "kv").glob("*.sst"))
+
+
+def cool(node: Node) -> None:
+    """Moves what an aged node has applied to table files, and pushes it out of the caches."""
+    ballast, newest = group_space(BALLAST_GROUP), newest_table_file(node)
+
+    def is_flushed() -> bool:
+        for value in (bytes(70_000), b""):  # One fills the write buffer, the next finds it full.
+            assert node.ask("PUT", f"{ballast}/kv/filler", value, again=(429, 503)).status == 204
+        get_json(node, f"{ballast}/kv?limit=10000&keys_only=true")
+        return newest_table_file(node) > newest
+
+    eventually(is_flushed, f"node {node.id} writes a table file")

@@ -6,9 +6,10 @@ import signal
 import pytest
 
 # Their assertions are shown in full, like those of the tests themselves. Before the first import.
-pytest.register_assert_rewrite("harness", "load")
+pytest.register_assert_rewrite("harness", "load", "contents", "aging", "settings")
 
 import scratch  # noqa: E402
+import settings  # noqa: E402
 from harness import BIN, STEADY, Cluster  # noqa: E402
 from networks import Network  # noqa: E402
 from scratch import small_disk  # noqa: E402
@@ -108,3 +109,46 @@ def separate_cluster(new_cluster):
     disks.close()
     for network in networks:
         network.__exit__()
+
+
+@pytest.fixture(scope="module")
+def setting_clusters(new_shared_cluster):
+    clusters = settings.Clusters(new_shared_cluster)
+    yield clusters
+    clusters.wait_compared()
+
+
+@pytest.fixture(params=settings.SETTINGS)
+def setting(request, setting_clusters):
+    """An empty keyspace in each of the hard settings. Its replicas are compared afterwards."""
+    made = settings.Setting(setting_clusters, *settings.SETTINGS[request.param])
+    yield made
+    made.finish()
+
+
+@pytest.fixture(params=["rocksdb", "aged"])
+def storage(request):
+    """Tests that also run with -engine=memory override it with settings.STORAGES."""
+    return request.param
+
+
+@pytest.fixture
+def stored_cluster(request, new_cluster, storage):
+    """Starts clusters of the test's own on `storage`, and compares their replicas afterwards.
+
+    stored_cluster(size, flags) returns a cluster. With `make`, it returns make(size, flags), which
+    must be a tuple that begins with a started cluster.
+    """
+    clusters = []
+
+    def start(size, flags=(), make=None):
+        flags = [*settings.storage_flags(storage), *flags]
+        made = make(size, flags) if make else new_cluster(flags=flags).start(size)
+        clusters.append(made[0] if make else made)
+        if storage == "aged":
+            settings.age(clusters[-1], [settings.GROUP])
+        return made
+
+    yield start
+    for cluster in clusters if not has_failed(request) else ():
+        settings.revive_and_compare(cluster)

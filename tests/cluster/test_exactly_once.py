@@ -8,6 +8,7 @@ import uuid
 
 import pytest
 from harness import eventually
+from settings import STORAGES
 
 KEYS = "/v1/groups/1/kv"
 TXN = "/v1/groups/1/txn"
@@ -88,8 +89,8 @@ def run_with_faults(cluster, network, step, clients=4, kills=3, steps_between=60
     return sum(thread.done for thread in threads)
 
 
-def test_CountersByCompareAndSet_LoseNothing(separate_cluster):
-    cluster, network = separate_cluster(3)
+def test_CountersByCompareAndSet_LoseNothing(separate_cluster, stored_cluster):
+    cluster, network = stored_cluster(3, make=separate_cluster)
     counters = [f"{KEYS}/counter-{i}" for i in range(2)]
     for counter in counters:
         assert cluster[1].ask("PUT", counter, b"0").status == 204
@@ -108,9 +109,9 @@ def test_CountersByCompareAndSet_LoseNothing(separate_cluster):
     assert total == increments
 
 
-@pytest.mark.parametrize("engine", ["rocksdb", "memory"])
-def test_Bank_KeepsItsTotal(separate_cluster, engine):
-    cluster, network = separate_cluster(3, [f"-engine={engine}"])
+@pytest.mark.parametrize("storage", STORAGES)
+def test_Bank_KeepsItsTotal(separate_cluster, stored_cluster):
+    cluster, network = stored_cluster(3, make=separate_cluster)
     accounts = [f"account-{i}" for i in range(5)]
     total = 100 * len(accounts)
     opening = [{"put": {"key": account, "value": "100"}} for account in accounts]

@@ -1,4 +1,4 @@
-"""/v1/groups/{group}/kv and /txn on three nodes: the same from a leader and from a follower."""
+"""/v1/groups/{group}/kv and /txn and their sharded twins: the same in every setting."""
 
 import base64
 import time
@@ -6,16 +6,15 @@ import time
 import http_client
 import pytest
 from harness import STEADY, eventually
+from settings import LARGEST_KEY, LARGEST_VALUE, STORAGES, is_largest_value
 
 KEYS = "/v1/groups/1/kv"
 TXN = "/v1/groups/1/txn"
 
 
-@pytest.fixture(params=["leader", "follower"])
-def node(request, cluster):
-    node = cluster.leader() if request.param == "leader" else cluster.followers()[0]
-    assert node.request("DELETE", f"{KEYS}?prefix=").status == 204
-    return node
+@pytest.fixture
+def node(setting):
+    return setting.node
 
 
 def path_of(key):
@@ -86,14 +85,14 @@ def test_TimeToLive_EndsTheKey(node):
     assert node.request("GET", path_of("kept")).status == 200
 
 
-def test_Range_IsPaged_AndATokenWorksOnEveryMember(cluster, node):
+def test_Range_IsPaged_AndATokenWorksOnEveryMember(setting, node):
     keys = [f"r{i:03}" for i in range(25)]
     for key in keys:
         assert put(node, key, key).status == 204
     for order in ("asc", "desc"):
         seen, token, turn = [], "", 0
         while True:
-            member = list(cluster)[turn % 3]
+            member = setting.nodes[turn % len(setting.nodes)]
             turn += 1
             page = get_json(member, f"{KEYS}?prefix=r&limit=7&order={order}{token}")
             seen += [item["key"] for item in page["items"]]
@@ -164,6 +163,31 @@ def test_Transaction_HasLimits(node):
     assert status(then=puts(5 << 20, 1)) == 200
 
 
+def test_LargestKeyAndValue_AreWrittenAndRead(node):
+    path = path_of(LARGEST_KEY)
+    once = {"Idempotency-Key": f"{time.monotonic_ns()}".ljust(128, "x"), "If-None-Match": "*"}
+    assert node.request("PUT", path, LARGEST_VALUE + b"x", timeout=40).status == 413
+    assert node.request("PUT", path + "x", b"v").status in (413, 414)
+    assert node.request("PUT", f"{path}?ttl=3600", LARGEST_VALUE, once, timeout=40).status == 204
+    assert is_largest_value(node.request("GET", path, timeout=40).body)
+    (item,) = get_json(node, f"{KEYS}?prefix={http_client.quote(LARGEST_KEY)}")["items"]
+    assert base64.b64decode(item["key_base64"]) == LARGEST_KEY
+    assert is_largest_value(base64.b64decode(item["value_base64"]))
+    assert node.request("DELETE", path).headers["Multiraft-Deleted"] == "1"
+
+
+def test_LargestTransaction_IsApplied(node):
+    """1,024 operations, the largest value, and nearly 4 MiB besides."""
+    largest = {"key": "k", "value_base64": base64.b64encode(LARGEST_VALUE).decode()}
+    puts = [{"put": {"key": f"k{i:04}", "value": "x" * 4050}} for i in range(1022)]
+    body = {"then": [{"put": largest}, *puts, {"get": {"key": "k"}}]}
+    answer = node.request("POST", TXN, body, timeout=40)
+    assert answer.status == 200, answer
+    read = answer.json()["results"][-1]["get"]
+    assert is_largest_value(base64.b64decode(read["value_base64"]))
+    assert get_json(node, f"{KEYS}?count_only=true") == {"count": 1023}
+
+
 def test_TimeToLiveAndIdempotencyKey_HaveLimits(node):
     for ttl, status in ((0, 400), (31_536_001, 400), (31_536_000, 204)):
         assert node.request("PUT", f"{path_of('k')}?ttl={ttl}", b"v").status == status
@@ -172,11 +196,11 @@ def test_TimeToLiveAndIdempotencyKey_HaveLimits(node):
         assert put(node, "k", "v", Idempotency_Key=token).status == status
 
 
-def test_IdempotencyKey_BringsTheFirstAnswer_OnEveryMember(cluster, node):
+def test_IdempotencyKey_BringsTheFirstAnswer_OnEveryMember(setting, node):
     token = f"once-{node.id}-{time.monotonic_ns()}"
     first = put(node, "k", "1", Idempotency_Key=token)
     assert put(node, "k", "2").status == 204
-    for member in cluster:
+    for member in setting.nodes:
         again = put(member, "k", "1", Idempotency_Key=token)
         assert (again.status, again.headers["Idempotency-Replayed"]) == (204, "true")
         assert again.headers["ETag"] == first.headers["ETag"]
@@ -195,8 +219,8 @@ def test_Bytes_ThatAreNoText_TravelAsBase64(node):
     assert node.request("GET", f"{KEYS}/%00%FF").body == value
 
 
-def test_LocalReads_KeepTheirBounds(cluster, node):
-    written = put(cluster.leader(), "k", "new")
+def test_LocalReads_KeepTheirBounds(setting, node):
+    written = put(setting.other, "k", "new")
     index = written.headers["ETag"].strip('"')
     answer = node.request("GET", f"{path_of('k')}?consistency=local&min_index={index}")
     assert answer.body == b"new"
@@ -205,8 +229,8 @@ def test_LocalReads_KeepTheirBounds(cluster, node):
     assert node.request("GET", f"{path_of('k')}?consistency=lease").body == b"new"
 
 
-def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(new_cluster):
-    cluster = new_cluster(flags=STEADY).start(3)
+def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(stored_cluster):
+    cluster = stored_cluster(3, STEADY)
     node = cluster.followers()[0]
     index = put(node, "k", "v").headers["ETag"].strip('"')
     read = node.request("GET", f"{path_of('k')}?consistency=local&min_index={index}")
@@ -229,8 +253,8 @@ def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(new_cluster):
     assert (answer.status, code_of(answer)) == (503, "too_stale")
 
 
-def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(new_cluster):
-    cluster = new_cluster(flags=["-leases"]).start(3)
+def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(stored_cluster):
+    cluster = stored_cluster(3, ["-leases"])
     node = cluster[1]
     first = node.ask("PUT", path_of("k"), b"1", {"Idempotency-Key": "a"})
     assert node.ask("PUT", f"{path_of('short')}?ttl=2", b"v").status == 204
@@ -276,9 +300,9 @@ def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(new_cluster):
     eventually(lambda: node.request("GET", path_of("short")).status == 404, "the key is gone")
 
 
-@pytest.mark.parametrize("engine", ["rocksdb", "memory"])
-def test_EveryWrite_IsServedAndRemembered_AfterFailures(new_cluster, engine):
-    cluster = new_cluster(flags=[f"-engine={engine}"]).start(3)
+@pytest.mark.parametrize("storage", STORAGES)
+def test_EveryWrite_IsServedAndRemembered_AfterFailures(stored_cluster):
+    cluster = stored_cluster(3)
     answered = []
 
     def essence(answer):

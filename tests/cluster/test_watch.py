@@ -1,5 +1,6 @@
 """Watches on three nodes: every change, once and in order, also across broken connections."""
 
+import base64
 import itertools
 import threading
 import uuid
@@ -7,6 +8,8 @@ import uuid
 import pytest
 from events import Events
 from harness import eventually
+from http_client import quote
+from settings import LARGEST_KEY, LARGEST_VALUE, STORAGES, is_largest_value
 
 KEYS = "/v1/groups/1/kv"
 
@@ -18,8 +21,8 @@ def put(node, key, value):
     return int(answer.headers["ETag"].strip('"'))
 
 
-def index_of(node):
-    answer = node.ask("GET", f"{KEYS}?limit=1")
+def index_of(node, prefix=""):
+    answer = node.ask("GET", f"{KEYS}?limit=1&prefix={prefix}")
     return int(answer.json()["index"])
 
 
@@ -27,17 +30,15 @@ def values_of(changes):
     return [change.data.get("value") for change in changes]
 
 
-@pytest.fixture(params=["leader", "follower"])
-def node(request, cluster):
-    return cluster.leader() if request.param == "leader" else cluster.followers()[0]
+@pytest.fixture
+def node(setting):
+    return setting.node
 
 
-def test_Changes_AreSeen_ByKeyAndByPrefix(cluster, node):
-    start = index_of(cluster.leader())
-    with Events(node, f"?key=w1&from_index={start}") as one, Events(
-        node, f"?prefix=w&from_index={start}"
-    ) as some:
-        other = next(member for member in cluster if member is not node)
+def test_Changes_AreSeen_ByKeyAndByPrefix(setting, node):
+    other = setting.other
+    start = index_of(other, "w1")
+    with node.watch(f"?key=w1&from_index={start}") as one, node.watch("?prefix=w") as some:
         first = put(other, "w1", "a")
         put(other, "w2", "b")
         put(other, "x", "c")
@@ -50,19 +51,31 @@ def test_Changes_AreSeen_ByKeyAndByPrefix(cluster, node):
         assert values_of(some.take(5)) == ["a", "b", None, None, "d"]
 
 
-def test_Transaction_IsSeenWhole_AtOneIndex(cluster, node):
-    start = index_of(cluster.leader())
+def test_Transaction_IsSeenWhole_AtOneIndex(setting, node):
+    start = index_of(setting.other, "t")
     puts = [{"put": {"key": f"t{i}", "value": str(i)}} for i in range(3)]
     assert node.request("POST", "/v1/groups/1/txn", {"then": puts}).status == 200
-    with Events(node, f"?prefix=t&from_index={start}") as events:
+    with node.watch(f"?prefix=t&from_index={start}") as events:
         changes = events.take(3)
         (index,) = {int(change.data["etag"]) for change in changes}
         assert [change.id for change in changes] == [index - 1, index - 1, index]
         assert values_of(changes) == ["0", "1", "2"]
 
 
-def test_WatchOfTheUnknownPast_IsCompacted(new_cluster):
-    cluster = new_cluster().start(1)
+def test_LargestChange_IsSeen_AndSoIsTheNext(setting, node):
+    with node.watch("?prefix=") as events:
+        path = f"{KEYS}/{quote(LARGEST_KEY)}"
+        assert setting.other.request("PUT", path, LARGEST_VALUE, timeout=40).status == 204
+        (change,) = events.take()
+        assert change.kind == "put"
+        assert base64.b64decode(change.data["key_base64"]) == LARGEST_KEY
+        assert is_largest_value(base64.b64decode(change.data["value_base64"]))
+        put(setting.other, "k", "next")
+        assert values_of(events.take()) == ["next"]
+
+
+def test_WatchOfTheUnknownPast_IsCompacted(stored_cluster):
+    cluster = stored_cluster(1)
     node = cluster[1]
     put(node, "k", "v")
     assert node.stop() == 0
@@ -73,9 +86,9 @@ def test_WatchOfTheUnknownPast_IsCompacted(new_cluster):
     assert b'"compacted"' in events.response.read()
 
 
-@pytest.mark.parametrize("engine", ["rocksdb", "memory"])
-def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(new_cluster, engine):
-    node = new_cluster(flags=[f"-engine={engine}"]).start(1)[1]
+@pytest.mark.parametrize("storage", STORAGES)
+def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(stored_cluster):
+    node = stored_cluster(1)[1]
     for batch in range(101):
         puts = [{"put": {"key": f"m{batch}/{i}", "value": ""}} for i in range(1_000)]
         assert node.ask("POST", "/v1/groups/1/txn", {"then": puts}).status == 200
@@ -87,9 +100,9 @@ def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(new_cluster, eng
         assert values_of(events.take()) == ["again"]
 
 
-def test_BrokenWatch_GoesOnElsewhere_AcrossKillsOfEachNode(new_cluster):
+def test_BrokenWatch_GoesOnElsewhere_AcrossKillsOfEachNode(stored_cluster):
     """A client that only follows Last-Event-ID sees a counter count without a gap."""
-    cluster = new_cluster().start(3)
+    cluster = stored_cluster(3)
     nodes = list(cluster)
     start = index_of(cluster.leader())
     seen = []
@@ -136,8 +149,8 @@ def test_BrokenWatch_GoesOnElsewhere_AcrossKillsOfEachNode(new_cluster):
     assert seen == list(range(1, count + 1))
 
 
-def test_RestartOfAll_IsBridgedByTheLog(new_cluster):
-    cluster = new_cluster().start(3)
+def test_RestartOfAll_IsBridgedByTheLog(stored_cluster):
+    cluster = stored_cluster(3)
     with Events(cluster[1], "?key=k") as events:
         next(iter(events))  # The first sign of life: the watch is on.
         put(cluster[2], "k", "before")
