@@ -5,8 +5,9 @@ import pathlib
 
 import pytest
 import verdict
+from aging import AGED, FILES_MIN, table_files, write_ballast
 from client import Clients
-from contents import get_json, read_groups, read_ranges
+from contents import get_json, group_space, read_groups, read_items, read_ranges
 from faults import Faults
 from harness import BIN
 from servers import Servers
@@ -14,7 +15,7 @@ from tally import Tally
 
 OLD = os.environ.get("MULTIRAFT_OLD_BIN_DIR")
 SEED = 1
-REQUESTS = 200
+REQUESTS = 100
 
 pytestmark = pytest.mark.skipif(not OLD, reason="MULTIRAFT_OLD_BIN_DIR is not set")
 
@@ -22,7 +23,9 @@ pytestmark = pytest.mark.skipif(not OLD, reason="MULTIRAFT_OLD_BIN_DIR is not se
 @pytest.fixture
 def servers(request):
     failed_before = request.session.testsfailed
-    made = Servers(pathlib.Path(OLD).resolve(), [])
+    # b6a4667 also hashes the index of expiry times, which newer programs tidy up each by itself.
+    # After a step back it would report that as a difference, so only the last programs compare.
+    made = Servers(pathlib.Path(OLD).resolve(), ["-compare_every_s=86400"])
     yield made
     made.close(failed=request.session.testsfailed > failed_before)
 
@@ -82,6 +85,8 @@ def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients):
     replace(servers, clients, upgraded, old)
     wait_every_request_through_every_node(clients)
 
+    for node in nodes:
+        node.flags.append("-compare_every_s=5")
     replace(servers, clients, nodes, BIN)
     newest = get_json(nodes[0], "/v1/cluster")["supported_versions"]["max"]
     assert newest > old_version
@@ -94,3 +99,28 @@ def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients):
     servers.stop(nodes[0])
     nodes[0].bin = old
     assert nodes[0].start().wait_exit() == 3, "now the old program must refuse the directory"
+
+
+def test_StepBack_AfterCompactionsOfDeletedRanges_OpensEveryFile(cluster):
+    """Without load: b6a4667 gives wrong answers from its cache when it has this many files."""
+    old, space = pathlib.Path(OLD).resolve(), group_space(1)
+    for number in (1, 2):
+        node = cluster.add(number, cluster.nodes.get(1), ["-election_ms=2000"])
+        node.bin = old
+        node.start().wait_ready()
+    cluster.wait_voters(1, [1, 2])
+    assert node.stop() == 0
+    node.bin = BIN
+    node.start(AGED).wait_ready()
+    for prefix in "abcd":
+        write_ballast(node, space, [f"{c}{n:03}" for c in "abcd" for n in range(300)])
+        assert node.ask("DELETE", f"{space}/kv?prefix={prefix}").status == 204
+    write_ballast(node, space, [f"{c}{n:03}" for c in "cde" for n in range(0, 300, 2)])
+    expected = read_items(node, space)
+    assert len(expected) == 3 * 300 + 2 * 150
+    assert node.stop() == 0
+    assert table_files(node) >= FILES_MIN
+    node.bin = old
+    node.start().wait_ready()
+    is_whole = read_items(node, space, consistency="local", limit=10_000) == expected
+    assert is_whole

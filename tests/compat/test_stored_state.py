@@ -6,13 +6,21 @@ import tarfile
 
 import pytest
 from archives import RECIPES, SPACES
-from contents import SHARDED, compare_replicas, get_json, key_path, read_ranges, wait_compared
+from contents import (
+    EQUAL,
+    SHARDED,
+    compare_replicas,
+    get_json,
+    key_path,
+    read_ranges,
+    wait_compared,
+)
 from expected import Expected, layout_of
 from harness import BIN, eventually
 from writer import YEAR_S, Writer
 
 RELEASES = sorted((pathlib.Path(__file__).parent / "testdata").iterdir())
-FLAGS = ["-election_ms=2000", "-compare_every_s=2"]
+FLAGS = ["-election_ms=2000"]
 
 pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
 
@@ -23,9 +31,9 @@ def unpack(archive, cluster):
     return Expected.load(cluster.folder / "expected.json")
 
 
-def start_all(cluster):
+def start_all(cluster, flags=()):
     for node in cluster:
-        node.start()
+        node.start(flags)
     cluster.wait_ready()
 
 
@@ -35,6 +43,13 @@ def wait_newest_version(node):
         return told["cluster_version"] == told["supported_versions"]["max"]
 
     eventually(risen, "the cluster version rises")
+
+
+def wait_compared_unasked(node):
+    """Replicas of a release may differ already, so the upgrade compares each group once."""
+    eventually(lambda: node.metric(EQUAL) > 0, f"node {node.id} compares replicas", 120)
+    eventually(lambda: get_json(node, "/v1/health")["groups"]["not_compared"] == 0, "all", 120)
+    assert get_json(node, "/v1/health")["groups"]["differing"] == 0
 
 
 def write_more(node, expected):
@@ -58,7 +73,7 @@ def write_more(node, expected):
 def check_writes_and_restart(cluster, expected):
     write_more(cluster[1], expected)
     cluster.kill_all()
-    start_all(cluster)
+    start_all(cluster, ["-compare_every_s=2"])
     expected.check(list(cluster)[-1])
     compare_replicas(cluster)
     wait_compared(cluster)
@@ -79,6 +94,8 @@ def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
         expected.check(node)
     compare_replicas(cluster)
     wait_newest_version(cluster[1])
+    for node in cluster:
+        wait_compared_unasked(node)
     check_writes_and_restart(cluster, expected)
 
 
