@@ -50,7 +50,7 @@ def age(cluster: Cluster, spaces: list[str]) -> None:
     letters = string.ascii_lowercase
     for space in spaces:
         write_ballast(first, space, [f"{c}{n or ''}" for c in letters for n in range(10)])
-    write_ballast(first, group_space(BALLAST_GROUP), [f"{n:04}" for n in range(1500)])
+    write_ballast(first, group_space(BALLAST_GROUP), [f"{n:04}" for n in range(1100)])
     for node in cluster:
         eventually(lambda: table_files(node) >= FILES_MIN, f"node {node.id} has many table files")
     for space in spaces:
@@ -69,13 +69,13 @@ def newest_table_file(node: Node) -> int:
 
 
 def cool(node: Node) -> None:
-    """Moves what an aged node has applied to table files, and pushes it out of the caches."""
+    """Moves what an aged node has applied to table files whose blocks are not cached."""
     ballast, newest = group_space(BALLAST_GROUP), newest_table_file(node)
 
     def is_flushed() -> bool:
         for value in (bytes(70_000), b""):  # One fills the write buffer, the next finds it full.
             assert node.ask("PUT", f"{ballast}/kv/filler", value, again=(429, 503)).status == 204
-        get_json(node, f"{ballast}/kv?limit=10000&keys_only=true")
+        get_json(node, f"{ballast}/kv?count_only=true")  # Opens more files than may stay open.
         return newest_table_file(node) > newest
 
     eventually(is_flushed, f"node {node.id} writes a table file")
