@@ -11,17 +11,25 @@ namespace {
 
 /// The node stops within seconds, whatever it is doing.
 constexpr int64_t kCallMs = 3'000;
+/// Five minutes for one step, such as a hundred splits on a slow disk.
+constexpr int kCallAttemptsMax = 100;
 
 std::string marker_of(const std::string& state_dir) { return state_dir + "/restoring"; }
 
-/// Makes no further calls once the node stops.
+/// Makes no further calls once the node stops. A step may take longer than one call waits, so a
+/// call without an answer is repeated: every step of a restore may be.
 class StoppableClient final : public client::Client {
  public:
   StoppableClient(std::unique_ptr<client::Client> inner, const std::atomic<bool>& stops)
       : inner_(std::move(inner)), stops_(stops) {}
   Result<client::Response> call(client::Request request, client::BodySink sink) override {
-    if (stops_) return Status(StatusCode::kCancelled, "this node stops");
-    return inner_->call(std::move(request), std::move(sink));
+    for (int attempt = 1; !stops_; ++attempt) {
+      // An answer that a sink has begun to take cannot come again.
+      if (sink || attempt == kCallAttemptsMax) return inner_->call(request, std::move(sink));
+      Result<client::Response> response = inner_->call(request);
+      if (response || response.status().code() != StatusCode::kUnknownOutcome) return response;
+    }
+    return Status(StatusCode::kCancelled, "this node stops");
   }
 
  private:

@@ -188,6 +188,13 @@ def test_NewClusterFromABackup_IsReadyOnceAllIsThere(new_cluster, backup):
     assert "needs an empty state directory" in node.tail()
 
 
+def test_RestoreWhoseGroupsElectSlowly_WaitsForThem(new_cluster, backup):
+    # With leases a new group has no leader for an election timeout, longer than one call waits.
+    node = new_cluster().add(1).start([f"-restore={backup}", "-leases", "-election_ms=4000"])
+    eventually(lambda: "restores a backup" in node.log_path.read_text(), "it begins")
+    assert len(items(node.wait_ready(), "/v1/groups/1", "still-")) == 150
+
+
 def test_NodeKilledWhileItRestores_GoesOnAtItsNextStart(new_cluster, backup):
     cluster = new_cluster()
     node = cluster.add(1).start([f"-restore={backup}"])
