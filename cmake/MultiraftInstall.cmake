@@ -5,7 +5,7 @@ include(CMakePackageConfigHelpers)
 
 # One archive of all modules that a node in a program needs. Programs link only what they use.
 set(MR_LIBRARY_MODULES base raft env env_posix wire log nodes transport host kv state_dir placement
-                       registry cluster upkeep service node http client library)
+                       registry cluster upkeep service keyspace node http client library)
 set(objects)
 foreach(module ${MR_LIBRARY_MODULES})
   list(APPEND objects $<TARGET_OBJECTS:mr_${module}>)

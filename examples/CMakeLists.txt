@@ -11,7 +11,7 @@ find_package(multiraft REQUIRED)
 set(MORE_EXAMPLES "" CACHE STRING "Sources besides those of this folder")
 
 foreach(source 01_single_group.cc 02_multi_group.cc 03_on_disk_state_machine.cc 04_embedded_kv.cc
-               ${MORE_EXAMPLES})
+               05_sharded_keyspace.cc ${MORE_EXAMPLES})
   get_filename_component(name ${source} NAME_WE)
   add_executable(${name} ${source})
   target_link_libraries(${name} PRIVATE multiraft::multiraft)

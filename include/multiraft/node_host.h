@@ -121,7 +121,8 @@ class NodeHost {
   /// most 10 seconds. No other method can be called afterwards.
   virtual void stop() = 0;
 
-  /// Waits until the node has joined its cluster and its replicas exist. kUnavailable: not within
+  /// Waits until the node has joined its cluster and its replicas exist, and with Options::keyspace
+  /// until it knows the ranges. kUnavailable: not within
   /// this time. kCancelled: it will not happen, see Listener::on_stopped.
   virtual Status wait_ready(int64_t timeout_ms = 30'000) = 0;
   /// The address of this node, for Options::join of other nodes.

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,28 @@
 #include "multiraft/types.h"
 
 namespace multiraft {
+
+/// The settings of the sharded keyspace (keyspace.h). Use the same values on all nodes, except for
+/// the first three.
+struct KeyspaceOptions {
+  /// Where the node is: "zone=a,rack=7". The replicas of a range are kept apart by `zone`, `rack`
+  /// and `host`, as far as the nodes allow.
+  std::string labels{};
+  /// Size of the cache for data that was read from disk.
+  uint64_t cache_bytes = 64ULL << 20;
+  /// Memory for the latest changes, from which watches can go on after an interruption.
+  uint64_t watch_history_bytes = 32ULL << 20;
+  /// Larger ranges are split. 0: none is split because of its size.
+  uint64_t range_bytes_max = 128ULL << 20;
+  /// Ranges with more operations per second are split. 0: none is split because of its load.
+  uint64_t range_ops_per_second_max = 10'000;
+  /// Merges neighbours that have been small and idle for an hour, also where Keyspace::split() has
+  /// made their border.
+  bool merge = false;
+  /// The replicas of a node that is silent for this long are made again on other nodes. Danger: if
+  /// a restart takes longer, all data of the node is copied for nothing.
+  int64_t dead_after_ms = 300'000;
+};
 
 struct Options {
   // -- Required.
@@ -24,7 +47,7 @@ struct Options {
   /// `log_in_memory`.
   std::string state_dir{};
   /// Creates the state machines of all groups: in_memory<T>(), key_value_engine(), or your own
-  /// engine. Use the same kind on all nodes.
+  /// engine. Use the same kind on all nodes. Null with `keyspace`.
   std::unique_ptr<StateMachineEngine> state_machines{};
 
   // -- The cluster.
@@ -102,6 +125,14 @@ struct Options {
   /// be empty. Danger: writes that had not reached this node are lost, and the former cluster
   /// refuses this node from then on.
   bool force_new_cluster = false;
+
+  // -- The sharded keyspace.
+
+  /// Instead of `state_machines`: the node runs the key-value store of the server, in `state_dir`,
+  /// or in memory with `log_in_memory`. Keyspace reaches all keys from this node, and KeyValueStore
+  /// those of a group. Can never change for a given `state_dir`. Danger: set it on all nodes of a
+  /// cluster or on none, or ranges are made on nodes whose state machines do not understand them.
+  std::optional<KeyspaceOptions> keyspace{};
 };
 
 }  // namespace multiraft

@@ -1,5 +1,6 @@
 #include "library/composition.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "nodes/gossip/packet.h"
+#include "placement/labels.h"
 
 namespace multiraft::library {
 namespace {
@@ -15,6 +17,9 @@ namespace {
 constexpr int64_t kFoundingWaitNs = 750 * env::kMillisecond;
 /// A port can be free for TCP but not for UDP.
 constexpr int kPortTriesMax = 20;
+/// A year.
+constexpr int64_t kDeadAfterMsMax = int64_t{365} * 24 * 3'600 * 1'000;
+constexpr uint64_t kMoveBytesPerSecond = 64 * limits::kMiB;
 
 Status wrong(std::string text) {
   return {StatusCode::kInvalidArgument, "multiraft::Options: " + std::move(text)};
@@ -27,7 +32,7 @@ cluster::ControllerOptions controller_options(const Options& options,
   controller.api_address = advertised;  // An embedded node has no HTTP port.
   controller.founding_wait_ns = kFoundingWaitNs;
   controller.initial_group = options.initial_group;
-  controller.has_keyspace = false;
+  controller.has_keyspace = options.keyspace.has_value();
   controller.replaces_lost_disk = options.replace_lost_disk;
   controller.force_new_registry = options.force_new_registry;
   controller.heartbeat_ns = options.heartbeat_ms * env::kMillisecond;
@@ -38,7 +43,6 @@ cluster::ControllerOptions controller_options(const Options& options,
 
 host::HostOptions host_options(const Options& options, const env::Address& listen,
                                const std::string& advertised) {
-  StateMachineEngine& engine = *options.state_machines;
   host::HostOptions host;
   host.listen = listen;
   host.raft_address = advertised;
@@ -51,6 +55,8 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   host.log_segment_bytes = options.log_segment_bytes;
   host.compaction.tail_entries = options.log_keep_entries;
   host.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
+  if (options.keyspace) return host;
+  StateMachineEngine& engine = *options.state_machines;
   host.engine = [&engine](GroupId) -> StateMachineEngine& { return engine; };
   host.engines = {&engine};
   // Commands of other state machines are opaque: any of them can increase the state.
@@ -64,6 +70,16 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   return host;
 }
 
+Status check_keyspace(const KeyspaceOptions& keyspace) {
+  if (const auto labels = placement::Labels::parse(keyspace.labels); !labels) {
+    return wrong("keyspace.labels: " + labels.status().message());
+  }
+  if (keyspace.dead_after_ms <= 0 || keyspace.dead_after_ms > kDeadAfterMsMax) {
+    return wrong("keyspace.dead_after_ms is positive, and a year at most");
+  }
+  return Status::ok();
+}
+
 }  // namespace
 
 Status check(const Options& options) {
@@ -72,7 +88,11 @@ Status check(const Options& options) {
   if (!options.state_dir.empty() && options.log_in_memory) {
     return wrong("log_in_memory excludes state_dir: nothing would be stored there");
   }
-  if (!options.state_machines) return wrong("state_machines is missing");
+  if (!options.state_machines && !options.keyspace) return wrong("state_machines is missing");
+  if (options.state_machines && options.keyspace) {
+    return wrong("keyspace excludes state_machines: the node makes its own engine");
+  }
+  if (options.keyspace) MR_RETURN_IF_ERROR(check_keyspace(*options.keyspace));
   if (!options.initial_group) return wrong("initial_group is 1 or more");
   if (options.workers == 0) return wrong("workers is 1 or more");
   if (options.heartbeat_ms <= 0 || options.election_ms < 5 * options.heartbeat_ms ||
@@ -136,6 +156,62 @@ Result<node::NodeOptions> node_options(const Options& options, const env::Addres
   }
   node.host = host_options(options, listen, advertised);
   return node;
+}
+
+Status check_kind_of_directory(env::FileSystem& fs, const Options& options) {
+  const std::string marker = options.state_dir + "/keyspace";
+  const Result<bool> is_marked = fs.exists(marker);
+  if (!is_marked) return is_marked.status();
+  if (*is_marked == options.keyspace.has_value()) return Status::ok();
+  const Result<bool> has_logs = fs.exists(options.state_dir + "/log");
+  if (!has_logs) return has_logs.status();
+  if (!*is_marked && !*has_logs) return fs.write_file_atomically(marker, "");
+  return {StatusCode::kConflict, options.state_dir + " was made " +
+                                     (*is_marked ? "with" : "without") +
+                                     " multiraft::Options::keyspace. No data is lost: start the "
+                                     "node as before"};
+}
+
+// -- With the sharded keyspace.
+
+node::KvNodeOptions kv_node_options(const Options& options) {
+  node::KvNodeOptions node;
+  node.id = options.id;
+  node.watch_history.bytes_per_node = options.keyspace->watch_history_bytes;
+  node.split_limits = {options.keyspace->range_bytes_max,
+                       options.keyspace->range_ops_per_second_max};
+  return node;
+}
+
+Result<std::unique_ptr<kv::KvEngine>> open_engine(env::Environment& env, const Options& options,
+                                                  const kv::KvListeners& listeners) {
+  if (options.log_in_memory) return kv::make_memory_engine(listeners);
+  kv::RocksOptions rocks;
+  rocks.directory = options.state_dir + "/kv";
+  rocks.listeners = listeners;
+  rocks.block_cache_bytes = options.keyspace->cache_bytes;
+  rocks.on_warning = [&env](std::string_view text) {
+    env.event_log().warn("rocksdb", {{"says", std::string(text)}});
+  };
+  return kv::make_rocksdb_engine(rocks);
+}
+
+cluster::PlacementOptions placement_options(env::Environment& env, const Options& options) {
+  const KeyspaceOptions& keyspace = *options.keyspace;
+  cluster::PlacementOptions placement;
+  placement.dead_after_ns = keyspace.dead_after_ms * env::kMillisecond;
+  placement.move_bytes_per_s = kMoveBytesPerSecond;
+  placement.range_bytes_max = keyspace.range_bytes_max;
+  placement.split_ops_per_s = keyspace.range_ops_per_second_max;
+  placement.merges = keyspace.merge;
+  // Files in memory have no size, only free space; a node without a size would get no replicas.
+  const auto space = env.file_system().space(options.state_dir);
+  const uint64_t total_bytes = space ? std::max(space->total_bytes, space->free_bytes) : 0;
+  placement.describe = [total_bytes, labels = keyspace.labels](cluster::NodeLoad& load) {
+    load.labels = labels;
+    load.disk_total_bytes = total_bytes;
+  };
+  return placement;
 }
 
 }  // namespace multiraft::library

@@ -1,12 +1,13 @@
 #pragma once
 // Translates the options of the library into those of a node.
 
+#include <memory>
 #include <string>
 
 #include "env/env.h"
 #include "multiraft/options.h"
 #include "multiraft/status.h"
-#include "node/node.h"
+#include "node/kv_node.h"
 
 namespace multiraft::library {
 
@@ -18,8 +19,20 @@ Status check(const Options& options);
 Result<env::Address> choose_listen_address(env::Environment& env, const std::string& text);
 
 /// kInvalidArgument: Options::join contains an invalid address. `options.state_machines` must
-/// outlive the node.
+/// outlive the node. With Options::keyspace the engine is left to node::KvNode.
 Result<node::NodeOptions> node_options(const Options& options, const env::Address& listen,
                                        const std::string& advertised);
+
+/// kConflict if the state directory was made with Options::keyspace and is opened without, or the
+/// reverse: the states would be missing, and the logs no longer have all that is in them. Call it
+/// when the directory is locked.
+Status check_kind_of_directory(env::FileSystem& fs, const Options& options);
+
+// -- With Options::keyspace.
+node::KvNodeOptions kv_node_options(const Options& options);
+/// `env` must outlive the engine.
+Result<std::unique_ptr<kv::KvEngine>> open_engine(env::Environment& env, const Options& options,
+                                                  const kv::KvListeners& listeners);
+cluster::PlacementOptions placement_options(env::Environment& env, const Options& options);
 
 }  // namespace multiraft::library

@@ -5,27 +5,13 @@
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "kv/outcome.h"
+#include "library/key_calls.h"
 
 namespace multiraft {
 namespace {
 
-Status check_key(std::string_view key) {
-  if (kv::valid_key(key)) return Status::ok();
-  return {StatusCode::kInvalidArgument, "a key has 1 byte to 4 KiB"};
-}
-
-Status status_of_code(kv::ResultCode code) {
-  switch (code) {
-    case kv::ResultCode::kApplied:
-    case kv::ResultCode::kNotFound:
-      return Status::ok();
-    case kv::ResultCode::kConditionFailed:
-      return {StatusCode::kConflict, "the key has another revision; nothing was changed"};
-    default:
-      return {StatusCode::kInternal,
-              std::string(kv::result_code_name(static_cast<uint64_t>(code)))};
-  }
-}
+using library::check_key;
+using library::status_of_code;
 
 Result<kv::Outcome> write(NodeHost& host, GroupId group, const SharedBytes& command) {
   ProposalResult proposed = host.propose(group, command.view());
@@ -39,7 +25,7 @@ Result<kv::Outcome> write(NodeHost& host, GroupId group, const SharedBytes& comm
 Result<uint64_t> put_with(NodeHost& host, GroupId group, std::string_view key,
                           std::string_view value, const kv::WriteOptions& options) {
   MR_RETURN_IF_ERROR(check_key(key));
-  if (!kv::valid_value(value)) return Status(StatusCode::kTooLarge, "a value has 8 MiB at most");
+  MR_RETURN_IF_ERROR(library::check_value(value));
   const auto outcome = write(host, group, kv::encode_put(key, value, options));
   if (!outcome) return outcome.status();
   return outcome->revision.value;
@@ -76,11 +62,7 @@ Result<uint64_t> KeyValueStore::put(std::string_view key, std::string_view value
 
 Result<uint64_t> KeyValueStore::put_if(std::string_view key, std::string_view value,
                                        uint64_t revision) {
-  kv::WriteOptions options;
-  options.condition.kind =
-      revision == 0 ? kv::Condition::Kind::kAbsent : kv::Condition::Kind::kRevision;
-  options.condition.revision = kv::Revision(revision);
-  return put_with(host_, group_, key, value, options);
+  return put_with(host_, group_, key, value, {library::condition_for(revision)});
 }
 
 Result<bool> KeyValueStore::erase(std::string_view key) {

@@ -9,6 +9,8 @@
 #include "env/memory/memory_environment.h"
 #include "env/posix/posix_env.h"
 #include "library/composition.h"
+#include "library/key_calls.h"
+#include "library/keyspace_gate.h"
 #include "library/reports.h"
 #include "library/waiting.h"
 #include "service/leader_transfer.h"
@@ -18,6 +20,7 @@ namespace multiraft {
 namespace library {
 namespace {
 
+constexpr int64_t kRangesLookNs = 5 * env::kMillisecond;
 constexpr int64_t kSnapshotNs = 30 * env::kSecond;
 /// A node that was silent for longer counts as disconnected.
 constexpr int64_t kSilentNs = 3 * env::kSecond;
@@ -27,18 +30,6 @@ Status cancelled() { return {StatusCode::kCancelled, "the node was stopped"}; }
 Outcome outcome_of(const Status& status) {
   if (status) return Outcome::kApplied;
   return status.code() == StatusCode::kUnknownOutcome ? Outcome::kUnknown : Outcome::kNotApplied;
-}
-
-host::ReadMode read_mode(Consistency consistency) {
-  switch (consistency) {
-    case Consistency::kLinearizable:
-      return host::ReadMode::kLinearizable;
-    case Consistency::kLease:
-      return host::ReadMode::kLease;
-    case Consistency::kLocal:
-      return host::ReadMode::kLocal;
-  }
-  return host::ReadMode::kLinearizable;
 }
 
 Role role_of(const raft::RaftStatus& raft) {
@@ -104,19 +95,24 @@ std::unique_ptr<env::Environment> environment_for(const Options& options, env::E
   return options.log_in_memory ? env::with_files_in_memory(std::move(real)) : std::move(real);
 }
 
-class EmbeddedNode final : public NodeHost {
+class EmbeddedNode final : public NodeHost, public HasKeyspace {
  public:
   EmbeddedNode(Options options, Listener* listener)
       : options_(std::move(options)),
         reports_(listener != nullptr ? *listener : nobody_),
         env_(environment_for(options_, reports_)),
-        node_(*env_, reports_) {}
+        kv_node_(options_.keyspace
+                     ? std::make_unique<node::KvNode>(*env_, reports_, kv_node_options(options_))
+                     : nullptr),
+        plain_node_(kv_node_ ? nullptr : std::make_unique<node::Node>(*env_, reports_)),
+        node_(kv_node_ ? kv_node_->node() : *plain_node_) {}
   ~EmbeddedNode() override { EmbeddedNode::stop(); }
 
   Status start();
   void stop() override;
   Status wait_ready(int64_t timeout_ms) override;
   std::string address() const override { return address_; }
+  std::shared_ptr<KeyspaceGate> keyspace_gate() override { return gate_; }
 
   void propose_async(GroupId group, SharedBytes command, OnProposed done) override;
   void read_async(GroupId group, Consistency consistency, OnReadable done) override;
@@ -146,6 +142,8 @@ class EmbeddedNode final : public NodeHost {
  private:
   Status visit(GroupId group, Consistency consistency,
                absl::AnyInvocable<void(const StateMachine&)> look) override;
+  Status start_with_keyspace(node::NodeOptions options);
+  void await_ranges(env::MonotonicTime deadline, std::shared_ptr<SlotFiller<Status>> done);
   Status change(registry::RegistryCommand command, Force force = Force::kNo);
   env::Executor& executor_of(GroupId group) {
     return node_.host().executor(node_.host().worker_of(group));
@@ -164,7 +162,11 @@ class EmbeddedNode final : public NodeHost {
   Listener nobody_;
   Reports reports_;
   const std::unique_ptr<env::Environment> env_;
-  node::Node node_;
+  // One of these two exists, and has the node.
+  const std::unique_ptr<node::KvNode> kv_node_;
+  const std::unique_ptr<node::Node> plain_node_;
+  node::Node& node_;
+  std::shared_ptr<KeyspaceGate> gate_;
   std::string address_;
   bool stopped_ = false;
 };
@@ -178,6 +180,7 @@ Status EmbeddedNode::start() {
                                        ": the node was removed from its cluster, or gives up its "
                                        "replicas: see multiraft::give_up_replicas()"};
   }
+  MR_RETURN_IF_ERROR(check_kind_of_directory(env_->file_system(), options_));
   const auto listen = choose_listen_address(*env_, options_.listen);
   if (!listen) return listen.status();
   address_ = options_.advertise.empty() ? listen->to_string() : options_.advertise;
@@ -185,13 +188,27 @@ Status EmbeddedNode::start() {
   if (!node) return node.status();
   // This cannot be undone, so it comes after all checks of the options.
   if (options_.force_new_cluster) MR_RETURN_IF_ERROR(node_.separate());
-  return node_.start(std::move(*node));
+  return kv_node_ ? start_with_keyspace(std::move(*node)) : node_.start(std::move(*node));
+}
+
+Status EmbeddedNode::start_with_keyspace(node::NodeOptions options) {
+  auto engine = open_engine(*env_, options_, kv_node_->listeners());
+  if (!engine) return engine.status();
+  options.cluster.placement = placement_options(*env_, options_);
+  MR_RETURN_IF_ERROR(kv_node_->start(std::move(options), std::move(*engine)));
+  reports_.when_ready([this](const Status& status) {
+    if (status) kv_node_->set_ready();
+  });
+  gate_ = std::make_shared<KeyspaceGate>(*kv_node_);
+  return Status::ok();
 }
 
 void EmbeddedNode::stop() {
   if (std::exchange(stopped_, true)) return;
-  node_.drain();
+  kv_node_ ? kv_node_->drain() : node_.drain();
   reports_.close();
+  if (gate_) return gate_->close();
+  if (kv_node_) return kv_node_->close();
   node_.stop();
   node_.abandon();
 }
@@ -201,7 +218,10 @@ Status EmbeddedNode::wait_ready(int64_t timeout_ms) {
   const env::MonotonicTime deadline = env_->clock().now() + timeout_ms * env::kMillisecond;
   return await<Status>([&](SlotFiller<Status> filler) {
            const auto first = std::make_shared<SlotFiller<Status>>(std::move(filler));
-           reports_.when_ready([first](Status status) { (*first)(std::move(status)); });
+           reports_.when_ready([this, &executor, deadline, first](Status status) {
+             if (!status || !kv_node_) return (*first)(std::move(status));
+             executor.post([this, deadline, first] { await_ranges(deadline, first); });
+           });
            executor.post([&executor, deadline, first] {
              executor.run_at(deadline, [first] {
                (*first)({StatusCode::kUnavailable, "the node is not ready yet"});
@@ -209,6 +229,17 @@ Status EmbeddedNode::wait_ready(int64_t timeout_ms) {
            });
          })
       .value_or(cancelled());
+}
+
+/// The leader of group 0 makes the first range only after a new cluster is ready.
+void EmbeddedNode::await_ranges(env::MonotonicTime deadline,
+                                std::shared_ptr<SlotFiller<Status>> done) {
+  if (node_.controller().view()->ranges().size() > 0) return (*done)(Status::ok());
+  const env::MonotonicTime now = env_->clock().now();
+  if (now >= deadline) return;
+  node_.host().executor(0).run_at(now + kRangesLookNs, [this, deadline, done = std::move(done)] {
+    await_ranges(deadline, done);
+  });
 }
 
 // -- Data.

@@ -1,0 +1,186 @@
+#pragma once
+// The sharded keyspace: one sorted map for the whole cluster. It divides itself into ranges, which
+// the cluster places on its nodes. Every node serves every key (examples/05_sharded_keyspace).
+//
+//   options.keyspace.emplace();
+//   ...
+//   multiraft::Keyspace keys(*host);
+//   keys.put("hello", "world");
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "multiraft/key_value_store.h"
+#include "multiraft/node_host.h"
+#include "multiraft/status.h"
+#include "multiraft/types.h"
+
+namespace multiraft {
+
+namespace library {
+class KeyspaceGate;
+}
+
+/// The keys in [start, end), in byte order. An empty `end` means no upper bound.
+struct KeySpan {
+  std::string start{};
+  std::string end{};
+
+  /// All keys that begin with `prefix`.
+  static KeySpan with_prefix(std::string_view prefix);
+};
+
+struct KeyWriteOptions {
+  /// Writes only if the last write of the key has this revision, or, for 0, if the key does not
+  /// exist. kConflict otherwise.
+  std::optional<uint64_t> if_revision{};
+  /// For a put: removes the key after this time. 0: never.
+  uint32_t ttl_seconds = 0;
+  /// A write with the same idempotency key gets the first result and is not applied again, so it
+  /// can be repeated after kUnknownOutcome. Empty: none.
+  std::string idempotency_key{};
+};
+
+struct KeyOperation {
+  enum class Kind : uint8_t { kGet, kPut, kErase };
+  Kind kind = Kind::kGet;
+  std::string key{};
+  std::string value{};       ///< For kPut.
+  uint32_t ttl_seconds = 0;  ///< For kPut. 0: the key never expires.
+
+  static KeyOperation get(std::string key) { return {Kind::kGet, std::move(key)}; }
+  static KeyOperation put(std::string key, std::string value) {
+    return {Kind::kPut, std::move(key), std::move(value)};
+  }
+  static KeyOperation erase(std::string key) { return {Kind::kErase, std::move(key)}; }
+};
+
+struct KeyResult {
+  bool found = false;     ///< For kGet and kErase: the key existed.
+  std::string value;      ///< For kGet.
+  uint64_t revision = 0;  ///< Of the write, or of the value that was read.
+};
+
+struct KeyCondition {
+  enum class Kind : uint8_t { kExists, kAbsent, kRevision, kValue };
+  Kind kind = Kind::kExists;
+  std::string key{};
+  uint64_t revision = 0;  ///< For kRevision: that of the key's last write.
+  std::string value{};    ///< For kValue.
+};
+
+/// Executes `then` if all conditions hold, and `otherwise` if not. Operations run in order, and
+/// each sees the effects of earlier ones. Nothing else happens in between.
+struct KeyTransaction {
+  std::vector<KeyCondition> conditions{};
+  std::vector<KeyOperation> then{};
+  std::vector<KeyOperation> otherwise{};
+  std::string idempotency_key{};  ///< See KeyWriteOptions.
+};
+
+struct KeyTransactionResult {
+  bool succeeded = false;          ///< All conditions held.
+  std::vector<KeyResult> results;  ///< One for each operation that was executed.
+};
+
+struct KeyScanOptions {
+  size_t limit = 1'000;  ///< From 1 to 10,000. A page also ends at 4 MiB.
+  bool reverse = false;
+  bool keys_only = false;
+  Consistency consistency = Consistency::kLinearizable;
+};
+
+struct KeyPage {
+  std::vector<KeyValue> items;
+  /// Set if there may be more keys: the span for the next page.
+  std::optional<KeySpan> rest;
+};
+
+struct KeyChange {
+  std::string key;
+  std::optional<std::string> value;  ///< Empty: the key was erased or has expired.
+  uint64_t revision = 0;
+};
+
+/// For the keys from each border up to the next one, the revision through which a watch has
+/// delivered their changes. It is valid on every node, also after splits and merges.
+using KeyWatchPosition = std::map<std::string, uint64_t>;
+
+/// The changes of a span of keys. Those of one key come once and in order; those of different
+/// ranges come in any order. Use it from one thread at a time.
+class KeyWatch {
+ public:
+  virtual ~KeyWatch() = default;
+  /// Waits for changes, and returns none after `timeout_ms`. An error ends the watch: open another
+  /// one at position(). kNotFound: the changes are no longer kept, so read the keys again.
+  virtual Result<std::vector<KeyChange>> next(int64_t timeout_ms) = 0;
+  /// A watch that begins here misses no change, but may repeat the last ones that next() returned.
+  virtual KeyWatchPosition position() const = 0;
+};
+
+/// Keys have 1 byte to 4 KiB, values up to 8 MiB. Thread-safe. All calls block, so never make them
+/// from callbacks or listeners.
+///
+/// If a write returns kUnknownOutcome it may have been applied; after any other error it certainly
+/// was not. kUnsupported: the node runs without Options::keyspace. kCancelled: it has stopped.
+class Keyspace {
+ public:
+  /// This object and its watches may outlive `host`.
+  explicit Keyspace(NodeHost& host);
+
+  // -- One key.
+
+  Result<std::optional<KeyValue>> get(std::string_view key,
+                                      Consistency consistency = Consistency::kLinearizable) const;
+  /// Returns the revision of the write.
+  Result<uint64_t> put(std::string_view key, std::string_view value,
+                       const KeyWriteOptions& options = {});
+  /// Returns whether the key existed.
+  Result<bool> erase(std::string_view key, const KeyWriteOptions& options = {});
+
+  // -- Keys of one range.
+
+  /// kConflict: its keys are in several ranges.
+  Result<KeyTransactionResult> transact(const KeyTransaction& transaction);
+
+  // -- Keys of any ranges. Each range does its part atomically; the whole is not atomic.
+
+  /// One page, from a single state of one range. It is empty only if it is the last.
+  Result<KeyPage> scan(const KeySpan& span, const KeyScanOptions& options = {}) const;
+  Result<uint64_t> count(const KeySpan& span,
+                         Consistency consistency = Consistency::kLinearizable) const;
+  /// kUnknownOutcome: some of the keys may be left; repeat the call.
+  Status erase_all(const KeySpan& span);
+  /// Returns one result for each operation. Those of one key are executed in their order. The
+  /// limits of a transaction apply to all of them together.
+  Result<std::vector<Result<KeyResult>>> batch(const std::vector<KeyOperation>& operations);
+  /// Returns when all ranges are being watched, so that no later write is missed. `from` is the
+  /// position of an earlier watch of the same span; empty: from now on. kNotFound: the changes
+  /// since then are no longer kept.
+  Result<std::unique_ptr<KeyWatch>> watch(const KeySpan& span,
+                                          const KeyWatchPosition& from = {}) const;
+
+  // -- Ranges. The cluster splits large and busy ones by itself.
+
+  /// Makes a range begin at `key`. May be repeated after any error.
+  Status split(std::string_view key);
+  /// In the order of their keys, as far as this node knows. NodeHost::group_status() and the other
+  /// calls about groups accept their numbers.
+  struct Range {
+    GroupId group;
+    KeySpan keys;
+  };
+  Result<std::vector<Range>> ranges() const;
+
+ private:
+  std::shared_ptr<library::KeyspaceGate> gate_;
+};
+
+}  // namespace multiraft

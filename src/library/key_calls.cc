@@ -1,0 +1,52 @@
+#include "library/key_calls.h"
+
+#include <string>
+
+namespace multiraft::library {
+
+Status check_key(std::string_view key) {
+  if (kv::valid_key(key)) return Status::ok();
+  return {StatusCode::kInvalidArgument, "a key has 1 byte to 4 KiB"};
+}
+
+Status check_value(std::string_view value) {
+  if (kv::valid_value(value)) return Status::ok();
+  return {StatusCode::kTooLarge, "a value has 8 MiB at most"};
+}
+
+kv::Condition condition_for(uint64_t revision) {
+  return {revision == 0 ? kv::Condition::Kind::kAbsent : kv::Condition::Kind::kRevision,
+          kv::Revision(revision)};
+}
+
+host::ReadMode read_mode(Consistency consistency) {
+  switch (consistency) {
+    case Consistency::kLinearizable:
+      return host::ReadMode::kLinearizable;
+    case Consistency::kLease:
+      return host::ReadMode::kLease;
+    case Consistency::kLocal:
+      return host::ReadMode::kLocal;
+  }
+  return host::ReadMode::kLinearizable;
+}
+
+Status status_of_code(kv::ResultCode code) {
+  switch (code) {
+    case kv::ResultCode::kApplied:
+    case kv::ResultCode::kNotFound:
+      return Status::ok();
+    case kv::ResultCode::kConditionFailed:
+      return {StatusCode::kConflict, "the key has another revision; nothing was changed"};
+    case kv::ResultCode::kOtherRequest:
+      return {StatusCode::kInvalidArgument,
+              "the idempotency key was used for another request; nothing was changed"};
+    case kv::ResultCode::kTooLarge:
+      return {StatusCode::kTooLarge, "the transaction reads too much; nothing was changed"};
+    default:
+      return {StatusCode::kInternal,
+              std::string(kv::result_code_name(static_cast<uint64_t>(code)))};
+  }
+}
+
+}  // namespace multiraft::library

@@ -1,0 +1,15 @@
+#pragma once
+// Lets a thread of the program wait for the changes of a merged watch, which lives on a worker.
+
+#include <memory>
+
+#include "library/keyspace_gate.h"
+#include "multiraft/keyspace.h"
+
+namespace multiraft::library {
+
+/// See Keyspace::watch(). The span is valid.
+Result<std::unique_ptr<KeyWatch>> open_watch(std::shared_ptr<KeyspaceGate> gate,
+                                             const KeySpan& span, const KeyWatchPosition& from);
+
+}  // namespace multiraft::library

@@ -1,0 +1,241 @@
+// Runs embedded nodes with the sharded keyspace in this process.
+
+#include "multiraft/keyspace.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <array>
+#include <chrono>
+#include <filesystem>
+#include <functional>
+#include <future>
+#include <thread>
+
+#include "base/limits.h"
+#include "base/testing/scratch.h"
+
+namespace multiraft {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+/// Ends the test program with the error, because nothing could go on without the value.
+template <class T>
+T value_of(Result<T> result) {
+  EXPECT_TRUE(result) << result.status().to_string();
+  return std::move(*result);
+}
+
+bool comes_true(const std::function<bool()>& holds) {
+  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  while (!holds()) {
+    if (std::chrono::steady_clock::now() > give_up) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  }
+  return true;
+}
+
+std::vector<std::string> keys_in(const Keyspace& keys, const KeySpan& span,
+                                 const KeyScanOptions& options) {
+  std::vector<std::string> found;
+  for (std::optional<KeySpan> rest = span; rest;) {
+    const KeyPage page = value_of(keys.scan(*rest, options));
+    for (const KeyValue& item : page.items) found.push_back(item.key);
+    rest = page.rest;
+  }
+  return found;
+}
+
+/// The next `count` changes as "key=value" or "key erased", sorted.
+std::vector<std::string> changes_of(KeyWatch& watch, size_t count) {
+  std::vector<std::string> seen;
+  EXPECT_TRUE(comes_true([&] {
+    for (const KeyChange& change : value_of(watch.next(100))) {
+      seen.push_back(change.key + (change.value ? "=" + *change.value : " erased"));
+    }
+    return seen.size() >= count;
+  }));
+  std::sort(seen.begin(), seen.end());
+  return seen;
+}
+
+class KeyspaceTest : public ::testing::Test {
+ protected:
+  KeyspaceTest() : directory_(scratch_directory() / "keyspace_test_XXXXXX") {
+    EXPECT_NE(mkdtemp(directory_.data()), nullptr);
+  }
+  ~KeyspaceTest() override {
+    for (auto& node : nodes_) node.reset();
+    std::filesystem::remove_all(directory_);
+  }
+
+  Options options(uint64_t id) const {
+    Options options{.id = NodeId(id), .state_dir = directory_ + "/" + std::to_string(id)};
+    options.keyspace.emplace();
+    options.log_segment_bytes = 13 << 20;
+    for (const auto& node : nodes_) {
+      if (node) options.join.push_back(node->address());
+    }
+    return options;
+  }
+  Keyspace start(Options options) {
+    std::unique_ptr<NodeHost>& node = nodes_.at(options.id.value - 1);
+    node = value_of(NodeHost::start(std::move(options)));
+    EXPECT_TRUE(node->wait_ready());
+    return Keyspace(*node);
+  }
+  Keyspace start_in_memory(uint64_t id) {
+    Options in_memory = options(id);
+    in_memory.state_dir.clear();
+    in_memory.log_in_memory = true;
+    in_memory.workers = 2;
+    return start(std::move(in_memory));
+  }
+  /// Starts three nodes that have the ranges up to "g", up to "p" and the rest, and returns a
+  /// fourth one that has none.
+  Keyspace start_with_outsider() {
+    Keyspace first = start_in_memory(1);
+    start_in_memory(2);
+    start_in_memory(3);
+    const GroupId range = value_of(first.ranges()).front().group;
+    EXPECT_TRUE(comes_true([&] {
+      const auto status = nodes_[0]->group_status(range);
+      return status && std::ranges::count(status->members, true, &GroupMember::voter) == 3;
+    }));
+    for (const char* border : {"g", "p"}) {
+      EXPECT_TRUE(comes_true([&] { return first.split(border).is_ok(); }));
+    }
+    Keyspace outsider = start_in_memory(4);
+    EXPECT_THAT(nodes_[3]->groups(), ElementsAre(GroupId(1)));
+    return outsider;
+  }
+
+  std::string directory_;
+  std::array<std::unique_ptr<NodeHost>, 4> nodes_;
+};
+
+TEST_F(KeyspaceTest, NodeWithoutTheRanges_ServesSingleKeysAndTransactions) {
+  Keyspace keys = start_with_outsider();
+  const uint64_t revision = value_of(keys.put("a", "1", {.if_revision = 0}));
+  EXPECT_EQ(value_of(keys.get("a")), (KeyValue{"a", "1", revision}));
+  EXPECT_EQ(keys.put("a", "2", {.if_revision = 0}).status().code(), StatusCode::kConflict);
+  const uint64_t once = value_of(keys.put("b", "1", {.idempotency_key = "first"}));
+  EXPECT_EQ(value_of(keys.put("b", "1", {.idempotency_key = "first"})), once);
+  EXPECT_EQ(keys.put("b", "2", {.idempotency_key = "first"}).status().code(),
+            StatusCode::kInvalidArgument);
+
+  KeyTransaction swap;
+  swap.conditions = {{KeyCondition::Kind::kRevision, "a", revision}};
+  swap.then = {KeyOperation::put("a", "3"), KeyOperation::erase("b")};
+  swap.otherwise = {KeyOperation::get("a")};
+  EXPECT_TRUE(value_of(keys.transact(swap)).succeeded);
+  const KeyTransactionResult again = value_of(keys.transact(swap));
+  EXPECT_FALSE(again.succeeded);
+  EXPECT_EQ(again.results.at(0).value, "3");
+  EXPECT_FALSE(value_of(keys.erase("b")));
+  swap.then.push_back(KeyOperation::put("z", "elsewhere"));
+  EXPECT_THAT(keys.transact(swap).status().to_string(), HasSubstr("Keyspace::batch()"));
+
+  const std::string longest(limits::kKeyBytesMax, 'z');
+  const std::string largest(limits::kValueBytesMax, 'v');
+  ASSERT_TRUE(keys.put(longest, largest));
+  EXPECT_TRUE(value_of(keys.get(longest)).value_or(KeyValue()).value == largest);
+}
+
+TEST_F(KeyspaceTest, NodeWithoutTheRanges_ServesBatchesScansAndWatches) {
+  Keyspace keys = start_with_outsider();
+  std::unique_ptr<KeyWatch> watch = value_of(keys.watch({}));
+  const auto results = value_of(
+      keys.batch({KeyOperation::put("x", "1"), KeyOperation::put("a", "2"), KeyOperation::get("x"),
+                  KeyOperation::put("b", "3"), KeyOperation::get("h")}));
+  ASSERT_EQ(results.size(), 5U);
+  EXPECT_EQ(value_of(results[2]).value, "1");
+  EXPECT_FALSE(value_of(results[4]).found);
+  EXPECT_THAT(keys_in(keys, {}, {.limit = 1}), ElementsAre("a", "b", "x"));
+  EXPECT_THAT(keys_in(keys, {"b", ""}, {.reverse = true}), ElementsAre("x", "b"));
+  EXPECT_EQ(value_of(keys.count({})), 3U);
+  EXPECT_THAT(changes_of(*watch, 3), ElementsAre("a=2", "b=3", "x=1"));
+
+  // What happens between two watches is delivered by the second, on another node.
+  const KeyWatchPosition position = watch->position();
+  watch.reset();
+  ASSERT_TRUE(keys.erase_all({"b", ""}));
+  watch = value_of(Keyspace(*nodes_[1]).watch({}, position));
+  EXPECT_THAT(changes_of(*watch, 2), ElementsAre("b erased", "x erased"));
+  EXPECT_THAT(value_of(watch->next(0)), ::testing::IsEmpty());
+}
+
+TEST_F(KeyspaceTest, KeysOnDisk_AreSplitBySize_AndSurviveARestart) {
+  Options small = options(1);
+  small.keyspace = KeyspaceOptions{.range_bytes_max = 64 << 10};
+  Keyspace keys = start(std::move(small));
+  for (int i = 0; i < 40; ++i) ASSERT_TRUE(keys.put(std::to_string(i), std::string(4'096, 'v')));
+  EXPECT_TRUE(comes_true([&] { return value_of(keys.ranges()).size() > 1; }));
+  nodes_[0].reset();
+  EXPECT_EQ(value_of(start(options(1)).count({})), 40U);
+}
+
+TEST_F(KeyspaceTest, KeyWithATimeToLive_Expires) {
+  Keyspace keys = start_in_memory(1);
+  const std::unique_ptr<KeyWatch> watch = value_of(keys.watch(KeySpan::with_prefix("lease/")));
+  ASSERT_TRUE(keys.put("other", "v"));
+  ASSERT_TRUE(keys.put("lease/1", "v", {.ttl_seconds = 1}));
+  EXPECT_THAT(changes_of(*watch, 2), ElementsAre("lease/1 erased", "lease/1=v"));
+}
+
+TEST_F(KeyspaceTest, NodeThatStops_ReleasesAWatcher_AndRefusesLaterCalls) {
+  Keyspace keys = start_in_memory(1);
+  const std::unique_ptr<KeyWatch> watch = value_of(keys.watch({}));
+  auto waiting = std::async(std::launch::async, [&] { return watch->next(INT64_MAX).status(); });
+  ASSERT_TRUE(keys.get("a"));
+  nodes_[0].reset();
+  EXPECT_FALSE(waiting.get());
+  EXPECT_EQ(keys.put("a", "1").status().code(), StatusCode::kCancelled);
+}
+
+TEST_F(KeyspaceTest, BadArguments_AreRefused) {
+  Keyspace keys = start_in_memory(1);
+  for (const Status& status : {
+           keys.put("", "v").status(),
+           keys.get(std::string(limits::kKeyBytesMax + 1, 'k')).status(),
+           keys.put("k", "v", {.ttl_seconds = UINT32_MAX}).status(),
+           keys.put("k", "v", {.idempotency_key = std::string(1'000, 't')}).status(),
+           keys.erase("k", {.ttl_seconds = 1}).status(),
+           keys.transact({}).status(),
+           keys.batch({KeyOperation::get("")}).status(),
+           keys.scan({"b", "a"}).status(),
+           keys.scan({}, {.limit = 0}).status(),
+           keys.watch({"a", "b"}, {{"c", 1}}).status(),
+           keys.split(""),
+       }) {
+    EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << status.to_string();
+  }
+  EXPECT_EQ(keys.put("k", std::string(limits::kValueBytesMax + 1, 'v')).status().code(),
+            StatusCode::kTooLarge);
+  Options wrong = options(2);
+  wrong.keyspace = KeyspaceOptions{.labels = "no value"};
+  EXPECT_THAT(NodeHost::start(std::move(wrong)).status().message(), HasSubstr("labels"));
+  wrong = options(2);
+  wrong.state_machines = value_of(key_value_engine({}));
+  EXPECT_THAT(NodeHost::start(std::move(wrong)).status().message(), HasSubstr("excludes"));
+}
+
+TEST_F(KeyspaceTest, DirectoryOfTheOtherKind_IsRefused) {
+  const auto without_keyspace = [this](uint64_t id) {
+    Options plain = options(id);
+    plain.keyspace.reset();
+    plain.state_machines = value_of(key_value_engine({}));
+    return plain;
+  };
+  EXPECT_EQ(start(without_keyspace(1)).get("a").status().code(), StatusCode::kUnsupported);
+  nodes_[0].reset();
+  EXPECT_EQ(NodeHost::start(options(1)).status().code(), StatusCode::kConflict);
+  start(options(2));
+  nodes_[1].reset();
+  EXPECT_EQ(NodeHost::start(without_keyspace(2)).status().code(), StatusCode::kConflict);
+}
+
+}  // namespace
+}  // namespace multiraft
