@@ -253,6 +253,26 @@ std::optional<kv::Revision> KeySpace::next_change(const std::string& key,
   return std::nullopt;
 }
 
+kv::Revision KeySpace::last_change(const std::string& key, kv::Revision through) const {
+  const Version* const version = held(versions(key), through);
+  return version == nullptr ? kv::Revision() : version->revision;
+}
+
+bool KeySpace::existed_since(const std::string& key, kv::Revision revision) const {
+  return std::ranges::any_of(versions(key), [since = last_change(key, revision)](const Version& v) {
+    return v.value && v.revision >= since;
+  });
+}
+
+std::vector<std::string> KeySpace::keys(const std::string& start, const std::string& end) const {
+  std::vector<std::string> found;
+  for (auto at = keys_.lower_bound(start); at != keys_.end(); ++at) {
+    if (!end.empty() && at->first >= end) break;
+    found.push_back(at->first);
+  }
+  return found;
+}
+
 const KeySpace::Version* KeySpace::held(const Versions& versions, kv::Revision revision) {
   const auto next = std::find_if(versions.begin(), versions.end(),
                                  [&](const Version& v) { return v.revision > revision; });

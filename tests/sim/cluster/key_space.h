@@ -59,6 +59,12 @@ class KeySpace final : kv::ChangeFeed {
 
   /// The revision of the key's first change after this one.
   std::optional<kv::Revision> next_change(const std::string& key, kv::Revision after) const;
+  /// The revision of its last change up to this one; 0: there is none.
+  kv::Revision last_change(const std::string& key, kv::Revision through) const;
+  /// True if the key had a value at this revision, or at any time since.
+  bool existed_since(const std::string& key, kv::Revision revision) const;
+  /// All keys in [start, end) that have ever been written. An empty `end` is no limit.
+  std::vector<std::string> keys(const std::string& start, const std::string& end) const;
 
   size_t count() const { return owners_.size(); }
   /// The current borders of the range and their version.

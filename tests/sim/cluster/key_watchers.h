@@ -1,13 +1,15 @@
 #pragma once
-// Clients that follow one key each while its range splits and merges. Each asks any node for the
-// changes after its position, again and again. It must get each change once and in order, or
-// learn that the history is gone.
+// Clients that watch keys of the sharded keyspace while its ranges split, merge and move. Each
+// opens a merged watch on any node, and now and then goes on from its last position on another one.
+// It must get each change of each key once and in order, or learn that the history is gone.
 
 #include <cstdint>
-#include <optional>
+#include <deque>
+#include <map>
+#include <memory>
 #include <string>
-#include <vector>
 
+#include "keyspace/watch/watches.h"
 #include "machines.h"
 
 namespace multiraft::sim {
@@ -17,24 +19,43 @@ class KeyWatchers {
   KeyWatchers(Machines& machines, const Settings& settings);
 
   void begin();
-  void end() { over_ = true; }
+  /// From now on they keep their streams.
+  void calm_down() { is_calm_ = true; }
+  /// The process is gone, and with it its streams.
+  void process_ended(uint64_t node);
+  /// True if every client has every change so far; otherwise `missing` says which it lacks.
+  bool caught_up(std::string& missing) const;
 
  private:
+  /// For each key the last change that a client has. Without an entry it has none.
+  using Delivered = std::map<std::string, kv::Revision>;
   struct Client {
-    std::string key;
-    std::optional<kv::Revision> position = {};
-    uint64_t attempt = 0;  ///< Answers to earlier ones are ignored.
-    int refusals = 0;      ///< In a row.
+    keyspace::WatchSpec spec;  ///< With the position of the last progress.
+    Delivered at_position;
+    Delivered delivered;
+    uint64_t node = 0;  ///< 0: it is not connected.
+    uint32_t worker = 0;
+    uint64_t attempt = 0;  ///< Callbacks of earlier ones are ignored.
+    std::unique_ptr<keyspace::ChangeStream> stream;
   };
 
-  void ask(Client& client);
-  void take(Client& client, service::Reply<service::WatchAnswer> reply);
+  void connect_later(Client& client);
+  void connect(Client& client);
+  void leave_later(Client& client);
+  // On the worker of the client's node.
+  void opened(Client& client, service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply);
+  void read(Client& client);
+  void failed(Client& client, const service::Error& error);
+  void take(Client& client, const kv::Change& change);
+  void take_position(Client& client);
+  void violate(const Client& client, const std::string& kind, const std::string& what);
+  const KeySpace& truth() const { return machines_.agreement().key_space(); }
 
   Machines& machines_;
   const Settings& settings_;
   Prng random_;
-  std::vector<Client> clients_;
-  bool over_ = false;
+  std::deque<Client> clients_;
+  bool is_calm_ = false;
 };
 
 }  // namespace multiraft::sim

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
+#include <vector>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "kv/command.h"
@@ -10,22 +13,21 @@
 namespace multiraft::sim {
 namespace {
 
+using keyspace::Routed;
 using linearizability::Operation;
+using linearizability::OpKind;
 using linearizability::Outcome;
 
-// As rest::RestHandler does it.
-constexpr int kHopsMax = 2;
-constexpr int kRepetitionsMax = 8;
-constexpr int64_t kPauseNs = env::kMillisecond;
-
 constexpr int kRetriesMax = 10;
-constexpr size_t kPageItems = 3;
-/// A node looks for the leader of a range, and asks the registry, before it gives up.
-constexpr int64_t kSearchNs = 4 * env::kSecond;
 
 /// The key of an operation without what its history is named after.
-std::string key_of(const Operation& operation) {
-  return operation.key.substr(operation.key.find('/') + 1);
+std::string_view key_of(const Operation& operation) {
+  return std::string_view(operation.key).substr(operation.key.find('/') + 1);
+}
+
+bool leaves_doubt(const service::Error& error) {
+  return error.code == StatusCode::kUnknownOutcome || error.code == StatusCode::kInternal ||
+         error.code == StatusCode::kIoError || error.code == StatusCode::kCorruption;
 }
 
 }  // namespace
@@ -65,120 +67,108 @@ void RangeClients::ask(uint64_t client) {
   if (node == 0) return next(client, think_ns_);
   const Number number = next_number_++;
   Walk& walk = walks_[number];
-  walk.request =
-      requests_.draw(kFirstRangeGroup, number, random_.chance(settings_.repeatable_writes));
+  walk.number = number;
+  walk.request = requests_.draw_for_keyspace(number);
   walk.request.client = client;
-  walk.request.call = machines_.now();
-  walk.acknowledged = acknowledged_;
+  if (walk.request.mode != host::ReadMode::kLocal) walk.before = acknowledged_;
   for (Operation& operation : walk.request.operations) {
     operation.process = client;
     operation.call_ns = machines_.now().ns;
   }
-  walk.request.node = node;
-  send(number, node);
+  send(walk, node);
 }
 
-// -- From node to node.
+// -- Calls.
 
-void RangeClients::send(Number number, uint64_t node) {
-  if (node == 0 || !machines_.node(node).serves()) return lost(number);
-  Walk& walk = walks_.at(number);
+void RangeClients::send(Walk& walk, uint64_t node) {
+  if (node == 0 || !machines_.node(node).serves()) return lost(walk);
   walk.node = node;
   walk.sent = machines_.now();
-  const uint64_t step = ++walk.step;
-  machines_.node(node).post([this, number, step](service::Service& service) {
-    if (at_step(number, step) != nullptr) serve(number, service);
-  });
+  note_way(walk);
+  SimNode& asked = machines_.node(node);
+  const auto worker = static_cast<uint32_t>(random_.below(asked.settings().workers));
+  asked.host().executor(worker).post(
+      [this, &walk, &asked, worker] { call(walk, asked.router(worker)); });
 }
 
-void RangeClients::send_later(Number number, int64_t after_ns, bool elsewhere) {
-  Walk& walk = walks_.at(number);
-  walk.hops = 0;
-  walk.node = 0;
-  const uint64_t step = ++walk.step;
-  executor_.schedule(machines_.now() + after_ns, [this, number, step, elsewhere] {
-    Walk* const waiting = at_step(number, step);
-    if (waiting == nullptr) return;
-    if (elsewhere) waiting->request.node = any_node();
-    send(number, waiting->request.node);
-  });
-}
-
-RangeClients::Walk* RangeClients::at_step(Number number, uint64_t step) {
-  const auto found = walks_.find(number);
-  return found == walks_.end() || found->second.step != step ? nullptr : &found->second;
-}
-
-void RangeClients::serve(Number number, service::Service& service) {
-  const Walk& walk = walks_.at(number);
+/// Counts the kinds of ways that requests take.
+void RangeClients::note_way(const Walk& walk) {
   const Request& request = walk.request;
-  const std::string& key = request.kind == Request::Kind::kScan ? walk.page_start : request.key;
-  const std::optional<service::KeyRange> range = service.ranges().find(key);
-  if (!range) return refused(number, {StatusCode::kUnavailable, "no range has the key", {}});
-  if (request.kind == Request::Kind::kScan) return scan(number, service, *range);
-  if (request.kind == Request::Kind::kRead) return read(number, service, range->id);
-  for (const Operation& operation : request.operations) {
-    if (range->contains(key_of(operation))) continue;
-    MR_COVERAGE("sim: transaction over two ranges refused");
-    return finish(number, walk.maybe_applied ? Outcome::kUnknown : Outcome::kFail);
+  const auto view = machines_.node(walk.node).controller().view();
+  const registry::RangeEntry* const first = view->ranges().find(request.key);
+  if (first == nullptr) return;
+  const registry::GroupRecord* const record = view->group(first->group);
+  if (record && !record->member_on(NodeId(walk.node))) {
+    MR_COVERAGE("sim: request through a node without the range");
   }
-  write(number, service, range->id);
+  if (std::ranges::all_of(request.operations, [&](const Operation& operation) {
+        return view->ranges().find(key_of(operation)) == first;
+      })) {
+    return;
+  }
+  if (request.kind == Request::Kind::kScan) MR_COVERAGE("sim: scan of several ranges");
+  if (request.kind == Request::Kind::kCount) MR_COVERAGE("sim: count of several ranges");
+  if (request.kind == Request::Kind::kBatch) MR_COVERAGE("sim: batch for several ranges");
+  if (request.kind == Request::Kind::kDeleteRange) MR_COVERAGE("sim: removal in several ranges");
 }
 
-void RangeClients::refused(Number number, const service::Error& error) {
-  Walk& walk = walks_.at(number);
-  if (error.reason == service::kRangeMoved) return moved(number);
-  if (error.code == StatusCode::kWrongNode) {
-    if (walk.hops++ == kHopsMax) return moved(number);
-    for (const service::MemberAddress& member : error.members) {
-      if (!machines_.node(member.node.value).serves()) continue;  // It cannot be reached.
-      MR_COVERAGE("sim: request goes on to a node that has the range");
-      return send(number, member.node.value);
+template <class T>
+keyspace::Router::Done<T> RangeClients::then(Walk& walk,
+                                             void (RangeClients::*take)(Walk&, const Routed<T>&)) {
+  return [this, &walk, take](const Routed<T>& reply) {
+    reply.is_ok() ? (this->*take)(walk, reply) : refused(walk, reply.error());
+  };
+}
+
+void RangeClients::call(Walk& walk, keyspace::Router& router) {
+  const Request& request = walk.request;
+  switch (request.kind) {
+    case Request::Kind::kRead:
+      return router.read({}, request.key, request.mode, then(walk, &RangeClients::was_read));
+    case Request::Kind::kScan:
+      return router.scan({}, request.span, request.mode, then(walk, &RangeClients::take_page));
+    case Request::Kind::kCount:
+      return router.scan({}, request.span, request.mode, then(walk, &RangeClients::counted));
+    case Request::Kind::kDeleteRange:
+      return router.erase({}, request.span.start, request.span.end, "",
+                          then(walk, &RangeClients::erased));
+    case Request::Kind::kBatch:
+      return call_batch(walk, router);
+    case Request::Kind::kTransaction: {
+      walk.was_applied =
+          machines_.agreement().key_space().is_applied(*request.operations.front().value);
+      // A copy, because the walk may end during the call.
+      const keyspace::ClientCommand command(SharedBytes::copy_of(request.command));
+      return router.transact({}, command.view()->transaction, then(walk, &RangeClients::written));
     }
-    return moved(number);
+    default:
+      return router.write({}, request.key, SharedBytes::copy_of(request.command),
+                          then(walk, &RangeClients::written));
   }
-  if (error.reason == "range_too_large") MR_COVERAGE("sim: write to a full range refused");
-  if (error.code == StatusCode::kUnknownOutcome) return lost(number);
-  finish(number, walk.maybe_applied ? Outcome::kUnknown : Outcome::kFail);
 }
 
-/// Certainly not applied: the client's node tries again.
-void RangeClients::moved(Number number) {
-  Walk& walk = walks_.at(number);
-  if (walk.repetitions == kRepetitionsMax) {
-    return finish(number, walk.maybe_applied ? Outcome::kUnknown : Outcome::kFail);
+void RangeClients::call_batch(Walk& walk, keyspace::Router& router) {
+  using Kind = kv::Operation::Kind;
+  std::vector<kv::Operation> operations;
+  for (const Operation& operation : walk.request.operations) {
+    if (operation.kind == OpKind::kRead) {
+      operations.push_back({Kind::kGet, key_of(operation)});
+    } else if (operation.value) {
+      operations.push_back({Kind::kPut, key_of(operation), *operation.value});
+    } else {
+      operations.push_back({Kind::kDelete, key_of(operation)});
+    }
   }
-  MR_COVERAGE("sim: request is served again, its range has moved");
-  send_later(number, kPauseNs << walk.repetitions++, false);
+  // Shows whether the operations on one key keep their order. It is in no history.
+  operations.push_back({Kind::kGet, operations.front().key});
+  router.batch({}, std::move(operations),
+               [this, &walk](const keyspace::BatchAnswer& answer) { take_batch(walk, answer); });
 }
 
-/// Nobody says what became of it. A write with an idempotency key may be sent again.
-void RangeClients::lost(Number number) {
-  Walk& walk = walks_.at(number);
-  if (walk.request.is_read()) return finish(number, Outcome::kFail);
-  walk.maybe_applied = true;
-  if (!walk.request.repeatable || walk.retries++ == kRetriesMax) {
-    return finish(number, Outcome::kUnknown);
-  }
-  MR_COVERAGE("sim: write of unknown outcome is sent again");
-  walk.repetitions = 0;
-  send_later(number, settings_.heartbeat_ns, true);
-}
+// -- Answers.
 
-// -- At the node that has the range.
-
-void RangeClients::write(Number number, service::Service& service, GroupId range) {
-  const Walk& walk = walks_.at(number);
-  service.write(Caller(), range, SharedBytes::copy_of(walk.request.command),
-                [this, number, step = walk.step](const service::Reply<service::WriteAnswer>& r) {
-                  if (at_step(number, step) == nullptr) return;
-                  r.is_ok() ? written(number, r.value()) : refused(number, r.error());
-                });
-}
-
-void RangeClients::written(Number number, const service::WriteAnswer& answer) {
-  Walk& walk = walks_.at(number);
-  const kv::Outcome& outcome = answer.outcome;
+void RangeClients::written(Walk& walk, const Routed<service::WriteAnswer>& reply) {
+  const kv::Outcome& outcome = reply.value().outcome;
   if (outcome.replayed) MR_COVERAGE("sim: repeated write gets its first answer");
   const bool is_transaction = walk.request.kind == Request::Kind::kTransaction;
   const bool changed =
@@ -188,27 +178,13 @@ void RangeClients::written(Number number, const service::WriteAnswer& answer) {
   }
   requests_.settle(walk.request, outcome);
   if (changed) {
-    for (const Operation& operation : walk.request.operations) {
-      const std::string key = key_of(operation);
-      violate(walk, machines_.agreement().key_space().acknowledged(key, outcome.revision,
-                                                                   operation.value));
-      acknowledge(key, outcome.revision);
-    }
+    for (const Operation& write : walk.request.operations)
+      acknowledge(walk, write, outcome.revision);
   }
-  finish(number, Outcome::kOk);
+  finish(walk, Outcome::kOk);
 }
 
-void RangeClients::read(Number number, service::Service& service, GroupId range) {
-  const Walk& walk = walks_.at(number);
-  service.read(Caller(), range, walk.request.key, walk.request.mode,
-               [this, number, step = walk.step](const service::Reply<service::ReadAnswer>& r) {
-                 if (at_step(number, step) == nullptr) return;
-                 r.is_ok() ? was_read(number, r) : refused(number, r.error());
-               });
-}
-
-void RangeClients::was_read(Number number, const service::Reply<service::ReadAnswer>& reply) {
-  Walk& walk = walks_.at(number);
+void RangeClients::was_read(Walk& walk, const Routed<service::ReadAnswer>& reply) {
   const service::ReadAnswer& answer = reply.value();
   const std::string& key = walk.request.key;
   const kv::Revision revision(reply.position.index.value);
@@ -219,65 +195,114 @@ void RangeClients::was_read(Number number, const service::Reply<service::ReadAns
     value = kv::KvValue{*answer.value, answer.revision};
   }
   violate(walk, machines_.agreement().key_space().shown(key, revision, shown));
-  judge_age(walk, key, key + '\0', revision);
+  violate(walk, judge_of(walk).state(key, key + '\0', revision));
   requests_.learn(kFirstRangeGroup, key, value);
   walk.request.operations.front().value = shown.value;
-  finish(number, Outcome::kOk);
+  finish(walk, Outcome::kOk);
 }
 
-void RangeClients::scan(Number number, service::Service& service, const service::KeyRange& range) {
-  const Walk& walk = walks_.at(number);
-  service::ScanQuery query;
-  query.start = walk.page_start;
-  query.end = range.end;
-  query.items_max = kPageItems;
-  service.scan(
-      Caller(), range.id, query, walk.request.mode,
-      [this, number, step = walk.step, query](const service::Reply<service::ScanAnswer>& r) {
-        if (at_step(number, step) == nullptr) return;
-        r.is_ok() ? take_page(number, query, r.value().page) : refused(number, r.error());
-      });
-}
-
-void RangeClients::take_page(Number number, const service::ScanQuery& query,
-                             const kv::ScanPage& page) {
-  Walk& walk = walks_.at(number);
-  std::map<std::string, ShownValue> content;
-  for (const kv::KvItem& item : page.items) {
-    content[item.key] = {std::string(item.value.view()), item.revision};
-    walk.scanned[item.key] = item.value.view();
-  }
-  const std::string end = page.next.value_or(query.end);
-  violate(walk, machines_.agreement().key_space().shown(query.start, end, page.revision, content));
-  judge_age(walk, query.start, end, page.revision);
-  if (!end.empty()) {
-    walk.page_start = end;
-    walk.repetitions = walk.hops = 0;
-    return send(number, walk.request.node);
+void RangeClients::take_page(Walk& walk, const Routed<service::ScanAnswer>& reply) {
+  const kv::ScanPage& page = reply.value().page;
+  service::ScanQuery& span = walk.request.span;
+  violate(walk, judge_of(walk).page(span, page));
+  for (const kv::KvItem& item : page.items) walk.scanned[item.key] = item.value.view();
+  if (page.next && machines_.violation().empty()) {
+    (span.reverse ? span.end : span.start) = *page.next;
+    return send(walk, any_node());  // A page may be followed on any node.
   }
   for (Operation& operation : walk.request.operations) {
-    const auto item = walk.scanned.find(key_of(operation));
+    const auto item = walk.scanned.find(std::string(key_of(operation)));
     if (item != walk.scanned.end()) operation.value = item->second;
   }
-  finish(number, Outcome::kOk);
+  finish(walk, Outcome::kOk);
+}
+
+void RangeClients::counted(Walk& walk, const Routed<service::ScanAnswer>& reply) {
+  violate(walk, judge_of(walk).count(walk.request.span, reply.value().page.count));
+  walk.request.operations.clear();  // It has shown no values.
+  finish(walk);
+}
+
+void RangeClients::erased(Walk& walk, const Routed<keyspace::EraseAnswer>&) {
+  for (const Operation& operation : walk.request.operations) {
+    const std::string key(key_of(operation));
+    if (!judge_of(walk).value(key, {}).empty()) {
+      violate(walk, "LOST: the removal of key \"" + key + "\" was acknowledged, but not applied");
+    }
+  }
+  finish(walk, Outcome::kOk);
+}
+
+void RangeClients::take_batch(Walk& walk, const keyspace::BatchAnswer& answer) {
+  std::vector<Operation>& operations = walk.request.operations;
+  MR_ASSERT(answer.results.size() == operations.size() + 1);
+  for (size_t i = 0; i < operations.size(); ++i) {
+    if (const auto* error = std::get_if<service::Error>(&answer.results[i])) {
+      const bool in_doubt = operations[i].kind != OpKind::kRead && leaves_doubt(*error);
+      operations[i].outcome = in_doubt ? Outcome::kUnknown : Outcome::kFail;
+    } else {
+      take_result(walk, operations[i], std::get<kv::OperationResult>(answer.results[i]));
+    }
+  }
+  const auto* last = std::get_if<kv::OperationResult>(&answer.results.back());
+  if (last != nullptr && operations.front().outcome == Outcome::kOk) {
+    const std::optional<std::string>& value = operations.front().value;
+    if (last->found != value.has_value() || (value && last->value.view() != *value)) {
+      violate(walk, "WRONG: the last get of a batch does not see its first operation");
+    }
+  }
+  finish(walk);
+}
+
+void RangeClients::take_result(const Walk& walk, Operation& operation,
+                               const kv::OperationResult& result) {
+  operation.outcome = Outcome::kOk;
+  if ((operation.kind == OpKind::kRead) != (result.kind == kv::Operation::Kind::kGet)) {
+    return violate(walk, "WRONG: a batch answers an operation with the result of another one");
+  }
+  if (operation.kind == OpKind::kRead) {
+    if (result.found) operation.value = result.value.view();
+    const ShownValue shown{operation.value, result.revision};
+    violate(walk, judge_of(walk).value(std::string(key_of(operation)), shown));
+  } else if (operation.value || result.found) {
+    acknowledge(walk, operation, result.revision);
+  }
+}
+
+void RangeClients::refused(Walk& walk, const service::Error& error) {
+  machines_.say(walk.node, "refuses: " + error.detail);
+  if (error.reason == "range_too_large") MR_COVERAGE("sim: write to a full range refused");
+  if (error.code == StatusCode::kWrongNode) violate(walk, "WRONG: the router sends a client away");
+  if (error.reason == keyspace::kCrossRange) {
+    MR_COVERAGE("sim: transaction over two ranges refused");
+    if (walk.was_applied)
+      violate(walk, "WRONG: a transaction that was applied is refused for good");
+  }
+  if (leaves_doubt(error)) return lost(walk);
+  finish(walk, walk.maybe_applied ? Outcome::kUnknown : Outcome::kFail);
+}
+
+/// Nobody says what became of it. A write with an idempotency key may be sent again.
+void RangeClients::lost(Walk& walk) {
+  walk.maybe_applied = true;
+  if (!walk.request.repeatable || walk.retries++ == kRetriesMax) {
+    return finish(walk, Outcome::kUnknown);
+  }
+  MR_COVERAGE("sim: write of unknown outcome is sent again");
+  walk.node = 0;
+  executor_.schedule(machines_.now() + settings_.heartbeat_ns,
+                     [this, &walk] { send(walk, any_node()); });
 }
 
 // -- Judgements.
 
-/// The state that was read has every write to these keys that had been acknowledged before.
-void RangeClients::judge_age(const Walk& walk, std::string_view start, std::string_view end,
-                             kv::Revision revision) {
-  if (walk.request.mode == host::ReadMode::kLocal) return;
-  for (auto at = walk.acknowledged.lower_bound(std::string(start)); at != walk.acknowledged.end();
-       ++at) {
-    if (!end.empty() && at->first >= end) return;
-    if (at->second <= revision) continue;
-    violate(walk, "STALE: key \"" + at->first + "\" was read at revision " + to_string(revision) +
-                      " after a write at " + to_string(at->second) + " had been acknowledged");
-  }
+AnswerJudge RangeClients::judge_of(const Walk& walk) const {
+  return {machines_.agreement().key_space(), walk.before};
 }
 
-void RangeClients::acknowledge(const std::string& key, kv::Revision revision) {
+void RangeClients::acknowledge(const Walk& walk, const Operation& write, kv::Revision revision) {
+  const std::string key(key_of(write));
+  violate(walk, machines_.agreement().key_space().acknowledged(key, revision, write.value));
   kv::Revision& newest = acknowledged_[key];
   newest = std::max(newest, revision);
 }
@@ -287,35 +312,40 @@ void RangeClients::violate(const Walk& walk, const std::string& wrong) {
   machines_.violate(wrong + " (key space, through node " + std::to_string(walk.node) + ")");
 }
 
-void RangeClients::finish(Number number, Outcome outcome) {
-  auto node = walks_.extract(number);
-  Request& request = node.mapped().request;
+void RangeClients::finish(Walk& walk, Outcome outcome) {
+  for (Operation& operation : walk.request.operations) {
+    const bool shows_nothing = operation.kind == OpKind::kRead && outcome != Outcome::kOk;
+    operation.outcome = shows_nothing ? Outcome::kFail : outcome;
+  }
+  finish(walk);
+}
+
+void RangeClients::finish(Walk& walk) {
   ++answered_;
-  const bool local = request.is_read() && request.mode == host::ReadMode::kLocal;
-  for (Operation& operation : request.operations) {
-    operation.outcome = outcome;
+  for (Operation& operation : walk.request.operations) {
     operation.return_ns = machines_.now().ns;
     if (machines_.traces()) {
-      machines_.say(node.mapped().node, "client: " + operation.to_string().substr(0, 100));
+      machines_.say(walk.node, "client: " + operation.to_string().substr(0, 100));
     }
-    if (!local) histories_.add(std::move(operation));
+    if (walk.request.mode != host::ReadMode::kLocal) histories_.add(std::move(operation));
   }
-  next(request.client,
+  next(walk.request.client,
        think_ns_ / 2 + static_cast<int64_t>(random_.below(static_cast<uint64_t>(think_ns_))));
+  walks_.erase(Number{walk.number});
 }
 
 void RangeClients::process_ended(uint64_t node) {
-  std::vector<Number> owed;
-  for (const auto& [number, walk] : walks_) {
-    if (walk.node == node) owed.push_back(number);
+  std::vector<Walk*> owed;
+  for (auto& [number, walk] : walks_) {
+    if (walk.node == node) owed.push_back(&walk);
   }
-  for (const Number number : owed) lost(number);
+  for (Walk* const walk : owed) lost(*walk);
 }
 
 void RangeClients::check_deadlines() {
-  // By the slowest clock that a machine may have, and a little more.
-  const int64_t limit_ns =
-      2 * settings_.request_timeout_ns() + 2 * settings_.election_ns() + kSearchNs;
+  // The last attempt may begin when the patience ends, and wait for a node that has lost the
+  // request. Twice that, for the slowest clock that a machine may have.
+  const int64_t limit_ns = 2 * (keyspace::Retry::kPatienceNs + keyspace::kRemoteTimeoutNs);
   for (const auto& [number, walk] : walks_) {
     if (walk.node == 0 || machines_.frozen(walk.node)) continue;
     const env::MonotonicTime since = std::max(walk.sent, machines_.disturbed_at(walk.node));

@@ -1,15 +1,16 @@
 #pragma once
-// Clients of the sharded keyspace. They ask any node, as through its HTTP interface, are sent on
-// where the range of their key is elsewhere, and ask again where it has moved. What they are told
-// is judged against the replayed ranges (key_space.h), and at the end by the linearizability
-// checker, which knows nothing of ranges.
+// Clients of the sharded keyspace. They call the router of any worker of any node, as the HTTP
+// handlers and the library do. What they are told is judged against the replayed ranges
+// (answer_judge.h), and at the end by the linearizability checker, which knows nothing of ranges.
 
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
 
+#include "answer_judge.h"
 #include "histories.h"
+#include "keyspace/router.h"
 #include "machines.h"
 #include "requests.h"
 
@@ -35,48 +36,50 @@ class RangeClients {
   uint64_t answered() const { return answered_; }
 
  private:
-  /// A request on its way to whoever has the key.
+  using Number = uint64_t;
+  /// A request, which may take several calls: pages, or repetitions.
   struct Walk {
+    Number number = 0;
     Request request;
-    uint64_t step = 0;  ///< Counts who was asked: answers to earlier steps are dropped.
-    uint64_t node = 0;  ///< That was asked last.
+    uint64_t node = 0;  ///< Whose router has it now; 0: none.
     env::MonotonicTime sent;
-    int hops = 0;         ///< Since the client's own node.
-    int repetitions = 0;  ///< Because the range had moved.
-    int retries = 0;      ///< Because the outcome was unknown.
+    int retries = 0;  ///< Because the outcome was unknown.
     bool maybe_applied = false;
-    /// How new each key has to be.
-    std::map<std::string, kv::Revision> acknowledged;
-    std::string page_start;  ///< Of a scan: where the next page begins.
+    bool was_applied = false;  ///< Before the present call.
+    Acknowledged before;
     std::map<std::string, std::string> scanned;
   };
-  using Number = uint64_t;
 
   void next(uint64_t client, int64_t after_ns);
   void ask(uint64_t client);
-  /// Asks `node` and makes this the walk's present step.
-  void send(Number number, uint64_t node);
-  void send_later(Number number, int64_t after_ns, bool elsewhere);
-  /// Null where the answer is to a step that is over.
-  Walk* at_step(Number number, uint64_t step);
+  void send(Walk& walk, uint64_t node);
+  void note_way(const Walk& walk);
   uint64_t any_node();
 
-  // On the thread of the node's service.
-  void serve(Number number, service::Service& service);
-  void write(Number number, service::Service& service, GroupId range);
-  void read(Number number, service::Service& service, GroupId range);
-  void scan(Number number, service::Service& service, const service::KeyRange& range);
+  // On the thread of the router.
+  void call(Walk& walk, keyspace::Router& router);
+  void call_batch(Walk& walk, keyspace::Router& router);
+  /// A callback for the router that passes a success to `take`.
+  template <class T>
+  keyspace::Router::Done<T> then(Walk& walk,
+                                 void (RangeClients::*take)(Walk&, const keyspace::Routed<T>&));
 
-  void written(Number number, const service::WriteAnswer& answer);
-  void was_read(Number number, const service::Reply<service::ReadAnswer>& reply);
-  void take_page(Number number, const service::ScanQuery& query, const kv::ScanPage& page);
-  void refused(Number number, const service::Error& error);
-  void moved(Number number);
-  void lost(Number number);
-  void finish(Number number, linearizability::Outcome outcome);
-  void judge_age(const Walk& walk, std::string_view start, std::string_view end,
-                 kv::Revision revision);
-  void acknowledge(const std::string& key, kv::Revision revision);
+  void written(Walk& walk, const keyspace::Routed<service::WriteAnswer>& reply);
+  void was_read(Walk& walk, const keyspace::Routed<service::ReadAnswer>& reply);
+  void take_page(Walk& walk, const keyspace::Routed<service::ScanAnswer>& reply);
+  void counted(Walk& walk, const keyspace::Routed<service::ScanAnswer>& reply);
+  void erased(Walk& walk, const keyspace::Routed<keyspace::EraseAnswer>& reply);
+  void take_batch(Walk& walk, const keyspace::BatchAnswer& answer);
+  void take_result(const Walk& walk, linearizability::Operation& operation,
+                   const kv::OperationResult& result);
+  void refused(Walk& walk, const service::Error& error);
+  void lost(Walk& walk);
+  void finish(Walk& walk, linearizability::Outcome outcome);
+  /// The operations have their outcomes already.
+  void finish(Walk& walk);
+  AnswerJudge judge_of(const Walk& walk) const;
+  void acknowledge(const Walk& walk, const linearizability::Operation& write,
+                   kv::Revision revision);
   void violate(const Walk& walk, const std::string& wrong);
 
   Machines& machines_;
@@ -89,8 +92,10 @@ class RangeClients {
   uint64_t periods_ = 0;  ///< Calls of begin(). Turns from an earlier period are dropped.
   Number next_number_ = 1;
   uint64_t answered_ = 0;
+  /// A walk stays until its router has answered or its process has ended, so callbacks may refer to
+  /// it.
   std::map<Number, Walk> walks_;
-  std::map<std::string, kv::Revision> acknowledged_;  ///< The newest write of each key.
+  Acknowledged acknowledged_;
   Histories histories_;
 };
 

@@ -19,7 +19,26 @@ RangeOrders::~RangeOrders() { executor_.halt(); }
 void RangeOrders::split_anywhere() {
   std::string key = "k" + std::to_string(random_.below(settings_.range_keys));
   if (random_.chance(0.3)) key += 'm';
-  split(key);
+  const std::vector<uint64_t> serving = machines_.serving();
+  if (serving.empty() || has_many_ranges()) return;
+  const uint64_t id = serving[random_.below(serving.size())];
+  SimNode& node = machines_.node(id);
+  machines_.say(id, "is asked for a border at \"" + key + "\"");
+  const auto answered = [this, id, key](const auto& reply) {
+    machines_.say(id,
+                  "border at \"" + key + "\": " + (reply.is_ok() ? "OK" : reply.error().detail));
+    if (!reply.is_ok()) return;
+    MR_COVERAGE("sim: range divided through the router");
+    if (reply.value().size() != 1 || reply.value().front().start != key) {
+      machines_.violate("WRONG: a split is answered with a range that begins elsewhere");
+    }
+  };
+  node.host().executor(0).post(
+      [&node, key, answered] { node.router(0).split({}, {key}, /*sticky_seconds=*/0, answered); });
+}
+
+bool RangeOrders::has_many_ranges() const {
+  return machines_.agreement().key_space().count() >= settings_.ranges_max;
 }
 
 GroupId RangeOrders::range_of(const std::string& key) {
@@ -47,8 +66,7 @@ uint64_t RangeOrders::follower_of(GroupId range) {
 void RangeOrders::split(const std::string& key) {
   const GroupId range = range_of(key);
   const uint64_t leader = machines_.leader(range);
-  if (machines_.agreement().key_space().count() >= settings_.ranges_max) return;
-  if (leader == 0 || !machines_.node(leader).serves()) return;
+  if (has_many_ranges() || leader == 0 || !machines_.node(leader).serves()) return;
   machines_.say(leader, "is to divide range " + to_string(range) + " at \"" + key + "\"");
   machines_.node(leader).controller().split_range(
       range, key, executor_, [this, key, leader](const Status& status) {

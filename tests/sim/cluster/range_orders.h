@@ -1,5 +1,5 @@
 #pragma once
-// What operators ask of ranges: to divide. Their leaders are asked, and may refuse.
+// What operators ask of ranges: to divide. Their requests may be refused.
 
 #include <cstdint>
 #include <string>
@@ -13,9 +13,11 @@ class RangeOrders {
   RangeOrders(Machines& machines, Operators& operators, const Settings& settings);
   ~RangeOrders();
 
-  /// At a key that clients use, or between two of them. It may come to nothing.
+  /// At a key that clients use, or between two of them, through the router of any node. It may come
+  /// to nothing.
   void split_anywhere();
-  /// The range of the key gets a border there, unless there are many ranges already.
+  /// Asks the leader of the key's range at once and only once, so that a schedule knows when the
+  /// split begins. Not if there are many ranges already.
   void split(const std::string& key);
   /// Waits for it, while all else goes on. False: it took too long.
   bool split_and_wait(const std::string& key, int64_t limit_ns);
@@ -30,6 +32,8 @@ class RangeOrders {
   uint64_t leader_of(const std::string& key) { return machines_.leader(range_of(key)); }
 
  private:
+  bool has_many_ranges() const;
+
   Machines& machines_;
   Operators& operators_;
   const Settings& settings_;

@@ -1,9 +1,11 @@
 #include "requests.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/range_groups.h"
 #include "kv/command.h"
 
 namespace multiraft::sim {
@@ -109,6 +111,59 @@ Request Requests::draw_for_explicit_group(GroupId group, uint64_t number) {
   }
   request.command = kv::encode_delete_range(request.key, end).view();
   return request;
+}
+
+Request Requests::draw_for_keyspace(uint64_t number) {
+  constexpr double kBatches = 0.12;
+  constexpr double kRemovals = 0.03;
+  Request request;
+  request.group = kFirstRangeGroup;
+  if (random_.chance(kBatches)) {
+    draw_batch(request, number);
+  } else if (random_.chance(kRemovals)) {
+    request.kind = Kind::kDeleteRange;
+    draw_span(request, OpKind::kWrite);
+  } else {
+    request = draw(kFirstRangeGroup, number, random_.chance(settings_.repeatable_writes));
+  }
+  if (request.kind != Kind::kScan) return request;
+  draw_span(request, OpKind::kRead);
+  request.span.items_max = random_.between(1, 4);
+  request.span.reverse = random_.chance(0.3);
+  request.span.count_only = random_.chance(0.3);
+  if (request.span.count_only) request.kind = Kind::kCount;
+  return request;
+}
+
+/// Each end is open, or at a key of the clients, or between two of them.
+void Requests::draw_span(Request& request, OpKind kind) {
+  const auto [low, high] = std::minmax({random_.below(keys_), random_.below(keys_)});
+  service::ScanQuery& span = request.span;
+  if (random_.chance(0.5)) span.start = "k" + std::to_string(low);
+  if (random_.chance(0.5)) span.end = "k" + std::to_string(high) + "m";
+  request.key = span.start;
+  request.operations.clear();
+  for (uint64_t i = 0; i < keys_; ++i) {
+    const std::string key = "k" + std::to_string(i);
+    if (span.start <= key && (span.end.empty() || key < span.end)) add(request, key, kind);
+  }
+}
+
+/// The keys differ, and are in no particular order.
+void Requests::draw_batch(Request& request, uint64_t number) {
+  request.kind = Kind::kBatch;
+  std::vector<uint64_t> keys(keys_);
+  std::iota(keys.begin(), keys.end(), 0);
+  const uint64_t size = random_.between(2, std::min<uint64_t>(keys_, 5));
+  for (uint64_t i = 0; i < size; ++i) {
+    std::swap(keys[i], keys[random_.between(i, keys_ - 1)]);
+    const bool reads = random_.chance(settings_.reads);
+    Operation& operation =
+        add(request, "k" + std::to_string(keys[i]), reads ? OpKind::kRead : OpKind::kWrite);
+    if (!reads && random_.chance(0.8))
+      operation.value = value_of(static_cast<char>('a' + i), number);
+  }
+  request.key = "k" + std::to_string(keys.front());
 }
 
 void Requests::draw_transaction(Request& request, uint64_t number, std::string_view token) {

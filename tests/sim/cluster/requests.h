@@ -14,6 +14,7 @@
 #include "kv/kv_engine.h"
 #include "linearizability/history.h"
 #include "multiraft/types.h"
+#include "service/service.h"
 #include "settings.h"
 
 namespace multiraft::sim {
@@ -33,6 +34,8 @@ struct Request {
     kTransaction,  ///< Writes two keys if the first has a known value.
     kDeleteRange,
     kExpiring,  ///< Writes a key with a time to live.
+    kCount,
+    kBatch,  ///< Reads, writes and removes several keys, which may be in different ranges.
   };
   Kind kind = Kind::kRead;
   uint64_t client = 0;
@@ -45,6 +48,7 @@ struct Request {
   /// The command has an idempotency key, so it may be sent again after any answer.
   bool repeatable = false;
   host::ReadMode mode = host::ReadMode::kLinearizable;
+  service::ScanQuery span;  ///< Of scans, counts and removals in the sharded keyspace.
   /// One operation for each key that the request touches.
   std::vector<linearizability::Operation> operations;
 
@@ -61,6 +65,8 @@ class Requests {
 
   /// The written values contain `number`, so that no value is written twice.
   Request draw(GroupId group, uint64_t number, bool repeatable = false);
+  /// Like draw(), but also scans of any part and direction, counts, removals and batches.
+  Request draw_for_keyspace(uint64_t number);
   /// Like draw(), but sometimes a request that removes several keys or writes one that expires.
   Request draw_for_explicit_group(GroupId group, uint64_t number);
   /// A client was told that the key has this value.
@@ -78,6 +84,8 @@ class Requests {
   std::string value_of(char mark, uint64_t number) const;
   linearizability::Operation& add(Request& request, const std::string& key,
                                   linearizability::OpKind kind) const;
+  void draw_span(Request& request, linearizability::OpKind kind);
+  void draw_batch(Request& request, uint64_t number);
   void draw_transaction(Request& request, uint64_t number, std::string_view token);
 
   const Settings& settings_;

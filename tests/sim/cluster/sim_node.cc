@@ -72,6 +72,7 @@ node::KvNodeOptions SimNode::kv_node_options() const {
   node::KvNodeOptions options;
   options.id = settings_.id;
   options.split_limits.bytes_max = settings_.range_bytes_max;
+  options.router.patience_ns = settings_.request_timeout_ns;  // As in the server.
   options.measure_interval_ns = 2 * settings_.election_ns;
   options.measure_idle_interval_ns = 6 * settings_.election_ns;
   options.balance_interval_ns = 10 * settings_.election_ns;

@@ -109,6 +109,8 @@ class SimNode final : public node::NodeListener {
   /// Runs the task on the first worker, with its service; never if the process ends first. Only if
   /// serves().
   void post(Callback<void(service::Service&)> task);
+  /// Use it only on the executor of that worker.
+  keyspace::Router& router(uint32_t worker) { return node_->router(worker); }
   /// Delivers changes to clients that watch keys.
   service::WatchFeed& feed() { return node_->watch_feed(); }
 

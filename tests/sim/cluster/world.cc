@@ -49,6 +49,7 @@ class World {
       clients_.process_ended(id);
       range_clients_.process_ended(id);
       watchers_.process_ended(id);
+      key_watchers_.process_ended(id);
       operators_.process_ended(id);
       probe_.process_ended(id);
     });
@@ -96,7 +97,7 @@ class World {
     clients_.begin(operators_.groups(), think_ns(settings_.clients, settings_.operations));
     begin_range_clients();
     watchers_.begin(operators_.groups());
-    if (settings_.merges) key_watchers_.begin();
+    key_watchers_.begin();
     watch_deadlines();
     chaos_.run();
   }
@@ -138,7 +139,7 @@ class World {
     if (!operators_.await_settled(limit_ns, missing)) return stuck("the cluster does not settle");
     clients_.end();
     range_clients_.end();
-    key_watchers_.end();
+    key_watchers_.calm_down();
     missing = "a request is not answered";
     if (!machines_.wait([&] { return clients_.idle() && range_clients_.idle(); }, limit_ns))
       return stuck("clients wait");
@@ -155,6 +156,9 @@ class World {
     if (!machines_.wait([&] { return watchers_.caught_up(*operators_.view(), missing); },
                         limit_ns)) {
       return stuck("watchers are not told of everything");
+    }
+    if (!machines_.wait([&] { return key_watchers_.caught_up(missing); }, limit_ns)) {
+      return stuck("watchers of the keyspace are not told of everything");
     }
     const auto short_logs = [&] {
       operators_.look();
