@@ -65,17 +65,43 @@ uint64_t RangeClients::any_node() {
 void RangeClients::ask(uint64_t client) {
   const uint64_t node = any_node();
   if (node == 0) return next(client, think_ns_);
+  send(add_walk(client, requests_.draw_for_keyspace(next_number_)), node);
+}
+
+RangeClients::Walk& RangeClients::add_walk(uint64_t client, Request request) {
   const Number number = next_number_++;
   Walk& walk = walks_[number];
   walk.number = number;
-  walk.request = requests_.draw_for_keyspace(number);
+  walk.request = std::move(request);
   walk.request.client = client;
   if (walk.request.mode != host::ReadMode::kLocal) walk.before = acknowledged_;
   for (Operation& operation : walk.request.operations) {
     operation.process = client;
     operation.call_ns = machines_.now().ns;
   }
-  send(walk, node);
+  return walk;
+}
+
+void RangeClients::begin_probes() {
+  for (const uint64_t node : machines_.serving()) {
+    for (uint64_t kind = 0; kind < Requests::kProbeKinds; ++kind) probes_.emplace(node, kind);
+  }
+}
+
+bool RangeClients::probes_succeeded(std::string& missing) {
+  std::erase_if(probes_, [this](Probe probe) { return !machines_.node(probe.first).serves(); });
+  if (probes_.empty()) return idle();
+  missing = "node " + std::to_string(probes_.begin()->first) + ", probe " +
+            std::to_string(probes_.begin()->second) + ": " + last_refusal_;
+  if (!idle()) return false;
+  for (const Probe& probe : probes_) {
+    // Each is a client of its own, since they run at the same time.
+    Walk& walk = add_walk(settings_.range_clients + next_number_,
+                          requests_.draw_probe(probe.second, next_number_));
+    walk.probe = probe;
+    send(walk, probe.first);
+  }
+  return false;
 }
 
 // -- Calls.
@@ -271,6 +297,7 @@ void RangeClients::take_result(const Walk& walk, Operation& operation,
 
 void RangeClients::refused(Walk& walk, const service::Error& error) {
   machines_.say(walk.node, "refuses: " + error.detail);
+  last_refusal_ = error.detail;
   if (error.reason == "range_too_large") MR_COVERAGE("sim: write to a full range refused");
   if (error.code == StatusCode::kWrongNode) violate(walk, "WRONG: the router sends a client away");
   if (error.reason == keyspace::kCrossRange) {
@@ -322,6 +349,8 @@ void RangeClients::finish(Walk& walk, Outcome outcome) {
 
 void RangeClients::finish(Walk& walk) {
   ++answered_;
+  const auto is_ok = [](const Operation& operation) { return operation.outcome == Outcome::kOk; };
+  if (walk.probe && std::ranges::all_of(walk.request.operations, is_ok)) probes_.erase(*walk.probe);
   for (Operation& operation : walk.request.operations) {
     operation.return_ns = machines_.now().ns;
     if (machines_.traces()) {

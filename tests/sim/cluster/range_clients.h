@@ -6,7 +6,9 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "answer_judge.h"
 #include "histories.h"
@@ -31,12 +33,19 @@ class RangeClients {
   void check_deadlines();
   bool idle() const { return walks_.empty(); }
 
+  /// Clients accept every refusal, so a router that only refuses would pass. Once the cluster has
+  /// recovered, each node must therefore answer each kind of probe (Requests::draw_probe()).
+  void begin_probes();
+  /// Sends again those that have failed. Otherwise `missing` says which one is left.
+  bool probes_succeeded(std::string& missing);
+
   /// What is wrong with the histories; empty if they are linearizable.
   std::string judge() const;
   uint64_t answered() const { return answered_; }
 
  private:
   using Number = uint64_t;
+  using Probe = std::pair<uint64_t, uint64_t>;  ///< Node and kind.
   /// A request, which may take several calls: pages, or repetitions.
   struct Walk {
     Number number = 0;
@@ -46,12 +55,14 @@ class RangeClients {
     int retries = 0;  ///< Because the outcome was unknown.
     bool maybe_applied = false;
     bool was_applied = false;  ///< Before the present call.
+    std::optional<Probe> probe;
     Acknowledged before;
     std::map<std::string, std::string> scanned;
   };
 
   void next(uint64_t client, int64_t after_ns);
   void ask(uint64_t client);
+  Walk& add_walk(uint64_t client, Request request);
   void send(Walk& walk, uint64_t node);
   void note_way(const Walk& walk);
   uint64_t any_node();
@@ -96,6 +107,8 @@ class RangeClients {
   /// it.
   std::map<Number, Walk> walks_;
   Acknowledged acknowledged_;
+  std::set<Probe> probes_;  ///< Those that have not succeeded yet.
+  std::string last_refusal_;
   Histories histories_;
 };
 

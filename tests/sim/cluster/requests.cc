@@ -135,6 +135,21 @@ Request Requests::draw_for_keyspace(uint64_t number) {
   return request;
 }
 
+Request Requests::draw_probe(uint64_t kind, uint64_t number) {
+  Request request;
+  request.group = kFirstRangeGroup;
+  if (kind == 3) {
+    draw_batch(request, number);
+    return request;
+  }
+  request.kind = kind == 2 ? Kind::kCount : Kind::kScan;
+  request.span.items_max = 100;
+  request.span.reverse = kind == 1;
+  request.span.count_only = kind == 2;
+  for (uint64_t i = 0; i < keys_; ++i) add(request, "k" + std::to_string(i), OpKind::kRead);
+  return request;
+}
+
 /// Each end is open, or at a key of the clients, or between two of them.
 void Requests::draw_span(Request& request, OpKind kind) {
   const auto [low, high] = std::minmax({random_.below(keys_), random_.below(keys_)});

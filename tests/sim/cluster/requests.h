@@ -67,6 +67,10 @@ class Requests {
   Request draw(GroupId group, uint64_t number, bool repeatable = false);
   /// Like draw(), but also scans of any part and direction, counts, removals and batches.
   Request draw_for_keyspace(uint64_t number);
+  /// A request for several ranges, of kind 0 to kProbeKinds - 1: a scan of all keys in either
+  /// direction, their count, or a batch.
+  Request draw_probe(uint64_t kind, uint64_t number);
+  static constexpr uint64_t kProbeKinds = 4;
   /// Like draw(), but sometimes a request that removes several keys or writes one that expires.
   Request draw_for_explicit_group(GroupId group, uint64_t number);
   /// A client was told that the key has this value.

@@ -143,6 +143,10 @@ class World {
     missing = "a request is not answered";
     if (!machines_.wait([&] { return clients_.idle() && range_clients_.idle(); }, limit_ns))
       return stuck("clients wait");
+    range_clients_.begin_probes();
+    if (!machines_.wait([&] { return range_clients_.probes_succeeded(missing); }, limit_ns)) {
+      return stuck("a router does not reach all ranges");
+    }
     if (!probe_.write_everywhere(limit_ns, missing)) {
       return stuck("a group takes no writes");
     }
