@@ -231,14 +231,13 @@ size_t SimCluster::put(uint64_t through, GroupId group) {
   ledger_.sent(number, command.view());
   host.write(group, std::move(command), host.executor(0),
              [this, number](const host::WriteResult& result) {
-               using Outcome = Put::Outcome;
                if (result.status.is_ok()) {
                  const std::string wrong = ledger_.acknowledged_at(number, result.index);
                  if (!wrong.empty()) violate(wrong);
                  return;
                }
                const bool unknown = result.status.code() == StatusCode::kUnknownOutcome;
-               ledger_.answered(number, unknown ? Outcome::kUnknown : Outcome::kRefused);
+               ledger_.answered(number, unknown ? Put::Outcome::kUnknown : Put::Outcome::kRefused);
              });
   return number;
 }
