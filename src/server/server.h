@@ -1,6 +1,6 @@
 #pragma once
-// The composition of the whole server; the only place that knows every module. Starts the state
-// directory, engines, host, controller and HTTP server, and stops them in reverse order.
+// The whole server: opens the engine, starts a node::KvNode and the HTTP interface on it, and stops
+// them in reverse order.
 
 #include <atomic>
 #include <functional>
