@@ -4,11 +4,11 @@
 //   auto client = multiraft::client::Client::create({.endpoints = {"localhost:9090"}});
 //   auto answer = (*client)->call({.target = "/v1/groups/1/kv/hello"});
 //
-// A call tries one endpoint after the other until one answers. It repeats a request by itself
-// if the request was certainly not applied (no connection, 429, 503). A request that changes
-// nothing (GET, HEAD) or has an Idempotency-Key is also repeated if its connection broke. Any
-// other write whose connection broke before the answer is kUnknownOutcome and is never
-// repeated.
+// A call tries one endpoint after the other. It repeats a request that was certainly not applied:
+// there was no connection, or a node's problem document says so (421, 429, 503). A read, and a
+// write of keys below /v1 with an Idempotency-Key, is also repeated if a server breaks, hangs for
+// its share of the time, or a proxy answers 5xx. Other writes are then kUnknownOutcome; so is every
+// failure of a write after one attempt of it was in doubt.
 
 #include <absl/functional/any_invocable.h>
 
@@ -68,8 +68,8 @@ class Client {
   static Result<std::unique_ptr<Client>> create(Options options);
   virtual ~Client() = default;
 
-  /// Returns any answer of a server as a Response, whatever its status. Errors: kUnavailable:
-  /// certainly not applied; kUnknownOutcome: sent, but no answer came.
+  /// Returns the answer whatever its status, unless a write is in doubt. Errors: kUnavailable:
+  /// certainly not applied; kUnknownOutcome: a write was sent, and may have been applied.
   virtual Result<Response> call(Request request, BodySink sink = nullptr) = 0;
 };
 

@@ -1,7 +1,7 @@
 # The HTTP client. Beast is in response_parser.cc only.
 mr_module(client
-  PUBLIC caller.h connection.h endpoint.h response_parser.h
-  SOURCES caller.cc client.cc connection.cc endpoint.cc response_parser.cc
+  PUBLIC caller.h connection.h endpoint.h problem.h response_parser.h
+  SOURCES caller.cc client.cc connection.cc endpoint.cc response_parser.cc problem.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS mr_http mr_env_posix Boost::headers)
 

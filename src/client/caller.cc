@@ -1,11 +1,14 @@
 #include "client/caller.h"
 
+#include <strings.h>
+
 #include <algorithm>
 #include <charconv>
 #include <utility>
 
 #include "base/assert.h"
 #include "client/endpoint.h"
+#include "client/problem.h"
 
 namespace multiraft::client {
 namespace {
@@ -14,13 +17,35 @@ bool changes_nothing(const Request& request) {
   return request.method == "GET" || request.method == "HEAD";
 }
 
-bool has_idempotency_key(const Request& request) {
-  return std::any_of(request.fields.begin(), request.fields.end(),
-                     [](const Field& field) { return field.name == "Idempotency-Key"; });
+/// Other routes ignore an Idempotency-Key, and would apply a repeated request again.
+bool remembers_idempotency_keys(std::string_view path) {
+  path = path.substr(0, path.find('?'));
+  constexpr std::string_view kGroups = "/v1/groups/";
+  if (!path.starts_with(kGroups)) return path.starts_with("/v1/kv/") || path == "/v1/txn";
+  path.remove_prefix(std::min(path.find('/', kGroups.size()), path.size()));
+  return path.starts_with("/kv/") || path == "/kv" || path == "/txn";
 }
 
-/// With these codes a server says: "certainly not applied, come back later".
+bool is_applied_once(const Request& request) {
+  return remembers_idempotency_keys(request.target) &&
+         std::ranges::any_of(request.fields, [](const Field& field) {
+           return strcasecmp(field.name.c_str(), "Idempotency-Key") == 0;
+         });
+}
+
 bool asks_for_later(int status) { return status == 429 || status == 503; }
+
+/// True for the answers that a group remembers under an idempotency key: they hold for every
+/// attempt of the call. Any other refusal only speaks of the attempt that it answers.
+bool is_verdict(const Response& response) {
+  return response.status / 100 == 2 || (response.status == 412 && is_not_applied(response));
+}
+
+std::string describe_refusal(const Response& response) {
+  const std::string_view code = problem_code(response);
+  return "HTTP status " + std::to_string(response.status) +
+         (code.empty() ? ", which is not a node's answer" : " (" + std::string(code) + ")");
+}
 
 int64_t retry_after_ns(const Response& response) {
   const std::string_view text = response.field("Retry-After");
@@ -50,15 +75,23 @@ void Caller::call(Request request, BodySink sink, Done done) {
   sink_ = std::move(sink);
   done_ = std::move(done);
   deadline_ = env_.clock().now() + times_.call_ns;
+  is_repeatable_ = changes_nothing(request_) || is_applied_once(request_);
+  doubt_.clear();
   backoff_.reset();
   begin_round();
 }
 
 int64_t Caller::time_left() const { return deadline_ - env_.clock().now(); }
 
-bool Caller::may_repeat() const {
-  if (connection_ && connection_->has_delivered()) return false;
-  return changes_nothing(request_) || has_idempotency_key(request_);
+/// A server that hangs accepts connections like any other, so it must leave time for the next one.
+int64_t Caller::attempt_ns() const {
+  size_t shares = 1;
+  if (is_repeatable_) {
+    // After a redirect the same endpoint is asked again, and may name another member.
+    const size_t attempts = endpoints_.size() - asked_in_round_ + (redirected_ ? 1 : 0);
+    shares = std::min(attempts, kSharesMax);
+  }
+  return std::max<int64_t>(time_left() / static_cast<int64_t>(shares), 1);
 }
 
 void Caller::begin_round() {
@@ -66,6 +99,7 @@ void Caller::begin_round() {
   redirected_ = false;
   asked_in_round_ = 0;
   failures_.clear();
+  refusal_.reset();
   request_.target = target_;
   ask(endpoints_[preferred_]);
 }
@@ -94,32 +128,43 @@ void Caller::on_connected(const env::Address& address,
 void Caller::send() {
   BodySink sink;
   if (sink_) sink = [this](std::string_view bytes) { return sink_(bytes); };
-  connection_->exchange(request_, std::move(sink),
-                        {std::max<int64_t>(time_left(), 1), times_.silence_ns},
+  connection_->exchange(request_, std::move(sink), {attempt_ns(), times_.silence_ns},
                         [this](Result<Response> response) { on_answer(std::move(response)); });
 }
 
 void Caller::on_answer(Result<Response> response) {
-  if (!response) {
-    if (may_repeat() && time_left() > 0) {
-      return ask_next(connected_to_, response.status().message());
-    }
-    // For a read nothing can be in doubt.
-    const StatusCode code =
-        changes_nothing(request_) ? StatusCode::kUnavailable : StatusCode::kUnknownOutcome;
-    return finish(Status(code, connected_to_.to_string() + ": " + response.status().message()));
-  }
+  if (!response) return on_no_answer(response.status().message());
   response->endpoint = connected_to_.to_string();
-  if (response->status == 307 || response->status == 308) {
-    return follow_redirect(std::move(*response));
+  const int status = response->status;
+  if (status == 307 || status == 308) return follow_redirect(std::move(*response));
+
+  const bool is_read = changes_nothing(request_);
+  if (!is_read && status >= 500 && problem_code(*response).empty()) {
+    return on_no_answer(describe_refusal(*response));
   }
-  if (request_.retry && asks_for_later(response->status)) {
-    const int64_t pause = retry_after_ns(*response);
-    return ask_again_later(pause, std::move(response));
+  if (request_.retry && (is_read || is_not_applied(*response))) {
+    if (asks_for_later(status)) {
+      const int64_t pause = retry_after_ns(*response);
+      return ask_again_later(pause, std::move(response));
+    }
+    if (status == 421 || (is_read && status >= 500)) {
+      refusal_ = std::move(*response);
+      return ask_next(connected_to_, describe_refusal(*refusal_));
+    }
   }
   const auto answered = std::find(endpoints_.begin(), endpoints_.end(), connected_to_);
   if (answered != endpoints_.end()) preferred_ = static_cast<size_t>(answered - endpoints_.begin());
   finish(std::move(response));
+}
+
+/// The request was sent, but no node has said what became of it.
+void Caller::on_no_answer(const std::string& why) {
+  const std::string failure = connected_to_.to_string() + ": " + why;
+  if (!changes_nothing(request_)) doubt_ = failure;
+  if (is_repeatable_ && !connection_->has_delivered()) return ask_next(connected_to_, why);
+  prefer_next();
+  finish(Status(changes_nothing(request_) ? StatusCode::kUnavailable : StatusCode::kUnknownOutcome,
+                failure));
 }
 
 void Caller::follow_redirect(Response response) {
@@ -139,16 +184,24 @@ void Caller::ask_next(const env::Address& failed, std::string why) {
   failures_ += (failures_.empty() ? "" : "; ") + failed.to_string() + ": " + why;
   Status none(StatusCode::kUnavailable, "no server answers (" + failures_ + ")");
   // The server that sent the redirect may soon know that its target is down.
-  if (redirected_) return ask_again_later(0, std::move(none));
-  if (time_left() <= 0 || ++asked_in_round_ >= endpoints_.size()) return finish(std::move(none));
-  ask(endpoints_[(preferred_ + asked_in_round_) % endpoints_.size()]);
+  if (redirected_ && !refusal_) return ask_again_later(0, std::move(none));
+  prefer_next();
+  if (time_left() <= 0 || ++asked_in_round_ >= endpoints_.size()) {
+    if (refusal_) return finish(std::move(*refusal_));
+    return finish(std::move(none));
+  }
+  redirected_ = false;
+  request_.target = target_;
+  ask(endpoints_[preferred_]);
 }
+
+void Caller::prefer_next() { preferred_ = (preferred_ + 1) % endpoints_.size(); }
 
 /// Tries again after a pause, when there may be a leader. `otherwise`: the result at a timeout.
 void Caller::ask_again_later(int64_t pause_min_ns, Result<Response> otherwise) {
   const int64_t pause = std::max(backoff_.next_ns(), pause_min_ns);
   if (pause >= time_left()) return finish(std::move(otherwise));
-  preferred_ = (preferred_ + 1) % endpoints_.size();
+  prefer_next();
   timer_ = executor_.run_at(env_.clock().now() + pause, [this] {
     timer_ = 0;
     begin_round();
@@ -156,6 +209,12 @@ void Caller::ask_again_later(int64_t pause_min_ns, Result<Response> otherwise) {
 }
 
 void Caller::finish(Result<Response> result) {
+  const bool is_settled =
+      result ? is_verdict(*result) : result.status().code() == StatusCode::kUnknownOutcome;
+  if (!doubt_.empty() && !is_settled) {
+    const std::string last = result ? describe_refusal(*result) : result.status().message();
+    result = Status(StatusCode::kUnknownOutcome, doubt_ + "; last attempt: " + last);
+  }
   Done done = std::exchange(done_, nullptr);
   done(std::move(result));
 }

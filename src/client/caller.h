@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,18 +37,22 @@ class Caller {
 
  private:
   static constexpr uint32_t kRedirectsMax = 5;
+  /// However many endpoints there are, an attempt gets at least this part of the time left.
+  static constexpr size_t kSharesMax = 3;
   static constexpr int64_t kPauseMinNs = 50 * env::kMillisecond;
   static constexpr int64_t kPauseMaxNs = 1 * env::kSecond;
 
   int64_t time_left() const;
-  bool may_repeat() const;
+  int64_t attempt_ns() const;
   void begin_round();
   void ask(const env::Address& address);
   void on_connected(const env::Address& address, Result<std::unique_ptr<env::Stream>> stream);
   void send();
   void on_answer(Result<Response> response);
+  void on_no_answer(const std::string& why);
   void follow_redirect(Response response);
   void ask_next(const env::Address& failed, std::string why);
+  void prefer_next();
   void ask_again_later(int64_t pause_min_ns, Result<Response> otherwise);
   void finish(Result<Response> result);
 
@@ -55,7 +60,7 @@ class Caller {
   env::Executor& executor_;
   const std::vector<env::Address> endpoints_;
   const Times times_;
-  size_t preferred_ = 0;  ///< The endpoint that answered last.
+  size_t preferred_ = 0;  ///< The endpoint that answered last, or the one after a failure.
 
   std::unique_ptr<Connection> connection_;
   env::Address connected_to_;
@@ -66,9 +71,12 @@ class Caller {
   BodySink sink_;
   Done done_;
   env::MonotonicTime deadline_;
+  bool is_repeatable_ = false;
+  std::string doubt_;  ///< Not empty once an attempt of a write may have been applied: why.
+  std::optional<Response> refusal_;  ///< Of this round; the result if no endpoint does better.
   uint32_t redirects_ = 0;
   bool redirected_ = false;    ///< The server being asked is none of endpoints_.
-  size_t asked_in_round_ = 0;  ///< Number of endpoints, from `preferred_` on.
+  size_t asked_in_round_ = 0;  ///< Number of endpoints that have failed.
   std::string failures_;       ///< Errors of this round, by endpoint.
   Backoff backoff_{kPauseMinNs, kPauseMaxNs};
   env::TimerId timer_ = 0;

@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "client/problem.h"
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
 
@@ -19,6 +20,12 @@ constexpr uint16_t kPort = 9090;
 std::string answer(int status, const std::string& body = "", const std::string& fields = "") {
   return "HTTP/1.1 " + std::to_string(status) + " Text\r\n" + fields +
          "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+}
+
+/// A refusal as a node sends it.
+std::string problem(int status, const std::string& outcome = "not_applied") {
+  return answer(status, R"({"code":"why","outcome":")" + outcome + "\"}",
+                "Content-Type: application/problem+json\r\n");
 }
 
 /// Answers the n-th request with the n-th answer, and all further ones with the last answer.
@@ -137,6 +144,11 @@ class CallerTest : public ::testing::Test {
     request.body = "v";
     return request;
   }
+  static Request put_once() {
+    Request request = put();
+    request.fields.push_back({"idempotency-key", "once"});
+    return request;
+  }
   static Request get() {
     Request request;
     request.target = "/v1/groups/1/kv/k";
@@ -217,26 +229,26 @@ TEST_F(CallerTest, SilentServer_TimesOut) {
 }
 
 TEST_F(CallerTest, NotAppliedNow_IsTriedAgain_UnlessTheFirstAnswerCounts) {
-  ScriptedServer& server = serve("a", {answer(503), answer(429), answer(204)});
+  ScriptedServer& server = serve("a", {problem(503), problem(429), answer(204)});
   connect_to({"a"});
   EXPECT_EQ(call(put())->status, 204);
   EXPECT_EQ(server.requests.size(), 3u);
 
-  ScriptedServer& other = serve("b", {answer(503, "why")});
+  ScriptedServer& other = serve("b", {problem(503)});
   connect_to({"b"});
   Request request = put();
   request.retry = false;
-  EXPECT_EQ(call(std::move(request))->body, "why");
+  EXPECT_EQ(call(std::move(request))->status, 503);
   EXPECT_EQ(other.requests.size(), 1u);
 }
 
 TEST_F(CallerTest, NeverAppliedInTime_LastAnswerIsReturned) {
-  serve("a", {answer(503, "no leader")});
+  serve("a", {problem(503)});
   connect_to({"a"});
   const auto response = call(put());
   ASSERT_TRUE(response);
   EXPECT_EQ(response->status, 503);
-  EXPECT_EQ(response->body, "no leader");
+  EXPECT_EQ(problem_code(*response), "why");
 }
 
 TEST_F(CallerTest, Redirect_IsFollowedWithMethodAndBody) {
@@ -283,6 +295,81 @@ TEST_F(CallerTest, Sink_TakesASuccessfulBody_AndMayEndIt) {
   EXPECT_EQ(call(get(), take)->body, "no such key");
   EXPECT_EQ(taken, "abc");
   EXPECT_TRUE(call(get(), [](std::string_view) { return false; }));
+}
+
+TEST_F(CallerTest, WriteThatWasInDoubt_IsUnknown_HoweverItFailsLater) {
+  serve("a", {ScriptedServer::kBreak});
+  serve("proxy", {answer(502)});
+  serve("busy", {problem(503)});
+  serve("full", {problem(507)});
+  serve("changed", {problem(409)});
+  for (const char* first : {"a", "proxy"}) {
+    for (const char* second : {"dead", "busy", "full", "changed"}) {
+      connect_to({first, second});
+      EXPECT_EQ(call(put_once()).status().code(), StatusCode::kUnknownOutcome) << first << second;
+    }
+  }
+}
+
+TEST_F(CallerTest, Doubt_EndsWithAVerdict_OrWithItsCall) {
+  serve("a", {ScriptedServer::kBreak});
+  serve("b", {problem(412), problem(507)});
+  connect_to({"a", "b"});
+  EXPECT_EQ(call(put_once())->status, 412);
+  EXPECT_EQ(call(put_once())->status, 507);
+}
+
+TEST_F(CallerTest, IdempotencyKey_OnARouteThatIgnoresIt_IsNotRepeated) {
+  serve("a", {ScriptedServer::kBreak});
+  ScriptedServer& second = serve("b", {answer(204)});
+  for (const char* target : {"/1", "/v1/batch", "/v1/kv?prefix=a", "/v1/groups/1/members"}) {
+    connect_to({"a", "b"});
+    Request request = put_once();
+    request.target = target;
+    EXPECT_EQ(call(std::move(request)).status().code(), StatusCode::kUnknownOutcome) << target;
+  }
+  EXPECT_TRUE(second.requests.empty());
+}
+
+TEST_F(CallerTest, ErrorOfAProxy_LeavesAWriteInDoubt_AndSendsAReadOn) {
+  ScriptedServer& proxy = serve("a", {answer(503, R"({"code":"x"})"), answer(502)});
+  serve("b", {answer(200, "x")});
+  connect_to({"a", "b"});
+  EXPECT_EQ(call(put()).status().code(), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(proxy.requests.size(), 1u);
+  connect_to({"a", "b"});
+  EXPECT_EQ(call(get())->body, "x");
+  connect_to({"a", "dead"});
+  EXPECT_EQ(call(get())->status, 502);
+}
+
+TEST_F(CallerTest, NodeWithoutTheGroup_NextEndpointIsAsked) {
+  serve("a", {problem(421)});
+  serve("b", {answer(204)});
+  connect_to({"a", "b"});
+  EXPECT_EQ(call(put())->status, 204);
+}
+
+TEST_F(CallerTest, EndpointsThatHang_ArePassedOver) {
+  ScriptedServer& hung = serve("a", {ScriptedServer::kSilence});
+  serve("b", {answer(200, "x")});
+  connect_to({"a", "a", "b"});
+  EXPECT_EQ(call(get())->body, "x");
+  EXPECT_EQ(call(put())->body, "x");
+  EXPECT_EQ(hung.requests.size(), 2u);
+
+  connect_to({"a", "b"});
+  EXPECT_EQ(call(put()).status().code(), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(call(put())->endpoint, "b:9090");
+}
+
+TEST_F(CallerTest, StreamThatStops_NextCallAsksAnotherEndpoint) {
+  serve("a", {"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc"});
+  serve("b", {answer(200, "x")});
+  connect_to({"a", "b"});
+  const auto take = [](std::string_view) { return true; };
+  EXPECT_EQ(call(get(), take).status().code(), StatusCode::kUnavailable);
+  EXPECT_EQ(call(get(), take)->endpoint, "b:9090");
 }
 
 }  // namespace

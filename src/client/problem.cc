@@ -1,0 +1,40 @@
+#include "client/problem.h"
+
+#include <algorithm>
+#include <string>
+
+namespace multiraft::client {
+namespace {
+
+/// The value of a field that is a word. No text in the document can imitate a field, because the
+/// quotes within a JSON string are escaped.
+std::string_view word_in(std::string_view json, std::string_view name) {
+  const std::string quoted = "\"" + std::string(name) + "\"";
+  const size_t at = json.find(quoted);
+  if (at == std::string_view::npos) return {};
+  json.remove_prefix(at + quoted.size());
+  for (const char expected : {':', '"'}) {
+    json.remove_prefix(std::min(json.find_first_not_of(" \t\r\n"), json.size()));
+    if (!json.starts_with(expected)) return {};
+    json.remove_prefix(1);
+  }
+  const size_t end = json.find('"');
+  return end == std::string_view::npos ? std::string_view() : json.substr(0, end);
+}
+
+}  // namespace
+
+std::string_view problem_code(const Response& response) {
+  if (!response.field("Content-Type").starts_with("application/problem+json")) return {};
+  return word_in(response.body, "code");
+}
+
+bool is_not_applied(const Response& response) {
+  if (problem_code(response).empty()) return false;
+  const std::string_view outcome = word_in(response.body, "outcome");
+  if (!outcome.empty()) return outcome == "not_applied";
+  // A request that is refused before it has a route gets no outcome.
+  return response.status < 500 || response.status == 503;
+}
+
+}  // namespace multiraft::client
