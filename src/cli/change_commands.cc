@@ -54,7 +54,7 @@ Exit follow(Session& session, const std::string& id, bool is_started) {
       session.complain("cannot follow operation " + id + ": " + why +
                        "; it may still be running. Continue with: multiraftctl operation wait " +
                        id);
-      return Exit::kUnknown;
+      return is_started ? Exit::kUnknown : Exit::kUnavailable;
     }
     const Answer answer = session.judge(std::move(response));
     if (!answer) return answer.exit;

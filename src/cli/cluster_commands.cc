@@ -110,7 +110,7 @@ void show_health(Session& session, const json::value& health) {
   const json::value* reasons = health.as_object().if_contains("reasons");
   if (reasons == nullptr || !reasons->is_array()) return;
   for (const json::value& reason : reasons->as_array()) {
-    session.write("- " + std::string(reason.as_string()) + "\n");
+    session.write("- " + printable_message(std::string_view(reason.as_string())) + "\n");
   }
 }
 

@@ -1,11 +1,16 @@
 #include "cli/command_line.h"
 
+#include <absl/strings/numbers.h>
+
 #include <CLI/CLI.hpp>
 #include <deque>
 #include <map>
 #include <optional>
+#include <span>
 #include <sstream>
 #include <utility>
+
+#include "multiraft/status.h"
 
 namespace multiraft::cli {
 namespace {
@@ -93,12 +98,41 @@ void build(Parser& parser) {
   }
 }
 
-void collect(const Parser& parser, const CLI::App& app, Arguments& out) {
-  const auto slots = parser.slots_of.find(&app);
-  if (slots == parser.slots_of.end()) return;
-  for (const Slot* slot : slots->second) {
-    if (slot->option->count() > 0) out.set(slot->name, slot->is_switch ? "true" : slot->value);
+/// Whether a switch that was given is on. CLI11 cannot tell `--yes=` from `--yes`, and the former
+/// is what an unset variable leaves of `--yes=$CONFIRM`.
+Result<bool> switch_value(std::string_view name, std::span<const char* const> words) {
+  const std::string flag = "--" + std::string(name);
+  bool is_on = true;
+  for (const std::string_view word : words) {
+    if (word == "--") break;
+    if (word == flag) is_on = true;
+    if (!word.starts_with(flag + "=")) continue;
+    const std::string value(word.substr(flag.size() + 1));
+    if (name == "if-none-match" && value == "*") {
+      is_on = true;  // As in HTTP.
+    } else if (!absl::SimpleAtob(value, &is_on)) {
+      return Status(StatusCode::kInvalidArgument,
+                    flag + " is true or false, not \"" + value + "\"");
+    }
   }
+  return is_on;
+}
+
+Status collect(const Parser& parser, const CLI::App& app, std::span<const char* const> words,
+               Arguments& out) {
+  const auto slots = parser.slots_of.find(&app);
+  if (slots == parser.slots_of.end()) return Status::ok();
+  for (const Slot* slot : slots->second) {
+    if (slot->option->count() == 0) continue;
+    if (!slot->is_switch) {
+      out.set(slot->name, slot->value);
+      continue;
+    }
+    const Result<bool> is_on = switch_value(slot->name, words);
+    if (!is_on) return is_on.status();
+    if (*is_on) out.set(slot->name, "true");
+  }
+  return Status::ok();
 }
 
 }  // namespace
@@ -117,10 +151,14 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     return out;
   }
   const CLI::App* app = &parser.app;
-  collect(parser, *app, out.arguments);
-  while (!app->get_subcommands().empty()) {
-    app = app->get_subcommands().front();
-    collect(parser, *app, out.arguments);
+  for (;; app = app->get_subcommands().front()) {
+    const Status read = collect(parser, *app, {argv, static_cast<size_t>(argc)}, out.arguments);
+    if (!read) {
+      out.exit = Exit::kUsage;
+      out.text = "multiraftctl: " + read.message() + "\n";
+      return out;
+    }
+    if (app->get_subcommands().empty()) break;
   }
   out.command = parser.command_of.at(app);
   return out;

@@ -64,15 +64,19 @@ Exit run_get(Session& session, const Arguments& arguments) {
   }
   const bool is_document = session.options().format != Format::kTable;
   if (is_document) request.fields.push_back({"Accept", "application/json"});
-  const Answer answer = session.call(std::move(request));
+  const Answer answer =
+      is_document ? session.read(std::move(request)) : session.call(std::move(request));
   if (!answer) return answer.exit;
   if (is_document) {
     session.show_card({}, answer.json());
     return Exit::kOk;
   }
-  // Writes the value unchanged, so that files stay intact. On a terminal a line end follows.
-  session.write(answer.response.body);
-  if (session.out_is_terminal() && !answer.response.body.ends_with('\n')) session.write("\n");
+  const std::string& value = answer.response.body;
+  if (session.out_is_terminal()) {
+    session.write(printable_lines(value) + (value.ends_with('\n') ? "" : "\n"));
+  } else {
+    session.write(value);  // Unchanged, so that files stay intact.
+  }
   return Exit::kOk;
 }
 

@@ -16,7 +16,12 @@ int run(int argc, const char* const* argv) {
   std::signal(SIGPIPE, SIG_IGN);
   const CommandLine line = parse_command_line(argc, argv);
   if (line.command == nullptr) {
-    std::fputs(line.text.c_str(), line.exit == Exit::kOk ? stdout : stderr);
+    if (line.exit == Exit::kOk) {
+      write_or_exit(line.text, stdout, stderr);
+      flush_or_exit(stdout, stderr);
+    } else {
+      std::fputs(printable_lines(line.text).c_str(), stderr);
+    }
     return static_cast<int>(line.exit);
   }
   auto options = Session::read_options(line.arguments);
@@ -28,13 +33,13 @@ int run(int argc, const char* const* argv) {
   auto client = options ? client::Client::create(std::move(client_options))
                         : Result<std::unique_ptr<client::Client>>(options.status());
   if (!client) {
-    std::fprintf(stderr, "multiraftctl: %s\n", client.status().message().c_str());
+    std::fprintf(stderr, "multiraftctl: %s\n",
+                 printable_message(client.status().message()).c_str());
     return static_cast<int>(Exit::kUsage);
   }
   Session session(std::move(*options), std::move(*client), stdout, stderr);
   const Exit exit = line.command->run(session, line.arguments);
-  // A full disk, or a closed pipe, must not look like success.
-  if (std::fflush(stdout) != 0 && exit == Exit::kOk) return static_cast<int>(Exit::kFailure);
+  session.flush();
   return static_cast<int>(exit);
 }
 

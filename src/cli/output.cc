@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <boost/json/serialize.hpp>
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 
@@ -10,6 +11,79 @@ namespace multiraft::cli {
 namespace {
 
 namespace json = boost::json;
+
+struct Character {
+  uint32_t code = 0;
+  size_t bytes = 0;  ///< 0: the text does not begin with valid UTF-8.
+};
+
+Character first_character(std::string_view text) {
+  const auto lead = static_cast<unsigned char>(text.front());
+  if (lead < 0x80) return {lead, 1};
+  const size_t bytes = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
+  if (lead < 0xc2 || lead > 0xf4 || text.size() < bytes) return {};
+  uint32_t code = lead & (0x7fu >> bytes);
+  for (const char c : text.substr(1, bytes - 1)) {
+    const auto byte = static_cast<unsigned char>(c);
+    if ((byte & 0xc0) != 0x80) return {};
+    code = code << 6 | (byte & 0x3fu);
+  }
+  const bool is_overlong = (bytes == 3 && code < 0x800) || (bytes == 4 && code < 0x10000);
+  if (is_overlong || (code >= 0xd800 && code <= 0xdfff) || code > 0x10ffff) return {};
+  return {code, bytes};
+}
+
+/// True for characters that control a terminal, end a line, reverse the direction of the text, or
+/// may not appear in YAML.
+bool is_control(uint32_t code) {
+  return code < 0x20 || (code >= 0x7f && code <= 0x9f) || (code >= 0x2028 && code <= 0x202e) ||
+         (code >= 0x2066 && code <= 0x2069) || code == 0xfeff || code == 0xfffe || code == 0xffff;
+}
+
+void append_hex(std::string& out, std::string_view prefix, uint32_t number, int digits) {
+  constexpr std::string_view kHex = "0123456789abcdef";
+  out += prefix;
+  while (digits-- > 0) out += kHex[(number >> (4 * digits)) & 15];
+}
+
+/// Escapes backslashes, control characters and bytes that are not UTF-8, except those in `kept`.
+std::string escaped(std::string_view text, std::string_view kept) {
+  std::string out;
+  while (!text.empty()) {
+    const Character next = first_character(text);
+    const std::string_view bytes = text.substr(0, std::max<size_t>(next.bytes, 1));
+    text.remove_prefix(bytes.size());
+    const bool is_special = next.bytes == 0 || is_control(next.code) || next.code == '\\';
+    if (!is_special || kept.find(bytes) != std::string_view::npos) {
+      out += bytes;
+    } else if (next.code == '\n') {
+      out += "\\n";
+    } else if (next.code == '\t') {
+      out += "\\t";
+    } else if (next.code == '\\') {
+      out += "\\\\";
+    } else {
+      for (const char c : bytes) append_hex(out, "\\x", static_cast<unsigned char>(c), 2);
+    }
+  }
+  return out;
+}
+
+/// Boost.JSON only escapes the control characters below the space.
+std::string serialize_safely(const json::value& value) {
+  const std::string serialized = json::serialize(value);
+  std::string out;
+  for (std::string_view rest = serialized; !rest.empty();) {
+    const Character next = first_character(rest);
+    if (next.bytes == 0 || is_control(next.code)) {
+      append_hex(out, "\\u", next.bytes == 0 ? 0xfffd : next.code, 4);
+    } else {
+      out += rest.substr(0, next.bytes);
+    }
+    rest.remove_prefix(std::max<size_t>(next.bytes, 1));
+  }
+  return out;
+}
 
 /// Finds "disk.free_bytes" in {"disk":{"free_bytes":1}}. Null if it is absent.
 const json::value* find(const json::value& value, std::string_view path) {
@@ -29,7 +103,7 @@ std::string list_text(const json::array& items, std::string_view between_sentenc
   std::string list;
   for (const json::value& item : items) {
     const std::string text =
-        item.is_string() ? std::string(item.as_string()) : json::serialize(item);
+        item.is_string() ? printable(std::string_view(item.as_string())) : serialize_safely(item);
     if (!list.empty()) list += text.find(' ') == std::string::npos ? "," : between_sentences;
     list += text;
   }
@@ -54,7 +128,7 @@ std::string cell(const json::value& row, const Column& column, std::string_view 
     std::snprintf(text.data(), text.size(), "%.*g", digits, value->as_double());
     return text.data();
   }
-  return json::serialize(*value);
+  return serialize_safely(*value);
 }
 
 /// Number of characters on a terminal: continuation bytes of UTF-8 do not count.
@@ -89,11 +163,21 @@ bool is_plain(std::string_view text) {
   return std::find(kWords.begin(), kWords.end(), lower) == kWords.end();
 }
 
+/// YAML 1.1 takes a number for a string unless it has a point, and a sign in its exponent.
+std::string yaml_number(double number) {
+  std::array<char, 32> digits{};
+  std::string text(digits.data(),
+                   std::to_chars(digits.data(), digits.data() + digits.size(), number).ptr);
+  if (text.find('.') == std::string::npos) text.insert(std::min(text.find('e'), text.size()), ".0");
+  return text;
+}
+
 std::string yaml_scalar(const json::value& value) {
   if (value.is_string() && is_plain(std::string_view(value.as_string()))) {
     return std::string(value.as_string());
   }
-  return json::serialize(value);  // All JSON is also YAML.
+  if (value.is_double()) return yaml_number(value.as_double());
+  return serialize_safely(value);  // A JSON string is also a YAML string.
 }
 
 bool is_nested(const json::value& value) {
@@ -171,7 +255,7 @@ std::string to_card(const std::vector<Column>& columns, const json::value& row) 
   return out;
 }
 
-std::string to_json(const json::value& value) { return json::serialize(value) + "\n"; }
+std::string to_json(const json::value& value) { return serialize_safely(value) + "\n"; }
 
 std::string to_yaml(const json::value& value) {
   if (!is_nested(value)) return yaml_scalar(value) + "\n";
@@ -180,27 +264,9 @@ std::string to_yaml(const json::value& value) {
   return out;
 }
 
-std::string printable(std::string_view bytes) {
-  constexpr std::string_view kHex = "0123456789abcdef";
-  std::string out;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '\n') {
-      out += "\\n";
-    } else if (c == '\t') {
-      out += "\\t";
-    } else if (c == '\\') {
-      out += "\\\\";
-    } else if (byte < 0x20 || byte == 0x7f) {
-      out += "\\x";
-      out += kHex[byte >> 4];
-      out += kHex[byte & 15];
-    } else {
-      out += c;
-    }
-  }
-  return out;
-}
+std::string printable(std::string_view bytes) { return escaped(bytes, ""); }
+std::string printable_message(std::string_view text) { return escaped(text, "\\"); }
+std::string printable_lines(std::string_view text) { return escaped(text, "\\\n\t"); }
 
 std::string byte_size(uint64_t bytes) {
   constexpr std::array<const char*, 5> kUnits = {"B", "KiB", "MiB", "GiB", "TiB"};

@@ -27,6 +27,10 @@ std::string to_yaml(const boost::json::value& value);
 
 /// Replaces bytes that would disturb a terminal or split a line by \n, \t, \\ or \xNN. UTF-8 stays.
 std::string printable(std::string_view bytes);
+/// The same for a sentence, which nobody decodes: backslashes stay.
+std::string printable_message(std::string_view text);
+/// The same for several lines: line feeds and tabs stay as well.
+std::string printable_lines(std::string_view text);
 /// "1.5 GiB"
 std::string byte_size(uint64_t bytes);
 

@@ -4,8 +4,14 @@
 
 #include <algorithm>
 #include <boost/json/parse.hpp>
+#include <cerrno>
 #include <charconv>
+#include <cstdlib>
+#include <cstring>
 #include <utility>
+
+#include "base/typed_text.h"
+#include "client/problem.h"
 
 namespace multiraft::cli {
 namespace {
@@ -21,7 +27,32 @@ std::string_view field(const json::value& problem, std::string_view name) {
 
 Status wrong(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
+/// Any thread may write, also from within a call that never returns, so this ends the process.
+[[noreturn]] void end_without_output(std::FILE* err) {
+  // A reader that has seen enough, such as `head`, needs no message.
+  if (errno != EPIPE) {
+    std::fprintf(err, "multiraftctl: cannot write the output: %s\n", std::strerror(errno));
+    std::fflush(err);
+  }
+  std::_Exit(static_cast<int>(Exit::kFailure));
+}
+
+/// An answer that no node has sent says nothing about keys, conditions or what was applied.
+Exit exit_of_foreign(int http_status) {
+  if (http_status >= 500) return Exit::kUnknown;
+  const Exit exit = exit_of(http_status);
+  return exit == Exit::kUsage || exit == Exit::kNotAllowed ? exit : Exit::kFailure;
+}
+
 }  // namespace
+
+void write_or_exit(std::string_view text, std::FILE* out, std::FILE* err) {
+  if (std::fwrite(text.data(), 1, text.size(), out) != text.size()) end_without_output(err);
+}
+
+void flush_or_exit(std::FILE* out, std::FILE* err) {
+  if (std::fflush(out) != 0 || std::ferror(out) != 0) end_without_output(err);
+}
 
 json::value Answer::json() const {
   boost::system::error_code error;
@@ -31,11 +62,8 @@ json::value Answer::json() const {
 
 Result<Session::Options> Session::read_options(const Arguments& arguments) {
   Options options;
-  std::string_view endpoints = arguments.text("endpoints");
-  while (!endpoints.empty()) {
-    const size_t comma = std::min(endpoints.find(','), endpoints.size());
-    if (comma > 0) options.endpoints.emplace_back(endpoints.substr(0, comma));
-    endpoints.remove_prefix(std::min(comma + 1, endpoints.size()));
+  for (const std::string_view endpoint : typed_list(arguments.text("endpoints"))) {
+    if (!endpoint.empty()) options.endpoints.emplace_back(endpoint);
   }
   if (options.endpoints.empty()) options.endpoints = {"localhost:9090"};
 
@@ -66,24 +94,52 @@ Session::Session(Options options, std::unique_ptr<client::Client> client, std::F
     : options_(std::move(options)), client_(std::move(client)), out_(out), err_(err) {}
 
 Answer Session::call(client::Request request, client::BodySink sink) {
-  return judge(client_->call(std::move(request), std::move(sink)));
+  if (request.method == "GET") return judge(client_->call(std::move(request), std::move(sink)));
+  // A write to an endpoint that hangs would end in doubt. A read can pass over it, and the client
+  // then stays with the one that has answered.
+  if (options_.endpoints.size() > 1 && !std::exchange(has_chosen_endpoint_, true)) {
+    client::Request probe;
+    probe.target = "/livez";
+    if (auto alive = client_->call(std::move(probe)); !alive) return judge(std::move(alive));
+  }
+  return conclude(client_->call(std::move(request), std::move(sink)), /*is_write=*/true);
 }
 
 Answer Session::judge(Result<client::Response> response) {
+  Answer answer = conclude(std::move(response), /*is_write=*/false);
+  if (answer.exit == Exit::kUnknown) {
+    answer.exit = answer.response.status == 500 ? Exit::kFailure : Exit::kUnavailable;
+  }
+  return answer;
+}
+
+Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (!response) {
-    const bool unknown = response.status().code() == StatusCode::kUnknownOutcome;
+    const bool unknown = is_write && response.status().code() == StatusCode::kUnknownOutcome;
     complain(response.status().message() +
              (unknown ? "; the request may have been applied" : "; nothing was changed"));
     return {unknown ? Exit::kUnknown : Exit::kUnavailable, {}};
   }
-  if (response->status / 100 != 2) return {explain(*response), std::move(*response)};
+  // Nodes send no pages; a proxy does, for example to ask for a password.
+  if (response->status / 100 != 2 || response->field("Content-Type").starts_with("text/html")) {
+    return {explain(*response, is_write), std::move(*response)};
+  }
   return {Exit::kOk, std::move(*response)};
+}
+
+Answer Session::read(client::Request request) {
+  Answer answer = judge(client_->call(std::move(request)));
+  if (answer && !answer.json().is_object()) {
+    complain("the answer of " + answer.response.endpoint + " is not a valid JSON document");
+    answer.exit = Exit::kFailure;
+  }
+  return answer;
 }
 
 Answer Session::get(std::string target) {
   client::Request request;
   request.target = std::move(target);
-  return call(std::move(request));
+  return read(std::move(request));
 }
 
 std::string Session::keyspace() const {
@@ -96,7 +152,12 @@ std::string Session::wait_parameter() const {
 }
 
 /// Servers send errors as application/problem+json; a proxy may send anything.
-Exit Session::explain(const client::Response& response) {
+Exit Session::explain(const client::Response& response, bool is_write) {
+  if (client::problem_code(response).empty()) {
+    complain(response.endpoint + " answered with HTTP status " + std::to_string(response.status) +
+             ", but not as a multiraft node does; check the endpoint and any proxy before it");
+    return exit_of_foreign(response.status);
+  }
   boost::system::error_code error;
   const json::value problem = json::parse(response.body, error);
   const std::string_view code = field(problem, "code");
@@ -110,13 +171,13 @@ Exit Session::explain(const client::Response& response) {
   if (const auto detail = field(problem, "detail"); !detail.empty()) {
     text += ": " + std::string(detail);
   }
-  if (field(problem, "outcome") == "unknown") text += "; the request may have been applied";
-  if (!code.empty()) text += " (" + std::string(code) + ", " + response.endpoint + ")";
-  complain(text);
+  if (is_write && field(problem, "outcome") == "unknown") {
+    text += "; the request may have been applied";
+  }
+  complain(text + " (" + std::string(code) + ", " + response.endpoint + ")");
+  if (field(problem, "outcome") == "unknown") return Exit::kUnknown;
   return exit_of(response.status);
 }
-
-void Session::write(std::string_view text) { std::fwrite(text.data(), 1, text.size(), out_); }
 
 void Session::show_rows(const std::vector<Column>& columns, const json::value& document,
                         std::string_view rows_field) {
@@ -140,7 +201,7 @@ void Session::show_item(const json::value& item) {
 }
 
 void Session::complain(std::string_view text) {
-  std::fprintf(err_, "multiraftctl: %.*s\n", static_cast<int>(text.size()), text.data());
+  std::fprintf(err_, "multiraftctl: %s\n", printable_message(text).c_str());
 }
 
 Exit Session::refuse_usage(std::string_view text) {
@@ -155,9 +216,9 @@ void Session::show_progress(const std::string& text) {
   if (text == progress_) return;
   if (terminal) {
     // Deletes the old text first.
-    std::fprintf(err_, "\r\033[K%s%s", text.c_str(), text.empty() ? "" : " ");
+    std::fprintf(err_, "\r\033[K%s%s", printable_message(text).c_str(), text.empty() ? "" : " ");
   } else if (!text.empty()) {
-    std::fprintf(err_, "%s\n", text.c_str());
+    std::fprintf(err_, "%s\n", printable_message(text).c_str());
   }
   std::fflush(err_);
   progress_ = text;
@@ -165,7 +226,7 @@ void Session::show_progress(const std::string& text) {
 
 bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
   if (arguments.has("yes")) return true;
-  std::fprintf(err_, "%.*s\n", static_cast<int>(plan.size()), plan.data());
+  std::fprintf(err_, "%s\n", printable_lines(plan).c_str());
   if (isatty(STDIN_FILENO) == 0) {
     complain("nothing was changed: repeat the command with --yes to confirm");
     return false;

@@ -17,6 +17,11 @@
 
 namespace multiraft::cli {
 
+/// If the output cannot be written, these end the process with Exit::kFailure. They write the
+/// reason to `err`, unless it is a closed pipe.
+void write_or_exit(std::string_view text, std::FILE* out, std::FILE* err);
+void flush_or_exit(std::FILE* out, std::FILE* err);
+
 /// The answer to a successful request, or the exit status after a failed one.
 struct Answer {
   Exit exit = Exit::kOk;
@@ -46,8 +51,11 @@ class Session {
 
   /// Sends the request. Explains an error on `err` and returns its exit status.
   Answer call(client::Request request, client::BodySink sink = nullptr);
+  /// The same for a request that changes nothing and is answered with a JSON object. It never
+  /// ends with Exit::kUnknown.
+  Answer read(client::Request request);
   Answer get(std::string target);
-  /// The same for an existing result of the client.
+  /// The same for an existing result of a read, with any body.
   Answer judge(Result<client::Response> response);
 
   /// The path before /kv, /txn and /watch: "/v1/groups/7", or "/v1" if there is no --group.
@@ -55,9 +63,9 @@ class Session {
   /// "wait=10000ms": makes the server answer before this program gives up.
   std::string wait_parameter() const;
 
-  /// Writes to `out`.
-  void write(std::string_view text);
-  void flush() { std::fflush(out_); }
+  /// Writes to `out`. A failure ends the process.
+  void write(std::string_view text) { write_or_exit(text, out_, err_); }
+  void flush() { flush_or_exit(out_, err_); }
   /// Writes rows in the chosen format; a table has these columns.
   void show_rows(const std::vector<Column>& columns, const boost::json::value& document,
                  std::string_view rows_field);
@@ -76,13 +84,15 @@ class Session {
   bool is_confirmed(const Arguments& arguments, std::string_view plan);
 
  private:
-  Exit explain(const client::Response& response);
+  Answer conclude(Result<client::Response> response, bool is_write);
+  Exit explain(const client::Response& response, bool is_write);
 
   const Options options_;
   const std::unique_ptr<client::Client> client_;
   std::FILE* const out_;
   std::FILE* const err_;
   std::string progress_;  ///< The last text shown.
+  bool has_chosen_endpoint_ = false;
 };
 
 /// The exit status for an HTTP status.

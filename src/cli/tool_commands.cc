@@ -96,7 +96,12 @@ Exit run_man(Session& session, const Arguments&) {
 }
 
 Exit run_version(Session& session, const Arguments&) {
-  session.write("multiraftctl " MULTIRAFT_VERSION "\n");
+  if (session.options().format == Format::kTable) {
+    session.write("multiraftctl " MULTIRAFT_VERSION "\n");
+  } else {
+    session.show_card({},
+                      json::object{{"program", "multiraftctl"}, {"version", MULTIRAFT_VERSION}});
+  }
   return Exit::kOk;
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "base/typed_text.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -16,12 +17,11 @@ namespace json = boost::json;
 
 std::optional<json::array> parse_nodes(std::string_view text) {
   json::array nodes;
-  while (!text.empty()) {
-    const size_t comma = std::min(text.find(','), text.size());
-    const auto id = parse_number(text.substr(0, comma));
+  for (const std::string_view item : typed_list(text)) {
+    if (item.empty()) continue;
+    const auto id = parse_number(item);
     if (!id) return std::nullopt;
     nodes.emplace_back(*id);
-    text.remove_prefix(std::min(comma + 1, text.size()));
   }
   return nodes;
 }
@@ -32,7 +32,7 @@ Answer recover(Session& session, const json::array& lost, bool dry_run) {
   request.target = "/v1/unsafe/recover?wait=10s";
   request.content_type = "application/json";
   request.body = json::serialize(json::object{{"lost", lost}, {"dry_run", dry_run}});
-  return session.call(std::move(request));
+  return dry_run ? session.read(std::move(request)) : session.call(std::move(request));
 }
 
 const std::vector<Column>& group_columns() {
@@ -76,7 +76,7 @@ Answer rebuild(Session& session, bool dry_run) {
   request.target = "/v1/unsafe/rebuild-registry";
   request.content_type = "application/json";
   request.body = json::serialize(json::object{{"dry_run", dry_run}});
-  return session.call(std::move(request));
+  return dry_run ? session.read(std::move(request)) : session.call(std::move(request));
 }
 
 Exit run_rebuild(Session& session, const Arguments& arguments) {

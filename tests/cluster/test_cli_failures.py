@@ -2,6 +2,9 @@
 
 import http.server
 import json
+import os
+import re
+import socket
 import subprocess
 import threading
 
@@ -9,12 +12,18 @@ import pytest
 from harness import BIN
 
 FAILURE, NOT_FOUND, UNKNOWN, NOT_ALLOWED = 1, 3, 6, 7
+USAGE, UNAVAILABLE = 2, 5
 NO_ANSWER = ""
 
 
-def answer(status, **fields):
+def answer(status, /, **fields):
     body = json.dumps(fields)
     return f"HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+
+
+def problem(status, code, **fields):
+    plain = answer(status, code=code, **fields)
+    return plain.replace("\r\n", "\r\nContent-Type: application/problem+json\r\n", 1)
 
 
 def stream(*events, breaks=True):
@@ -31,7 +40,7 @@ def progress(index):
     return f"id: {index}\nevent: progress\ndata: {{}}\n\n"
 
 
-def run(command, *answers):
+def run(command, *answers, first="", out=subprocess.PIPE):
     """Answers one request after the other. Returns the ended process and the requests."""
     requests, left = [], iter(answers)
 
@@ -46,9 +55,10 @@ def run(command, *answers):
     with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         try:
-            ctl = [BIN / "multiraftctl", "--endpoints", f"127.0.0.1:{server.server_port}"]
+            ctl = [BIN / "multiraftctl", "--endpoints", f"{first}127.0.0.1:{server.server_port}"]
             ctl += ["-g", "1", *command.split()]
-            return subprocess.run(ctl, capture_output=True, text=True, timeout=60), requests
+            done = subprocess.run(ctl, stdout=out, stderr=subprocess.PIPE, text=True, timeout=60)
+            return done, requests
         finally:
             server.shutdown()
 
@@ -90,7 +100,7 @@ def test_ExitStatus_FollowsTheAnswer():
         ("put k v", answer(401), NOT_ALLOWED),
         ("put k v", answer(403), NOT_ALLOWED),
         ("group create 7 1", answer(202, id=7), UNKNOWN),
-        ("operation wait 12", answer(404), NOT_FOUND),
+        ("operation wait 12", problem(404, "no_such_operation"), NOT_FOUND),
     ]:
         assert run(command, given)[0].returncode == status, (command, given)
 
@@ -99,3 +109,80 @@ def test_ExitStatus_FollowsTheAnswer():
 def test_LongTimeout_AsksForNoLongerWaitThanServersAllow(command):
     _, (request,) = run(f"--timeout 1000 {command}", answer(200))
     assert request.path.endswith("?wait=300000ms")
+
+
+def test_AnswerOfAProxy_IsNotBelieved():
+    page = "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 2\r\n\r\nhi"
+    for command, given, status in [
+        ("put k v", answer(502), UNKNOWN),
+        ("put k v", answer(503), UNKNOWN),
+        ("put k v", answer(412), FAILURE),
+        ("put k v", page, FAILURE),
+        ("get k", answer(404), FAILURE),
+        ("get k", page, FAILURE),
+        ("get k", problem(404, "no_such_key"), NOT_FOUND),
+        ("node list", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n{", FAILURE),
+    ]:
+        done, requests = run(command, given)
+        assert (done.returncode, len(requests)) == (status, 1), (command, given)
+
+
+@pytest.mark.parametrize(
+    "command", ["get k", "scan", "node list", "operation wait 1", "unsafe recover --lost 2"]
+)
+def test_FailedRead_IsNeverInDoubt(command):
+    for given in (NO_ANSWER, answer(502), problem(504, "outcome_unknown", outcome="unknown")):
+        done, _ = run(command, given)
+        assert done.returncode == UNAVAILABLE, given
+        assert "may have been applied" not in done.stderr
+
+
+def test_Switch_WithAValue_IsObeyedOrRefused():
+    for value in ("false", "0", "no", "", "perhaps"):
+        done, requests = run(f"group delete 7 --yes={value}")
+        assert done.returncode == USAGE, value
+        assert all(request.command == "GET" for request in requests)
+    assert run("group delete 7 --yes=true", answer(200))[0].returncode == 0
+
+
+def test_Write_PassesOverAnEndpointThatHangs():
+    with socket.create_server(("127.0.0.1", 0)) as hung:
+        first = f"127.0.0.1:{hung.getsockname()[1]},"
+        done, requests = run("--timeout 6 put k v", answer(200), answer(200), first=first)
+    assert done.returncode == 0, done
+    assert [request.command for request in requests] == ["GET", "PUT"]
+
+
+def test_OutputThatCannotBeWritten_EndsTheCommand():
+    with open("/dev/full", "w") as full:
+        for command in ("get k", "version", "--help"):
+            done, _ = run(command, answer(200, long="x" * 100_000), out=full)
+            assert done.returncode == FAILURE and "No space left" in done.stderr, command
+    reader, writer = os.pipe()
+    os.close(reader)
+    done, requests = run("watch", stream(put(5, "a")), answer(410), out=writer)
+    os.close(writer)
+    assert (done.returncode, done.stderr, len(requests)) == (FAILURE, "", 1)
+
+
+def test_ControlCharacters_NeverReachTheTerminal():
+    text = "\x1b[2J\x9b\x7f\nall is well"
+    rules = answer(200, rules=[{"id": "r", "constraints": [text]}], share=0.0)
+    for command, given in [
+        ("rule list", rules),
+        ("rule list -o json", rules),
+        ("rule list -o yaml", rules),
+        ("health", answer(200, status="degraded", reasons=[text])),
+        ("get k", problem(400, "bad_request", title="t", detail=text)),
+    ]:
+        done, _ = run(command, given)
+        shown = done.stdout + done.stderr
+        assert "all is well" in shown and not re.search("[\x1b\x9b\x7f]|\nall", shown), command
+    listed = json.loads(run("rule list -o json", rules)[0].stdout)
+    assert listed["rules"][0]["constraints"] == [text]
+    assert "share: 0.0\n" in run("rule list -o yaml", rules)[0].stdout
+
+
+def test_Version_AsJson():
+    version = json.loads(run("version -o json")[0].stdout)["version"]
+    assert run("version")[0].stdout == f"multiraftctl {version}\n"
