@@ -10,6 +10,8 @@
 #include <optional>
 #include <utility>
 
+#include "client/problem.h"
+
 namespace multiraft::backup {
 namespace {
 
@@ -69,19 +71,20 @@ Status no_answer(const std::string& what) {
 
 }  // namespace
 
-std::string code_of(const client::Response& response) { return text(parse(response.body), "code"); }
-
 Status problem_of(const client::Response& response) {
-  const json::value problem = parse(response.body);
-  std::string why = text(problem, "detail");
-  if (why.empty()) why = "the answer is " + std::to_string(response.status);
-  const std::string code = text(problem, "code");
-  const StatusCode status = response.status == 404   ? StatusCode::kNotFound
+  const std::string code(client::problem_code(response));
+  const bool may_pass = response.status >= 500 || response.status == 429 || response.status == 421;
+  if (code.empty()) {
+    return {may_pass ? StatusCode::kUnavailable : StatusCode::kInternal,
+            response.endpoint + " answered with HTTP status " + std::to_string(response.status) +
+                ", but not as a multiraft node does; check the endpoint and any proxy before it"};
+  }
+  const StatusCode status = may_pass                 ? StatusCode::kUnavailable
+                            : response.status == 404 ? StatusCode::kNotFound
                             : response.status == 409 ? StatusCode::kConflict
-                            : response.status >= 500 || response.status == 429
-                                ? StatusCode::kUnavailable
-                                : StatusCode::kInvalidArgument;
-  return {status, why + " (" + (code.empty() ? "" : code + ", ") + response.endpoint + ")"};
+                                                     : StatusCode::kInvalidArgument;
+  return {status,
+          text(parse(response.body), "detail") + " (" + code + ", " + response.endpoint + ")"};
 }
 
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) {

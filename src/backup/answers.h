@@ -18,10 +18,9 @@ struct RangeAnswer {
   std::string end;  ///< Empty: the end of the key space.
 };
 
-/// An answer that is no success, as an error: its code, detail and the node.
+/// An answer that is no success, as an error: its code, detail and the node. Only a node's own
+/// answer gives kNotFound or kConflict.
 Status problem_of(const client::Response& response);
-/// The field `code` of a problem; empty where the answer is none.
-std::string code_of(const client::Response& response);
 
 /// The range that holds the key, as one node knows it.
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);

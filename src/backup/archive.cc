@@ -10,7 +10,10 @@ namespace multiraft::backup {
 namespace {
 
 constexpr std::string_view kTitle = "multiraft backup ";
-constexpr std::string_view kManifestVersion = "1";
+constexpr std::string_view kWholeVersion = "1";
+/// Programs that do not know partial backups must not take one for a whole one.
+constexpr std::string_view kPartialVersion = "1 partial";
+constexpr std::string_view kLostAndFound = "lost+found";
 
 Status corrupt(const std::string& what) { return {StatusCode::kCorruption, what}; }
 
@@ -61,13 +64,15 @@ bool is_file_name(std::string_view name) {
 }  // namespace
 
 std::string encode(const Archive& archive) {
-  std::string text = std::string(kTitle).append(kManifestVersion).append("\n");
+  std::string text = std::string(kTitle);
+  text.append(archive.missing.empty() ? kWholeVersion : kPartialVersion).append("\n");
   text += "cluster " + to_string(archive.cluster) + "\n";
   text += "taken " + std::to_string(archive.taken_ms) + "\n";
   for (const ArchiveFile& file : archive.files) {
     text += "file " + file.name + " " + to_string(file.group) + " " + std::to_string(file.bytes) +
             " " + to_string(file.revision) + "\n";
   }
+  for (const GroupId group : archive.missing) text += "missing " + to_string(group) + "\n";
   return text + checksum_line(text);
 }
 
@@ -80,7 +85,7 @@ Result<Archive> decode_archive(std::string_view text) {
       text.substr(last + 1) != checksum_line(text.substr(0, last + 1))) {
     return corrupt("offset 0: the list fails its checksum");
   }
-  if (version != kManifestVersion) {
+  if (version != kWholeVersion && version != kPartialVersion) {
     return Status(StatusCode::kUnsupported, "offset " + std::to_string(kTitle.size()) +
                                                 ": a newer version of multiraft has written it");
   }
@@ -94,6 +99,8 @@ Result<Archive> decode_archive(std::string_view text) {
       archive.cluster = ClusterId(words.number());
     } else if (kind == "taken") {
       archive.taken_ms = words.number();
+    } else if (kind == "missing") {
+      archive.missing.emplace_back(words.number());
     } else if (kind == "file") {
       ArchiveFile file;
       file.name = words.next();
@@ -133,6 +140,7 @@ Status begin_archive(env::FileSystem& fs, const std::string& directory) {
   MR_RETURN_IF_ERROR(fs.create_directories(directory));
   auto names = fs.list(directory);
   if (!names) return names.status();
+  std::erase(*names, kLostAndFound);
   for (const std::string& name : *names) {
     if (is_file_name(name) || name == std::string(kListName) + ".tmp") continue;
     return {StatusCode::kAlreadyExists, name == kListName

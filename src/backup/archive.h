@@ -26,6 +26,7 @@ struct Archive {
   ClusterId cluster;
   uint64_t taken_ms = 0;  ///< When it was complete, since 1970.
   std::vector<ArchiveFile> files;
+  std::vector<GroupId> missing{};  ///< Of a partial backup: groups and ranges that were not saved.
   friend bool operator==(const Archive&, const Archive&) = default;
 };
 
@@ -39,7 +40,7 @@ Result<Archive> decode_archive(std::string_view text);
 /// The list of a backup. kNotFound where the directory holds none, or one that was interrupted.
 Result<Archive> read_archive(env::FileSystem& fs, const std::string& directory);
 /// Makes the directory, and removes what an interrupted backup has left there. kAlreadyExists where
-/// it holds a whole one, or anything else.
+/// it holds a whole one, or anything else but the lost+found of a file system.
 Status begin_archive(env::FileSystem& fs, const std::string& directory);
 /// From here on it is a whole one, also after a crash.
 Status finish_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive);

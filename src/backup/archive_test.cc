@@ -107,5 +107,19 @@ TEST_F(ArchiveDirectoryTest, DamagedFile_IsNamedWithItsOffset) {
               StartsWith("backup/group-7: offset " + std::to_string(cut.size()) + ": "));
 }
 
+TEST_F(ArchiveDirectoryTest, LostAndFound_IsNoObstacle_AndStays) {
+  ASSERT_TRUE(fs_.create_directories("backup/lost+found").is_ok());
+  EXPECT_TRUE(begin_archive(fs_, "backup").is_ok());
+  EXPECT_TRUE(*fs_.exists("backup/lost+found"));
+}
+
+TEST(ArchiveList, PartialBackup_HasATitleOfItsOwn) {
+  Archive partial = kArchive;
+  partial.missing = {GroupId(8), GroupId(9)};
+  EXPECT_THAT(encode(partial), StartsWith("multiraft backup 1 partial\n"));
+  EXPECT_THAT(encode(partial), HasSubstr("\nmissing 8\nmissing 9\ncrc32c "));
+  EXPECT_EQ(*decode_archive(encode(partial)), partial);
+}
+
 }  // namespace
 }  // namespace multiraft::backup

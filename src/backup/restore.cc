@@ -4,10 +4,13 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <map>
 
 #include "backup/answers.h"
 #include "base/limits.h"
-#include "kv/command.h"
+#include "base/range_groups.h"
+#include "base/typed_text.h"
+#include "client/problem.h"
 #include "registry/types.h"
 
 namespace multiraft::backup {
@@ -19,10 +22,13 @@ namespace json = boost::json;
 constexpr uint64_t kRevisionsSkipped = uint64_t{1} << 40;
 /// One log entry.
 constexpr size_t kPieceBytes = 1 * limits::kMiB;
-/// Each is as long as a call may take.
-constexpr int kAttempts = 5;
+/// For one step: long enough for an election, a move or a slow disk.
+constexpr int64_t kPatienceNs = 300 * env::kSecond;
+/// A node learns of a new group, a split or a merge a moment after it has happened.
+constexpr int kLookupsMax = 150;
+constexpr int64_t kLookupPauseNs = 200 * env::kMillisecond;
 constexpr size_t kGroupsAtOnce = 100;
-constexpr size_t kBordersAtOnce = 100;
+constexpr size_t kBordersAtOnce = 20;
 
 std::vector<NodeId> nodes_of(const registry::GroupRecord& group, bool voters) {
   std::vector<NodeId> nodes;
@@ -36,10 +42,41 @@ bool contains(const std::vector<NodeId>& nodes, NodeId node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
 }
 
-json::array to_array(const std::vector<placement::Constraint>& constraints) {
-  json::array list;
-  for (const placement::Constraint& each : constraints) list.emplace_back(each.to_string());
-  return list;
+/// Older versions have stored rules with labels that no node can have. A node would refuse them.
+class LabelFilter {
+ public:
+  bool keeps(std::string_view word) {
+    if (is_label_word(trim_blanks(word))) return true;
+    dropped_ += " \"" + std::string(word) + "\"";
+    return false;
+  }
+  json::array kept(const std::vector<placement::Constraint>& constraints) {
+    json::array list;
+    for (const placement::Constraint& each : constraints) {
+      if (keeps(each.label) && keeps(each.value)) list.emplace_back(each.to_string());
+    }
+    return list;
+  }
+  json::array kept(const std::vector<std::string>& labels) {
+    json::array list;
+    for (const std::string& label : labels) {
+      const json::value trimmed(std::string(trim_blanks(label)));
+      if (keeps(label) && std::find(list.begin(), list.end(), trimmed) == list.end()) {
+        list.push_back(trimmed);
+      }
+    }
+    return list;
+  }
+  const std::string& dropped() const { return dropped_; }
+
+ private:
+  std::string dropped_;
+};
+
+Status not_found_in_time(GroupId group) {
+  return {StatusCode::kUnavailable,
+          group ? "the nodes do not know group " + to_string(group)
+                : std::string("the ranges change faster than they can be found")};
 }
 
 }  // namespace
@@ -73,40 +110,98 @@ std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
 
 // -- The cluster.
 
+kv::Revision revision_floor(kv::Revision highest, uint64_t now_ms) {
+  // At this rate revisions stay below 2^53, which every language can count to, until 2089.
+  constexpr uint64_t kRevisionsPerMs = 4096;
+  constexpr uint64_t kYear2020Ms = 1'577'836'800'000;
+  const kv::Revision by_clock((now_ms - std::min(now_ms, kYear2020Ms)) * kRevisionsPerMs);
+  const kv::Revision least = highest + kRevisionsSkipped;
+  // The saved cluster was itself restored in the last days, or the clock is behind.
+  if (by_clock < least) return least + now_ms * kRevisionsPerMs % kRevisionsSkipped;
+  return by_clock;
+}
+
+Restorer::Restorer(client::Client& client, env::Environment& env, Options options)
+    : impatient_client_(client),
+      client_(client, env, kPatienceNs),
+      env_(env),
+      options_(std::move(options)) {}
+
+uint64_t Restorer::now_ms() const {
+  return static_cast<uint64_t>(std::max<int64_t>(env_.clock().wall_ns(), 0) / env::kMillisecond);
+}
+
 Status Restorer::run() {
-  auto archive = read_archive(fs_, directory_);
+  MR_RETURN_IF_ERROR(check());
+  StateReader registry_reader;
+  MR_RETURN_IF_ERROR(
+      read_file(env_.file_system(), options_.directory, archive_.files.front(), registry_reader));
+  const registry::RegistryView& former = registry_reader.registry();
+  const bool has_ranges = former.ranges().size() > 0;
+  if (!options_.goes_on) {
+    for (const GroupId group : explicit_groups()) {
+      MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(group)));
+    }
+    if (has_ranges) MR_RETURN_IF_ERROR(check_empty("/v1"));
+  }
+
+  MR_RETURN_IF_ERROR(create_groups(former));
+  // Also where there are no keys, the revisions go on above those of the former cluster.
+  for (const GroupId group : explicit_groups()) MR_RETURN_IF_ERROR(send(group));
+  if (has_ranges) MR_RETURN_IF_ERROR(raise_ranges());
+  // The rules say where ranges may be cut and where their keys may be, so they come first.
+  MR_RETURN_IF_ERROR(set_rules(former.rules()));
+  MR_RETURN_IF_ERROR(divide_ranges(former));
+  for (const ArchiveFile& file : archive_.files) {
+    if (file.name != kRegistryFile) MR_RETURN_IF_ERROR(load(file));
+  }
+  if (former.placement_paused()) {
+    MR_RETURN_IF_ERROR(call("/v1/placement", R"({"paused":true})", "PUT"));
+    options_.warn("placement is paused, as it was when the backup was taken");
+  }
+  options_.progress("");
+  return Status::ok();
+}
+
+Status Restorer::check() {
+  auto archive = read_archive(env_.file_system(), options_.directory);
   if (!archive) return archive.status();
   archive_ = std::move(*archive);
-  const auto cluster = ask_cluster(client_);
+  if (!archive_.missing.empty() && !options_.accepts_partial) {
+    return {StatusCode::kConflict, options_.directory + " is a partial backup that lacks " +
+                                       std::to_string(archive_.missing.size()) +
+                                       " groups or ranges. To restore the rest, add --partial"};
+  }
+  // Somebody who has mistyped the endpoint should not have to wait.
+  const auto cluster = ask_cluster(options_.is_checked ? client_ : impatient_client_);
   if (!cluster) return cluster.status();
   if (*cluster == archive_.cluster) {
     return {StatusCode::kConflict,
             "this is the cluster that was saved: a backup is restored into a new one"};
   }
-  kv::Revision highest;
-  std::vector<std::string> borders;
-  std::vector<placement::Rule> rules;
-  StateReader registry_reader;
-  for (const ArchiveFile& file : archive_.files) {
-    highest = std::max(highest, file.revision);
-    if (file.name != kRegistryFile) continue;
-    MR_RETURN_IF_ERROR(read_file(fs_, directory_, file, registry_reader));
-    MR_RETURN_IF_ERROR(create_groups(registry_reader.registry()));
-    rules = registry_reader.registry().rules();
-    registry_reader.registry().ranges().for_each([&](const registry::RangeEntry& range) {
-      if (!range.start.empty()) borders.push_back(range.start);
-    });
+  if (!options_.is_checked || archive_.files.empty()) {
+    MR_RETURN_IF_ERROR(
+        check_archive(env_.file_system(), options_.directory, archive_,
+                      [&](const ArchiveFile& file) { options_.progress("checks " + file.name); }));
   }
-  floor_ = highest + kRevisionsSkipped;
+  kv::Revision highest;
+  for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);
+  floor_ = revision_floor(highest, now_ms());
   if (floor_ > kv::kLoadFloorMax) {
     return {StatusCode::kInvalidArgument, "its revisions are too high to go on from"};
   }
-  if (!borders.empty()) MR_RETURN_IF_ERROR(divide_ranges(borders));
+  return Status::ok();
+}
+
+std::vector<GroupId> Restorer::explicit_groups() const {
+  std::vector<GroupId> groups;
   for (const ArchiveFile& file : archive_.files) {
-    if (file.name != kRegistryFile) MR_RETURN_IF_ERROR(load(file));
+    if (file.name.starts_with("group-")) groups.push_back(file.group);
   }
-  progress_("");
-  return set_rules(rules);
+  for (const GroupId group : archive_.missing) {
+    if (!is_range_group(group)) groups.push_back(group);
+  }
+  return groups;
 }
 
 Status Restorer::create_groups(const registry::RegistryView& former) {
@@ -118,11 +213,11 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   const auto create = [&]() -> Status {
     if (groups.empty()) return Status::ok();
     // The answer comes before the client gives up; leaders may come later.
-    return call("/v1/groups?wait=10s", json::serialize(std::exchange(groups, {})));
+    return call("/v1/groups?wait=500ms", json::serialize(std::exchange(groups, {})));
   };
-  for (const ArchiveFile& file : archive_.files) {
-    const registry::GroupRecord* group = former.group(file.group);
-    if (!file.name.starts_with("group-") || group == nullptr) continue;
+  for (const GroupId id : explicit_groups()) {
+    const registry::GroupRecord* group = former.group(id);
+    if (group == nullptr) continue;
     const std::vector<NodeId> voters = placer.place(nodes_of(*group, true), {});
     json::array members;
     for (const NodeId node : voters) members.emplace_back(node.value);
@@ -132,52 +227,89 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
     groups.push_back(json::object{{"id", group->id.value}, {"members", std::move(members)}});
     if (groups.size() == kGroupsAtOnce) MR_RETURN_IF_ERROR(create());
   }
-  MR_RETURN_IF_ERROR(create());
-  if (goes_on_) return Status::ok();
-  for (const ArchiveFile& file : archive_.files) {
-    if (!file.name.starts_with("group-")) continue;
-    MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(file.group)));
-  }
-  return former.ranges().size() > 0 ? check_empty("/v1") : Status::ok();
+  return create();
 }
 
-Status Restorer::check_empty(const std::string& keyspace) const {
+Status Restorer::check_empty(const std::string& keyspace) {
   const auto keys = ask_key_count(client_, keyspace);
-  if (!keys) return keys.status();
+  if (!keys) return keys.status().code() == StatusCode::kNotFound ? Status::ok() : keys.status();
   if (*keys == 0) return Status::ok();
   return {StatusCode::kConflict, keyspace + "/kv has " + std::to_string(*keys) +
                                      " keys already: a backup is restored into a new cluster. "
                                      "Where that was interrupted, go on with --continue"};
 }
 
+/// A range passes its revisions on when it splits or merges, so every later range is raised too.
+Status Restorer::raise_ranges() {
+  std::string key;
+  for (int lookups = 0; lookups < kLookupsMax;) {
+    const auto range = ask_ranges(client_, key);
+    if (!range) return range.status();
+    const Result<bool> raised = post(range->group, kv::Load{floor_});
+    if (!raised) return raised.status();
+    // If it has split meanwhile, the new range may have begun below the floor.
+    const auto again = ask_ranges(client_, key);
+    if (!again) return again.status();
+    if (!*raised || again->group != range->group) {
+      ++lookups;
+      wait_for(env_, kLookupPauseNs);
+      continue;
+    }
+    lookups = 0;
+    key = again->end;
+    if (key.empty()) return Status::ok();
+  }
+  return not_found_in_time(GroupId());
+}
+
 /// Beforehand, so that each range gets its part at once.
-Status Restorer::divide_ranges(const std::vector<std::string>& borders) {
-  for (size_t first = 0; first < borders.size(); first += kBordersAtOnce) {
-    json::array keys;
-    const size_t end = std::min(borders.size(), first + kBordersAtOnce);
-    for (size_t i = first; i < end; ++i) keys.emplace_back(to_base64(borders[i]));
-    progress_("divides the keyspace: " + std::to_string(end) + " of " +
-              std::to_string(borders.size()) + " borders");
-    MR_RETURN_IF_ERROR(
-        call("/v1/ranges/split", json::serialize(json::object{{"keys_base64", std::move(keys)}})));
+Status Restorer::divide_ranges(const registry::RegistryView& former) {
+  const uint64_t now = now_ms();
+  std::map<uint64_t, std::vector<std::string>> borders_by_sticky_seconds;
+  former.ranges().for_each([&](const registry::RangeEntry& range) {
+    if (range.start.empty()) return;
+    const registry::GroupRecord* group = former.group(range.group);
+    const uint64_t until = group != nullptr && group->range ? group->range->sticky_until_ms : 0;
+    const uint64_t seconds = until > now ? (until - now) / 1000 + 1 : 0;
+    borders_by_sticky_seconds[std::min<uint64_t>(seconds, UINT32_MAX)].push_back(range.start);
+  });
+  size_t done = 0;
+  for (const auto& [seconds, borders] : borders_by_sticky_seconds) {
+    for (size_t first = 0; first < borders.size(); first += kBordersAtOnce) {
+      json::array keys;
+      const size_t end = std::min(borders.size(), first + kBordersAtOnce);
+      for (size_t i = first; i < end; ++i) keys.emplace_back(to_base64(borders[i]));
+      done += keys.size();
+      options_.progress("divides the keyspace: " + std::to_string(done) + " of " +
+                        std::to_string(former.ranges().size() - 1) + " borders");
+      json::object body{{"keys_base64", std::move(keys)}};
+      if (seconds > 0) body["sticky_seconds"] = seconds;
+      MR_RETURN_IF_ERROR(call("/v1/ranges/split", json::serialize(body)));
+    }
   }
   return Status::ok();
 }
 
-/// After the keys, so that ranges do not move while they are loaded.
 Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
   for (const placement::Rule& rule : rules) {
+    LabelFilter labels;
+    const bool is_isolated = !rule.isolation.empty() && labels.keeps(rule.isolation);
     const json::object body{{"priority", rule.priority},
                             {"start_base64", to_base64(rule.start)},
                             {"end_base64", to_base64(rule.end)},
                             {"voters", rule.voters},
                             {"learners", rule.learners},
-                            {"constraints", to_array(rule.constraints)},
-                            {"spread", json::array(rule.spread.begin(), rule.spread.end())},
-                            {"isolation", rule.isolation},
-                            {"leaders", to_array(rule.leaders)},
+                            {"constraints", labels.kept(rule.constraints)},
+                            {"spread", labels.kept(rule.spread)},
+                            {"isolation", is_isolated ? rule.isolation : std::string()},
+                            {"leaders", labels.kept(rule.leaders)},
                             {"delimiter", rule.delimiter},
                             {"depth", rule.depth}};
+    if (!labels.dropped().empty()) {
+      options_.warn(
+          "rule " + rule.id +
+          " is restored without these labels, which no node can have:" + labels.dropped());
+    }
     MR_RETURN_IF_ERROR(call("/v1/placement/rules/" + rule.id, json::serialize(body), "PUT"));
   }
   return Status::ok();
@@ -206,16 +338,28 @@ Status Restorer::load(const ArchiveFile& file) {
     const bool full = row_bytes_ >= kPieceBytes || rows_.size() == limits::kTransactionItemsMax;
     return full ? send(group) : Status::ok();
   });
-  MR_RETURN_IF_ERROR(read_file(fs_, directory_, file, reader));
-  // Also where there are no keys: the group's revisions go on above those of the former one.
-  return rows_.empty() && is_range ? Status::ok() : send(group);
+  MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, file, reader));
+  return rows_.empty() ? Status::ok() : send(group);
 }
 
 /// `group` 0: to the ranges that hold the keys.
 Status Restorer::send(GroupId group) {
   size_t first = 0;
-  int moves = 0;
   do {
+    const Result<size_t> end = send_piece(group, first);
+    if (!end) return end.status();
+    first = *end;
+  } while (first < rows_.size());
+  bytes_loaded_ += row_bytes_;
+  row_bytes_ = 0;
+  rows_.clear();
+  options_.progress(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
+  return Status::ok();
+}
+
+Result<size_t> Restorer::send_piece(GroupId group, size_t first) {
+  for (int lookups = 0; lookups < kLookupsMax; ++lookups) {
+    if (lookups > 0) wait_for(env_, kLookupPauseNs);
     GroupId to = group;
     size_t end = rows_.size();
     if (!group) {
@@ -228,48 +372,30 @@ Status Restorer::send(GroupId group) {
             [](const auto& row, const std::string& border) { return row.first < border; });
         end = static_cast<size_t>(behind - rows_.begin());
       }
+      if (end == first) continue;  // The range is not the key's any more.
     }
     kv::Load piece{floor_};
     for (size_t i = first; i < end; ++i) piece.rows.push_back({rows_[i].first, rows_[i].second});
-    bool moved = end == first && !rows_.empty();  // The range is not the key's any more.
-    if (!moved) {
-      MR_RETURN_IF_ERROR(post(to, std::string(kv::encode_load(piece).view()), moved));
-    }
-    if (!moved) {
-      first = end;
-      moves = 0;
-    } else if (++moves == kAttempts) {
-      return {StatusCode::kUnavailable, "the ranges divide faster than they can be found"};
-    }
-  } while (first < rows_.size());
-  bytes_loaded_ += row_bytes_;
-  row_bytes_ = 0;
-  rows_.clear();
-  progress_(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
-  return Status::ok();
+    const Result<bool> loaded = post(to, piece);
+    if (!loaded) return loaded.status();
+    if (*loaded) return end;
+  }
+  return not_found_in_time(group);
 }
 
-Status Restorer::post(GroupId group, const std::string& command, bool& moved) {
-  Status last;
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    client::Request request;
-    request.method = "POST";
-    request.target = "/v1/groups/" + to_string(group) + "/load";
-    request.body = command;
-    request.content_type = "application/octet-stream";
-    const auto answer = client_.call(std::move(request));
-    if (answer && answer->status / 100 == 2) return Status::ok();
-    last = answer ? problem_of(*answer) : answer.status();
-    if (answer && code_of(*answer) == "range_moved") {
-      moved = true;
-      return Status::ok();
-    }
-    // A piece that was applied already changes nothing when it comes again.
-    const bool passes =
-        last.code() == StatusCode::kUnavailable || last.code() == StatusCode::kUnknownOutcome;
-    if (!passes) break;
-  }
-  return last;
+/// A piece that was applied already changes nothing when it comes again.
+Result<bool> Restorer::post(GroupId group, const kv::Load& piece) {
+  client::Request request;
+  request.method = "POST";
+  request.target = "/v1/groups/" + to_string(group) + "/load";
+  request.body = kv::encode_load(piece).view();
+  request.content_type = "application/octet-stream";
+  const auto answer = client_.call(std::move(request));
+  if (!answer) return answer.status();
+  if (answer->status == 204) return true;
+  const std::string_view code = client::problem_code(*answer);
+  if (code == "range_moved" || code == "no_such_group") return false;
+  return problem_of(*answer);
 }
 
 }  // namespace multiraft::backup

@@ -8,9 +8,11 @@
 #include <vector>
 
 #include "backup/archive.h"
+#include "backup/patient_client.h"
 #include "backup/save.h"
 #include "backup/state_reader.h"
-#include "env/file_system.h"
+#include "env/env.h"
+#include "kv/command.h"
 #include "kv/record.h"
 #include "kv/types.h"
 #include "multiraft/client.h"
@@ -31,41 +33,57 @@ class Placer {
   std::vector<std::pair<size_t, NodeId>> load_;  ///< Replicas given to each node.
 };
 
+/// The revision above which a restored cluster continues. It rises with the clock faster than any
+/// group can be written to, so it is also above the revisions of every earlier restoration.
+/// `highest`: of the backup. `now_ms`: since 1970.
+kv::Revision revision_floor(kv::Revision highest, uint64_t now_ms);
+
 /// Every key comes back with its value, its revision and its time to live. Later revisions of a
 /// group are above all that the former cluster can have given out: a client that has seen an ETag
 /// there never meets it on another value here. Idempotency keys are not brought back.
 ///
-/// Blocks; one thread. It may be repeated after an error, and goes on then with `goes_on`.
+/// Blocks; one thread. After an error it may be repeated with `goes_on`.
 class Restorer {
  public:
-  /// All outlive it. `client` takes no other calls meanwhile. `goes_on`: groups need not be empty.
-  Restorer(client::Client& client, env::FileSystem& fs, std::string directory, bool goes_on,
-           Progress progress)
-      : client_(client),
-        fs_(fs),
-        directory_(std::move(directory)),
-        goes_on_(goes_on),
-        progress_(std::move(progress)) {}
+  struct Options {
+    std::string directory;
+    bool goes_on = false;          ///< Groups need not be empty.
+    bool accepts_partial = false;  ///< Groups and ranges that the backup lacks stay empty.
+    bool is_checked = false;       ///< The caller has run check_archive().
+    Progress progress;
+    Progress warn;  ///< For what cannot be brought back as it was.
+  };
+  /// `client` and `env` outlive it. `client` takes no other calls meanwhile.
+  Restorer(client::Client& client, env::Environment& env, Options options);
 
-  /// kConflict: the cluster has keys already, or is the one that was saved.
+  /// Changes nothing before backup and cluster have been checked. kConflict: the cluster has keys
+  /// already or is the one that was saved, or the backup is partial.
   Status run();
 
  private:
+  Status check();
+  Status check_empty(const std::string& keyspace);
+  /// The explicit groups of the backup, also those that it lacks.
+  std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
-  Status divide_ranges(const std::vector<std::string>& borders);
+  Status raise_ranges();
   Status set_rules(const std::vector<placement::Rule>& rules);
-  Status check_empty(const std::string& keyspace) const;
+  Status divide_ranges(const registry::RegistryView& former);
   Status load(const ArchiveFile& file);
   /// Sends the rows that have gathered.
   Status send(GroupId group);
-  Status post(GroupId group, const std::string& command, bool& moved);
+  /// Sends the rows from `first` on that belong to one group, at least one if there are any.
+  /// Returns where the next piece begins.
+  Result<size_t> send_piece(GroupId group, size_t first);
+  /// False if the group is not, or not yet, the one to ask.
+  Result<bool> post(GroupId group, const kv::Load& piece);
   Status call(std::string target, std::string body, std::string method = "POST");
+  uint64_t now_ms() const;
 
-  client::Client& client_;
-  env::FileSystem& fs_;
-  const std::string directory_;
-  const bool goes_on_;
-  const Progress progress_;
+  client::Client& impatient_client_;
+  PatientClient client_;
+  env::Environment& env_;
+  const Options options_;
   Archive archive_;
   kv::Revision floor_;
   std::vector<std::pair<std::string, std::string>> rows_;  ///< Keys and what is stored for them.

@@ -1,13 +1,14 @@
 #include "backup/save.h"
 
-#include <future>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "backup/answers.h"
+#include "backup/patient_client.h"
 #include "base/backoff.h"
 #include "base/limits.h"
+#include "client/problem.h"
 #include "registry/types.h"
 #include "registry/view.h"
 
@@ -21,13 +22,7 @@ constexpr uint64_t kReportBytes = 4 * limits::kMiB;  ///< Between two reports.
 /// The index learns of a split or a merge a moment after the range does.
 void wait_for_index(env::Environment& env, int failures) {
   const Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
-  const env::MonotonicTime until =
-      env.clock().now() + pauses.after_ns(static_cast<uint32_t>(failures));
-  std::promise<void> over;
-  const std::unique_ptr<env::Executor> timer = env.start_executor("pause");
-  timer->post([&] { timer->run_at(until, [&over] { over.set_value(); }); });
-  over.get_future().wait();
-  timer->stop();
+  wait_for(env, pauses.after_ns(static_cast<uint32_t>(failures)));
 }
 
 /// A file that is written from its beginning to its end.
@@ -43,7 +38,6 @@ class NewFile {
     MR_RETURN_IF_ERROR(file_->truncate(bytes_));  // What a broken attempt has written is longer.
     return file_->sync_all();
   }
-  uint64_t bytes() const { return bytes_; }
 
  private:
   const std::unique_ptr<env::File> file_;
@@ -52,20 +46,17 @@ class NewFile {
 
 }  // namespace
 
-Result<Archive> Saver::run() {
+Result<Archive> Saver::run(Extent extent) {
+  extent_ = extent;
   env::FileSystem& fs = env_.file_system();
   MR_RETURN_IF_ERROR(begin_archive(fs, directory_));
   StateReader registry_reader;
-  auto saved = save(registry::kRegistryGroup, std::string(kRegistryFile), registry_reader);
+  const auto saved = save(registry::kRegistryGroup, std::string(kRegistryFile), registry_reader);
   if (!saved) return saved.status();
+  if (!*saved) return Status(StatusCode::kUnavailable, "the node does not know the registry yet");
   const registry::RegistryView& registry = registry_reader.registry();
   archive_.cluster = registry.cluster();
-  for (const registry::GroupRecord* group : registry.groups()) {
-    if (group->id == registry::kRegistryGroup || group->range) continue;
-    StateReader reader;
-    saved = save(group->id, "group-" + to_string(group->id), reader);
-    if (!saved) return saved.status();
-  }
+  MR_RETURN_IF_ERROR(save_groups(registry));
   if (registry.ranges().size() > 0) MR_RETURN_IF_ERROR(save_ranges());
   archive_.taken_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);
   MR_RETURN_IF_ERROR(finish_archive(fs, directory_, archive_));
@@ -73,24 +64,76 @@ Result<Archive> Saver::run() {
   return archive_;
 }
 
+Status Saver::save_groups(const registry::RegistryView& registry) {
+  std::vector<GroupId> unknown;
+  for (const registry::GroupRecord* group : registry.groups()) {
+    if (group->id == registry::kRegistryGroup || group->range) continue;
+    StateReader reader;
+    const auto saved = save(group->id, "group-" + to_string(group->id), reader);
+    if (!saved) {
+      MR_RETURN_IF_ERROR(leave_out(group->id, saved.status()));
+    } else if (!*saved) {
+      unknown.push_back(group->id);
+    }
+  }
+  if (unknown.empty()) return Status::ok();
+
+  // A node whose copy of the registry lags does not know a new group. Only the registry itself can
+  // say that a group has been deleted.
+  StateReader now;
+  const auto fetched = fetch(registry::kRegistryGroup, "", now);
+  if (!fetched) return fetched.status();
+  for (const GroupId group : unknown) {
+    if (*fetched && now.registry().group(group) == nullptr) continue;
+    MR_RETURN_IF_ERROR(leave_out(
+        group, {StatusCode::kUnavailable, "it exists, but the node does not know it yet"}));
+  }
+  return Status::ok();
+}
+
+Status Saver::leave_out(GroupId group, const Status& why) {
+  const std::string text = "group " + to_string(group) + " cannot be saved: " + why.message();
+  if (why.code() != StatusCode::kUnavailable) return {why.code(), text};
+  if (extent_ == Extent::kWhole) {
+    return {why.code(), text + ". To save all that can be reached, add --partial"};
+  }
+  progress_(text);
+  archive_.missing.push_back(group);
+  return Status::ok();
+}
+
 Status Saver::save_ranges() {
-  std::vector<std::string> starts;  // Of the ranges that are saved.
+  struct Part {
+    std::string start;
+    bool is_saved = true;  ///< Otherwise it is missing.
+  };
+  std::vector<Part> parts;
   std::string key;
   int attempts = 0;
   for (;;) {
-    const Result<GroupId> range = range_of(key);
+    const Result<RangeAnswer> range = ask_ranges(client_, key);
     if (!range) return range.status();
     StateReader reader;
-    const auto saved = save(*range, "range-" + std::to_string(starts.size() + 1), reader);
-    if (!saved) return saved.status();
+    const auto saved = save(range->group, "range-" + std::to_string(parts.size() + 1), reader);
+    if (!saved) {
+      MR_RETURN_IF_ERROR(leave_out(range->group, saved.status()));
+      parts.push_back({std::exchange(key, range->end), false});
+      if (key.empty()) return Status::ok();
+      continue;
+    }
     // The range may have divided between the question and the copy. A border never moves over a key
     // without the version growing, so that it is found sooner or later.
     if (!*saved || !(*saved)->descriptor.owns(key)) {
       if (*saved) MR_RETURN_IF_ERROR(drop_last_file());
-      if (++attempts == kSaveAttempts) {
-        return {StatusCode::kUnavailable, "no range is found that holds the next key"};
+      if (++attempts < kSaveAttempts) {
+        wait_for_index(env_, attempts);
+        continue;
       }
-      wait_for_index(env_, attempts);
+      MR_RETURN_IF_ERROR(leave_out(
+          range->group, {StatusCode::kUnavailable, "no range is found that holds the next key"}));
+      attempts = 0;
+      parts.push_back({std::exchange(key, range->end), false});
+      if (key.empty()) return Status::ok();
       continue;
     }
     attempts = 0;
@@ -98,13 +141,17 @@ Status Saver::save_ranges() {
     if (borders.start < key) {
       // A merge has removed the border. The files must not overlap, so those keys are saved again.
       MR_RETURN_IF_ERROR(drop_last_file());
-      for (; !starts.empty() && key > borders.start; starts.pop_back()) {
-        MR_RETURN_IF_ERROR(drop_last_file());
-        key = starts.back();
+      for (; !parts.empty() && key > borders.start; parts.pop_back()) {
+        if (parts.back().is_saved) {
+          MR_RETURN_IF_ERROR(drop_last_file());
+        } else {
+          archive_.missing.pop_back();
+        }
+        key = parts.back().start;
       }
       continue;
     }
-    starts.push_back(std::exchange(key, borders.end));
+    parts.push_back({std::exchange(key, borders.end)});
     if (key.empty()) return Status::ok();
   }
 }
@@ -115,52 +162,67 @@ Status Saver::drop_last_file() {
   return env_.file_system().remove(path);
 }
 
-Result<GroupId> Saver::range_of(std::string_view key) {
-  auto ranges = ask_ranges(client_, key);
-  if (!ranges) return ranges.status();
-  return ranges->group;
-}
-
 Result<std::optional<StateSummary>> Saver::save(GroupId group, const std::string& name,
                                                 StateReader& reader) {
-  const std::string path = directory_ + "/" + name;
+  const auto bytes = fetch(group, name, reader);
+  if (!bytes || !*bytes) {
+    const Status removed = env_.file_system().remove(directory_ + "/" + name);
+    if (!bytes) return bytes.status();
+    if (!removed) return removed;
+    return std::optional<StateSummary>();
+  }
+  const StateSummary summary = reader.summary();
+  archive_.files.push_back({name, group, **bytes, summary.revision()});
+  bytes_saved_ += **bytes;
+  return std::optional<StateSummary>(summary);
+}
+
+Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& name,
+                                             StateReader& reader) {
   Status last;
   for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
-    auto opened = env_.file_system().open(path, env::OpenMode::kCreate);
-    if (!opened) return opened.status();
-    NewFile file(std::move(*opened));
+    std::optional<NewFile> file;
+    if (!name.empty()) {
+      auto opened = env_.file_system().open(directory_ + "/" + name, env::OpenMode::kCreate);
+      if (!opened) return opened.status();
+      file.emplace(std::move(*opened));
+    }
     reader = StateReader();
+    last = Status::ok();
     Status written;
+    uint64_t received = 0;
     client::Request request;
     request.target = "/v1/groups/" + to_string(group) + "/backup";
     if (asks_for_forwarding_) request.target += "?forward=1";
     const Result<client::Response> answer =
         client_.call(std::move(request), [&](std::string_view bytes) {
-          written = file.append(bytes);
+          if (file) written = file->append(bytes);
           last = written ? reader.append(bytes) : written;
-          report(name, file.bytes());
+          received += bytes.size();
+          report(name, received);
           return last.is_ok();
         });
     if (!written) return written;
-    if (answer && answer->status == 404) {
-      MR_RETURN_IF_ERROR(env_.file_system().remove(path));
-      return std::optional<StateSummary>();
+    if (answer && answer->status != 200) {
+      if (client::problem_code(*answer) == "no_such_group") return std::optional<uint64_t>();
+      last = problem_of(*answer);
+      if (answer->status != 421 || std::exchange(asks_for_forwarding_, true)) return last;
+      continue;
     }
-    if (answer && answer->status != 200) return problem_of(*answer);
     // A connection that broke, or bytes that changed on the way: once more.
     if (!answer) last = answer.status();
     // Perhaps the members cannot be reached from here, but only the node that names them.
-    asks_for_forwarding_ |= !answer && file.bytes() == 0;
+    asks_for_forwarding_ |= !answer && received == 0;
     if (last) last = reader.finish();
     if (!last) continue;
-    MR_RETURN_IF_ERROR(file.finish());
-    const StateSummary summary = reader.summary();
-    archive_.files.push_back({name, group, file.bytes(), summary.revision()});
-    bytes_saved_ += file.bytes();
-    return std::optional<StateSummary>(summary);
+    if (reader.summary().header.group != group) {
+      return Status(StatusCode::kInternal, answer->endpoint + " has sent another group");
+    }
+    if (file) MR_RETURN_IF_ERROR(file->finish());
+    return std::optional(received);
   }
-  return Status(last.code(), "group " + to_string(group) + ": " + last.message() +
-                                 ". If that node is up, its log says why it cannot send the group");
+  return Status(last.code(),
+                last.message() + ". If that node is up, its log says why it cannot send the group");
 }
 
 void Saver::report(const std::string& name, uint64_t bytes) {

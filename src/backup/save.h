@@ -33,22 +33,33 @@ class Saver {
         directory_(std::move(directory)),
         progress_(std::move(progress)) {}
 
+  enum class Extent : uint8_t {
+    kWhole,      ///< Everything, or an error.
+    kReachable,  ///< Groups and ranges that are unavailable are listed in Archive::missing.
+  };
   /// kAlreadyExists: the directory holds something. After another error it holds no backup.
-  Result<Archive> run();
+  Result<Archive> run(Extent extent);
 
  private:
   /// Its summary; nothing where the group has been deleted.
   Result<std::optional<StateSummary>> save(GroupId group, const std::string& name,
                                            StateReader& reader);
+  /// Passes the bytes of the group's backup to `reader`, and to the file `name` unless that is
+  /// empty. Returns their number; nothing if a node says that there is no such group.
+  Result<std::optional<uint64_t>> fetch(GroupId group, const std::string& name,
+                                        StateReader& reader);
+  Status save_groups(const registry::RegistryView& registry);
   Status save_ranges();
+  /// Lists the group as missing if that is allowed; otherwise returns the error.
+  Status leave_out(GroupId group, const Status& why);
   Status drop_last_file();
-  Result<GroupId> range_of(std::string_view key);
   void report(const std::string& name, uint64_t bytes);
 
   client::Client& client_;
   env::Environment& env_;
   const std::string directory_;
   const Progress progress_;
+  Extent extent_ = Extent::kWhole;
   Archive archive_;
   uint64_t bytes_saved_ = 0;
   uint64_t reported_ = 0;  ///< Bytes.

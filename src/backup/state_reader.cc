@@ -81,4 +81,30 @@ Status read_file(env::FileSystem& fs, const std::string& directory, const Archiv
   return Status::ok();
 }
 
+Status check_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive,
+                     const std::function<void(const ArchiveFile&)>& on_file) {
+  if (archive.files.empty() || archive.files.front().name != kRegistryFile ||
+      archive.files.front().group != registry::kRegistryGroup) {
+    return {StatusCode::kCorruption, directory + ": the backup has no registry"};
+  }
+  bool has_hole = false;
+  std::optional<std::string> next_key;  // Where the next range must begin, if there must be one.
+  for (const ArchiveFile& file : archive.files) {
+    if (on_file) on_file(file);
+    StateReader reader;
+    MR_RETURN_IF_ERROR(read_file(fs, directory, file, reader));
+    if (file.group == registry::kRegistryGroup && reader.registry().ranges().size() > 0) {
+      next_key = "";
+    }
+    if (!file.name.starts_with("range-")) continue;
+    const kv::RangeDescriptor borders = reader.summary().descriptor;
+    has_hole |= next_key != borders.start;
+    next_key = borders.end.empty() ? std::nullopt : std::optional(borders.end);
+  }
+  if ((has_hole || next_key) && archive.missing.empty()) {
+    return {StatusCode::kCorruption, directory + ": the ranges do not cover the keyspace"};
+  }
+  return Status::ok();
+}
+
 }  // namespace multiraft::backup

@@ -60,4 +60,9 @@ class StateReader {
 Status read_file(env::FileSystem& fs, const std::string& directory, const ArchiveFile& file,
                  StateReader& reader);
 
+/// Reads all of a backup, and checks that its files belong together: it has a registry, a file for
+/// each range's keys, and nothing is damaged. `on_file` is called before each file; may be null.
+Status check_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive,
+                     const std::function<void(const ArchiveFile&)>& on_file = nullptr);
+
 }  // namespace multiraft::backup

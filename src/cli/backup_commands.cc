@@ -2,6 +2,7 @@
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
 #include <memory>
 #include <string>
 #include <utility>
@@ -49,29 +50,35 @@ json::object describe(const backup::ArchiveFile& file) {
           {"revision", to_string(file.revision)}};
 }
 
-/// With more about each file where `add` knows it.
 void show(Session& session, const backup::Archive& archive, json::array files) {
   const std::vector<Column> columns = {{"FILE", "file"},
                                        {"GROUP", "group"},
                                        {"BYTES", "bytes"},
                                        {"REVISION", "revision"},
                                        {"KEYS", "keys"}};
+  json::array missing;
+  for (const GroupId group : archive.missing) missing.emplace_back(to_string(group));
+  if (!missing.empty()) {
+    session.complain("the backup is partial; it lacks the groups " + json::serialize(missing));
+  }
   session.show_rows(columns,
                     json::object{{"cluster", to_string(archive.cluster)},
                                  {"taken_unix_ms", archive.taken_ms},
-                                 {"files", std::move(files)}},
+                                 {"files", std::move(files)},
+                                 {"missing", std::move(missing)}},
                     "files");
 }
 
 Exit run_save(Session& session, const Arguments& arguments) {
   const auto env = env::make_posix_environment();
-  const auto saved =
-      backup::Saver(session.client(), *env, arguments.text("DIR"), progress_of(session)).run();
+  using Extent = backup::Saver::Extent;
+  backup::Saver saver(session.client(), *env, arguments.text("DIR"), progress_of(session));
+  const auto saved = saver.run(arguments.has("partial") ? Extent::kReachable : Extent::kWhole);
   if (!saved) return explain(session, saved.status());
   json::array files;
   for (const backup::ArchiveFile& file : saved->files) files.push_back(describe(file));
   show(session, *saved, std::move(files));
-  return Exit::kOk;
+  return saved->missing.empty() ? Exit::kOk : Exit::kUnhealthy;
 }
 
 Exit run_inspect(Session& session, const Arguments& arguments) {
@@ -106,7 +113,7 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   }
   session.show_progress("");
   show(session, *archive, std::move(files));
-  return exit;
+  return exit == Exit::kOk && !archive->missing.empty() ? Exit::kUnhealthy : exit;
 }
 
 Exit run_restore(Session& session, const Arguments& arguments) {
@@ -118,9 +125,16 @@ Exit run_restore(Session& session, const Arguments& arguments) {
                            " groups and ranges of cluster " + to_string(archive->cluster) +
                            " into the cluster at " + session.options().endpoints.front();
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
-  const Status restored = backup::Restorer(session.client(), env->file_system(), directory,
-                                           arguments.has("continue"), progress_of(session))
-                              .run();
+  backup::Restorer::Options options;
+  options.directory = directory;
+  options.goes_on = arguments.has("continue");
+  options.accepts_partial = arguments.has("partial");
+  options.progress = progress_of(session);
+  options.warn = [&session](const std::string& text) {
+    session.show_progress("");
+    session.complain(text);
+  };
+  const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run();
   return restored ? Exit::kOk : explain(session, restored);
 }
 
@@ -131,7 +145,7 @@ std::vector<Command> backup_commands() {
       {"backup save",
        "Copies all groups, ranges and the registry into a directory, while they are used.",
        {kDirectory},
-       {},
+       {{"partial", "", "leave out what is unavailable; exit status 8 if something is"}},
        run_save},
       {"backup inspect", "Lists what a backup holds.", {kDirectory}, {}, run_inspect},
       {"backup verify",
@@ -143,6 +157,7 @@ std::vector<Command> backup_commands() {
        "Brings a backup into a new cluster, whose groups are empty.",
        {kDirectory},
        {{"continue", "", "the restoration was interrupted: groups may have keys"},
+        {"partial", "", "accept a partial backup: what it lacks stays empty"},
         {"yes", "", "do not ask"}},
        run_restore},
   };

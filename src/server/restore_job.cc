@@ -4,32 +4,33 @@
 
 #include "backup/archive.h"
 #include "backup/restore.h"
+#include "backup/state_reader.h"
 #include "multiraft/client.h"
 
 namespace multiraft::server {
 namespace {
 
-/// The node stops within seconds, whatever it is doing.
+/// The node stops within seconds, whatever it is doing. A longer step is called again.
 constexpr int64_t kCallMs = 3'000;
-/// Five minutes for one step, such as a hundred splits on a slow disk.
-constexpr int kCallAttemptsMax = 100;
 
 std::string marker_of(const std::string& state_dir) { return state_dir + "/restoring"; }
+std::string finished_marker_of(const std::string& state_dir) { return state_dir + "/restored"; }
 
-/// Makes no further calls once the node stops. A step may take longer than one call waits, so a
-/// call without an answer is repeated: every step of a restore may be.
+/// The path of a backup; empty if there is no such file.
+Result<std::string> read_marker(env::FileSystem& fs, const std::string& path) {
+  const auto exists = fs.exists(path);
+  if (!exists) return exists.status();
+  return *exists ? fs.read_file(path) : std::string();
+}
+
+/// Makes no further calls once the node stops.
 class StoppableClient final : public client::Client {
  public:
   StoppableClient(std::unique_ptr<client::Client> inner, const std::atomic<bool>& stops)
       : inner_(std::move(inner)), stops_(stops) {}
   Result<client::Response> call(client::Request request, client::BodySink sink) override {
-    for (int attempt = 1; !stops_; ++attempt) {
-      // An answer that a sink has begun to take cannot come again.
-      if (sink || attempt == kCallAttemptsMax) return inner_->call(request, std::move(sink));
-      Result<client::Response> response = inner_->call(request);
-      if (response || response.status().code() != StatusCode::kUnknownOutcome) return response;
-    }
-    return Status(StatusCode::kCancelled, "this node stops");
+    if (stops_) return Status(StatusCode::kCancelled, "this node stops");
+    return inner_->call(std::move(request), std::move(sink));
   }
 
  private:
@@ -39,8 +40,28 @@ class StoppableClient final : public client::Client {
 
 }  // namespace
 
+Status RestoreJob::check(env::FileSystem& fs, const std::string& state_dir,
+                         const std::string& directory) {
+  const auto has_state = fs.exists(state_dir + "/node");
+  if (!has_state) return has_state.status();
+  if (*has_state) return Status::ok();  // begin() decides.
+  const auto archive = backup::read_archive(fs, directory);
+  const Status status = archive ? backup::check_archive(fs, directory, *archive) : archive.status();
+  if (!status) return {StatusCode::kConflict, "-restore: " + status.message()};
+  if (archive->missing.empty()) return Status::ok();
+  return {StatusCode::kConflict, "-restore: " + directory +
+                                     " is a partial backup. Start without -restore, then run "
+                                     "multiraftctl backup restore --partial"};
+}
+
 Status RestoreJob::begin(env::FileSystem& fs, const std::string& state_dir,
                          const std::string& directory, bool is_new) {
+  const auto finished = read_marker(fs, finished_marker_of(state_dir));
+  if (!finished) return finished.status();
+  if (directory.empty()) {
+    return finished->empty() ? Status::ok() : fs.remove(finished_marker_of(state_dir));
+  }
+  if (*finished == directory) return Status::ok();
   const auto before = pending(fs, state_dir);
   if (!before) return before.status();
   if (*before == directory) return Status::ok();
@@ -48,15 +69,11 @@ Status RestoreJob::begin(env::FileSystem& fs, const std::string& state_dir,
     return {StatusCode::kConflict,
             state_dir + ": -restore makes a new cluster and needs an empty state directory"};
   }
-  const auto archive = backup::read_archive(fs, directory);
-  if (!archive) return {StatusCode::kConflict, "-restore: " + archive.status().message()};
   return fs.write_file_atomically(marker_of(state_dir), directory);
 }
 
 Result<std::string> RestoreJob::pending(env::FileSystem& fs, const std::string& state_dir) {
-  const auto exists = fs.exists(marker_of(state_dir));
-  if (!exists) return exists.status();
-  return *exists ? fs.read_file(marker_of(state_dir)) : std::string();
+  return read_marker(fs, marker_of(state_dir));
 }
 
 RestoreJob::RestoreJob(env::Environment& env, std::string directory, Options options)
@@ -74,12 +91,24 @@ void RestoreJob::run() {
   auto client = client::Client::create({.endpoints = {options_.endpoint}, .timeout_ms = kCallMs});
   if (!client) return options_.on_end(client.status());
   StoppableClient stoppable(std::move(*client), stops_);
+  backup::Restorer::Options restore;
+  restore.directory = directory_;
   // A part of it may be here from before a restart: nobody else has written anything yet.
-  Status status = backup::Restorer(stoppable, env_.file_system(), directory_, /*goes_on=*/true,
-                                   options_.on_progress)
-                      .run();
+  restore.goes_on = true;
+  restore.is_checked = true;
+  restore.progress = options_.on_progress;
+  restore.warn = options_.on_warning;
+  Status status = backup::Restorer(stoppable, env_, std::move(restore)).run();
   if (stops_) return;
-  if (status) status = env_.file_system().remove(marker_of(options_.state_dir));
+  // Durable before the node serves, or a second load could bring back keys that clients deleted.
+  env::FileSystem& fs = env_.file_system();
+  const std::string& state_dir = options_.state_dir;
+  if (status) status = fs.rename(marker_of(state_dir), finished_marker_of(state_dir));
+  if (status) status = fs.sync_directory(state_dir);
+  // The next start goes on, so it is worth a try.
+  if (status.code() == StatusCode::kUnknownOutcome) {
+    status = Status(StatusCode::kUnavailable, status.message());
+  }
   options_.on_end(status);
 }
 

@@ -20,12 +20,18 @@ class RestoreJob {
     std::string state_dir;
     std::string endpoint;  ///< Of this node's API.
     std::function<void(const std::string&)> on_progress;
+    std::function<void(const std::string&)> on_warning;
     /// On the thread of the job. kCancelled never comes.
     std::function<void(const Status&)> on_end;
   };
 
-  /// Before the cluster is made. kConflict if the state directory belongs to a cluster already,
-  /// kCorruption or kNotFound if the directory is no backup.
+  /// Before the state directory is opened, so that a refusal leaves it empty. Reads all of the
+  /// backup if the node is new. kConflict if it is missing, damaged or partial.
+  static Status check(env::FileSystem& fs, const std::string& state_dir,
+                      const std::string& directory);
+  /// At every start, before the cluster is made; `directory` is empty without -restore. A flag that
+  /// has done its work is ignored for as long as it stays. Otherwise kConflict if the state
+  /// directory belongs to a cluster already.
   static Status begin(env::FileSystem& fs, const std::string& state_dir,
                       const std::string& directory, bool is_new);
   /// The backup that is being restored; empty if there is none.

@@ -160,6 +160,9 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
 }
 
 Status ServerImpl::open_state() {
+  if (!options_.restore.empty()) {
+    MR_RETURN_IF_ERROR(RestoreJob::check(env_.file_system(), options_.state_dir, options_.restore));
+  }
   if (Status status = node_.open(options_.id, options_.state_dir, options_.join.empty()); !status) {
     return Status(StatusCode::kConflict, status.message());
   }
@@ -209,13 +212,17 @@ Status ServerImpl::open_state() {
 
 Status ServerImpl::prepare_restore() {
   env::FileSystem& fs = env_.file_system();
-  if (!options_.restore.empty()) {
-    MR_RETURN_IF_ERROR(
-        RestoreJob::begin(fs, options_.state_dir, options_.restore, node_.facts().boot_count == 1));
-  }
+  MR_RETURN_IF_ERROR(
+      RestoreJob::begin(fs, options_.state_dir, options_.restore, node_.facts().boot_count == 1));
   auto directory = RestoreJob::pending(fs, options_.state_dir);
   if (!directory) return directory.status();
-  if (directory->empty()) return Status::ok();
+  if (directory->empty()) {
+    if (!options_.restore.empty()) {
+      log_event(Severity::kWarn, "-restore is ignored: this backup has been restored already",
+                {{"directory", options_.restore}});
+    }
+    return Status::ok();
+  }
   RestoreJob::Options job;
   job.state_dir = options_.state_dir;
   job.endpoint = options_.api.to_string();
@@ -224,6 +231,9 @@ Status ServerImpl::prepare_restore() {
     if (text.empty() || now < next) return;
     next = now + 10 * env::kSecond;
     log_event(Severity::kInfo, "restore", {{"progress", text}});
+  };
+  job.on_warning = [](const std::string& text) {
+    log_event(Severity::kWarn, "restore", {{"note", text}});
   };
   job.on_end = [this](const Status& status) {
     if (status) return caught_up_.store(true);

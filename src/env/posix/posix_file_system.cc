@@ -19,7 +19,8 @@
 namespace multiraft::env {
 namespace {
 
-constexpr mode_t kFileMode = 0644;
+/// State directories and backups contain every value, so other users must not read them.
+constexpr mode_t kFileMode = 0600;
 
 UniqueFd open_retrying(const char* path, int flags) {
   int fd;
@@ -116,7 +117,11 @@ Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path, Ope
 
 Status PosixFileSystem::create_directories(const std::string& path) {
   std::error_code error;
-  std::filesystem::create_directories(path, error);
+  if (std::filesystem::create_directories(path, error)) {
+    // Some file systems have no modes; that must not keep a backup from being written there.
+    std::error_code ignored;
+    std::filesystem::permissions(path, std::filesystem::perms::owner_all, ignored);
+  }
   if (error) return SystemError{error.value(), "create directory " + path}.status();
   return Status::ok();
 }

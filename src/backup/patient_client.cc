@@ -1,0 +1,40 @@
+#include "backup/patient_client.h"
+
+#include <future>
+#include <memory>
+#include <utility>
+
+#include "base/backoff.h"
+
+namespace multiraft::backup {
+namespace {
+
+bool may_pass(const Result<client::Response>& answer) {
+  if (answer) return answer->status == 429 || (answer->status >= 502 && answer->status <= 504);
+  const StatusCode code = answer.status().code();
+  return code == StatusCode::kUnavailable || code == StatusCode::kUnknownOutcome;
+}
+
+}  // namespace
+
+void wait_for(env::Environment& env, int64_t duration_ns) {
+  const env::MonotonicTime until = env.clock().now() + duration_ns;
+  std::promise<void> over;
+  const std::unique_ptr<env::Executor> timer = env.start_executor("pause");
+  timer->post([&] { timer->run_at(until, [&over] { over.set_value(); }); });
+  over.get_future().wait();
+  timer->stop();
+}
+
+Result<client::Response> PatientClient::call(client::Request request, client::BodySink sink) {
+  if (sink) return inner_.call(std::move(request), std::move(sink));
+  const env::MonotonicTime deadline = env_.clock().now() + patience_ns_;
+  Backoff pauses(50 * env::kMillisecond, 1 * env::kSecond);
+  for (;;) {
+    Result<client::Response> answer = inner_.call(request);
+    if (!may_pass(answer) || env_.clock().now() >= deadline) return answer;
+    wait_for(env_, pauses.next_ns());
+  }
+}
+
+}  // namespace multiraft::backup
