@@ -4,6 +4,7 @@
 #include <boost/json/basic_parser_impl.hpp>
 
 #include "base/limits.h"
+#include "base/typed_text.h"
 
 namespace multiraft::api {
 namespace {
@@ -204,7 +205,10 @@ struct MemberFields : FieldList<2> {
 };
 
 template <class Fields>
-std::string parse_object(std::string_view text, Fields& fields) {
+std::string parse_object(std::string_view body, Fields& fields) {
+  const Result<std::string_view> unmarked = without_byte_order_mark(body);
+  if (!unmarked) return "the body is not valid JSON: " + unmarked.status().message();
+  const std::string_view text = *unmarked;
   if (text.empty()) return "the body is empty; it must be a JSON object";
   json::basic_parser<ObjectHandler<Fields>> parser(json::parse_options(), fields);
   Error error;

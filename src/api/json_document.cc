@@ -1,7 +1,10 @@
 #include "api/json_document.h"
 
+#include <algorithm>
 #include <boost/json/basic_parser_impl.hpp>
 #include <boost/json/parse.hpp>
+
+#include "base/typed_text.h"
 
 namespace multiraft::api {
 namespace {
@@ -53,12 +56,20 @@ size_t fields_of(const json::value& value) {
 
 }  // namespace
 
-std::string parse_document(std::string_view text, json::value& out) {
+std::string parse_document(std::string_view body, json::value& out) {
+  const Result<std::string_view> text = without_byte_order_mark(body);
+  if (!text) return "the body is not valid JSON: " + text.status().message();
   Error error;
-  out = json::parse({text.data(), text.size()}, error, out.storage());
-  if (error) return "the body is not valid JSON: " + error.message();
   json::basic_parser<FieldCounter> counter{json::parse_options()};
-  counter.write_some(false, text.data(), text.size(), error);
+  const size_t used = counter.write_some(false, text->data(), text->size(), error);
+  if (!error) out = json::parse({text->data(), text->size()}, error, out.storage());
+  if (error) {
+    const std::string_view before = text->substr(0, used);
+    const size_t line = 1 + static_cast<size_t>(std::ranges::count(before, '\n'));
+    const size_t column = used - (before.rfind('\n') + 1) + 1;
+    return "the body is not valid JSON: " + error.message() + " near line " + std::to_string(line) +
+           ", column " + std::to_string(column);
+  }
   if (counter.handler().fields != fields_of(out)) return "a field of the body appears twice";
   return {};
 }

@@ -7,6 +7,7 @@
 
 #include "api/json_document.h"
 #include "api/text.h"
+#include "base/typed_text.h"
 
 namespace multiraft::api {
 namespace {
@@ -39,13 +40,20 @@ std::string take(const json::value& value, std::string& text) {
   return {};
 }
 
+/// No node can have a label with other characters, so a rule with one would not do what it says.
+std::string trim_label(std::string& word) {
+  word = std::string(trim_blanks(word));
+  return is_label_word(word) ? "" : "must have labels of letters, digits and . _ - /";
+}
+
 std::string take(const json::value& value, Constraint& constraint) {
   std::string text;
   if (std::string wrong = take(value, text); !wrong.empty()) return wrong;
-  Result<Constraint> parsed = Constraint::parse(text);
+  const Result<Constraint> parsed = Constraint::parse(text);
   if (!parsed) return "must be LABEL=VALUE or LABEL!=VALUE";
-  constraint = std::move(*parsed);
-  return {};
+  constraint = *parsed;
+  const std::string wrong = trim_label(constraint.label);
+  return wrong.empty() ? trim_label(constraint.value) : wrong;
 }
 
 template <class T>
@@ -142,6 +150,10 @@ std::string parse_rule_body(std::string_view id, std::string_view text, placemen
   rule.id = id;
   if (std::string wrong = parse_placement_object(text, rule); !wrong.empty()) return wrong;
   if (rule.id != id) return "\"id\" differs from the id in the path";
+  for (std::string& label : rule.spread) {
+    if (std::string wrong = trim_label(label); !wrong.empty()) return "\"spread\" " + wrong;
+  }
+  rule.isolation = std::string(trim_blanks(rule.isolation));
   const Status valid = placement::validate(rule);
   return valid ? std::string() : valid.message();
 }

@@ -2,13 +2,13 @@
 
 #include <absl/strings/escaping.h>
 
-#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <string>
 #include <utility>
 
+#include "base/typed_text.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -95,10 +95,8 @@ std::string rule_target(const Arguments& arguments) {
 
 json::array split_at_commas(const std::string& text) {
   json::array list;
-  for (size_t begin = 0; begin < text.size();) {
-    const size_t comma = std::min(text.find(',', begin), text.size());
-    list.emplace_back(text.substr(begin, comma - begin));
-    begin = comma + 1;
+  for (const std::string_view item : typed_list(text)) {
+    if (!item.empty()) list.emplace_back(std::string(item));
   }
   return list;
 }

@@ -3,6 +3,9 @@
 namespace multiraft::env {
 namespace {
 
+/// A pipe or a device has no size, and may never end.
+constexpr size_t kUnannouncedBytesMax = size_t{16} << 20;
+
 std::string parent_of(const std::string& path) {
   const size_t slash = path.find_last_of('/');
   if (slash == std::string::npos) return ".";
@@ -26,6 +29,9 @@ Result<std::string> FileSystem::read_file(const std::string& path) {
     if (!n) return n.status();
     filled += *n;
     if (filled < content.size()) break;
+    if (filled > *size + kUnannouncedBytesMax) {
+      return Status(StatusCode::kInvalidArgument, path + " has no end, or is far too long");
+    }
   }
   content.resize(filled);
   return content;

@@ -14,7 +14,9 @@
 #include <set>
 
 #include "base/limits.h"
+#include "base/typed_text.h"
 #include "placement/labels.h"
+#include "server/config_file.h"
 
 ABSL_FLAG(std::string, state_dir, "",
           "directory for this node's state; created if it does not exist");
@@ -264,35 +266,41 @@ std::vector<std::string> unknown_variables() {
   return unknown;
 }
 
-std::string_view trim(std::string_view text) {
-  constexpr std::string_view kBlank = " \t\r";
-  const size_t first = text.find_first_not_of(kBlank);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlank) - first + 1);
-}
+constexpr std::array<std::string_view, 3> kPathFlags = {"state_dir", "restore", "gossip_keys"};
 
-Status read_file(const std::string& path, env::FileSystem& fs, std::set<std::string>& given) {
-  auto content = fs.read_file(path);
-  if (!content) return usage("-config: " + content.status().message());
-  std::string_view rest = *content;
-  for (int line_number = 1; !rest.empty(); ++line_number) {
-    const size_t end = std::min(rest.find('\n'), rest.size());
-    const std::string_view line = trim(rest.substr(0, end));
-    rest.remove_prefix(std::min(end + 1, rest.size()));
-    if (line.empty() || line.front() == '#') continue;
-    const std::string where = path + ":" + std::to_string(line_number);
-    const size_t equals = line.find('=');
-    if (equals == std::string_view::npos) return usage(where + ": expected name = value");
-    const std::string name(trim(line.substr(0, equals)));
-    if (!known(name) || name == "config")
-      return usage(where + ": unknown setting \"" + name + "\"");
+Status read_file(const std::string& path, env::FileSystem& fs, const std::set<std::string>& given) {
+  const auto settings = read_config_file(fs, path);
+  if (!settings) return settings.status();
+  for (const auto& [name, value, place] : *settings) {
+    if (!known(name)) return usage(place + ": unknown setting \"" + name + "\"");
+    if (!is_setting(name) || name == "config") {
+      return usage(place + ": -" + name + " cannot be given in this file");
+    }
     if (given.contains(name)) continue;
-    MR_RETURN_IF_ERROR(assign(name, std::string(trim(line.substr(equals + 1))), where));
+    if (std::ranges::find(kPathFlags, name) != kPathFlags.end()) {
+      const Status checked = check_typed_path(fs, value);
+      if (!checked) return usage(place + ": " + checked.message());
+    }
+    MR_RETURN_IF_ERROR(assign(name, value, place));
   }
   return Status::ok();
 }
 
-Status read_address(const char* name, const std::string& text, env::Address& out) {
+/// A shell leaves `-state_dir=~/data` as it is, and a file of variables keeps its quotes.
+Status check_paths(env::FileSystem& fs) {
+  for (const std::string_view name : kPathFlags) {
+    const Status checked = check_typed_path(fs, flag(name).CurrentValue());
+    if (!checked) return usage("-" + std::string(name) + ": " + checked.message());
+  }
+  return Status::ok();
+}
+
+Status read_address(const char* name, std::string_view text, env::Address& out) {
+  text = trim_blanks(text);
+  if (std::ranges::any_of(text, [](char c) { return static_cast<unsigned char>(c) >= 0x80; })) {
+    return usage("-" + std::string(name) +
+                 ": an address must be ASCII; write an international name in its xn-- form");
+  }
   auto address = env::Address::parse(text);
   if (!address) return usage("-" + std::string(name) + ": " + address.status().message());
   out = *address;
@@ -320,13 +328,9 @@ Status read_known_nodes(ServerOptions& o) {
   if (const std::string text = absl::GetFlag(FLAGS_advertise_api); !text.empty()) {
     MR_RETURN_IF_ERROR(read_address("advertise_api", text, o.advertise_api));
   }
-  if (const std::string text = absl::GetFlag(FLAGS_join); !text.empty()) {
-    for (size_t begin = 0; begin <= text.size();) {
-      const size_t comma = std::min(text.find(',', begin), text.size());
-      MR_RETURN_IF_ERROR(
-          read_address("join", text.substr(begin, comma - begin), o.join.emplace_back()));
-      begin = comma + 1;
-    }
+  const std::string join = absl::GetFlag(FLAGS_join);
+  for (const std::string_view address : typed_list(join)) {
+    MR_RETURN_IF_ERROR(read_address("join", address, o.join.emplace_back()));
   }
   o.replace_lost_disk = absl::GetFlag(FLAGS_replace_lost_disk);
   o.force_new_registry = absl::GetFlag(FLAGS_force_new_registry);
@@ -367,18 +371,22 @@ Status read_placement(ServerOptions& o) {
 }
 
 /// Names and values may have letters, digits and . _ - /, as in "zone=a,rack=7".
-Status check_labels(const std::string& labels) {
+Status read_labels(std::string& labels) {
   constexpr size_t kLabelsBytesMax = 256;
+  const std::string text = absl::GetFlag(FLAGS_labels);
+  for (const std::string_view label : typed_list(text)) {
+    const size_t equals = std::min(label.find('='), label.size());
+    const std::string_view name = trim_blanks(label.substr(0, equals));
+    const std::string_view value = trim_blanks(label.substr(std::min(equals + 1, label.size())));
+    if (!is_label_word(name) || !is_label_word(value)) {
+      return usage("-labels: \"" + std::string(label) +
+                   "\" is not NAME=VALUE of letters, digits and . _ - /");
+    }
+    labels.append(labels.empty() ? "" : ",").append(name).append("=").append(value);
+  }
   const auto parsed = placement::Labels::parse(labels);
   if (!parsed) return usage("-labels: " + parsed.status().message());
-  for (const auto& [name, value] : parsed->all()) {
-    const bool plain = std::ranges::all_of(name + value, [](char c) {
-      return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-             std::string_view("._-/").find(c) != std::string_view::npos;
-    });
-    if (!plain) return usage("-labels: \"" + name + "=" + value + "\" is not NAME=VALUE");
-  }
-  if (labels.size() > kLabelsBytesMax || labels.ends_with(',')) {
+  if (labels.size() > kLabelsBytesMax) {
     return usage("-labels must be NAME=VALUE,... with at most " + std::to_string(kLabelsBytesMax) +
                  " bytes");
   }
@@ -407,8 +415,7 @@ Status check_gossip(ServerOptions& o, env::FileSystem& fs) {
   }
   o.suspect_ns = suspect_s * env::kSecond;
   o.gone_ns = gone_s * env::kSecond;
-  o.labels = absl::GetFlag(FLAGS_labels);
-  return check_labels(o.labels);
+  return read_labels(o.labels);
 }
 
 Status read_engine_sizes(ServerOptions& o) {
@@ -524,6 +531,7 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
   if (const std::string path = absl::GetFlag(FLAGS_config); !path.empty()) {
     MR_RETURN_IF_ERROR(read_file(path, fs, given));
   }
+  MR_RETURN_IF_ERROR(check_paths(fs));
   MR_RETURN_IF_ERROR(check(line.options));
   MR_RETURN_IF_ERROR(check_gossip(line.options, fs));
   if (absl::GetFlag(FLAGS_check_config)) line.action = CommandLine::Action::kCheckConfig;

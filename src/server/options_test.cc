@@ -163,5 +163,65 @@ TEST_F(Options, MistypedVariable_IsNamed) {
   EXPECT_THAT(line->unknown_variables, testing::Not(testing::Contains("MULTIRAFT_WORKERS")));
 }
 
+TEST_F(Options, FileAsEditorsSaveIt_IsUnderstood) {
+  for (const char* content :
+       {"\ufeffstate_dir = /a b\r\n", "state_dir = \"/a b\"", "state_dir='/a b' # SSD\n",
+        "state_dir = /a b\t# SSD\n", "\u00a0state_dir\u00a0=\u00a0/a b\u200b\n \n",
+        "# Mac\rstate_dir = /a b\r", "state_dir = /a b\nstate_dir = '/a b'\n"}) {
+    SetUp();
+    ASSERT_TRUE(files_.write_file_atomically("c", content));
+    const auto line = parse({"-config=c", "-id=1"});
+    ASSERT_TRUE(line) << line.status().message();
+    EXPECT_EQ(line->options.state_dir, "/a b") << content;
+  }
+}
+
+TEST_F(Options, FileThatCouldBeMisread_IsRefusedWithLineAndCause) {
+  const std::pair<std::string, const char*> cases[] = {
+      {"state_dir = ~/a", "c:2: \"~/a\" has a ~"},
+      {"state_dir = $HOME/a", "c:2: \"$HOME/a\" has a ~, a variable"},
+      {"state_dir = \"/a", "c:2: the closing quote"},
+      {"state_dir = \"/a\" b", "c:2: only a comment"},
+      {"state_dir = \u201c/a\u201d", "c:2: the value has typographic quotes"},
+      {"state_dir = /a ; SSD", "c:2: a comment begins with #"},
+      {"state_dir = /m\xfcnchen", "c:2: the value is not UTF-8"},
+      {"state_dir = /a\x1a", "line 2 contains a control character"},
+      {"id = 2", "c:2: id has another value in c:1"},
+      {"check_config = true", "c:2: -check_config cannot"}};
+  for (const auto& [second_line, cause] : cases) {
+    SetUp();
+    ASSERT_TRUE(files_.write_file_atomically("c", "id = 1\n" + second_line));
+    EXPECT_THAT(refusal({"-config=c"}), ::testing::HasSubstr(cause));
+  }
+  ASSERT_TRUE(files_.write_file_atomically("c", std::string("\xff\xfei\0d\0", 6)));
+  EXPECT_THAT(refusal({"-config=c"}), ::testing::HasSubstr("UTF-16"));
+}
+
+TEST_F(Options, StateInADirectoryNamedWithAComment_IsFoundAgain) {
+  ASSERT_TRUE(files_.create_directories("data # SSD"));
+  ASSERT_TRUE(files_.write_file_atomically("data # SSD/node", "state"));
+  ASSERT_TRUE(files_.write_file_atomically("c", "state_dir = data # SSD\n"));
+  const auto line = parse({"-config=c", "-id=1"});
+  ASSERT_TRUE(line) << line.status().message();
+  EXPECT_EQ(line->options.state_dir, "data # SSD");
+}
+
+TEST_F(Options, ListsAndKeys_MayHaveBlanks) {
+  const std::string key(64, 'a');
+  ASSERT_TRUE(files_.write_file_atomically("k", "\ufeff" + key + " \n  \n'" + key + "' # old"));
+  const auto line = parse(
+      {"-state_dir=/x", "-id=1", "-join=a:1, b:2", "-gossip_keys=k", "-labels=zone = a, rack=7"});
+  ASSERT_TRUE(line) << line.status().message();
+  EXPECT_EQ(line->options.join.at(1).to_string(), "b:2");
+  EXPECT_EQ(line->options.labels, "zone=a,rack=7");
+  EXPECT_EQ(line->options.gossip_keys.size(), 2u);
+}
+
+TEST_F(Options, PathForAShell_AndHostThatIsNotAscii_AreRefused) {
+  EXPECT_THAT(refusal({"-state_dir=~/x", "-id=1"}), ::testing::HasSubstr("full path"));
+  EXPECT_THAT(refusal({"-state_dir=/x", "-id=1", "-advertise_api=m\xfcnchen:1"}),
+              ::testing::HasSubstr("ASCII"));
+}
+
 }  // namespace
 }  // namespace multiraft::server

@@ -83,8 +83,12 @@ Result<size_t> PosixFile::read_at(uint64_t offset, std::span<char> buffer) {
   }
   size_t filled = 0;
   while (filled < buffer.size()) {
-    const ssize_t n = ::pread(fd_.get(), buffer.data() + filled, buffer.size() - filled,
-                              static_cast<off_t>(offset + filled));
+    ssize_t n = ::pread(fd_.get(), buffer.data() + filled, buffer.size() - filled,
+                        static_cast<off_t>(offset + filled));
+    // A pipe, such as -config <(...), has no offsets. Whole files are read from start to end.
+    if (n < 0 && errno == ESPIPE) {
+      n = ::read(fd_.get(), buffer.data() + filled, buffer.size() - filled);
+    }
     if (n == 0) break;
     if (n > 0) {
       filled += static_cast<size_t>(n);

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "base/typed_text.h"
 
 namespace multiraft::nodes::gossip {
 namespace {
@@ -94,18 +95,14 @@ bool parse_key(std::string_view line, Key& key) {
 }  // namespace
 
 Result<std::vector<Key>> parse_keys(std::string_view text) {
+  const Result<std::vector<TypedLine>> lines = typed_lines(text);
+  if (!lines) return lines.status();
   std::vector<Key> keys;
-  size_t number = 0;
-  while (!text.empty()) {
-    ++number;
-    const size_t end = std::min(text.find('\n'), text.size());
-    std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
-    if (line.empty() || line.front() == '#') continue;
-    if (!parse_key(line, keys.emplace_back())) {
+  for (const TypedLine& line : *lines) {
+    const Result<std::string_view> digits = typed_value(line.text);
+    if (!digits || !parse_key(*digits, keys.emplace_back())) {
       return Status(StatusCode::kInvalidArgument,
-                    "line " + std::to_string(number) +
+                    "line " + std::to_string(line.number) +
                         ": a key is 64 hexadecimal digits, as `openssl rand -hex 32` prints them");
     }
   }
