@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "registry/applied_state.h"
 #include "registry/codec.h"
 
 namespace multiraft::registry {
@@ -37,6 +38,11 @@ class LockedMachine final : public StateMachine {
     MutexLock lock(mutex_);
     return machine_.snapshot();
   }
+  AppliedState applied_state() const {
+    MutexLock lock(mutex_);
+    return {std::make_shared<const RegistryView>(machine_.state()), machine_.applied_index(),
+            machine_.applied_term()};
+  }
   Result<uint64_t> hash() override {
     MutexLock lock(mutex_);
     return machine_.hash();
@@ -68,6 +74,10 @@ class LockedMachine final : public StateMachine {
 };
 
 }  // namespace
+
+AppliedState applied_state_of(const StateMachine& machine) {
+  return static_cast<const LockedMachine&>(machine).applied_state();
+}
 
 class RegistryStateMachine::Reader final : public SnapshotReader {
  public:

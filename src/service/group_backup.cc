@@ -1,19 +1,18 @@
 #include "service/group_backup.h"
 
 #include "base/limits.h"
+#include "registry/applied_state.h"
 #include "registry/codec.h"
-#include "registry/machine.h"
 
 namespace multiraft::service {
 namespace {
 
 class RegistryBackup final : public SnapshotReader {
  public:
-  explicit RegistryBackup(const registry::RegistryStateMachine& machine)
-      : writer_(std::make_shared<const registry::RegistryView>(machine.state()),
-                registry::RegistryWriter::Purpose::kBackup),
-        index_(machine.applied_index()),
-        term_(machine.applied_term()) {}
+  explicit RegistryBackup(const registry::AppliedState& state)
+      : writer_(state.view, registry::RegistryWriter::Purpose::kBackup),
+        index_(state.index),
+        term_(state.term) {}
 
   LogIndex applied_index() const override { return index_; }
   Term applied_term() const override { return term_; }
@@ -31,8 +30,7 @@ class RegistryBackup final : public SnapshotReader {
 }  // namespace
 
 std::unique_ptr<SnapshotReader> read_registry_for_backup(const StateMachine& registry) {
-  return std::make_unique<RegistryBackup>(
-      static_cast<const registry::RegistryStateMachine&>(registry));
+  return std::make_unique<RegistryBackup>(registry::applied_state_of(registry));
 }
 
 GroupBackup::GroupBackup(std::unique_ptr<SnapshotReader> reader, env::BlockingPool& pool,
