@@ -395,7 +395,10 @@ Result<bool> Restorer::post(GroupId group, const kv::Load& piece) {
   if (answer->status == 204) return true;
   const std::string_view code = client::problem_code(*answer);
   if (code == "range_moved" || code == "no_such_group") return false;
-  return problem_of(*answer);
+  const Status refused = problem_of(*answer);
+  if (answer->status != 421) return refused;
+  return Status(refused.code(),
+                refused.message() + ". Name all nodes in --endpoints, and add --continue");
 }
 
 }  // namespace multiraft::backup

@@ -7,6 +7,7 @@ import os
 import shutil
 import stat
 import threading
+import types
 
 import pytest
 from harness import STEADY, eventually
@@ -141,3 +142,21 @@ def test_Restore_RepeatsCalls_SetsRulesFirst_AndNoETagComesTwice(source, new_clu
         assert min(etags) > highest
         highest = max(etags)
     assert changes.index("/v1/placement/rules/default") < changes.index("/v1/ranges/split")
+
+
+def test_NodeThatDoesNotRedirect_SavesAndRestoresTheGroupsOfOthers(new_cluster, tmp_path):
+    flags = [*STEADY, "-redirect=false"]
+    former = new_cluster(flags=flags).start(2)
+    ctl(former[1], "group", "create", 7, 2)
+    write(former[2], "/v1/groups/7/kv/k")
+    ctl(former[1], "placement", "pause")
+    ctl(former[1], "backup", "save", tmp_path / "b")
+    former.kill_all()
+
+    restored = new_cluster(flags=flags).start(2)
+    restore = ("backup", "restore", tmp_path / "b", "--yes")
+    assert "--endpoints" in ctl(restored[1], *restore, status=5)
+    both = types.SimpleNamespace(url=",".join(node.url for node in restored))
+    ctl(both, *restore, "--continue")
+    assert restored[2].ask("GET", "/v1/groups/7/kv/k").body == b"v"
+    eventually(lambda: restored[1].ask("GET", "/v1/placement").json()["paused"], "the pause")
