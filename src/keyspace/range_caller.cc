@@ -137,6 +137,12 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
     if (!is_split) routes_.add(call->range.id, error.members, clock.now());
     return forward(std::move(call), error.members);
   }
+  // The registry names a new range a moment before its replica here exists.
+  if (error.is_being_set_up && !call->caller.forwarded) {
+    MR_COVERAGE("request waits for a replica that is being set up");
+    call->failure = std::move(reply);
+    return end_round(std::move(call));
+  }
   // Other requests have waited for a leader already; a split does not.
   if (error.reason == service::kRangeMoved || (is_split && is_refusal(error.code))) {
     return refused(std::move(call), std::move(reply));

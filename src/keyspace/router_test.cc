@@ -215,6 +215,21 @@ TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
   }
 }
 
+TEST_F(RouterTest, RangeThatIsBeingSetUpHere_IsWaitedFor) {
+  add_range(kRange, "", "", {1});
+  service::Error error{StatusCode::kUnavailable, "not yet", {}};
+  node(1).cluster.fail_with(error);
+  EXPECT_EQ(code_of(put("k")), StatusCode::kUnavailable);
+  EXPECT_EQ(gateway().retries(), 0U);
+  error.is_being_set_up = true;
+  node(1).cluster.fail_with(error);
+  executor_->post([this] {
+    executor_->run_at(env_.clock().now() + env::kSecond,
+                      [this] { node(1).cluster.fail_with(std::nullopt); });
+  });
+  EXPECT_EQ(code_of(put("k")), StatusCode::kOk);
+}
+
 TEST_F(RouterTest, RangeThatNobodyServes_IsUnavailableAfterThePatience) {
   add_range(kRange, "", "", {2});
   silent_ = {2};

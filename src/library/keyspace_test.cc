@@ -171,7 +171,7 @@ TEST_F(KeyspaceTest, KeysOnDisk_AreSplitBySize_AndSurviveARestart) {
   Options small = options(1);
   small.keyspace = KeyspaceOptions{.range_bytes_max = 64 << 10};
   Keyspace keys = start(std::move(small));
-  for (int i = 0; i < 40; ++i) ASSERT_TRUE(keys.put(std::to_string(i), std::string(4'096, 'v')));
+  for (int i = 0; i < 40; ++i) value_of(keys.put(std::to_string(i), std::string(4'096, 'v')));
   EXPECT_TRUE(comes_true([&] { return value_of(keys.ranges()).size() > 1; }));
   nodes_[0].reset();
   EXPECT_EQ(value_of(start(options(1)).count({})), 40U);

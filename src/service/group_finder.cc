@@ -133,6 +133,7 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
   if ((own && group.is_founder(own->replica)) || error.members.empty()) {
     // Other founders may be no further, and would send the client back to this node.
     error.code = StatusCode::kUnavailable;
+    error.is_being_set_up = true;
     error.detail = "group " + to_string(group.id) + " is being set up on node " +
                    to_string(context_.node) + ": try again";
   }

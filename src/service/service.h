@@ -46,6 +46,8 @@ struct Error {
   std::string_view reason = {};
   NodeId leader = {};      ///< For kWrongNode: the leader, if known.
   uint64_t operation = 0;  ///< The operation that prevents this one.
+  /// With kUnavailable: the replica here is about to be created, and nothing was waited for.
+  bool is_being_set_up = false;
 };
 
 /// Value of Error::reason if a range does not contain the requested key. Nothing was applied.
