@@ -58,16 +58,16 @@ std::string_view entry_type_name(raft::EntryType type) {
 
 constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCommand>>
     kRegistryCommands = {
-        "Bootstrap",       "RegisterNode",      "CreateGroup",     "AddMember",
-        "RemoveMember",    "ReplicaRemoved",    "SetRole",         "UpdateNode",
-        "MarkNodeLeaving", "SetRegistryVoters", "MemberConfirmed", "RaiseClusterVersion",
-        "RestoreRegistry", "CreateGroups",      "DeleteGroup",     "ReplicasDestroyed",
-        "ChangeMembers",   "RemoveNode",        "DrainNode",       "NodeDrained",
-        "CancelOperation", "EnableRanges",      "ReserveSplit",    "SplitDone",
-        "DropReservation", "RecoverGroups",     "LearnGroups",     "PutRule",
-        "DeleteRule",      "PausePlacement",    "PlaceReplicas",   "MergeRanges",
-        "MergeDecided",    "RangeThawed",       "ResumeMerge",     "KeepBorders",
-        "RecordComparison"};
+        "Bootstrap",        "RegisterNode",      "CreateGroup",     "AddMember",
+        "RemoveMember",     "ReplicaRemoved",    "SetRole",         "UpdateNode",
+        "MarkNodeLeaving",  "SetRegistryVoters", "MemberConfirmed", "RaiseClusterVersion",
+        "RestoreRegistry",  "CreateGroups",      "DeleteGroup",     "ReplicasDestroyed",
+        "ChangeMembers",    "RemoveNode",        "DrainNode",       "NodeDrained",
+        "CancelOperation",  "EnableRanges",      "ReserveSplit",    "SplitDone",
+        "DropReservation",  "RecoverGroups",     "LearnGroups",     "PutRule",
+        "DeleteRule",       "PausePlacement",    "PlaceReplicas",   "MergeRanges",
+        "MergeDecided",     "RangeThawed",       "ResumeMerge",     "KeepBorders",
+        "RecordComparison", "RecordCopy"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

@@ -26,7 +26,7 @@ KvNode::KvNode(env::Environment& env, NodeListener& listener, KvNodeOptions opti
       options_(std::move(options)),
       comparer_(comparer_options()),
       watch_feed_(options_.watch_history),
-      ranges_(env, watch_feed_),
+      ranges_(env, copy_tap_),
       node_(env, listener) {
   context_.started = env.clock().now();
 }

@@ -22,6 +22,7 @@
 #include "node/node.h"
 #include "service/node_service.h"
 #include "service/watch/watch_feed.h"
+#include "upkeep/copy_tap.h"
 #include "upkeep/range_upkeep.h"
 #include "upkeep/state_comparer.h"
 
@@ -119,6 +120,7 @@ class KvNode {
   const env::EventHistory no_events_;
   upkeep::StateComparer comparer_;
   service::WatchFeed watch_feed_;
+  upkeep::CopyTap copy_tap_{comparer_, watch_feed_};
   upkeep::RangeUpkeep ranges_;
   std::unique_ptr<kv::KvEngine> engine_;  ///< After the objects it reports to.
   service::NodeServiceContext context_;

@@ -30,11 +30,12 @@ constexpr uint8_t kVoterFlag = 1;
 constexpr uint8_t kLeavingFlag = 2;
 constexpr uint8_t kConfirmedFlag = 4;
 constexpr uint8_t kNodeStaysFlag = 8;  ///< From version 4 on.
-constexpr uint8_t kDiffersFlag = 16;   ///< From version 5 on.
+constexpr uint8_t kDiffersFlag = 16;   ///< This and the next one from version 5 on.
+constexpr uint8_t kCopyFlag = 32;
 
 uint8_t highest_member_flag(uint32_t version) {
   if (version < 4) return kConfirmedFlag;
-  return version < 5 ? kNodeStaysFlag : kDiffersFlag;
+  return version < 5 ? kNodeStaysFlag : kCopyFlag;
 }
 
 // Flags of a group that say which parts follow (since version 4).
@@ -64,7 +65,8 @@ void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
     out.u8(static_cast<uint8_t>((m.voter ? kVoterFlag : 0) | (m.leaving ? kLeavingFlag : 0) |
                                 (m.confirmed ? kConfirmedFlag : 0) |
                                 (m.node_stays ? kNodeStaysFlag : 0) |
-                                (m.differs && version >= 5 ? kDiffersFlag : 0)));
+                                (m.differs && version >= 5 ? kDiffersFlag : 0) |
+                                (m.is_copy && version >= 5 ? kCopyFlag : 0)));
   }
   out.u32(static_cast<uint32_t>(group.founders.size()));
   for (ReplicaId founder : group.founders) out.u64(founder.value);
@@ -159,6 +161,7 @@ bool decode(ByteReader& in, uint32_t version, GroupRecord& group) {
     m.confirmed = flags & kConfirmedFlag;
     m.node_stays = flags & kNodeStaysFlag;
     m.differs = flags & kDiffersFlag;
+    m.is_copy = flags & kCopyFlag;
   }
   group.founders.resize(decode_count(in, 8));
   for (ReplicaId& founder : group.founders) founder.value = in.u64();

@@ -166,6 +166,11 @@ struct CommandFields {
     io(c.members);
     io(c.agreement);
     io(c.differing);
+    io(c.damaged);
+  }
+  void operator()(RecordCopy& c) {
+    io(c.group);
+    io(c.node);
   }
 };
 
@@ -207,6 +212,7 @@ constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNee
     2,
     2,
     2,
+    kComparisonsVersion,
     kComparisonsVersion};
 
 /// Returns an empty command with this number: its position in the variant, from 1.

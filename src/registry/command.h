@@ -361,14 +361,22 @@ struct KeepBorders {
 };
 
 /// The result of a comparison of a group's replicas. Those that differ from a majority are
-/// replaced, if the group is at rest and still as it was when the comparison began.
+/// replaced, if the group is at rest and still as it was when the comparison began. A majority that
+/// needs the votes of copies counts as none.
 struct RecordComparison {
   GroupId group;
   uint64_t version = 0;            ///< Of the borders of a range; 0: an explicit group.
   std::vector<ReplicaId> members;  ///< All of them, ascending.
   Agreement agreement = Agreement::kEqual;
   std::vector<ReplicaId> differing;  ///< For Agreement::kMinorityDiffers.
+  uint32_t damaged = 0;              ///< How many of those cannot read their state.
   friend bool operator==(const RecordComparison&, const RecordComparison&) = default;
+};
+/// The node's replica has installed a snapshot; see MemberRecord::is_copy.
+struct RecordCopy {
+  GroupId group;
+  NodeId node;
+  friend bool operator==(const RecordCopy&, const RecordCopy&) = default;
 };
 /// Describes the group at the start of a comparison.
 RecordComparison comparison_of(const GroupRecord& group);
@@ -383,7 +391,7 @@ using RegistryCommand =
                  ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
-                 ResumeMerge, KeepBorders, RecordComparison>;
+                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy>;
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {

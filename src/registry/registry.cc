@@ -359,7 +359,8 @@ RegistryOutcome Registry::run(const MemberConfirmed& c) {
   }
   if (member->confirmed) return nothing_to_do();
   GroupRecord group = *found;
-  *find_member(group, c.replica) = {c.replica, c.voter, /*leaving=*/false, /*confirmed=*/true};
+  *find_member(group, c.replica) = {
+      .replica = c.replica, .voter = c.voter, .confirmed = true, .is_copy = member->is_copy};
   if (group.takeover && group.takeover->to == c.replica) group.takeover.reset();
   edit().put_group(std::move(group));
   return done();

@@ -91,6 +91,7 @@ class Registry {
   void replace_lost_members(GroupRecord& range);
   // -- registry_comparisons.cc
   RegistryOutcome run(const RecordComparison& command);
+  RegistryOutcome run(const RecordCopy& command);
   void replace_differing(GroupRecord& group, const std::vector<ReplicaId>& differing);
   void distrust_all_groups();
 

@@ -8,6 +8,19 @@
 #include "registry/rules.h"
 
 namespace multiraft::registry {
+namespace {
+
+/// Example: the leader's state goes wrong, and a follower that was away gets a snapshot of it. The
+/// two then agree, and the third member has the only right state.
+bool is_outvoted(const GroupRecord& group, const RecordComparison& result) {
+  const auto witnesses = std::ranges::count_if(group.members, [&](const MemberRecord& m) {
+    return m.voter && !m.is_copy && std::ranges::count(result.differing, m.replica) == 0;
+  });
+  const size_t readable = result.differing.size() - result.damaged;
+  return readable == 0 || static_cast<size_t>(witnesses) > readable;
+}
+
+}  // namespace
 
 RecordComparison comparison_of(const GroupRecord& group) {
   RecordComparison comparison;
@@ -27,7 +40,7 @@ bool is_at_rest(const GroupRecord& group) {
 RegistryOutcome Registry::run(const RecordComparison& c) {
   const GroupRecord* found = view_->group(c.group);
   if (!found || c.group == kRegistryGroup) return no_such_group(c.group);
-  if (c.agreement == Agreement::kUnchecked ||
+  if (c.agreement == Agreement::kUnchecked || c.damaged > c.differing.size() ||
       c.differing.empty() == (c.agreement == Agreement::kMinorityDiffers)) {
     return invalid("the result of the comparison contradicts itself");
   }
@@ -39,7 +52,24 @@ RegistryOutcome Registry::run(const RecordComparison& c) {
   }
   // A difference is recorded in any case, so that the group is compared again.
   group.agreement = c.agreement;
-  if (is_current && is_at_rest(group)) replace_differing(group, c.differing);
+  if (c.agreement == Agreement::kEqual) {
+    for (MemberRecord& member : group.members) member.is_copy = false;
+  } else if (found->agreement == Agreement::kNoMajority || (is_current && !is_outvoted(group, c))) {
+    // Once nobody knew which state is right, only an operator does.
+    group.agreement = Agreement::kNoMajority;
+  } else if (is_current && is_at_rest(group)) {
+    replace_differing(group, c.differing);
+  }
+  if (group == *found) return nothing_to_do();
+  edit().put_group(std::move(group));
+  return done();
+}
+
+RegistryOutcome Registry::run(const RecordCopy& c) {
+  const GroupRecord* found = view_->group(c.group);
+  if (!found) return no_such_group(c.group);
+  GroupRecord group = *found;
+  for (MemberRecord& member : group.members) member.is_copy |= member.replica.node() == c.node;
   if (group == *found) return nothing_to_do();
   edit().put_group(std::move(group));
   return done();

@@ -77,6 +77,7 @@ TEST_F(RegistryComparisons, ReplicaThatDiffers_IsNeverCalledBack) {
 
 TEST_F(RegistryComparisons, DuringASplit_NothingIsReplaced_AndBothHalvesStayInDoubt) {
   const RecordComparison equal = comparison_of(apply_.group(kRange));
+  apply_(RecordCopy{GroupId(kRange), NodeId(3)});
   reserve_split();
   const GroupId offspring = apply_.group(kRange).range->offspring;
   ASSERT_TRUE(apply_(third_differs(kRange)).changed);
@@ -85,6 +86,32 @@ TEST_F(RegistryComparisons, DuringASplit_NothingIsReplaced_AndBothHalvesStayInDo
   EXPECT_EQ(apply_(equal).code, RegistryCode::kStaleDecision);
   EXPECT_TRUE(apply_.group(kRange).differs());
   EXPECT_TRUE(apply_.group(offspring.value).differs());
+  EXPECT_TRUE(apply_.group(offspring.value).member_on(NodeId(3))->is_copy);
+}
+
+TEST_F(RegistryComparisons, MajorityThatNeedsACopy_ReplacesNobody_UntilAllWereFoundEqual) {
+  ASSERT_TRUE(apply_(RecordCopy{GroupId(1), NodeId(2)}).changed);
+  apply_(third_differs(1));
+  EXPECT_EQ(apply_.group(1).agreement, Agreement::kNoMajority);
+  EXPECT_TRUE(is_at_rest(apply_.group(1)));
+  apply_(comparison_of(apply_.group(1)));
+  apply_(third_differs(1));
+  EXPECT_FALSE(is_at_rest(apply_.group(1)));
+}
+
+TEST_F(RegistryComparisons, DamagedReplica_IsReplaced_AlsoBesideACopy) {
+  apply_(RecordCopy{GroupId(1), NodeId(2)});
+  RecordComparison result = third_differs(1);
+  result.damaged = 1;
+  apply_(result);
+  EXPECT_FALSE(is_at_rest(apply_.group(1)));
+}
+
+TEST_F(RegistryComparisons, MajorityThatAppearsAfterNone_ReplacesNobody) {
+  RecordComparison none = comparison_of(apply_.group(1));
+  none.agreement = Agreement::kNoMajority;
+  apply_(none);
+  EXPECT_FALSE(apply_(third_differs(1)).changed);
 }
 
 TEST_F(RegistryComparisons, Backup_KeepsTheFormatOfClusterVersion2) {
@@ -101,6 +128,7 @@ TEST_F(RegistryComparisons, Backup_KeepsTheFormatOfClusterVersion2) {
 TEST_F(RegistryComparisons, ResultThatNamesAllVoters_LeavesOne) {
   RecordComparison result = third_differs(1);
   result.differing = result.members;
+  result.damaged = 3;
   apply_(result);
   EXPECT_EQ(std::ranges::count(apply_.group(1).members, true, &MemberRecord::leaving), 2);
 }

@@ -130,6 +130,7 @@ RegistryOutcome Registry::run(const SplitDone& c) {
   parent.range = RangeRecord{parent.range->start, c.key, c.version};
   parent.range->sticky_until_ms = found->range->sticky_until_ms;
   offspring.agreement = parent.agreement;
+  inherit_copies(parent, offspring);
   replace_lost_members(offspring);
   // In this order no key ever belongs to two ranges.
   edit().put_group(std::move(parent));

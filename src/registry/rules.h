@@ -67,6 +67,15 @@ inline MemberRecord* find_member(GroupRecord& group, ReplicaId replica) {
   return const_cast<MemberRecord*>(std::as_const(group).member(replica));
 }
 
+/// After a split or a merge: a replica is a copy if it has rows of one.
+inline void inherit_copies(const GroupRecord& from, GroupRecord& to) {
+  for (const MemberRecord& source : from.members) {
+    for (MemberRecord& heir : to.members) {
+      heir.is_copy |= source.is_copy && source.replica.node() == heir.replica.node();
+    }
+  }
+}
+
 /// Number of voters left without `without`. Only counts those that have become voters already.
 inline size_t voters_without(const GroupRecord& group, ReplicaId without) {
   return static_cast<size_t>(

@@ -46,6 +46,9 @@ struct MemberRecord {
   bool node_stays = false;
   /// For a leaving member: its state differs from that of the majority, so it is never called back.
   bool differs = false;
+  /// It has installed a snapshot since the members were last found equal. So it has the faults of
+  /// its source, and agreeing with it proves nothing.
+  bool is_copy = false;
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
 

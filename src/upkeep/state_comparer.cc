@@ -52,7 +52,7 @@ std::string difference_text(GroupId group, LogIndex checkpoint, const Verdict& v
   const std::string where = "group " + to_string(group) + " at index " + to_string(checkpoint);
   if (verdict.majority) {
     return where + ": the state of " + names_of(verdict.differ) +
-           " differs from that of the majority, and is replaced by a copy";
+           " differs from that of the majority; multiraftctl health says what happens next";
   }
   return where + ": the states of " + names_of(verdict.differ) +
          " differ or are damaged, and no majority agrees; see \"Replicas that differ\" in "
@@ -94,6 +94,7 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
 
   void take(GroupId group, LogIndex index, std::unique_ptr<kv::StateHash> state);
   void note(GroupId group, const kv::StateReport& report);
+  void record_copy(GroupId group);
 
   std::atomic<uint64_t> equal{0};
   std::atomic<uint64_t> different{0};
@@ -114,7 +115,7 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   void read_step();
   void finish(Result<std::optional<uint64_t>> hash);
   void judge_group(GroupId group, const raft::ConfState& conf);
-  void record(GroupId group, LogIndex checkpoint, const Verdict& verdict);
+  void record(GroupId group, const Comparison& comparison, const Verdict& verdict);
   void propose_result(SharedBytes command);
 
   const StateComparerOptions options_;
@@ -135,6 +136,9 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   absl::flat_hash_map<GroupId, Comparison> comparisons_;
   absl::flat_hash_map<GroupId, OwnComparison> own_;
   std::vector<SharedBytes> unrecorded_;  ///< Results that group 0 could not take.
+  /// Copies that the registry does not know yet. They report no hash, which would count as a vote.
+  std::set<GroupId> new_copies_;
+  std::vector<GroupId> unrecorded_copies_;
 };
 
 /// Older programs hash other rows, and would see a difference in every group.
@@ -148,6 +152,7 @@ void StateComparer::Work::look_for_doubts() {
   doubts_timer_ = executor_->run_at(clock_->now() + kDoubtsLookNs,
                                     [self = shared_from_this()] { self->look_for_doubts(); });
   for (SharedBytes& command : std::exchange(unrecorded_, {})) propose_result(std::move(command));
+  for (const GroupId group : std::exchange(unrecorded_copies_, {})) record_copy(group);
   if (proposing_ || !due_.empty() || reading_ || !waiting_.empty()) return;
   for (const GroupId group : doubted_.due(*options_.registry(), clock_->now())) {
     due_.push_back(group);
@@ -199,7 +204,7 @@ void StateComparer::Work::propose_next() {
 
 void StateComparer::Work::take(GroupId group, LogIndex index,
                                std::unique_ptr<kv::StateHash> state) {
-  if (stopped_ || !is_enabled()) return;
+  if (stopped_ || !is_enabled() || new_copies_.contains(group)) return;
   if (waiting_.size() == kStatesWaitingMax) {
     // This node asks for another checkpoint when it has time for it. Only once per round, because
     // that one may find other members busy in turn.
@@ -275,32 +280,51 @@ void StateComparer::Work::judge_group(GroupId group, const raft::ConfState& conf
     if (comparison.named == 0) ++different;
     comparison.named = verdict.differ.size();
     options_.on_difference(difference_text(group, comparison.checkpoint, verdict));
-    record(group, comparison.checkpoint, verdict);
+    record(group, comparison, verdict);
   } else if (verdict.complete && verdict.differ.empty()) {
     ++equal;
-    record(group, comparison.checkpoint, verdict);
+    record(group, comparison, verdict);
   }
   if (verdict.complete) comparisons_.erase(it);
 }
 
-void StateComparer::Work::record(GroupId group, LogIndex checkpoint, const Verdict& verdict) {
+void StateComparer::Work::record(GroupId group, const Comparison& comparison,
+                                 const Verdict& verdict) {
   const auto own = own_.find(group);
-  if (own == own_.end() || own->second.checkpoint != checkpoint) return;
+  if (own == own_.end() || own->second.checkpoint != comparison.checkpoint) return;
   registry::RecordComparison result = own->second.result;
   if (verdict.complete) own_.erase(own);
   if (verdict.differ.empty()) {
     const auto view = options_.registry();
     const registry::GroupRecord* known = view->group(group);
-    if (!known || known->agreement == registry::Agreement::kEqual) return;
+    if (!known) return;
+    const bool has_copies = std::ranges::any_of(known->members, &registry::MemberRecord::is_copy);
+    if (known->agreement == registry::Agreement::kEqual && !has_copies) return;
   } else if (verdict.majority) {
     result.agreement = registry::Agreement::kMinorityDiffers;
     for (const ReplicaId member : result.members) {
-      if (std::ranges::count(verdict.differ, member.node()) > 0) result.differing.push_back(member);
+      if (std::ranges::count(verdict.differ, member.node()) == 0) continue;
+      result.differing.push_back(member);
+      if (comparison.hashes.at(member.node()) == kDamagedState) ++result.damaged;
     }
   } else {
     result.agreement = registry::Agreement::kNoMajority;
   }
   propose_result(registry::encode_command(result));
+}
+
+void StateComparer::Work::record_copy(GroupId group) {
+  if (stopped_ || !options_.registry || !is_enabled()) return;
+  new_copies_.insert(group);
+  host_->write(registry::kRegistryGroup,
+               registry::encode_command(registry::RecordCopy{group, options_.node}), *executor_,
+               [self = shared_from_this(), group](const host::WriteResult& written) {
+                 if (written.status) {
+                   self->new_copies_.erase(group);
+                 } else if (std::ranges::count(self->unrecorded_copies_, group) == 0) {
+                   self->unrecorded_copies_.push_back(group);
+                 }
+               });
 }
 
 /// Repeats it until group 0 has it: a difference must not wait for the next round.
@@ -333,6 +357,12 @@ void StateComparer::on_checkpoint(GroupId group, LogIndex index,
   executor->post([work = work_, group, index, state = std::move(state)]() mutable {
     work->take(group, index, std::move(state));
   });
+}
+
+void StateComparer::on_copied(GroupId group) {
+  env::Executor* executor = work_->inbox();
+  if (executor == nullptr) return;
+  executor->post([work = work_, group] { work->record_copy(group); });
 }
 
 void StateComparer::on_report(GroupId group, const kv::StateReport& report) {

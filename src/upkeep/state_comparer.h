@@ -43,6 +43,9 @@ class StateComparer final : public kv::CheckpointSink {
   uint64_t equal() const;
   uint64_t different() const;
 
+  /// This node's replica has installed a snapshot. Any thread.
+  void on_copied(GroupId group);
+
   void on_checkpoint(GroupId group, LogIndex index, std::unique_ptr<kv::StateHash> state) override;
   void on_report(GroupId group, const kv::StateReport& report) override;
 

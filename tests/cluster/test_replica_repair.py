@@ -40,6 +40,9 @@ def store(cluster, kind):
     assert cluster[1].ask("PUT", path, value.encode()).status == 204
     for node in cluster:
         eventually(lambda node=node: own_copy(node, path) == value, "the value")
+    # Members that have joined are copies, and have no vote until all were found equal.
+    rounds = cluster[1].metric(EQUAL)
+    eventually(lambda: cluster[1].metric(EQUAL) >= rounds + 4, "two comparisons of both groups")
     return group, path, value
 
 
@@ -68,8 +71,6 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
     other = os.urandom(32).hex()
     assert cluster[1].ask("PUT", path + "2", other.encode()).status == 204
     eventually(lambda: own_copy(cluster[3], path + "2") == other, "the second value")
-    rounds = cluster[2].metric(EQUAL)
-    eventually(lambda: cluster[2].metric(EQUAL) >= rounds + 2, "a comparison of both groups")
     cluster[3].signal(signal.SIGSTOP)
     damage_memory(cluster[1], value.encode())
     damage_memory(cluster[3], other.encode())
@@ -106,3 +107,18 @@ def test_DamagedTableFile_IsFoundWithoutAReader_AndNoKeyIsLost(new_cluster):
     # The node itself ends as soon as a compaction meets the file.
     for path, value in values.items():
         assert cluster[1].ask("GET", path).text() == value
+
+
+def test_CopyOfAWrongLeader_DoesNotOutvoteTheRightReplica(new_cluster):
+    cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
+    group, path, value = store(cluster, "group")
+    leader = cluster.leader()
+    right, away = cluster.followers()
+    away.stop()
+    damage_memory(leader, value.encode())
+    assert leader.ask("PUT", path + "2", b"later").status == 204
+    assert leader.ask("POST", f"/v1/groups/{group}/snapshot").status == 200
+    away.start().wait_ready()
+    eventually(lambda: own_copy(away, path) == "?" + value[1:], "a copy of the leader")
+    eventually(lambda: any("member set" in text for text in health(right)["reasons"]), "advice")
+    assert own_copy(right, path) == value
