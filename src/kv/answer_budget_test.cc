@@ -64,6 +64,15 @@ TEST_P(AnswerBudgetTest, RepetitionsOfALargeAnswer_Count_AlsoWhenTheValueIsGone)
   EXPECT_LE(covered(std::vector(900, reading("large", "token"))), kFitting);
 }
 
+TEST(Grows, TransactionThatTakesTheTime_GrowsIfItPuts) {
+  Transaction transaction;
+  transaction.token = "token";
+  transaction.then = {{Operation::Kind::kDelete, "key"}};
+  EXPECT_FALSE(grows(encode_transaction(transaction).view()));
+  transaction.otherwise = {{Operation::Kind::kPut, "key", "value"}};
+  EXPECT_TRUE(grows(encode_transaction(transaction).view()));
+}
+
 INSTANTIATE_TEST_SUITE_P(Engines, AnswerBudgetTest,
                          ::testing::Values(testing::EngineKind::kRocks,
                                            testing::EngineKind::kMemory));

@@ -394,7 +394,11 @@ bool grows(std::string_view payload) {
       return true;
     case WireKind::kTransaction: {
       CommandView command;
-      if (decode_command(payload, command) != ResultCode::kApplied) return false;
+      // It is asked before the leader appends the time.
+      const SharedBytes timed =
+          takes_time(payload) ? with_time(payload, WallTime(1)) : SharedBytes();
+      if (decode_command(timed.empty() ? payload : timed.view(), command) != ResultCode::kApplied)
+        return false;
       const auto puts = [](const Operation& o) { return o.kind == Operation::Kind::kPut; };
       const Transaction& transaction = command.transaction;
       return std::any_of(transaction.then.begin(), transaction.then.end(), puts) ||
