@@ -114,6 +114,18 @@ TEST_F(RegistryComparisons, MajorityThatAppearsAfterNone_ReplacesNobody) {
   EXPECT_FALSE(apply_(third_differs(1)).changed);
 }
 
+TEST_F(RegistryComparisons, RangeWithoutAMajority_IsNeitherMovedNorMerged) {
+  reserve_split();
+  apply_(SplitDone{GroupId(kRange), apply_.group(kRange).range->offspring, "m", 2});
+  RecordComparison none = comparison_of(apply_.group(kRange));
+  none.agreement = Agreement::kNoMajority;
+  apply_(none);
+  const PlaceReplicas move{
+      none.group, places_of(apply_.group(kRange)), {{NodeId(3), Place::kNone}}};
+  EXPECT_THAT(apply_(move).text, ::testing::HasSubstr("differ"));
+  EXPECT_THAT(apply_(MergeRanges{none.group}).text, ::testing::HasSubstr("differ"));
+}
+
 TEST_F(RegistryComparisons, Backup_KeepsTheFormatOfClusterVersion2) {
   const ReplicaId wrong = apply_.replica(1, 3);
   apply_(third_differs(1));

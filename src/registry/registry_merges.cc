@@ -58,6 +58,7 @@ RegistryOutcome Registry::judge_merge(const GroupRecord& left, const GroupRecord
     if (const auto* move = view_->operations().of_group(OperationKind::kChangeMembers, range->id)) {
       return in_progress(*move);
     }
+    if (range->differs()) return replicas_differ(range->id);
     if (!has_only_settled_voters(*range)) {
       return conflict(range_text(*range) +
                       " has learners, or members that are joining or leaving: only ranges with "

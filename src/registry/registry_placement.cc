@@ -97,6 +97,8 @@ RegistryOutcome Registry::run(const PlaceReplicas& c) {
   if (group->takeover || places_of(*group) != c.expected) {
     return refuse(RegistryCode::kStaleDecision, "the members have changed meanwhile");
   }
+  // A move could remove the only right copy.
+  if (group->agreement == Agreement::kNoMajority) return replicas_differ(c.group);
   return change_members({c.group, false, true, c.changes, c.now_ms}, true);
 }
 

@@ -52,6 +52,10 @@ inline std::string is_a_range(GroupId group) {
 inline RegistryOutcome no_such_group(GroupId group) {
   return not_found(group_text(group) + " does not exist");
 }
+inline RegistryOutcome replicas_differ(GroupId group) {
+  return conflict("the replicas of " + group_text(group) +
+                  " differ: multiraftctl health says what to do");
+}
 inline RegistryOutcome serials_used_up() {
   return exhausted("all replica ids of this cluster are used up");
 }

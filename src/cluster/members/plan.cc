@@ -21,8 +21,10 @@ class Planner {
     // A leader whose state is wrong would copy it to every new member.
     if (const registry::MemberRecord* leader = record_of(facts_.leader);
         leader && leader->differs) {
-      const ReplicaId next = successor();
-      return {next == raft::kNoReplica ? StepKind::kWait : StepKind::kTransfer, next, {}};
+      for (const ReplicaId id : conf_.voters) {
+        if (wanted_voter(id) && caught_up(id)) return {StepKind::kTransfer, id, {}};
+      }
+      return {StepKind::kWait, {}, {}};
     }
     for (auto choose : {&Planner::confirm, &Planner::add, &Planner::change_voters,
                         &Planner::remove_learner, &Planner::settle}) {

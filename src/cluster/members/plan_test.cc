@@ -115,8 +115,7 @@ TEST(Plan, LeaderWhoseStateDiffers_AddsNobody_UntilItHasHandedOver) {
   EXPECT_EQ(View(1, {1, 2, 3}).next(wanted).kind, StepKind::kAddLearner);
   wanted[0].differs = true;
   EXPECT_EQ(View(1, {1, 2, 3}).behind(2).behind(3).next(wanted).kind, StepKind::kWait);
-  wanted.pop_back();
-  EXPECT_EQ(View(1, {1, 2, 3}).next(wanted).kind, StepKind::kTransfer);
+  EXPECT_EQ(View(1, {1, 2, 3}).dead(2).next(wanted), (Step{StepKind::kTransfer, r(3), {}}));
 }
 
 TEST(Plan, AsWanted_IsNothing) {
