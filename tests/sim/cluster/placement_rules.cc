@@ -76,12 +76,22 @@ std::string misplacement(const registry::RegistryView& view, const registry::Gro
   const placement::Rule& rule = rules.governing(range.range->start, range.range->end);
   std::vector<NodeId> admitted;
   std::vector<NodeId> members;
+  bool has_leaver = false;
+  bool excludes_spare = false;
   for (const registry::NodeRecord& node : view.nodes()) {
     const bool is_leaving = node.state == registry::NodeState::kLeaving;
     if (!is_leaving && admits(rule, settings, node.id)) admitted.push_back(node.id);
-    if (!range.member_on(node.id)) continue;
-    if (is_leaving) return " has a replica on a node that leaves";
-    members.push_back(node.id);
+    if (range.member_on(node.id)) {
+      has_leaver |= is_leaving;
+      members.push_back(node.id);
+    } else if (!is_leaving && !admits(rule, settings, node.id)) {
+      excludes_spare = true;
+    }
+  }
+  if (has_leaver) {
+    // A removal that began before the rule waits for as long as the rule admits no successor.
+    const bool waits = excludes_spare && std::ranges::includes(members, admitted);
+    return waits ? "" : " has a replica on a node that leaves";
   }
   if (!rule.constraints.empty() && admitted.size() < rule.members()) {
     // A replica on a wrong node is kept, but none is made there.
