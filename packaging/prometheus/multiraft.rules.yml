@@ -28,7 +28,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} replicas on {{ $labels.instance }} have stopped'
-          description: 'The log of the node says why; see docs/operations.md, "When something fails"'
+          description: 'The log of the node says why; see docs/operate/failures.md'
       - alert: MultiraftReplicasToUpgrade
         expr: >-
           multiraft_replicas_to_upgrade > 0
@@ -46,7 +46,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full: writes are refused'
-          description: 'Make room; see docs/operations.md, "A full disk"'
+          description: 'Make room; see docs/operate/disks.md, "A full disk"'
       - alert: MultiraftDiskWillBeFull
         expr: >-
           predict_linear(multiraft_disk_free_bytes[6h], 86400) < 1e9
@@ -64,7 +64,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Writes of the log hang on {{ $labels.instance }}'
-          description: 'Look at the disk; see docs/operations.md, "A disk that hangs"'
+          description: 'Look at the disk; see docs/operate/disks.md, "A disk that hangs"'
       - alert: MultiraftEngineStalled
         expr: >-
           multiraft_engine_stalled_seconds > 0
@@ -73,7 +73,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The engine of {{ $labels.instance }} takes no writes'
-          description: 'See docs/operations.md, "An engine that takes nothing"'
+          description: 'See docs/operate/disks.md, "An engine that accepts no writes"'
       - alert: MultiraftStatesDiffer
         expr: >-
           increase(multiraft_states_different_total[1d]) > 0 or multiraft_groups_differing > 0
@@ -82,7 +82,7 @@ groups:
           severity: critical
         annotations:
           summary: 'Replicas of a group differ'
-          description: 'multiraftctl health names the groups; see docs/operations.md, "Replicas that differ"'
+          description: 'multiraftctl health names the groups; see docs/operate/failures.md, "Replicas that differ"'
       - alert: MultiraftSlowRequests
         expr: >-
           histogram_quantile(0.99, sum by (le, instance) (rate(multiraft_http_request_duration_seconds_bucket{route="kv"}[5m]))) > 0.5

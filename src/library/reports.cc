@@ -9,7 +9,7 @@
 namespace multiraft::library {
 namespace {
 
-/// The exit status of the server after a disk failure (docs/operations.md, "Stop").
+/// The exit status of the server after a disk failure (docs/reference/flags.md).
 constexpr int kDiskFailure = 5;
 
 LogLevel level_of(raft::LogLevel level) {

@@ -35,13 +35,14 @@ ABSL_FLAG(bool, replace_lost_disk, false,
           "lost for good");
 ABSL_FLAG(bool, force_new_cluster, false,
           "this once, when the other nodes are lost for good: make a new cluster of what this node "
-          "has; the former one refuses it from then on (docs/operations.md)");
+          "has; the former one refuses it from then on (docs/operate/disaster-recovery.md)");
 ABSL_FLAG(std::string, restore, "",
           "make a new cluster on an empty state directory, and fill it from this backup");
 ABSL_FLAG(
     bool, force_new_registry, false,
     "only when most voters of group 0 are lost for good: create group 0 again on this node alone. "
-    "Use it once, on the survivor with the longest log of group 0 (docs/operations.md)");
+    "Use it once, on the survivor with the longest log of group 0 "
+    "(docs/operate/disaster-recovery.md)");
 ABSL_FLAG(bool, bootstrap, false,
           "create a new cluster on an empty state directory, even if nodes of another cluster "
           "believe that this node is one of theirs");

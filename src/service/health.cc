@@ -107,7 +107,7 @@ Health assess_health(const HealthFacts& facts) {
         "the registry (group 0) has no leader that this node knows of: groups still serve reads "
         "and writes, but they cannot be created, changed or deleted. Start the nodes that are "
         "down; if most of their disks are lost for good, see \"The registry is lost\" in "
-        "docs/operations.md");
+        "docs/operate/disaster-recovery.md");
   }
   if (without_quorum.count() > 0) {
     reason("groups without a majority of their voters, which serve nobody: " +
@@ -122,7 +122,7 @@ Health assess_health(const HealthFacts& facts) {
   if (undecided.count() > 0) {
     reason("groups whose replicas differ, without a majority for one state: " + undecided.text() +
            ". Reads may be wrong. Choose the copy to keep: multiraftctl -g GROUP member set NODE; "
-           "see \"Replicas that differ\" in docs/operations.md");
+           "see \"Replicas that differ\" in docs/operate/failures.md");
   }
   if (repairing.count() > 0) {
     reason("groups with a replica that differs from the majority: " + repairing.text() +
@@ -144,7 +144,7 @@ Health assess_health(const HealthFacts& facts) {
   }
   if (low.count() > 0) {
     reason("nearly full disks, on the nodes " + low.text() + ". Free disk space: see \"A full " +
-           "disk\" in docs/operations.md");
+           "disk\" in docs/operate/disks.md");
   } else if (!facts.disk_is_low.empty()) {
     reason(facts.disk_is_low);
   }

@@ -56,7 +56,7 @@ std::string difference_text(GroupId group, LogIndex checkpoint, const Verdict& v
   }
   return where + ": the states of " + names_of(verdict.differ) +
          " differ or are damaged, and no majority agrees; see \"Replicas that differ\" in "
-         "docs/operations.md";
+         "docs/operate/failures.md";
 }
 
 }  // namespace

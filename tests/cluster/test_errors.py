@@ -45,15 +45,12 @@ def codes_in_sources():
 
 
 def test_EveryCode_IsDocumented_AndHasATest():
-    document = (ROOT / "docs/api.md").read_text()
-    table = document[document.index("## Errors") :]
+    table = (ROOT / "docs/reference/errors.md").read_text()
     documented = {
         code
         for row in re.findall(r"^\| [0-9, ]+ \|([^|]+)\|", table, re.MULTILINE)
         for code in re.findall(r"`(\w+)`", row)
     }
-    # Some sections have their own tables, which begin with the code.
-    documented |= set(re.findall(r"^\| `(\w+)` \| \d{3}:", document, re.MULTILINE))
     assert len(documented) > 25
     in_sources = codes_in_sources()
     assert len(in_sources) > 20

@@ -1,4 +1,4 @@
-"""docs/features.md names a test for each feature: that test has to exist."""
+"""docs/reference/features.md names a test for each feature: that test has to exist."""
 
 import re
 import subprocess
@@ -9,12 +9,12 @@ from harness import ROOT
 def test_EveryTestThatTheTableNames_Exists():
     rows = [
         line
-        for line in (ROOT / "docs/features.md").read_text().splitlines()
-        if re.match(r"\| [^|]+ \| \+ \|", line)
+        for line in (ROOT / "docs/reference/features.md").read_text().splitlines()
+        if line.startswith("| ") and not line.startswith("| feature |")
     ]
     assert len(rows) > 20
     for row in rows:
-        name = re.search(r"\| \+ \| `([\w.]+)` \|", row)
+        name = re.search(r"\| `([\w.]+)` \|", row)
         assert name, f"no test: {row}"
         suite, _, test = name[1].rpartition(".")
         pattern = rf"^TEST(_F|_P)?\({suite}, *{test}\)" if suite else rf"^def {test}\("

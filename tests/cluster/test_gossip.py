@@ -271,7 +271,7 @@ def test_RemovedNode_IsNeverNamedAgain(five):
 
 
 def test_Key_IsReplaced_NodeByNode(new_cluster, tmp_path):
-    """As docs/operations.md says: first known, then used, then alone."""
+    """As docs/operate/deploy.md says: first known, then used, then alone."""
     old, new = secrets.token_hex(32), secrets.token_hex(32)
     keys = tmp_path / "keys"
     keys.write_text(old)

@@ -1,4 +1,4 @@
-"""Majorities that are lost for good: the procedures of docs/operations.md, as they are written."""
+"""Majorities that are lost for good: docs/operate/disaster-recovery.md, as it is written."""
 
 import shutil
 import subprocess

@@ -1,4 +1,4 @@
-"""Group 0 without the majority of its voters: "The registry is lost" of docs/operations.md."""
+"""Group 0 without the majority of its voters: see docs/operate/disaster-recovery.md."""
 
 import shutil
 

@@ -1,4 +1,4 @@
-"""The procedures of docs/operations.md, carried out as they are written there."""
+"""The procedures of docs/operate, carried out as they are written there."""
 
 import os
 import re

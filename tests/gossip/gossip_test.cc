@@ -1,5 +1,5 @@
 // The behaviour of clusters of Swim state machines, in simulated time. gossip_bench measures many
-// sizes and networks (docs/gossip.md).
+// sizes and networks (docs/internals/gossip.md).
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
-// Runs the scenarios of docs/placement.md with a small cluster. tests/placement/report runs them in
-// full size.
+// Runs the scenarios of docs/internals/placement-simulation.md with a small cluster.
+// tests/placement/report runs them in full size.
 
 #include <gtest/gtest.h>
 

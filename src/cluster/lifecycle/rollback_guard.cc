@@ -70,7 +70,7 @@ void RollbackGuard::wait(std::shared_ptr<Round> round, const std::string& for_wh
         raft::LogLevel::kError,
         "the replicas of this node are too old to take part, but they are kept: " + for_what +
             ". Start the other nodes. If their state is lost, see \"An older state\" in "
-            "docs/operations.md");
+            "docs/operate/failures.md");
   }
   context_.after(backoff_.next_ns(context_.random),
                  [this, round = std::move(round)]() mutable { ask_others(std::move(round)); });

@@ -1,4 +1,4 @@
-// Checks that docs/api.md, /openapi.json and the routes agree.
+// Checks that docs/reference/http.md, /openapi.json and the routes agree.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
