@@ -127,7 +127,7 @@ Health assess_health(const HealthFacts& facts) {
   if (repairing.count() > 0) {
     reason("groups with a replica that differs from the majority: " + repairing.text() +
            ". It is replaced as soon as the other members are up. The log line \"replicas "
-           "differ\" names its node: test that machine's memory and disk");
+           "differ\" names its node; see \"Replicas that differ\" in docs/operate/failures.md");
   }
   if (dead.count() > 0) {
     reason("dead nodes: " + dead.text() +
