@@ -1,6 +1,6 @@
 #pragma once
 // An embedded node: replicas of many Raft groups inside a program, with the program's own state
-// machines. docs/library.md is an introduction.
+// machines. docs/use/library.md is an introduction.
 //
 //   multiraft::Options options{.id = multiraft::NodeId(1), .state_dir = "/var/lib/counter"};
 //   options.state_machines = multiraft::in_memory<Counter>();

@@ -112,7 +112,7 @@ struct Options {
   /// without a limit, a new member of a large group can use up the network.
   uint64_t snapshot_bytes_per_second = 64ULL << 20;
 
-  // -- After a disaster (docs/library.md). Set at most one of them, and for one start only.
+  // -- After a disaster (docs/use/library.md). Set at most one of them, and for one start only.
 
   /// With `join` and an empty `state_dir`: takes over the number of a node whose disk is lost.
   /// Danger: the former `state_dir` can never be used again.

@@ -1,5 +1,5 @@
 #pragma once
-// The JSON of placement (docs/api.md). Parsers return what is wrong, or an empty string.
+// The JSON of placement (docs/reference/http.md). Parsers return what is wrong, or an empty string.
 
 #include <optional>
 #include <string>

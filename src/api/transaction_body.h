@@ -1,5 +1,5 @@
 #pragma once
-// Transactions as JSON: {"compare":[C...],"then":[O...],"else":[O...]} (docs/api.md).
+// Transactions as JSON: {"compare":[C...],"then":[O...],"else":[O...]} (docs/reference/http.md).
 
 #include <deque>
 #include <string>

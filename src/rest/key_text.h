@@ -1,5 +1,5 @@
 #pragma once
-// Writes keys, values and changes as JSON (docs/api.md).
+// Writes keys, values and changes as JSON (docs/reference/http.md).
 
 #include <string>
 #include <string_view>

@@ -1,7 +1,7 @@
 #pragma once
 // The settings of the operator, checked: command line, environment and configuration file. A flag
 // comes first, then MULTIRAFT_NAME in the environment, then `name = value` in -config FILE, then
-// the default (docs/operations.md, "Start").
+// the default (docs/reference/flags.md).
 
 #include <cstdint>
 #include <optional>

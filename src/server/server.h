@@ -13,7 +13,7 @@
 
 namespace multiraft::server {
 
-/// The exit status of the process (docs/operations.md, "Stop").
+/// The exit status of the process (docs/reference/flags.md).
 enum class ExitStatus : uint8_t {
   kOk = 0,
   kTryAgain = 1,  ///< Something is missing now: addresses, descriptors, memory.

@@ -1,6 +1,6 @@
 #pragma once
-// Makes a damaged node start again with new replicas (docs/operations.md, "Damage"). Its old data
-// is moved aside, never deleted. The node keeps its number and its cluster, gets a new state
+// Makes a damaged node start again with new replicas (docs/operate/failures.md, "Damage"). Its old
+// data is moved aside, never deleted. The node keeps its number and its cluster, gets a new state
 // directory id, and joins again. For the cluster this is a node with a new disk: its old replicas
 // are removed, and new ones get their data from other members, as learners first (trap 27).
 //

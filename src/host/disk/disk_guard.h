@@ -1,7 +1,7 @@
 #pragma once
 // Watches the free space on the disk of the state directory. The node stops accepting writes that
 // make its state grow while there is still space for what frees space: deletions and compactions.
-// (See docs/operations.md, "A full disk".)
+// (See docs/operate/disks.md, "A full disk".)
 //
 // Below `low_bytes` clients' writes that make the state grow are refused; deletions, reads,
 // membership changes and compactions go on. Below `critical_bytes` the reserve file is deleted too,

@@ -4,7 +4,7 @@
 // held.
 //
 // Revisions make the histories of a key in successive ranges one: they grow with each of its
-// writes, wherever its range is by then (numbers of invariants: docs/verification.md).
+// writes, wherever its range is by then (numbers of invariants: docs/internals/invariants.md).
 
 #include <cstdint>
 #include <map>

@@ -1,6 +1,6 @@
 #pragma once
 // Checks the invariants of Raft on every message, at the moment at which it leaves its node. The
-// numbers are those of docs/verification.md.
+// numbers are those of docs/internals/invariants.md.
 
 #include <absl/container/flat_hash_map.h>
 

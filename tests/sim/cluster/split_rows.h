@@ -1,6 +1,7 @@
 #pragma once
-// Checks that a split gives every row to exactly one half (invariant 24 of docs/verification.md).
-// All replicas make the same mistake here, so comparing them with each other would not show it.
+// Checks that a split gives every row to exactly one half (invariant 24 of
+// docs/internals/invariants.md). All replicas make the same mistake here, so comparing them with
+// each other would not show it.
 
 #include <map>
 #include <string>

@@ -1,7 +1,7 @@
 #pragma once
 // Checks invariant 31 on every change of a range's voters, when its leader proposes it.
-// docs/verification.md says what exactly is promised. Also counts the seeds in which a move, a
-// repair and a drain were completed.
+// docs/internals/invariants.md says what exactly is promised. Also counts the seeds in which a
+// move, a repair and a drain were completed.
 
 #include <cstdint>
 #include <map>
