@@ -115,6 +115,9 @@ def test_CopyOfAWrongLeader_DoesNotOutvoteTheRightReplica(new_cluster):
     leader = cluster.leader()
     right, away = cluster.followers()
     away.stop()
+    # More than the leader sends ahead, so that nothing later can reach the node from the log.
+    for _ in range(600):
+        assert leader.ask("PUT", path + "2", b"filler").status == 204
     damage_memory(leader, value.encode())
     assert leader.ask("PUT", path + "2", b"later").status == 204
     assert leader.ask("POST", f"/v1/groups/{group}/snapshot").status == 200
