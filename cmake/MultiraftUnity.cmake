@@ -19,7 +19,7 @@ set(MR_COMPILED_ALONE
   src/registry/registry_operations_test.cc src/registry/registry_ranges_test.cc
   src/rest/http_server_test.cc
   src/service/range_hints_test.cc src/service/watch/watch_test.cc
-  tests/placement/scenarios.cc
+  tests/conformance/script.cc tests/placement/scenarios.cc
   tests/sim/cluster/agreement.cc tests/sim/cluster/watchers.cc)
 
 # mr_unite(TARGET VARIABLE): replaces the sources in this list by units that include them.
