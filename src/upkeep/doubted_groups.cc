@@ -24,7 +24,8 @@ std::vector<GroupId> DoubtedGroups::due(const registry::RegistryView& view,
     attempt.next = now + attempt.pause_ns;
     due.push_back(group.id);
   });
-  std::ranges::stable_partition(due, [&](GroupId group) { return view.group(group)->differs(); });
+  std::stable_partition(due.begin(), due.end(),
+                        [&](GroupId group) { return view.group(group)->differs(); });
   return due;
 }
 

@@ -8,7 +8,6 @@ namespace multiraft::cluster {
 namespace {
 
 using placement::ActionKind;
-using placement::Phase;
 using placement::Role;
 using registry::GroupRecord;
 using registry::MemberRecord;
@@ -91,9 +90,9 @@ placement::Range planned_range(const GroupRecord& range, uint64_t unix_ms) {
     if (!planned.members.empty() && planned.members.back().node == node) continue;
     const MemberRecord* staying = range.member_on(node);
     // A change of the role counts as coming too, so that it is cancelled if its node dies.
-    const Phase phase = !staying             ? Phase::kLeaving
-                        : staying->confirmed ? Phase::kSettled
-                                             : Phase::kComing;
+    const placement::Phase phase = !staying             ? placement::Phase::kLeaving
+                                   : staying->confirmed ? placement::Phase::kSettled
+                                                        : placement::Phase::kComing;
     planned.members.push_back({node, role_of(staying ? *staying : listed), phase});
   }
   return planned;

@@ -142,11 +142,12 @@ void MergedWatch::begin_round(PartAt at) {
                                           }) > 0;
   // Different watches begin at different members, and each stays with the nodes that it has.
   if (!members.empty()) {
-    std::ranges::rotate(members,
-                        members.begin() + static_cast<ptrdiff_t>(number_ % members.size()));
+    std::rotate(members.begin(), members.begin() + static_cast<ptrdiff_t>(number_ % members.size()),
+                members.end());
   }
-  std::ranges::stable_partition(
-      members, [this](const service::MemberAddress& m) { return sources_.contains(m.node); });
+  std::stable_partition(members.begin(), members.end(), [this](const service::MemberAddress& m) {
+    return sources_.contains(m.node);
+  });
   part.choice.clear();
   part.choice.add(members);
   is_here ? ask(at, {here, {}}) : ask_next(at);

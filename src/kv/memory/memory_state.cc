@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::array<Space, 3> kSpaces{Space::kData, Space::kIdempotency, Space::kExpiry};
 
-Status closed_status() { return {StatusCode::kUnavailable, "the replica is being removed"}; }
+Status removed_status() { return {StatusCode::kUnavailable, "the replica is being removed"}; }
 
 /// Cannot fail, because this program wrote the bytes.
 StoredValue decode(const CowMap::Entry& entry) {
@@ -99,7 +99,7 @@ void RowMaps::append(const RowMaps& frozen) {
 
 Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) const {
   const std::lock_guard lock(mutex);
-  if (closed) return closed_status();
+  if (closed) return removed_status();
   if (valid_key(key) && !position.descriptor.owns(key)) return not_owned_status(group);
   const CowMap::Entry* entry = rows.of(Space::kData).find(key);
   if (entry == nullptr) return std::optional<KvValue>();
@@ -110,7 +110,7 @@ Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) 
 
 Result<ScanPage> MemoryState::scan(const ScanRequest& request) const {
   const std::lock_guard lock(mutex);
-  if (closed) return closed_status();
+  if (closed) return removed_status();
   if (!position.descriptor.owns(request.start, request.end)) return not_owned_status(group);
   const CowMap& map = rows.of(Space::kData);
   const CowMap::Iterator begin = map.lower_bound(request.start);
@@ -142,7 +142,7 @@ Result<ScanPage> MemoryState::scan(const ScanRequest& request) const {
 
 Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) const {
   const std::lock_guard lock(mutex);
-  if (closed) return closed_status();
+  if (closed) return removed_status();
   if (!owns_all(position.descriptor, transaction)) return not_owned_status(group);
   return run_reads(transaction, revision(), [&](std::string_view key) {
     const CowMap::Entry* entry = rows.of(Space::kData).find(key);
@@ -152,7 +152,7 @@ Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) cons
 
 Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_max) const {
   const std::lock_guard lock(mutex);
-  if (closed) return closed_status();
+  if (closed) return removed_status();
   schedule.begin_check(group);
   WallTime first;
   std::vector<ExpiredKey> keys;
@@ -170,13 +170,13 @@ Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_m
 
 Result<uint64_t> MemoryState::approximate_bytes() const {
   const std::lock_guard lock(mutex);
-  if (closed) return closed_status();
+  if (closed) return removed_status();
   return rows.of(Space::kData).approximate_bytes();
 }
 
 Result<std::optional<std::string>> MemoryState::split_key() const {
   const std::lock_guard lock(mutex);
-  if (closed) return closed_status();
+  if (closed) return removed_status();
   const CowMap::Entry* middle = rows.of(Space::kData).middle();
   if (middle == nullptr) return std::optional<std::string>();
   CowMap::Iterator before = rows.of(Space::kData).lower_bound(middle->key.view());
