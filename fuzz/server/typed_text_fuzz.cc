@@ -1,4 +1,4 @@
-// Any bytes as a file that somebody has typed. What is read must be a part of them, and a value
+// Any bytes as a file that a user has typed. What is read must be a part of them, and a value
 // must stay the same when it is put in quotes.
 
 #include <cstddef>

@@ -172,7 +172,7 @@ Status Restorer::check() {
                                        std::to_string(archive_.missing.size()) +
                                        " groups or ranges. To restore the rest, add --partial"};
   }
-  // Somebody who has mistyped the endpoint should not have to wait.
+  // A user who has mistyped the endpoint should not have to wait.
   const auto cluster = ask_cluster(options_.is_checked ? client_ : impatient_client_);
   if (!cluster) return cluster.status();
   if (*cluster == archive_.cluster) {

@@ -21,7 +21,7 @@ class Peers {
 
   virtual uint32_t cluster_version() const = 0;
   /// True if the node has sent no pulse for an election timeout, so that its groups elect other
-  /// leaders. Cheap. Whoever waits for a node looks at this every kSilenceLookNs.
+  /// leaders. Cheap. A call that waits for a node checks this every kSilenceLookNs.
   virtual bool is_silent(NodeId node) const = 0;
   /// The host at which this node reaches the other's Raft port, as in a URL; empty if unknown.
   virtual std::string host_of(NodeId node) const = 0;

@@ -54,7 +54,7 @@ class WatchReader : public std::enable_shared_from_this<WatchReader> {
   }
 
  private:
-  /// The stream is read only while somebody waits, so a slow program costs no memory.
+  /// The stream is read only while a caller waits, so a slow program costs no memory.
   void deliver(bool is_late) {
     const std::shared_ptr<Deliver> waiting = waiting_.lock();
     if (!waiting) return;

@@ -19,7 +19,7 @@ REQUESTS_MEANWHILE = 150
 
 
 class Faults:
-    """Each fault returns False if the cluster has declined it for now."""
+    """Each fault returns False if the cluster has declined it this time."""
 
     def __init__(self, servers: Servers, clients: Clients, seed: int) -> None:
         self.servers = servers

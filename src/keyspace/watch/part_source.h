@@ -15,7 +15,7 @@
 
 namespace multiraft::keyspace {
 
-/// Names one attempt to watch a part, so that news of an earlier attempt can be told apart.
+/// Names one attempt to watch a part, so that news of an earlier attempt can be recognized.
 using PartId = uint64_t;
 
 struct PartRequest {

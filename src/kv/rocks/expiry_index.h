@@ -85,7 +85,7 @@ class ExpiryIndex {
   TimeSpanBudget budget_{kTimeSpansMax};
   std::atomic<uint64_t> removed_bytes_ = 0;
   /// A key can be written again with the time that it had before. Its row must then not be removed
-  /// by somebody who has found it outdated a moment earlier. So commits take their rows out of
+  /// by a thread that has found it outdated a moment earlier. So commits take their rows out of
   /// `suspects_`, and none is in progress while the remaining ones are deleted.
   std::shared_mutex write_gate_;
   std::mutex removing_;  ///< Held by the one who uses `suspects_`.

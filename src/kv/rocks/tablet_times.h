@@ -3,7 +3,7 @@
 //
 // The index is sorted by time, and all ranges of a tablet share it. If each of them walked over it,
 // expiry would cost ranges times keys. So it is read once, a little ahead of the clock, and each
-// range is told at which times it has rows. It then seeks only to those.
+// range learns at which times it has rows. It then seeks only to those.
 //
 //   time ------------------------------------------>
 //   range [a, m)    x    x x        |

@@ -1,5 +1,5 @@
 #pragma once
-// Judges what the router has told a client of the sharded keyspace about several keys or ranges,
+// Judges what the router answers a client of the sharded keyspace about several keys or ranges,
 // against the replayed ranges. Each check returns the violation, or an empty string.
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 // Clients of the sharded keyspace. They call the router of any worker of any node, as the HTTP
-// handlers and the library do. What they are told is judged against the replayed ranges
+// handlers and the library do. Their answers are judged against the replayed ranges
 // (answer_judge.h), and at the end by the linearizability checker, which knows nothing of ranges.
 
 #include <cstdint>
