@@ -13,6 +13,8 @@ include(MultiraftDependencies) # every third-party library, found once
 include(MultiraftPrecompiled)  # third-party headers, parsed once
 include(MultiraftUnity)        # several sources compiled as one
 include(MultiraftModule)       # mr_module(), mr_test(), mr_binary()
+include(MultiraftEmbed)        # files compiled into a program
+include(MultiraftConsole)      # the web page, built with Node.js
 
 enable_testing()
 add_subdirectory(src)

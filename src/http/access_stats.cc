@@ -8,8 +8,8 @@ namespace {
 
 /// The status codes that are sent. Any other is counted in the last slot.
 constexpr std::array<uint16_t, AccessStats::kStatusSlots - 1> kStatuses = {
-    200, 204, 304, 307, 400, 403, 404, 405, 408, 409, 412, 413, 414, 417,
-    421, 429, 431, 500, 503, 504, 507, 100, 501, 505, 201, 202, 410, 422};
+    200, 204, 304, 307, 400, 403, 404, 405, 408, 409, 412, 413, 414, 417, 421,
+    429, 431, 500, 503, 504, 507, 100, 501, 505, 201, 202, 410, 422, 302};
 
 size_t slot_of(uint16_t status) {
   return static_cast<size_t>(std::find(kStatuses.begin(), kStatuses.end(), status) -
@@ -47,6 +47,15 @@ void AccessStats::record(size_t route, uint16_t status, int64_t duration_ns) {
   Route& r = routes_[route];
   r.by_status[slot_of(status)].add();
   r.durations.record(duration_ns);
+}
+
+uint64_t AccessStats::failures(size_t route) const {
+  uint64_t count = 0;
+  for (size_t slot = 0; slot < kStatuses.size(); ++slot) {
+    const bool is_failure = kStatuses[slot] == 429 || kStatuses[slot] >= 500;
+    if (is_failure) count += routes_[route].by_status[slot].value();
+  }
+  return count;
 }
 
 std::string AccessStats::render(std::span<const AccessStats* const> all) {

@@ -21,7 +21,7 @@ class AccessStats {
   explicit AccessStats(std::span<const std::string_view> route_names)
       : route_names_(route_names), routes_(route_names.size()) {}
 
-  static constexpr size_t kStatusSlots = 29;
+  static constexpr size_t kStatusSlots = 30;
 
   void record(size_t route, uint16_t status, int64_t duration_ns);
 
@@ -30,6 +30,11 @@ class AccessStats {
   Counter connections_refused;  ///< Above the limit for connections.
   Counter timeouts;             ///< Clients too slow to send (408) or to read.
   Counter protocol_errors;      ///< Requests that reached no handler.
+
+  /// Any thread.
+  const LatencyBuckets& durations(size_t route) const { return routes_[route].durations; }
+  /// The answers that are the node's fault: 429, and 500 and above. Any thread.
+  uint64_t failures(size_t route) const;
 
   /// The sums of all workers, which must have the same routes, in Prometheus text format.
   static std::string render(std::span<const AccessStats* const> all);

@@ -71,6 +71,8 @@ std::string_view reason_phrase(uint16_t status) {
       return "Accepted";
     case 204:
       return "No Content";
+    case 302:
+      return "Found";
     case 304:
       return "Not Modified";
     case 307:

@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "http/uri.h"
 #include "rest/listing.h"
+#include "rest/openapi.h"
 #include "rest/rest_handler.h"
 
 namespace multiraft::rest {
@@ -249,7 +250,7 @@ void RestHandler::list_nodes(Call& call) {
 }
 
 void RestHandler::openapi(Call& call) {
-  fill_text(*call.exchange, kJsonType, openapi_text(config_.version));
+  fill_charged_text(*call.exchange, kJsonType, openapi_text(config_.version));
   call.exchange->finish();
 }
 

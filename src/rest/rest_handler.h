@@ -22,6 +22,7 @@
 #include "rest/report_handler.h"
 #include "rest/request_state.h"
 #include "rest/routes/route.h"
+#include "rest/traffic_history.h"
 #include "rest/watch/watch_handler.h"
 #include "service/service.h"
 
@@ -40,6 +41,8 @@ class RestHandler final : public http::Handler {
     std::vector<const http::AccessStats*> all_stats;  ///< One per worker, for /metrics.
     std::vector<const Forwarder*> all_forwarders;     ///< Likewise.
     std::vector<const keyspace::Router*> all_routers;
+    const TrafficHistory* traffic = nullptr;
+    bool console = true;
   };
 
   /// `env`, `router` and `forwarder` must outlive it.
@@ -148,6 +151,9 @@ class RestHandler final : public http::Handler {
   void live(Call& call);
   void ready(Call& call);
   void openapi(Call& call);
+  void traffic(Call& call);     // traffic_handler.cc
+  void console(Call& call);     // console_handler.cc
+  void to_console(Call& call);  // Likewise.
   void metrics(Call& call);
 
   /// Makes a callback for the service. It answers errors itself and passes values to `on_value`.

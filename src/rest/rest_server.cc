@@ -26,6 +26,9 @@ class RestServerImpl final : public RestServer {
       stats_.push_back(std::make_unique<http::AccessStats>(kRouteClassNames));
       config.all_stats.push_back(stats_.back().get());
     }
+    config.console = options.console;
+    traffic_ = std::make_unique<TrafficHistory>(config.all_stats);
+    config.traffic = traffic_.get();
     for (keyspace::Router* router : routers_) {
       forwarders_.push_back(
           std::make_unique<Forwarder>(env, router->executor(), options.forward_connections_max));
@@ -64,6 +67,7 @@ class RestServerImpl final : public RestServer {
     auto server = http::Server::start(options.listen, env, std::move(parts));
     if (!server) return server.status();
     server_ = std::move(*server);
+    routers_.front()->executor().post([this] { sample_traffic(); });
     return Status::ok();
   }
 
@@ -89,6 +93,13 @@ class RestServerImpl final : public RestServer {
   }
 
  private:
+  void sample_traffic() {
+    forwarders_.front()->after(TrafficHistory::kIntervalSeconds * env::kSecond, [this] {
+      traffic_->sample();
+      sample_traffic();
+    });
+  }
+
   /// Unique among all nodes, processes and workers.
   static std::string request_id_prefix(NodeId node, uint64_t run, size_t worker) {
     char text[64];
@@ -101,6 +112,7 @@ class RestServerImpl final : public RestServer {
   const int64_t grace_ns_;
   const std::vector<keyspace::Router*> routers_;
   std::vector<std::unique_ptr<http::AccessStats>> stats_;
+  std::unique_ptr<TrafficHistory> traffic_;
   std::vector<std::unique_ptr<Forwarder>> forwarders_;
   std::vector<std::unique_ptr<HttpRanges>> fallbacks_;
   std::vector<std::unique_ptr<HttpPartSources>> watch_fallbacks_;

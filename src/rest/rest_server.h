@@ -20,6 +20,7 @@ struct RestOptions {
       service::Consistency::kLinearizable;  ///< Unless the request says otherwise.
   /// The host name under which browsers reach this node, if it has a domain.
   std::string advertised_host;
+  bool console = true;  ///< Serves /console/.
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
   /// Connections of each worker to each other node, for forwarded requests.

@@ -163,6 +163,8 @@ int run(int argc, char** argv) {
     case CommandLine::Action::kVersion:
       std::fputs(version_text().c_str(), stdout);
       return 0;
+    case CommandLine::Action::kOpenApi:
+      return std::fputs(openapi_text().c_str(), stdout) < 0 || std::fflush(stdout) != 0 ? 1 : 0;
     case CommandLine::Action::kCheckConfig:
       std::puts("the configuration is valid");
       return 0;

@@ -16,6 +16,7 @@
 #include "base/limits.h"
 #include "base/typed_text.h"
 #include "placement/labels.h"
+#include "rest/openapi.h"
 #include "server/config_file.h"
 
 ABSL_FLAG(std::string, state_dir, "",
@@ -57,6 +58,7 @@ ABSL_FLAG(std::string, gossip_keys, "",
 ABSL_FLAG(uint32_t, suspect_s, 3, "seconds of silence after which a node is suspected");
 ABSL_FLAG(uint32_t, gone_s, 10, "seconds of silence after which a node is considered dead");
 ABSL_FLAG(std::string, labels, "", "labels that describe this node, such as zone=a,rack=7");
+ABSL_FLAG(bool, console, true, "serve the console, a web page, at /console/");
 ABSL_FLAG(bool, redirect, true,
           "redirect requests for groups of other nodes (307); false: refuse them (421)");
 ABSL_FLAG(uint32_t, workers, 0,
@@ -117,6 +119,7 @@ ABSL_FLAG(uint32_t, compare_every_s, 86400,
           "seconds between two comparisons of the states of a group's members");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
 ABSL_FLAG(bool, check_config, false, "check flags and configuration, then exit");
+ABSL_FLAG(bool, openapi, false, "print the HTTP interface as an OpenAPI document and exit");
 ABSL_FLAG(bool, version, false, "print the version and exit");
 ABSL_FLAG(bool, help, false, "print this text and exit");
 
@@ -139,6 +142,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "bootstrap",
                                    "initial_group_id",
                                    "redirect",
+                                   "console",
                                    "workers",
                                    "engine",
                                    "engine_files",
@@ -156,6 +160,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "log_writer",
                                    "config",
                                    "check_config",
+                                   "openapi",
                                    "version",
                                    "help",
                                    "snapshot_mb_per_s",
@@ -228,7 +233,7 @@ Status read_arguments(int argc, const char* const* argv, std::set<std::string>& 
 
 /// False for flags that only concern one command line. Images use MULTIRAFT_VERSION themselves.
 bool is_setting(std::string_view name) {
-  return name != "version" && name != "help" && name != "check_config";
+  return name != "version" && name != "help" && name != "check_config" && name != "openapi";
 }
 
 std::string variable_of(std::string_view name) {
@@ -475,6 +480,7 @@ Status check(ServerOptions& o) {
   }
   if (o.workers > 64) return usage("-workers must be from 0 to 64");
   o.redirect = absl::GetFlag(FLAGS_redirect);
+  o.console = absl::GetFlag(FLAGS_console);
   const std::string engine = absl::GetFlag(FLAGS_engine);
   MR_RETURN_IF_ERROR(one_of("engine", engine, {"rocksdb", "memory"}));
   o.memory_engine = engine == "memory";
@@ -527,6 +533,10 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
     line.action = CommandLine::Action::kVersion;
     return line;
   }
+  if (absl::GetFlag(FLAGS_openapi)) {
+    line.action = CommandLine::Action::kOpenApi;
+    return line;
+  }
   MR_RETURN_IF_ERROR(read_environment(given));
   line.unknown_variables = unknown_variables();
   if (const std::string path = absl::GetFlag(FLAGS_config); !path.empty()) {
@@ -550,13 +560,15 @@ std::string help_text() {
             std::string(flag(name).Help()) + (value.empty() ? "" : " [" + value + "]") + "\n";
   }
   text +=
-      "\nAll flags except -help, -version and -check_config are also read from MULTIRAFT_NAME in "
-      "the\n"
-      "environment (an empty value counts as not set) and from -config FILE.\n"
+      "\nAll flags except -help, -version, -openapi and -check_config are also read from\n"
+      "MULTIRAFT_NAME in the environment (an empty value counts as not set) and from -config "
+      "FILE.\n"
       "Exit status: 0 stopped or removed, 1 try again, 2 usage, 3 state directory refused,\n"
       "4 join refused, 5 disk failure.\n";
   return text;
 }
+
+std::string openapi_text() { return rest::openapi_text(MULTIRAFT_VERSION); }
 
 std::string version_text() { return "multiraft " MULTIRAFT_VERSION "\n"; }
 

@@ -36,6 +36,7 @@ struct ServerOptions {
   int64_t gone_ns = 0;
   std::string labels;
   bool redirect = true;
+  bool console = true;
   uint32_t workers = 0;              ///< 0: one per core.
   uint32_t engine_files = 0;         ///< 0: depends on the limit of open files.
   uint32_t engine_jobs = 0;          ///< 0: depends on the number of cores.
@@ -70,7 +71,7 @@ struct ServerOptions {
 
 /// Requests of the command line other than to run a server, and additional information.
 struct CommandLine {
-  enum class Action : uint8_t { kServe, kHelp, kVersion, kCheckConfig };
+  enum class Action : uint8_t { kServe, kHelp, kVersion, kOpenApi, kCheckConfig };
   Action action = Action::kServe;
   ServerOptions options;
   /// Variables with our prefix that are no settings; they cause a warning.
@@ -81,5 +82,6 @@ struct CommandLine {
 Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::FileSystem& fs);
 std::string help_text();
 std::string version_text();
+std::string openapi_text();
 
 }  // namespace multiraft::server

@@ -274,6 +274,7 @@ Status ServerImpl::start_rest() {
   rest::RestOptions options;
   options.listen = options_.api;
   options.redirect = options_.redirect;
+  options.console = options_.console;
   options.version = MULTIRAFT_VERSION;
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = plan.http_connections_max;

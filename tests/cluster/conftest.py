@@ -8,6 +8,8 @@ import pytest
 # Their assertions are shown in full, like those of the tests themselves. Before the first import.
 pytest.register_assert_rewrite("harness", "load", "contents", "aging", "settings")
 
+import http_client  # noqa: E402
+import openapi  # noqa: E402
 import scratch  # noqa: E402
 import settings  # noqa: E402
 from harness import BIN, STEADY, Cluster  # noqa: E402
@@ -31,6 +33,15 @@ def pytest_runtest_makereport(item, call):
 def has_failed(request):
     """The fixture's test, or any test of the fixture's file."""
     return getattr(request.node, "multiraft_failed", False)
+
+
+@pytest.fixture(autouse=True)
+def answers_match_openapi():
+    checker = openapi.Checker(BIN / "multiraft")
+    http_client.OBSERVERS.append(checker.check)
+    yield
+    http_client.OBSERVERS.remove(checker.check)
+    assert not checker.faults, "\n".join(["see src/api/openapi", *sorted(set(checker.faults))])
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "rest/openapi.h"
 #include "rest/routes/route.h"
 
 namespace multiraft::rest {
@@ -88,7 +89,8 @@ TEST(Operations, AreTheRoutes) {
 
 TEST(Operations, ThatMayChangeSomething_NeedARoleThatMay) {
   for (const Route& route : all_routes()) {
-    EXPECT_EQ(route.access == Access::kAnyone, route.family.counted_as == RouteClass::kProbe)
+    EXPECT_EQ(route.access == Access::kAnyone,
+              route.family.counted_as == RouteClass::kProbe || route.returns == Body::kWebPage)
         << route.path;
     if (http::is_safe(route.method) || route.path == "/v1/ranges/lookup") continue;
     EXPECT_THAT(route.access, testing::AnyOf(Access::kWriter, Access::kOperator, Access::kAdmin))
@@ -146,7 +148,7 @@ TEST(OpenApi, NamesTheKindsOfBodies) {
   EXPECT_FALSE(key.at("get").as_object().contains("requestBody"));
   EXPECT_EQ(types(key.at("get").at("responses").at("200")),
             "application/octet-stream;application/json;");
-  EXPECT_EQ(types(key.at("get").at("responses").at("404")), "application/problem+json;");
+  EXPECT_EQ(key.at("get").at("responses").at("404").at("$ref"), "#/components/responses/Problem");
   EXPECT_EQ(types(paths.at("/v1/txn").at("post").at("requestBody")), "application/json;");
   EXPECT_EQ(types(paths.at("/v1/watch").at("get").at("responses").at("200")), "text/event-stream;");
 }

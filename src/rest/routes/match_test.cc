@@ -64,7 +64,7 @@ TEST(Router_Paths, NameTheirResource) {
 }
 
 TEST(Router_UnknownPaths, SayWhatIsWrong) {
-  for (const char* target : {"/",
+  for (const char* target : {"/consoles",
                              "//",
                              "/0",
                              "/0/k",

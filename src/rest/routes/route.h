@@ -40,7 +40,8 @@ enum class Body : uint8_t {
   kText,
   kEvents,  ///< Server-sent events, without an end.
   kJsonOrEvents,
-  kBackup,  ///< The backup of a group; in a request, one piece of it.
+  kWebPage,  ///< A file of the console.
+  kBackup,   ///< The backup of a group; in a request, one piece of it.
 };
 
 /// The classes by which metrics count requests. Never a group or a key: a node may have ten
@@ -133,7 +134,5 @@ struct Call {
 
 /// The path as documents show it: "/v1/kv/{key}".
 std::string documented_path(const Route& route);
-/// All routes as an OpenAPI 3.0 document.
-std::string openapi_text(std::string_view version);
 
 }  // namespace multiraft::rest

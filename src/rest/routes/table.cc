@@ -192,6 +192,8 @@ std::span<const Route> RouteTable::rows() {
        run<&ReportHandler::health>},
       {kGet, "/v1/events", kMonitor, kLists, Body::kNone, "since limit", Body::kJsonOrEvents, "200",
        "Lists what has happened on this node", run<&ReportHandler::events>},
+      {kGet, "/v1/traffic", kMonitor, kLists, Body::kNone, "node limit", Body::kJson, "200 404",
+       "Requests, errors and latency of any node over 15 minutes", run<&RestHandler::traffic>},
 
       {kPost, "/v1/unsafe/recover", kAdmin, kManagement, Body::kJson, "wait", Body::kJson,
        "200 404 409", "Recovers groups whose majority is lost for good, from what is left",
@@ -211,6 +213,12 @@ std::span<const Route> RouteTable::rows() {
        run<&ReportHandler::group_metrics>},
       {kGet, "/openapi.json", kMonitor, kLists, Body::kNone, "", Body::kJson, "200",
        "This API as an OpenAPI document", run<&RestHandler::openapi>},
+      {kGet, "/", kAnyone, kLists, Body::kNone, "", Body::kWebPage, "302 404",
+       "Sends a browser to the console", run<&RestHandler::to_console>},
+      {kGet, "/console", kAnyone, kLists, Body::kNone, "", Body::kWebPage, "302 404",
+       "Sends any client to the console", run<&RestHandler::to_console>},
+      {kGet, "/console/{file:rest}", kAnyone, kLists, Body::kNone, "", Body::kWebPage, "200 404",
+       "The console, a web page", run<&RestHandler::console>},
   };
   return kRows;
 }
