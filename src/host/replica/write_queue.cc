@@ -95,11 +95,16 @@ bool WriteQueue::applied(LogIndex index, Term term, PendingWrite& out) {
 }
 
 void WriteQueue::skipped_to(LogIndex index) {
-  while (!proposed_.empty() && proposed_.front().index <= index) {
-    PendingWrite write = std::move(proposed_.front());
-    proposed_.pop_front();
-    answer(write, StatusCode::kUnknownOutcome, kUnknownText);
+  // A write of an earlier term may have a higher index than those behind it.
+  std::vector<PendingWrite> skipped;
+  for (PendingWrite& write : std::exchange(proposed_, {})) {
+    if (write.index <= index) {
+      skipped.push_back(std::move(write));
+    } else {
+      proposed_.push_back(std::move(write));
+    }
   }
+  for (PendingWrite& write : skipped) answer(write, StatusCode::kUnknownOutcome, kUnknownText);
 }
 
 size_t WriteQueue::committed(ReplicaId leader) {

@@ -77,7 +77,7 @@ class WriteQueue {
   void lost(PendingWrite write);
 
   std::vector<PendingWrite> waiting_;
-  std::deque<PendingWrite> proposed_;  ///< By ascending index.
+  std::deque<PendingWrite> proposed_;  ///< By term, and within a term by index.
   std::vector<std::pair<PendingWrite, ApplyResult>> applied_;
   int64_t last_latency_ns_ = INT64_MAX;
 };

@@ -59,6 +59,15 @@ TEST_F(WriteQueueTest, Applied_SameIndexAndTerm_IsTheWrite) {
   EXPECT_EQ(queue_.size(), 0u);
 }
 
+TEST_F(WriteQueueTest, Snapshot_CoversAWriteBehindOneOfAnEarlierTerm_ItIsNotProposedAgain) {
+  propose({"early"}, 20, 2);
+  propose({"covered"}, 10, 4);
+  queue_.skipped_to(LogIndex(12));
+  EXPECT_EQ(answers_.at("covered"), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(applied(13, 5), "");
+  EXPECT_EQ(waiting(), std::vector<std::string>{"early"});
+}
+
 TEST_F(WriteQueueTest, Applied_OtherTermAtItsIndex_GoesBackToWaiting) {
   propose({"a"}, 5, 2);
   EXPECT_EQ(applied(5, 3), "");
