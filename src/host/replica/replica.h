@@ -229,7 +229,8 @@ class Replica {
   void abort_install(const raft::Snapshot& snapshot, const Status& why);
 
   void postpone_apply();
-  void apply_entries(std::span<const raft::Entry> entries);
+  /// Returns the size of the results.
+  size_t apply_entries(std::span<const raft::Entry> entries);
   bool stalled() const;
   bool stall_lasts() const;
   /// The error for clients while the disk of the log, or the engine, is stalled.

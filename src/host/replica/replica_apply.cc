@@ -54,14 +54,15 @@ void Replica::apply(size_t& bytes_left) {
     const ApplyQueue::Piece piece = to_apply_.next(bytes_left);
     bytes_left -= std::min(bytes_left, piece.bytes);
     log_cutter_.saver().applied(piece.bytes);
-    apply_entries(piece.entries);
+    // Results are held until the commit, and a command of a few bytes can return megabytes.
+    bytes_left -= std::min(bytes_left, apply_entries(piece.entries));
     if (to_apply_.empty()) return;  // Stopped at an entry.
     services_.count_applied(piece.entries.size());
     to_apply_.applied(piece.entries.size());
   }
 }
 
-void Replica::apply_entries(std::span<const raft::Entry> entries) {
+size_t Replica::apply_entries(std::span<const raft::Entry> entries) {
   const uint32_t seed = raft::group_checksum_seed(id());
   for (const raft::Entry& entry : entries) {
     if (raft::is_intact(seed, entry)) continue;
@@ -71,12 +72,14 @@ void Replica::apply_entries(std::span<const raft::Entry> entries) {
                                " was changed in memory before it was applied: the memory of this "
                                "machine is faulty, or a program error overwrote it. Nothing of it "
                                "was stored: test the memory, then start the node again"));
-    return;
+    return 0;
   }
+  size_t result_bytes = 0;
   size_t first_in_batch = 0;
   auto flush = [&](size_t end) {
     if (first_in_batch == end) return;
     flush_commands(entries[end - 1].index, entries[end - 1].term);
+    for (const ApplyResult& each : batch_.results) result_bytes += each.data.size();
     size_t result = 0;
     for (size_t i = first_in_batch; i < end; ++i) {
       const raft::Entry& entry = entries[i];
@@ -91,7 +94,8 @@ void Replica::apply_entries(std::span<const raft::Entry> entries) {
       if (entry.data.empty()) continue;
       if (const Status known = state_machine_->check(entry.data.view()); !known) {
         flush(i);
-        return stop_before(entry, known);
+        stop_before(entry, known);
+        return result_bytes;
       }
       if (auto offspring = state_machine_->offspring_of(entry.data.view())) {
         flush(i);
@@ -107,6 +111,7 @@ void Replica::apply_entries(std::span<const raft::Entry> entries) {
     flush(i + 1);
   }
   flush(entries.size());
+  return result_bytes;
 }
 
 void Replica::answer_applied(const raft::Entry& entry, ApplyResult result) {
