@@ -12,6 +12,7 @@ mr_module(kv
           rocks/rocks_witnesses.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
+          rocks/idempotency_cache.cc
   DEPS mr_base absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS PkgConfig::ISAL multiraft::rocksdb)
 
@@ -29,6 +30,8 @@ mr_test(kv_test
           rocks/rocks_keys_test.cc rocks/rocks_memtable_test.cc rocks/rocks_prefetch_test.cc
           rocks/rocks_space_test.cc rocks/rocks_verify_test.cc rocks/write_pressure_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)
+
+mr_test(kv_idempotency_test SOURCES idempotency_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc

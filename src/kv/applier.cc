@@ -454,16 +454,41 @@ Status IdempotencyLoader::add(const Record& record) {
   if (!stored || !token) return damaged_row();
   const std::optional<Execution> execution = decode_execution(stored->value);
   if (!execution) return damaged_row();
+  if (!execution->time) {
+    merged_at_ = std::max(merged_at_, stored->revision);
+    return Status::ok();
+  }
   entries_.push_back({std::string(record.key), token->size(), execution->answer.data.size(),
                       stored->revision, execution->time});
   return Status::ok();
+}
+
+Status share_merge_mark(const RangeDescriptor& descriptor, std::string_view key, RowStore& rows) {
+  const Result<Present> mark =
+      present_of(rows.find(Space::kIdempotency, merge_mark_row(descriptor.start)));
+  if (!mark) return mark.status();
+  const std::string contents = encode_execution(kMergeMark);
+  if (*mark && (*mark)->value == contents) {
+    rows.put(Space::kIdempotency, merge_mark_row(key), ValueHead((*mark)->revision), contents);
+  }
+  return Status::ok();
+}
+
+const IdempotencyTable* Applier::executed() {
+  if (!executed_) executed_ = lent_.lock();
+  return executed_.get();
+}
+
+std::shared_ptr<const IdempotencyTable> Applier::lend_executed() {
+  if (executed_) lent_ = executed_;
+  return std::exchange(executed_, nullptr);
 }
 
 Status Applier::load(RowStore& rows) {
   IdempotencyLoader loader;
   MR_RETURN_IF_ERROR(
       rows.for_each(Space::kIdempotency, [&](const Record& record) { return loader.add(record); }));
-  executed_ = loader.take();
+  set_executed(loader.take());
   return Status::ok();
 }
 
@@ -475,7 +500,12 @@ void Applier::drop_oldest(Revision at, RowStore& rows) {
 /// If a command with this idempotency key was executed before: its answer, if it was the same one.
 Result<std::optional<ApplyResult>> Applier::recall(const CommandView& command, uint64_t fingerprint,
                                                    RowStore& rows) {
-  if (!executed_) MR_RETURN_IF_ERROR(load(rows));
+  if (executed() == nullptr) MR_RETURN_IF_ERROR(load(rows));
+  const ApplyResult other_request{static_cast<uint64_t>(ResultCode::kOtherRequest), {}};
+  // The library accepts any bytes as a key, and this one could replace the mark.
+  if (executed_->has_mark() && command.options.token == kMergeMarkToken) {
+    return std::optional(other_request);
+  }
   const IdempotencyTable::Entry* entry = executed_->find(command.options.token);
   if (!entry) return std::optional<ApplyResult>();
   // Two ranges that have merged may both have known the token, for different keys.
@@ -487,13 +517,13 @@ Result<std::optional<ApplyResult>> Applier::recall(const CommandView& command, u
   std::optional<Execution> former = stored ? decode_execution(stored->value) : std::nullopt;
   if (!former) return damaged_row();
   if (former->fingerprint == fingerprint) return std::optional(std::move(former->answer));
-  return std::optional(ApplyResult{static_cast<uint64_t>(ResultCode::kOtherRequest), {}});
+  return std::optional(other_request);
 }
 
 /// Executes a command with an idempotency key, unless that was done before.
 Status Applier::apply_once(std::string_view payload, const CommandView& command, Revision revision,
                            LogIndex index, RowStore& rows, ApplyResult& result) {
-  if (!executed_) MR_RETURN_IF_ERROR(load(rows));
+  if (executed() == nullptr) MR_RETURN_IF_ERROR(load(rows));
   while (executed_->overdue(command.time)) drop_oldest(revision, rows);
   const std::string_view token = command.options.token;
   const uint64_t fingerprint = crc64(request_of(payload, command));
@@ -516,8 +546,9 @@ Status Applier::apply_once(std::string_view payload, const CommandView& command,
   return Status::ok();
 }
 
-Result<ResultCode> Applier::merge(const CommandView& command, LogIndex index,
+Result<ResultCode> Applier::merge(const Command& entry, const CommandView& command,
                                   RangeDescriptor& descriptor, RowStore& rows) {
+  const LogIndex index = entry.index;
   if (command.kind != CommandKind::kAbsorb) {
     return apply_merge_step(command.kind, command.merge, index, descriptor);
   }
@@ -525,6 +556,12 @@ Result<ResultCode> Applier::merge(const CommandView& command, LogIndex index,
   const Result<RangeDescriptor> right = rows.take_rows(command.merge);
   if (!right) return right.status();
   absorb(*right, index, descriptor);
+  if (is_keeping_absorb(entry.data)) {
+    const Revision revision = descriptor.revision_at(index);
+    rows.erase(Space::kIdempotency, merge_mark_row(right->start), revision);
+    rows.put(Space::kIdempotency, merge_mark_row(descriptor.start), ValueHead(revision),
+             encode_execution(kMergeMark));
+  }
   forget();
   return ResultCode::kApplied;
 }
@@ -544,7 +581,7 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       continue;
     }
     if (is_merge_step(command.data)) {
-      const Result<ResultCode> merged = merge(view, command.index, descriptor, rows);
+      const Result<ResultCode> merged = merge(command, view, descriptor, rows);
       if (!merged) return merged.status();
       results[i] = {static_cast<uint64_t>(*merged), {}};
       continue;

@@ -2,6 +2,7 @@
 // The effects of commands, implemented once for both engines, which only store rows.
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -47,11 +48,15 @@ class RowStore {
 class IdempotencyLoader {
  public:
   Status add(const Record& record);
-  IdempotencyTable take() { return IdempotencyTable(std::move(entries_)); }
+  IdempotencyTable take() { return IdempotencyTable(std::move(entries_), merged_at_); }
 
  private:
   std::vector<IdempotencyTable::Entry> entries_;
+  Revision merged_at_;
 };
+
+/// Before a split at `key`: if the range has the mark of a merge, the upper half gets one too.
+Status share_merge_mark(const RangeDescriptor& descriptor, std::string_view key, RowStore& rows);
 
 /// Applies the commands of one group.
 class Applier {
@@ -60,10 +65,18 @@ class Applier {
   Status apply(std::span<const Command> commands, RangeDescriptor& descriptor, RowStore& rows,
                std::span<ApplyResult> results);
   /// Null if it is not loaded. The next command with an idempotency key loads it.
-  const IdempotencyTable* executed() const { return executed_ ? &*executed_ : nullptr; }
-  void set_executed(IdempotencyTable table) { executed_ = std::move(table); }
+  const IdempotencyTable* executed();
+  void set_executed(IdempotencyTable table) {
+    executed_ = std::make_shared<IdempotencyTable>(std::move(table));
+  }
+  /// Hands the table over, if it was used since the last call. The applier goes on with it for as
+  /// long as it exists, and then loads it again from committed rows. So keep it until the commit.
+  std::shared_ptr<const IdempotencyTable> lend_executed();
   /// Call this after the state was replaced.
-  void forget() { executed_.reset(); }
+  void forget() {
+    executed_.reset();
+    lent_.reset();
+  }
   /// Index of the last applied command if that was a checkpoint; otherwise 0.
   LogIndex checkpoint() const { return checkpoint_; }
 
@@ -72,12 +85,13 @@ class Applier {
   void drop_oldest(Revision at, RowStore& rows);
   Result<std::optional<ApplyResult>> recall(const CommandView& command, uint64_t fingerprint,
                                             RowStore& rows);
-  Result<ResultCode> merge(const CommandView& command, LogIndex index, RangeDescriptor& descriptor,
-                           RowStore& rows);
+  Result<ResultCode> merge(const Command& entry, const CommandView& command,
+                           RangeDescriptor& descriptor, RowStore& rows);
   Status apply_once(std::string_view payload, const CommandView& command, Revision revision,
                     LogIndex index, RowStore& rows, ApplyResult& result);
 
-  std::optional<IdempotencyTable> executed_;
+  std::shared_ptr<IdempotencyTable> executed_;
+  std::weak_ptr<IdempotencyTable> lent_;
   LogIndex checkpoint_;
 };
 

@@ -356,8 +356,9 @@ SharedBytes encode_merge_step(CommandKind kind, const MergeStep& step) {
 }
 
 bool is_merge_step(std::string_view payload) {
-  return payload.size() > 1 && payload[1] >= static_cast<char>(WireKind::kFreeze) &&
-         payload[1] <= static_cast<char>(WireKind::kThaw);
+  if (payload.size() < 2) return false;
+  const auto kind = static_cast<WireKind>(payload[1]);
+  return (kind >= WireKind::kFreeze && kind <= WireKind::kThaw) || kind == WireKind::kKeepingAbsorb;
 }
 
 bool is_load(std::string_view payload) {
@@ -416,6 +417,7 @@ bool grows(std::string_view payload) {
     case WireKind::kAbsorb:
     case WireKind::kCancelMerge:
     case WireKind::kThaw:
+    case WireKind::kKeepingAbsorb:
       break;
   }
   return false;
@@ -432,6 +434,7 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
+  if (payload.size() > 1 && static_cast<uint8_t>(payload[1]) > kLastKind) return 3;
   return payload.size() > 1 && payload[1] >= static_cast<char>(kFirstOfVersion2) ? 2 : 1;
 }
 

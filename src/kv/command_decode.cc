@@ -279,6 +279,8 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
     case WireKind::kCancelMerge:
     case WireKind::kThaw:
       return Decoder(payload, out).merge_step(static_cast<CommandKind>(kind));
+    case WireKind::kKeepingAbsorb:
+      return Decoder(payload, out).merge_step(CommandKind::kAbsorb);
   }
   MR_UNREACHABLE("command kind");
 }

@@ -33,8 +33,9 @@ enum class WireKind : uint8_t {
   kAbsorb = 14,
   kCancelMerge = 15,
   kThaw = 16,
+  kKeepingAbsorb = 23,
 };
-inline constexpr uint8_t kLastKind = 16;
+inline constexpr uint8_t kLastKind = 16;  ///< Of those that cluster version 2 has.
 /// Commands of this kind and later ones need version 2 of the cluster.
 inline constexpr WireKind kFirstOfVersion2 = WireKind::kClaim;
 
@@ -44,7 +45,8 @@ inline constexpr uint8_t kTimed = 1;
 /// The payload must have at least two bytes.
 inline bool is_known(std::string_view payload) {
   const auto kind = static_cast<uint8_t>(payload[1]);
-  return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind != 0 && kind <= kLastKind;
+  return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind != 0 &&
+         (kind <= kLastKind || static_cast<WireKind>(kind) == WireKind::kKeepingAbsorb);
 }
 
 /// True if any put of the transaction has a time to live.

@@ -5,6 +5,15 @@
 // snapshots. This table is built from them when the first request with an idempotency key arrives.
 // It finds answers, and decides which go: the oldest in log order, if there are too many, if they
 // take too many bytes, or if they are an hour older than the new request.
+//
+// After a merge the rows come from two logs, whose revisions cannot be compared, and there may be
+// twice as many as a range keeps. So the merge leaves a **mark**: one more row, under the range's
+// first key, with the revision of the merge. Rows below that revision are **inherited**. They are
+// ordered by time and do not count for the range's limits, so none goes earlier than it would have
+// in its own range. A split gives the mark to both halves.
+//
+// The order, and so every removal, follows from the rows alone. A table that was built again, after
+// a restart or a snapshot, decides like one that has been in memory all along.
 
 #include <absl/container/flat_hash_map.h>
 
@@ -15,6 +24,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/limits.h"
 #include "kv/types.h"
 #include "multiraft/state_machine.h"
 
@@ -29,6 +39,11 @@ struct Execution {
 };
 std::string encode_execution(const Execution& execution);
 std::optional<Execution> decode_execution(std::string_view value);
+
+/// The row of the mark in a range that begins with `start`.
+std::string merge_mark_row(std::string_view start);
+/// The contents of a mark: it has no time, which every request has.
+inline const Execution kMergeMark{};
 
 /// Not thread-safe, but may be built on one thread and then used on another.
 class IdempotencyTable {
@@ -45,9 +60,13 @@ class IdempotencyTable {
     }
   };
 
-  IdempotencyTable() = default;
-  /// `entries` may have any order.
-  explicit IdempotencyTable(std::vector<Entry> entries);
+  /// Limits for a table with inherited entries, which further merges would otherwise let grow.
+  static constexpr size_t kMergedKeysMax = 10 * limits::kIdempotencyKeysMax;
+  static constexpr size_t kMergedAnswerBytesMax = 4 * limits::kIdempotencyBytesMax;
+  static constexpr size_t kMergedRowBytesMax = 96 * limits::kMiB;
+
+  /// `entries` may have any order. `merged_at` is the revision of the mark; 0: there is none.
+  IdempotencyTable(std::vector<Entry> entries, Revision merged_at);
   IdempotencyTable(const IdempotencyTable&) = delete;
   IdempotencyTable& operator=(const IdempotencyTable&) = delete;
   IdempotencyTable(IdempotencyTable&&) = default;
@@ -65,11 +84,22 @@ class IdempotencyTable {
   bool displaced_by(size_t answer_bytes) const;
   void drop_oldest();
   size_t size() const { return entries_.size(); }
+  bool has_mark() const { return static_cast<bool>(merged_at_); }
+  /// Approximately.
+  size_t memory_bytes() const;
 
  private:
-  std::deque<Entry> entries_;  ///< By revision. Elements never move in memory.
-  uint64_t dropped_ = 0;       ///< Number of entries already removed.
+  bool is_inherited(const Entry& entry) const { return entry.revision < merged_at_; }
+
+  Revision merged_at_;
+  /// Inherited ones by time, then the others by revision. Elements never move in memory.
+  std::deque<Entry> entries_;
+  uint64_t dropped_ = 0;  ///< Number of entries already removed.
   size_t answer_bytes_ = 0;
+  size_t row_bytes_ = 0;
+  // -- Of the entries that are not inherited.
+  size_t own_count_ = 0;
+  size_t own_answer_bytes_ = 0;
   absl::flat_hash_map<std::string_view, uint64_t> by_token_;  ///< -> position, with removed ones.
 };
 

@@ -5,8 +5,19 @@
 
 #include "base/assert.h"
 #include "base/range_groups.h"
+#include "kv/command_format.h"
 
 namespace multiraft::kv {
+
+SharedBytes encode_keeping_absorb(const MergeStep& step) {
+  SharedBytes command = encode_merge_step(CommandKind::kAbsorb, step);
+  command.mutable_data()[1] = static_cast<char>(WireKind::kKeepingAbsorb);
+  return command;
+}
+
+bool is_keeping_absorb(std::string_view command) {
+  return command.size() > 1 && static_cast<WireKind>(command[1]) == WireKind::kKeepingAbsorb;
+}
 
 std::optional<MergeStep> absorb_of(std::string_view command) {
   if (!is_merge_step(command)) return std::nullopt;

@@ -24,6 +24,11 @@ namespace multiraft::kv {
 /// written with every commit.
 inline constexpr size_t kExtentsMax = 64;
 
+/// A kAbsorb after which the range keeps the idempotency keys of both ranges (idempotency.h). It
+/// needs cluster version 3. After the plain one the range goes on as if they came from one log.
+SharedBytes encode_keeping_absorb(const MergeStep& step);
+bool is_keeping_absorb(std::string_view command);
+
 /// The step in this payload if it is a kAbsorb.
 std::optional<MergeStep> absorb_of(std::string_view command);
 /// See StateMachine::voters_assumed().

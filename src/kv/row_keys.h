@@ -68,6 +68,9 @@ inline std::optional<std::string_view> token_of_row(std::string_view row) {
   return std::nullopt;
 }
 
+/// Takes the place of the token in the row that marks a merge (idempotency.h).
+inline constexpr std::string_view kMergeMarkToken = "\xff merge mark";
+
 inline constexpr size_t kRowKeyBytesMax =
     2 * limits::kKeyBytesMax + 2 + limits::kIdempotencyKeyBytesMax;
 

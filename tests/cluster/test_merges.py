@@ -78,6 +78,27 @@ def test_Merge_KeepsKeysTagsAndAnswers_AlsoAcrossARestart(new_cluster, engine):
     assert node.request("POST", "/v1/txn", both).status == 200
 
 
+def test_Merge_WithABusyRange_ForgetsNoIdempotencyKey(new_cluster):
+    """Six answers of 8 MiB in each range: more than the 64 MiB that one range remembers."""
+    node = new_cluster(flags=STEADY).start(1)[1]
+    split(node, "m")
+
+    def read_once(key, token):
+        body = {"then": [{"get": {"key": key}}]}
+        answer = node.ask("POST", "/v1/txn", body, {"Idempotency-Key": token})
+        assert answer.status == 200, answer
+        return answer.headers["Idempotency-Replayed"]
+
+    for key in "za":
+        assert put(node, key, b"v" * (8 << 20)).status == 204
+        assert not any(read_once(key, f"{key}{n}") for n in range(6))
+    merge(node)
+    assert node.stop() == 0
+    node.start().wait_ready()
+    assert not read_once("a", "new")
+    assert read_once("z", "z0") and read_once("a", "a0")
+
+
 def test_Merge_ThatCannotBe_SaysWhyAndLeavesBothRangesServing(new_cluster):
     cluster = started(new_cluster, ["-election_ms=1000"])
     node = cluster[1]

@@ -38,6 +38,7 @@ KINDS = (
     Kind("delete", 2, writes.delete),
     Kind("conditional write", 4, writes.write_if),
     Kind("idempotency key", 2, writes.write_once),
+    Kind("late repetition", 2, writes.repeat_late),
     Kind("transaction", 4, writes.transaction),
     Kind("batch", 3, writes.batch, explicit=False),
     Kind("delete many", 1, writes.delete_many),

@@ -29,6 +29,8 @@ class Keyspace:
         self.chance: random.Random = gateway.chance
         self.tally: Tally = gateway.tally
         self.serials = itertools.count()
+        # Requests with an idempotency key: when they were answered, their arguments, the answer.
+        self.remembered: list[tuple[float, Any, Any]] = []
         self.walk_at = region  # Where the walks over the region go on.
         self.walk_back_at = region
 

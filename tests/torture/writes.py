@@ -1,6 +1,7 @@
 """The requests that change keys. Each checks its answer, and tells the model what has happened."""
 
 import contextlib
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -11,6 +12,9 @@ from keyspace import NAMES, SHORT_TTLS, Keyspace
 from model import Effects, Version, end_of, require, shelf_of
 
 ATTEMPTS_MAX = 6
+# A request is repeated up to so long after its answer: across splits, merges, moves and restarts,
+# but before its group has seen 10,000 further idempotency keys.
+REPEATED_WITHIN_S = 60
 
 
 @contextlib.contextmanager
@@ -119,13 +123,27 @@ def write_if(space: Keyspace, node: Node, once: bool = False) -> None:
         answer = send_once(space, node, *request) if once else space.send(node, *request)
     note_conditional(space, condition, key, version, answer)
     if once:
-        # A second execution would change the key behind the back of the model.
-        again = space.send(space.gateway.pick(), *request)
-        require(
-            again.headers["Idempotency-Replayed"] == "true"
-            and (again.status, again.headers["ETag"]) == (answer.status, answer.headers["ETag"]),
-            f"the answer was {answer}, and its replay is {again}",
-        )
+        space.remembered.append((time.monotonic(), request, answer))
+        require_replay(space, space.gateway.pick(), request, answer)
+
+
+def require_replay(space: Keyspace, node: Node, request: Any, answer: Any) -> None:
+    """A second execution would change the key behind the back of the model."""
+    again = space.send(node, *request)
+    require(
+        again.headers["Idempotency-Replayed"] == "true"
+        and (again.status, again.headers["ETag"]) == (answer.status, answer.headers["ETag"]),
+        f"the answer was {answer}, and its replay is {again}",
+    )
+
+
+def repeat_late(space: Keyspace, node: Node) -> None:
+    oldest = time.monotonic() - REPEATED_WITHIN_S
+    space.remembered = [each for each in space.remembered if each[0] > oldest]
+    if not space.remembered:
+        write_once(space, node)
+    _, request, answer = space.chance.choice(space.remembered)
+    require_replay(space, node, request, answer)
 
 
 def write_once(space: Keyspace, node: Node) -> None:

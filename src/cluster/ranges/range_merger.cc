@@ -8,6 +8,7 @@
 #include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
+#include "kv/range_merge.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -166,8 +167,13 @@ void RangeMerger::judge_states(const MergeReadyQuery& query, Callback<void(Statu
 
 void RangeMerger::propose(GroupId range, Term term, kv::CommandKind kind, const kv::MergeStep& step,
                           Again again) {
+  SharedBytes command = kv::encode_merge_step(kind, step);
+  if (kind == kv::CommandKind::kAbsorb) {
+    SharedBytes keeping = kv::encode_keeping_absorb(step);
+    if (kv::version_needed(keeping) <= context_.view()->cluster_version()) command = keeping;
+  }
   context_.host.propose_admin(
-      range, term, kv::encode_merge_step(kind, step), context_.executor,
+      range, term, std::move(command), context_.executor,
       context_.guard_posted([this, kind, step, proposed = context_.now(),
                              again = std::move(again)](const host::WriteResult& result) mutable {
         const bool applied = result.status && result.result.code == 0;

@@ -335,6 +335,9 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     if (!divides) return Status::ok();
     child->position = {kOffspringIndex, kOffspringTerm,
                        offspring_descriptor(descriptor, split, command.index)};
+    const std::optional<FrozenRange> no_neighbour;
+    MemoryRows rows(*state_, nullptr, no_neighbour);
+    MR_RETURN_IF_ERROR(share_merge_mark(descriptor, split.key, rows));
     child->rows = state_->rows.split_off(split.key);
     divide(split, descriptor);
     applier_.forget();

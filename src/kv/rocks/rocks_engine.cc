@@ -311,7 +311,9 @@ void RocksEngine::committed(RocksBatch& batch) {
     state->durability.written(epoch, state->applied.position.index,
                               std::exchange(state->pending_bytes, 0));
     state->pending = false;
+    std::shared_ptr<const IdempotencyTable> executed = std::move(state->executed);
     if (state->closed) continue;
+    if (executed) idempotency_tables_.keep(state->group, std::move(executed));
     // Only now, because the search for the first expired key sees committed rows only.
     if (state->expires_first) schedule_.expect(state->group, state->expires_first);
     if (state->expiry_doubts >= kExpiryDoubtsMax) {

@@ -26,6 +26,7 @@
 #include "kv/rocks/compaction_room.h"
 #include "kv/rocks/expiry_index.h"
 #include "kv/rocks/garbage_collector.h"
+#include "kv/rocks/idempotency_cache.h"
 #include "kv/rocks/passing_errors.h"
 #include "kv/rocks/pending_rows.h"
 #include "kv/rocks/rocks_extent.h"
@@ -138,6 +139,8 @@ class RocksState final : public KvReader {
   uint64_t pending_bytes = 0;  ///< Of keys and values that are put.
   WallTime expires_first;      ///< Earliest new expiry time; 0: none.
   LogIndex checkpoint;         ///< Set if the last entry is a checkpoint.
+  /// Set if commands have used it. It cannot be built again before their rows are committed.
+  std::shared_ptr<const IdempotencyTable> executed;
   uint64_t expiry_doubts = 0;  ///< Puts that may have outdated a row of the expiry index.
 };
 
@@ -240,6 +243,7 @@ class RocksEngine final : public KvEngine {
   /// A new, empty tablet.
   TabletId new_tablet() { return TabletId(next_tablet_.fetch_add(1, std::memory_order_relaxed)); }
   const KvListeners& listeners() const { return options_.listeners; }
+  IdempotencyCache& idempotency_tables() { return idempotency_tables_; }
   ExpirySchedule& schedule() { return schedule_; }
   SharedTablets& shared_tablets() { return shared_tablets_; }
   TableBorders::Keys table_borders() { return table_borders_.current(*db_); }
@@ -277,6 +281,7 @@ class RocksEngine final : public KvEngine {
   std::atomic<uint64_t> next_tablet_{1};
   SharedTablets shared_tablets_;
   ExpirySchedule schedule_;
+  IdempotencyCache idempotency_tables_{options_.block_cache_bytes / 2};
   TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
   std::atomic<uint64_t> batches_refused_{0};

@@ -91,7 +91,10 @@ class RocksStateMachine final : public KvStateMachine {
  public:
   explicit RocksStateMachine(std::shared_ptr<RocksState> state)
       : state_(std::move(state)), engine_(state_->engine), layout_(state_->applied) {}
-  ~RocksStateMachine() override { engine_.closed(state_); }
+  ~RocksStateMachine() override {
+    engine_.idempotency_tables().drop(state_->group);
+    engine_.closed(state_);
+  }
 
   Status check(std::string_view command) const override { return check_known(command); }
   bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
@@ -221,6 +224,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     batch.failure = Status(StatusCode::kIoError, batch.failure.message());
   }
   MR_RETURN_IF_ERROR(batch.failure);
+  if (auto executed = applier_.lend_executed()) state_->executed = std::move(executed);
   if (rows.expires_first() &&
       (!state_->expires_first || rows.expires_first() < state_->expires_first)) {
     state_->expires_first = rows.expires_first();
@@ -284,6 +288,10 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
   result = {static_cast<uint64_t>(divides ? ResultCode::kApplied : ResultCode::kStaleRange), {}};
   if (divides) {
     RocksBatch& batch = engine_.batch_of_thread();
+    MR_RETURN_IF_ERROR(batch.failure);
+    const std::optional<StatePosition> no_neighbour;
+    RocksRows rows(*state_, batch, prefetched_, layout_, no_neighbour);
+    batch.failure = share_merge_mark(descriptor_, split.key, rows);
     MR_RETURN_IF_ERROR(batch.failure);
     child.position = {kOffspringIndex, kOffspringTerm,
                       offspring_descriptor(descriptor_, split, command.index)};
@@ -360,8 +368,10 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     for_each_key(view, [&](std::string_view key) {
       if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);
     });
-    wanted.answers.add(view, applier_.executed(), [&](std::string_view key) { return sizes[key]; });
-    if (!view.options.token.empty() && applier_.executed() == nullptr) wanted.executed = true;
+    const bool has_token = !view.options.token.empty();
+    const IdempotencyTable* executed = has_token ? applier_.executed() : nullptr;
+    wanted.answers.add(view, executed, [&](std::string_view key) { return sizes[key]; });
+    if (has_token && executed == nullptr) wanted.executed = true;
     if (view.kind == CommandKind::kDeleteRange) wanted.range.emplace(view.key, view.end);
     // The state is read at this command, so nothing may be applied together with it.
     if (view.kind == CommandKind::kCheckpoint) break;

@@ -1,0 +1,203 @@
+// Which idempotency keys a range forgets after merges, and that all replicas forget the same.
+
+#include "kv/idempotency.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/range_groups.h"
+#include "kv/range_merge.h"
+#include "kv/rocks/idempotency_cache.h"
+#include "kv/testing/snapshots.h"
+
+namespace multiraft::kv {
+namespace {
+
+using testing::EngineKind;
+
+constexpr GroupId kLower = kFirstRangeGroup;
+constexpr GroupId kUpper{kLower.value + 1};
+constexpr GroupId kThird{kLower.value + 2};
+constexpr ReplicaId kMember = ReplicaId::make(NodeId(1), 7);
+constexpr size_t kKeysMax = limits::kIdempotencyKeysMax;
+
+SharedBytes keyed(std::string_view key, std::string_view token) {
+  return encode_put(key, "v", {{}, 0, token});
+}
+
+/// Two replicas of each range. One keeps its tables in memory. The other is RocksDB, and gets a
+/// snapshot before every step, so that it has to build them again.
+class MergedKeys : public ::testing::Test {
+ protected:
+  struct Node {
+    std::unique_ptr<KvEngine> engine;
+    std::map<GroupId, std::unique_ptr<KvStateMachine>> open{};
+  };
+
+  void SetUp() override {
+    for (const EngineKind kind : {EngineKind::kMemory, EngineKind::kRocks}) {
+      nodes_.push_back({testing::make_engine(kind, directory_.path(), disk_)});
+      nodes_.back().open[kLower] = testing::open_group(*nodes_.back().engine, kLower.value);
+    }
+    run(kLower, {encode_claim("", "")});
+    split(kLower, "m", kUpper);
+  }
+
+  uint64_t version(GroupId id) { return nodes_[0].open[id]->reader()->descriptor().version; }
+
+  Outcome run(GroupId id, const std::vector<SharedBytes>& commands) {
+    now_ = now_ + 1;
+    KvStateMachine& rebuilt = *nodes_[1].open[id];
+    if (rebuilt.applied_index()) {
+      EXPECT_TRUE(testing::restore(rebuilt, testing::take_snapshot(rebuilt, 1 << 20)).is_ok());
+    }
+    std::vector<std::vector<Outcome>> outcomes;
+    for (Node& node : nodes_) {
+      outcomes.push_back(testing::outcomes_of(*node.open[id], commands, now_));
+      EXPECT_TRUE(testing::commit(*node.engine).is_ok());
+    }
+    EXPECT_TRUE(outcomes[0] == outcomes[1]);
+    EXPECT_EQ(testing::hash_of(*nodes_[0].open[id]), testing::hash_of(rebuilt));
+    return outcomes[0].back();
+  }
+
+  /// Executes requests with new idempotency keys.
+  void fill(GroupId id, std::string_view key, size_t count) {
+    std::vector<SharedBytes> commands;
+    for (size_t i = 0; i < count; ++i) commands.push_back(keyed(key, std::to_string(tokens_++)));
+    run(id, commands);
+  }
+
+  void split(GroupId id, std::string_view key, GroupId child) {
+    const SplitRange order{version(id), key, {child, {kMember}, {}}};
+    for (Node& node : nodes_) {
+      ASSERT_EQ(testing::split(*node.engine, *node.open[id], order, kMember), ResultCode::kApplied);
+      node.open[child] = testing::open_group(*node.engine, child.value);
+    }
+  }
+
+  void merge(bool keeping = true) {
+    MergeStep step{kLower, kUpper, version(kLower), version(kUpper)};
+    run(kUpper, {encode_merge_step(CommandKind::kFreeze, step)});
+    step.voters = {kMember};
+    const SharedBytes absorb =
+        keeping ? encode_keeping_absorb(step) : encode_merge_step(CommandKind::kAbsorb, step);
+    ASSERT_EQ(version_needed(absorb), keeping ? 3U : 2U);
+    ASSERT_EQ(run(kLower, {absorb}).code, ResultCode::kApplied);
+  }
+
+  testing::TempDir directory_;
+  testing::FaultyDisk disk_;
+  std::vector<Node> nodes_;
+  WallTime now_{1'000};
+  size_t tokens_ = 0;
+};
+
+TEST_F(MergedKeys, KeyOfTheQuietRange_StaysUntilTheMergedOneIsFullOfItsOwn) {
+  run(kUpper, {keyed("z", "quiet")});
+  fill(kLower, "a", kKeysMax);
+  merge();
+  fill(kLower, "a", kKeysMax);
+  EXPECT_TRUE(run(kLower, {keyed("z", "quiet"), keyed("a", "0")}).replayed);
+  EXPECT_TRUE(run(kLower, {keyed("z", "quiet")}).replayed);
+  fill(kLower, "a", 1);
+  EXPECT_FALSE(run(kLower, {keyed("z", "quiet")}).replayed);
+}
+
+TEST_F(MergedKeys, SplitAfterTheMerge_ForgetsNothingEither) {
+  run(kUpper, {keyed("z", "quiet")});
+  fill(kLower, "c", kKeysMax);
+  merge();
+  split(kLower, "b", kThird);
+  fill(kThird, "c", 5);
+  EXPECT_TRUE(run(kThird, {keyed("z", "quiet")}).replayed);
+}
+
+TEST_F(MergedKeys, InheritedKeys_GoAfterTheirHour_WhateverTheirRevisions) {
+  fill(kLower, "a", 20);
+  run(kLower, {keyed("a", "early")});
+  now_ = now_ + 60'000;
+  run(kUpper, {keyed("z", "late")});
+  merge();
+  now_ = now_ + (uint64_t{1'000} * limits::kIdempotencySeconds - 30'000);
+  EXPECT_TRUE(run(kLower, {keyed("z", "late")}).replayed);
+  EXPECT_FALSE(run(kLower, {keyed("a", "early")}).replayed);
+}
+
+/// Programs of cluster version 2 may apply the same log.
+TEST_F(MergedKeys, PlainAbsorb_KeepsThoseWithTheHighestRevisions) {
+  run(kUpper, {keyed("z", "quiet")});
+  fill(kLower, "a", kKeysMax + 10);
+  merge(/*keeping=*/false);
+  fill(kLower, "a", 1);
+  EXPECT_FALSE(run(kLower, {keyed("z", "quiet")}).replayed);
+}
+
+TEST_F(MergedKeys, RequestWithTheTokenOfTheMark_CannotReplaceIt) {
+  merge();
+  split(kLower, "b", kThird);
+  EXPECT_EQ(run(kThird, {keyed("b", "\xff merge mark")}).code, ResultCode::kOtherRequest);
+}
+
+IdempotencyTable table_of(size_t count, Revision merged_at) {
+  std::vector<IdempotencyTable::Entry> entries;
+  for (size_t i = 1; i <= count; ++i) {
+    const std::string token = std::to_string(i);
+    entries.push_back({token, token.size(), 9, Revision(i), WallTime(1)});
+  }
+  return {std::move(entries), merged_at};
+}
+
+TEST(IdempotencyTable, ManyMerges_HaveALimitToo) {
+  IdempotencyTable table = table_of(IdempotencyTable::kMergedKeysMax, Revision(1'000'000));
+  EXPECT_TRUE(table.displaced_by(9));
+  table.drop_oldest();
+  EXPECT_FALSE(table.displaced_by(9));
+}
+
+TEST(IdempotencyCache, AboveItsLimit_FreesTheTableThatWasUsedLongestAgo) {
+  IdempotencyCache cache(2 * table_of(100, {}).memory_bytes());
+  std::vector<std::weak_ptr<const IdempotencyTable>> tables;
+  const auto add = [&](size_t count) {
+    const auto table = std::make_shared<const IdempotencyTable>(table_of(count, {}));
+    cache.keep(GroupId(tables.size()), table);
+    tables.push_back(table);
+  };
+  add(100);
+  add(100);
+  cache.keep(GroupId(0), tables[0].lock());
+  add(100);
+  EXPECT_FALSE(tables[0].expired());
+  EXPECT_TRUE(tables[1].expired());
+  add(1'000);
+  EXPECT_TRUE(tables[0].expired() && tables[2].expired());
+  EXPECT_FALSE(tables[3].expired());
+  cache.drop(GroupId(3));
+  EXPECT_TRUE(tables[3].expired());
+}
+
+TEST(IdempotencyCache, TableWithRowsThatAreNotCommitted_IsNotLost) {
+  const testing::TempDir directory;
+  RocksOptions options = testing::small_rocks(directory.path());
+  options.block_cache_bytes = 2;  // Only the newest table stays.
+  const auto engine = make_rocksdb_engine(options);
+  ASSERT_TRUE(engine.is_ok());
+  const auto one = testing::open_group(**engine, 1);
+  const auto other = testing::open_group(**engine, 2);
+  for (const char* token : {"first", "second", "third"}) {
+    for (const bool is_repeated : {false, true, true}) {
+      for (KvStateMachine* group : {one.get(), other.get()}) {
+        EXPECT_EQ(testing::outcomes_of(*group, {keyed("k", token)})[0].replayed, is_repeated);
+      }
+      if (is_repeated) {
+        ASSERT_TRUE(testing::commit(**engine).is_ok());
+      }
+    }
+  }
+}
+
+}  // namespace
+}  // namespace multiraft::kv
