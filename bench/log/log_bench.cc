@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "env/posix/posix_env.h"
 #include "env/posix/process.h"
+#include "kv/rocks/rocks_open.h"
 #include "log/log.h"
 #include "raft/entry_checksum.h"
 
@@ -248,9 +249,8 @@ Measured rocksdb_wal(env::Environment& env, const std::string& directory, size_t
   options.create_if_missing = true;
   options.recycle_log_file_num = 4;
   const std::string path = directory + "/rocksdb-" + std::to_string(threads);
-  rocksdb::DB* opened = nullptr;
-  MR_ASSERT(rocksdb::DB::Open(options, path, &opened).ok());
-  std::unique_ptr<rocksdb::DB> db(opened);
+  std::unique_ptr<rocksdb::DB> db;
+  MR_ASSERT(kv::open_rocks(options, path, db).ok());
   rocksdb::WriteOptions durable;
   durable.sync = true;
   const std::string value(kDataBytes, 'v');

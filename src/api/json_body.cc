@@ -10,7 +10,7 @@ namespace multiraft::api {
 namespace {
 
 namespace json = boost::json;
-using Error = boost::json::error_code;
+using Error = boost::system::error_code;
 using JsonView = boost::json::string_view;
 
 constexpr size_t kQuotedBytesMax = 40;

@@ -10,7 +10,7 @@ namespace multiraft::api {
 namespace {
 
 namespace json = boost::json;
-using Error = boost::json::error_code;
+using Error = boost::system::error_code;
 
 /// Counts the fields of all objects. The document has fewer if a field was repeated.
 struct FieldCounter {

@@ -2,6 +2,7 @@
 
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 #include <utility>
 
 #include "base/limits.h"
@@ -49,6 +50,9 @@ class ResponseParser::Impl final : public http::basic_parser<false> {
   void on_body_init_impl(const boost::optional<uint64_t>&, BeastError&) override {}
   void on_chunk_header_impl(uint64_t, BeastView, BeastError&) override {}
   void on_finish_impl(BeastError&) override {}
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(http::field, BeastView, BeastView, BeastError&) override {}
+#endif
 
   const Events& events_;
   Response head_;

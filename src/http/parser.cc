@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 #include <functional>
 
 #include "base/limits.h"
@@ -197,6 +198,9 @@ class Parser final : public http::basic_parser<true> {
 
   void on_header_impl(BeastError&) override {}
   void on_finish_impl(BeastError&) override {}
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(http::field, BeastView, BeastView, BeastError&) override {}
+#endif
   // Never called: these are for responses and bodies.
   void on_response_impl(int, BeastView, int, BeastError&) override {}
   void on_body_init_impl(const boost::optional<uint64_t>&, BeastError&) override {}

@@ -10,6 +10,7 @@
 
 #include "base/coverage.h"
 #include "kv/rocks/rocks_engine.h"
+#include "kv/rocks/rocks_open.h"
 #include "kv/testing/rocks_fixture.h"
 
 namespace multiraft::kv {
@@ -275,9 +276,8 @@ TEST_F(GarbageTest, FileThatDoesNotNameItsTombstones_IsFreedToo) {
   {
     rocksdb::Options without_listener = plain;
     without_listener.listeners.clear();
-    rocksdb::DB* opened = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(without_listener, dir_.path(), &opened).ok());
-    const std::unique_ptr<rocksdb::DB> raw(opened);
+    std::unique_ptr<rocksdb::DB> raw;
+    ASSERT_TRUE(open_rocks(without_listener, dir_.path(), raw).ok());
     const TabletPrefix data(TabletId(1), Space::kData);
     ASSERT_TRUE(
         raw->DeleteRange({}, raw->DefaultColumnFamily(), data.with("k"), data.with("l")).ok());

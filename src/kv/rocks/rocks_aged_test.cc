@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kv/rocks/rocks_get.h"
+#include "kv/rocks/rocks_open.h"
 #include "kv/rocks/rocks_witnesses.h"
 #include "kv/testing/rocks_fixture.h"
 
@@ -119,9 +120,7 @@ class Witnesses : public ::testing::Test {
     rocksdb::Options options;
     options.create_if_missing = true;
     options.disable_auto_compactions = true;
-    rocksdb::DB* db = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(options, dir_.path(), &db).ok());
-    db_.reset(db);
+    ASSERT_TRUE(open_rocks(options, dir_.path(), db_).ok());
     for (const std::string_view file : {"ab", "cd", "ef"}) {
       for (const char row : file) ASSERT_TRUE(db_->Put({}, prefix_.with({&row, 1}), "new").ok());
       ASSERT_TRUE(db_->Flush({}).ok());

@@ -10,6 +10,7 @@
 #include "base/coverage.h"
 #include "kv/range_merge.h"
 #include "kv/rocks/rocks_get.h"
+#include "kv/rocks/rocks_open.h"
 #include "kv/rocks/thread_tag.h"
 
 namespace multiraft::kv {
@@ -73,10 +74,8 @@ Status RocksEngine::start() {
   const std::string staging = options_.directory + std::string(kStagingDirectory);
   MR_RETURN_IF_ERROR(
       from_rocks(env.CreateDirIfMissing(options_.directory), "create " + options_.directory));
-  rocksdb::DB* db = nullptr;
-  const rocksdb::Status opened = rocksdb::DB::Open(rocks_options_, options_.directory, &db);
+  const rocksdb::Status opened = open_rocks(rocks_options_, options_.directory, db_);
   MR_RETURN_IF_ERROR(from_rocks(opened, "open " + options_.directory));
-  db_.reset(db);
   expiry_.emplace(*db_);
   garbage_.emplace(*this, *room_);
   // Only now, because opening took the lock: existing files are from an earlier process.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/prng.h"
+#include "kv/rocks/rocks_open.h"
 
 namespace multiraft::kv {
 namespace {
@@ -46,9 +47,8 @@ TEST(RocksMemtable, EveryVersion_IsFoundInOrder_BeforeAndAfterAFlush) {
   options.env = memory.get();
   options.create_if_missing = true;
   options.memtable_factory = make_memtable_factory();
-  rocksdb::DB* opened = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open(options, "/db", &opened).ok());
-  const std::unique_ptr<rocksdb::DB> db(opened);
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(open_rocks(options, "/db", db).ok());
 
   Prng random(1);
   Rows rows;

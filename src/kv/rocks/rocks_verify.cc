@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "kv/rocks/rocks_keys.h"
+#include "kv/rocks/rocks_open.h"
 
 namespace multiraft::kv {
 namespace {
@@ -29,10 +30,9 @@ Result<std::vector<StoredPosition>> verify_rocks(const std::string& directory, b
   rocksdb::Options options;
   options.paranoid_checks = true;
   options.info_log = std::make_shared<NoLines>();
-  rocksdb::DB* opened = nullptr;
-  rocksdb::Status status = rocksdb::DB::OpenForReadOnly(options, directory, &opened);
+  std::unique_ptr<rocksdb::DB> db;
+  rocksdb::Status status = open_rocks(options, directory, db, RocksAccess::kReadOnly);
   if (!status.ok()) return failure(directory, status);
-  const std::unique_ptr<rocksdb::DB> db(opened);
   if (every_byte) {
     status = db->VerifyChecksum();
     if (!status.ok()) return failure(directory, status);
