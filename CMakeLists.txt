@@ -4,10 +4,24 @@ project(multiraft VERSION 0.1.0 LANGUAGES CXX C)
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+if(PROJECT_IS_TOP_LEVEL)
+  set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+  if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+    set(CMAKE_BUILD_TYPE Release CACHE STRING "Debug, Release, RelWithDebInfo or MinSizeRel" FORCE)
+  endif()
+endif()
 
-list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
+# A project that includes this one gets the library alone.
+option(MULTIRAFT_PROGRAMS "Build the server and its tools" ${PROJECT_IS_TOP_LEVEL})
+option(MULTIRAFT_INSTALL "Add rules for cmake --install" ${PROJECT_IS_TOP_LEVEL})
+option(MULTIRAFT_TESTS "Build the tests" OFF)
+option(MULTIRAFT_BENCH "Build the benchmarks" OFF)
+if(NOT MULTIRAFT_PROGRAMS AND (MULTIRAFT_TESTS OR MULTIRAFT_BENCH OR MULTIRAFT_FUZZ))
+  message(FATAL_ERROR "Tests, benchmarks and fuzzers need -DMULTIRAFT_PROGRAMS=ON")
+endif()
+
+list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(MultiraftToolchain)    # warnings, sanitizers, linker, ccache
 include(MultiraftDependencies) # every third-party library, found once
 include(MultiraftPrecompiled)  # third-party headers, parsed once
@@ -15,10 +29,16 @@ include(MultiraftUnity)        # several sources compiled as one
 include(MultiraftModule)       # mr_module(), mr_test(), mr_binary()
 include(MultiraftEmbed)        # files compiled into a program
 include(MultiraftConsole)      # the web page, built with Node.js
+include(MultiraftCommit)       # the commit that -version names
 
-enable_testing()
+if(MULTIRAFT_TESTS)
+  enable_testing()
+endif()
 add_subdirectory(src)
-include(MultiraftInstall) # the installable library, and what else `cmake --install` copies
+include(MultiraftLibrary) # multiraft::multiraft
+if(MULTIRAFT_INSTALL)
+  include(MultiraftInstall)
+endif()
 if(MULTIRAFT_TESTS)
   add_subdirectory(tests)
 endif()

@@ -1,20 +1,22 @@
-# Third-party libraries; scripts/deps installs them, all but RocksDB from Debian. Those without a
-# CMake config come from pkg-config as PkgConfig::NAME.
+# Third-party libraries; scripts/deps installs them. Those without a CMake config come from
+# pkg-config as PkgConfig::NAME.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
+find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS json)
 find_package(absl REQUIRED)
-find_package(spdlog REQUIRED)
-find_package(prometheus-cpp REQUIRED)
-find_package(OpenSSL REQUIRED)
-find_package(CLI11 REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
-pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 include(MultiraftRocksDB)
-if(NOT MR_SANITIZED) # Sanitizers bring their own.
-  set(MR_ALLOCATOR PkgConfig::JEMALLOC)
+if(MULTIRAFT_PROGRAMS)
+  find_package(spdlog REQUIRED)
+  find_package(prometheus-cpp REQUIRED)
+  find_package(CLI11 REQUIRED)
+  if(NOT MR_SANITIZED) # Sanitizers bring their own allocator.
+    pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
+    set(MR_ALLOCATOR PkgConfig::JEMALLOC)
+  endif()
 endif()
 if(MULTIRAFT_TESTS)
   find_package(GTest REQUIRED)

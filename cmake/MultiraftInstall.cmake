@@ -1,70 +1,106 @@
-# What `cmake --install` puts where: the programs, and the library with its headers, its CMake package
-# and its pkg-config file. Component "library" is the library alone.
+# What `cmake --install` puts where. The component "library" is the archive with its headers, its
+# CMake package and its pkg-config file; "programs" is the rest. scripts/package packs both.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-# One archive of all modules that a node in a program needs. Programs link only what they use.
-set(MR_LIBRARY_MODULES base raft env env_posix wire log nodes transport host kv state_dir placement
-                       registry cluster upkeep service keyspace node http client library)
-set(objects)
-foreach(module ${MR_LIBRARY_MODULES})
-  list(APPEND objects $<TARGET_OBJECTS:mr_${module}>)
+# -- The library.
+
+# How users of the installed library find what it links: MR_FIND_COMMANDS for CMake, MR_REQUIRES and
+# MR_LIBS for pkg-config.
+set(MR_FIND_COMMANDS)
+set(MR_REQUIRES)
+set(MR_LIBS)
+set(MR_ROCKSDB_BUNDLED OFF)
+macro(mr_needs_pkg_config name module)
+  list(APPEND MR_FIND_COMMANDS "multiraft_find_module(${name} \"${module}\")")
+  string(REPLACE ">=" " >= " spaced "${module}")
+  list(APPEND MR_REQUIRES "${spaced}")
+endmacro()
+foreach(target ${MR_LIBRARY_NEEDS})
+  if(target MATCHES "^absl::(.*)")
+    list(APPEND MR_REQUIRES absl_${CMAKE_MATCH_1})
+    list(APPEND MR_FIND_COMMANDS "find_dependency(absl)")
+  elseif(target MATCHES "^OpenSSL::(.*)")
+    string(TOLOWER lib${CMAKE_MATCH_1} module)
+    list(APPEND MR_REQUIRES ${module})
+    list(APPEND MR_FIND_COMMANDS "find_dependency(OpenSSL)")
+  elseif(target MATCHES "^Boost::(.*)")
+    list(APPEND MR_LIBS -lboost_${CMAKE_MATCH_1})
+    list(APPEND MR_FIND_COMMANDS
+         "find_dependency(Boost ${Boost_VERSION} EXACT CONFIG COMPONENTS ${CMAKE_MATCH_1})")
+  elseif(target MATCHES "^PkgConfig::(.*)")
+    mr_needs_pkg_config(${CMAKE_MATCH_1} ${${CMAKE_MATCH_1}_MODULE_NAME})
+  elseif(target STREQUAL "multiraft::rocksdb" AND MR_ROCKSDB_DIR)
+    set(MR_ROCKSDB_BUNDLED ON)
+    list(PREPEND MR_LIBS -lmultiraft_rocksdb -ldl)
+    mr_needs_pkg_config(MULTIRAFT_ENGINE liblz4)
+    mr_needs_pkg_config(ZSTD libzstd)
+  elseif(target STREQUAL "multiraft::rocksdb")
+    mr_needs_pkg_config(MULTIRAFT_ENGINE rocksdb>=${MR_ROCKSDB_MIN})
+  elseif(NOT target STREQUAL "Threads::Threads")
+    message(FATAL_ERROR "The library links ${target}: add here how its users find that")
+  endif()
 endforeach()
-add_library(libmultiraft STATIC ${objects})
-set_target_properties(libmultiraft PROPERTIES OUTPUT_NAME multiraft EXPORT_NAME multiraft
-                                              LINKER_LANGUAGE CXX)
-target_compile_features(libmultiraft INTERFACE cxx_std_20)
-target_link_libraries(libmultiraft INTERFACE
-  absl::any_invocable absl::flat_hash_map absl::flat_hash_set absl::btree absl::function_ref
-  multiraft::rocksdb OpenSSL::Crypto PkgConfig::ISAL PkgConfig::URING PkgConfig::ZSTD
-  Threads::Threads)
+list(REMOVE_DUPLICATES MR_FIND_COMMANDS)
+list(REMOVE_DUPLICATES MR_REQUIRES)
+list(JOIN MR_FIND_COMMANDS "\n" MR_FIND_COMMANDS)
+list(JOIN MR_REQUIRES ", " MR_REQUIRES)
+list(JOIN MR_LIBS " " MR_LIBS)
 
 # A RocksDB that is not the system's is installed with the library, under a name of its own.
-if(MR_ROCKSDB_DIR)
+if(MR_ROCKSDB_BUNDLED)
   install(FILES ${MR_ROCKSDB_DIR}/lib/librocksdb.a RENAME libmultiraft_rocksdb.a
           DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT library)
-  install(DIRECTORY ${MR_ROCKSDB_DIR}/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/rocksdb COMPONENT library
-          FILES_MATCHING PATTERN "LICENSE*" PATTERN include EXCLUDE PATTERN lib EXCLUDE)
-  set(MR_ROCKSDB_BUNDLED ON)
-  set(MR_ROCKSDB_PACKAGE liblz4)
-  set(MR_ROCKSDB_LIBS "-lmultiraft_rocksdb -ldl")
-else()
-  set(MR_ROCKSDB_BUNDLED OFF)
-  set(MR_ROCKSDB_PACKAGE "rocksdb >= ${MR_ROCKSDB_MIN}")
+  file(GLOB licences ${MR_ROCKSDB_DIR}/LICENSE*)
+  foreach(component library programs)
+    install(FILES ${licences} DESTINATION ${CMAKE_INSTALL_DOCDIR}/third-party/rocksdb
+            COMPONENT ${component})
+  endforeach()
 endif()
 
+set(generated ${PROJECT_BINARY_DIR}/package)
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/multiraft)
-configure_package_config_file(${CMAKE_SOURCE_DIR}/cmake/multiraft-config.cmake.in
-  ${CMAKE_BINARY_DIR}/package/multiraft-config.cmake INSTALL_DESTINATION ${package}
-  PATH_VARS CMAKE_INSTALL_LIBDIR)
+configure_package_config_file(${PROJECT_SOURCE_DIR}/cmake/multiraft-config.cmake.in
+  ${generated}/multiraft-config.cmake INSTALL_DESTINATION ${package} PATH_VARS CMAKE_INSTALL_LIBDIR)
 # Before 1.0 any version may change the interface.
-write_basic_package_version_file(${CMAKE_BINARY_DIR}/package/multiraft-config-version.cmake
+write_basic_package_version_file(${generated}/multiraft-config-version.cmake
   COMPATIBILITY SameMinorVersion)
 # An installation may be moved as a whole.
 file(RELATIVE_PATH MR_PREFIX_FROM_PKGCONFIG /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
-configure_file(${CMAKE_SOURCE_DIR}/cmake/multiraft.pc.in ${CMAKE_BINARY_DIR}/package/multiraft.pc
-               @ONLY)
+configure_file(${PROJECT_SOURCE_DIR}/cmake/multiraft.pc.in ${generated}/multiraft.pc @ONLY)
 
 install(TARGETS libmultiraft EXPORT multiraft-targets COMPONENT library
         INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(EXPORT multiraft-targets NAMESPACE multiraft:: DESTINATION ${package} COMPONENT library)
-install(FILES ${CMAKE_BINARY_DIR}/package/multiraft-config.cmake
-              ${CMAKE_BINARY_DIR}/package/multiraft-config-version.cmake
+install(FILES ${generated}/multiraft-config.cmake ${generated}/multiraft-config-version.cmake
         DESTINATION ${package} COMPONENT library)
-install(FILES ${CMAKE_BINARY_DIR}/package/multiraft.pc
-        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT library)
-install(DIRECTORY ${CMAKE_SOURCE_DIR}/include/multiraft DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
+install(FILES ${generated}/multiraft.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig
         COMPONENT library)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/include/multiraft DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
+        COMPONENT library)
+install(FILES ${PROJECT_SOURCE_DIR}/LICENSE TYPE DOC COMPONENT library)
 
+# -- The programs.
+
+if(NOT MULTIRAFT_PROGRAMS)
+  return()
+endif()
+set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(TARGETS multiraft multiraftctl multiraft-log COMPONENT programs)
-install(DIRECTORY ${CMAKE_SOURCE_DIR}/packaging/ DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft
+install(DIRECTORY ${packaging}/grafana ${packaging}/prometheus
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft USE_SOURCE_PERMISSIONS COMPONENT programs)
+install(FILES ${packaging}/multiraft.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft
         COMPONENT programs)
-# multiraftctl writes its manual and its completion itself.
-install(CODE "
-  set(data \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}\")
-  file(MAKE_DIRECTORY \"\${data}/man/man1\" \"\${data}/bash-completion/completions\")
-  execute_process(COMMAND \"$<TARGET_FILE:multiraftctl>\" man
-                  OUTPUT_FILE \"\${data}/man/man1/multiraftctl.1\" COMMAND_ERROR_IS_FATAL ANY)
-  execute_process(COMMAND \"$<TARGET_FILE:multiraftctl>\" completion bash
-                  OUTPUT_FILE \"\${data}/bash-completion/completions/multiraftctl\"
-                  COMMAND_ERROR_IS_FATAL ANY)" COMPONENT programs)
+# systemd looks in lib, also where libraries are in lib64.
+install(FILES ${packaging}/systemd/sysusers.conf RENAME multiraft.conf DESTINATION lib/sysusers.d
+        COMPONENT programs)
+# Alerts and error messages name pages of the manual.
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs TYPE DOC COMPONENT programs)
+install(FILES ${PROJECT_SOURCE_DIR}/LICENSE ${PROJECT_SOURCE_DIR}/README.md
+              ${PROJECT_SOURCE_DIR}/CHANGELOG.md TYPE DOC COMPONENT programs)
+
+configure_file(${PROJECT_SOURCE_DIR}/cmake/install_generated.cmake.in
+               ${generated}/install_generated.cmake @ONLY)
+install(CODE "set(server [[$<TARGET_FILE:multiraft>]])
+              set(ctl [[$<TARGET_FILE:multiraftctl>]])
+              include([[${generated}/install_generated.cmake]])" COMPONENT programs)

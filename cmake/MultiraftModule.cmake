@@ -6,8 +6,8 @@
 # paths and nothing else, so that neither a private header of another module nor a header of a
 # module that is not among the dependencies compiles. DEPS are modules whose headers occur in this
 # module's public headers; PRIVATE_DEPS are used by its sources only, and do not reach its users.
-set(MR_PUBLIC_ROOT ${CMAKE_BINARY_DIR}/include_roots/public)
-set(MR_PRIVATE_ROOT ${CMAKE_BINARY_DIR}/include_roots/private)
+set(MR_PUBLIC_ROOT ${PROJECT_BINARY_DIR}/include_roots/public)
+set(MR_PRIVATE_ROOT ${PROJECT_BINARY_DIR}/include_roots/private)
 
 # Set by the preset `mutation` only: where scripts/mutate puts copies of sources with switches in
 # them (tests/mutation). A copy takes the place of its source.
@@ -21,11 +21,11 @@ function(mr_instrument variable)
     return()
   endif()
   set(sources)
-  set(copies_first -iquote${MULTIRAFT_INSTRUMENTED}/src -iquote${CMAKE_SOURCE_DIR}/tests/mutation)
+  set(copies_first -iquote${MULTIRAFT_INSTRUMENTED}/src -iquote${PROJECT_SOURCE_DIR}/tests/mutation)
   file(GLOB_RECURSE headers RELATIVE ${MULTIRAFT_INSTRUMENTED}/src ${MULTIRAFT_INSTRUMENTED}/*.h)
   list(JOIN headers "|" headers)
   foreach(source ${${variable}})
-    cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY ${CMAKE_SOURCE_DIR}
+    cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY ${PROJECT_SOURCE_DIR}
                OUTPUT_VARIABLE folder)
     set(copy ${MULTIRAFT_INSTRUMENTED}/${folder}/${source})
     if(EXISTS ${copy})
@@ -65,7 +65,7 @@ function(mr_module name)
   file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR} ${MR_PRIVATE_ROOT}/${name}/${name} SYMBOLIC)
   mr_instrument(ARG_SOURCES)
   mr_unite(mr_${name} ARG_SOURCES)
-  add_library(mr_${name} STATIC ${ARG_SOURCES})
+  add_library(mr_${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
   target_include_directories(mr_${name} PRIVATE ${MR_PRIVATE_ROOT}/${name}
                              INTERFACE ${MR_PUBLIC_ROOT}/${name})
   target_link_libraries(mr_${name} PUBLIC ${ARG_DEPS} PRIVATE ${ARG_PRIVATE_DEPS} mr_flags)
@@ -74,15 +74,15 @@ endfunction()
 
 # mr_see_inside(TARGET): tests, fuzzers and benchmarks may include any header of src/.
 function(mr_see_inside target)
-  target_include_directories(${target} PRIVATE ${CMAKE_SOURCE_DIR}/src)
+  target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}/src)
 endfunction()
 
 # mr_testing(NAME SOURCES ... DEPS ...): a library for tests: it sees inside, and so do its users.
 function(mr_testing name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
   mr_unite(${name} ARG_SOURCES)
-  add_library(${name} STATIC ${ARG_SOURCES})
-  target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
+  add_library(${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
+  target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR}/src)
   target_link_libraries(${name} PUBLIC ${ARG_DEPS} PRIVATE mr_flags)
   target_precompile_headers(${name} REUSE_FROM mr_common_headers)
 endfunction()

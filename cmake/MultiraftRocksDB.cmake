@@ -28,7 +28,8 @@ endif()
 set(header ${MR_ROCKSDB_DIR}/include/rocksdb/version.h)
 if(NOT EXISTS ${header} OR NOT EXISTS ${MR_ROCKSDB_DIR}/lib/librocksdb.a)
   message(FATAL_ERROR "multiraft needs RocksDB ${MR_ROCKSDB_MIN} or later, and there is none in the "
-                      "system or in ${MR_ROCKSDB_DIR}. Run scripts/deps, which builds it.")
+                      "system or in ${MR_ROCKSDB_DIR}. This builds it, once:\n"
+                      "  ${PROJECT_SOURCE_DIR}/scripts/build_rocksdb")
 endif()
 file(READ ${header} header)
 string(REGEX MATCH "ROCKSDB_MAJOR ([0-9]+)\n#define ROCKSDB_MINOR ([0-9]+)" match "${header}")

@@ -1,25 +1,30 @@
-# Compiler flags shared by every target: warnings are errors, sanitizers by option, a fast linker
-# and ccache where they are installed.
+# Compiler flags shared by every target: warnings, sanitizers by option, a fast linker and ccache
+# where they are installed.
+option(MULTIRAFT_WERROR "Warnings are errors" ${PROJECT_IS_TOP_LEVEL})
 option(MULTIRAFT_ASAN "AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(MULTIRAFT_TSAN "ThreadSanitizer" OFF)
 option(MULTIRAFT_FUZZ "libFuzzer targets (clang only)" OFF)
-option(MULTIRAFT_TESTS "Build the tests" ON)
-option(MULTIRAFT_BENCH "Build the benchmarks" ON)
 
-find_program(MULTIRAFT_CCACHE ccache)
-if(MULTIRAFT_CCACHE)
+# A project that includes this one chooses its own tools. So does a user who names a launcher or a
+# linker, or sets MULTIRAFT_CCACHE or MULTIRAFT_LLD to OFF.
+if(PROJECT_IS_TOP_LEVEL)
+  find_program(MULTIRAFT_CCACHE ccache)
+  find_program(MULTIRAFT_LLD ld.lld)
+endif()
+if(MULTIRAFT_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # Without these two settings ccache stores nothing that uses a precompiled header.
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${MULTIRAFT_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${MULTIRAFT_CCACHE})
 endif()
-find_program(MULTIRAFT_LLD ld.lld)
-if(MULTIRAFT_LLD)
+if(MULTIRAFT_LLD AND NOT CMAKE_LINKER_TYPE AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES "-fuse-ld=")
   add_link_options(-fuse-ld=lld)
 endif()
 
 add_library(mr_flags INTERFACE)
-target_compile_options(mr_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror
-                                          -fno-omit-frame-pointer)
+target_compile_options(mr_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion
+                       $<$<BOOL:${MULTIRAFT_WERROR}>:-Werror> -fno-omit-frame-pointer)
+# Optimised also inside a project that has no build type.
+target_compile_options(mr_flags INTERFACE $<$<CONFIG:>:-O2>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # g++ 12 reports false positives of these two in inlined std::string and absl code at -O2.
   target_compile_options(mr_flags INTERFACE -Wno-restrict -Wno-maybe-uninitialized)

@@ -1,7 +1,7 @@
-# Unity builds: the preset `release` compiles eight sources as one, because most of the time goes
+# Unity builds: by default eight sources are compiled as one, because most of the time goes
 # into headers and templates that they share. So file-local names must be unique within a target.
 # The presets `dev` and `mutation` compile file by file, and find an include that a neighbour hides.
-option(MULTIRAFT_UNITY "Compile several sources as one" OFF)
+option(MULTIRAFT_UNITY "Compile several sources as one" ON)
 set(MR_UNITY_SOURCES_MAX 8)
 
 # Tests that share a file-local name with another source of their target, and are compiled alone.

@@ -25,7 +25,7 @@ endfunction()
 
 # What several targets share: the include path <fuzz/input.h>.
 add_library(mr_fuzz_support INTERFACE)
-target_include_directories(mr_fuzz_support INTERFACE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/src)
+target_include_directories(mr_fuzz_support INTERFACE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(mr_fuzz_support INTERFACE mr_base)
 
 if(MULTIRAFT_FUZZ)

@@ -7,6 +7,7 @@ mr_module(cli
           placement_commands.cc
   DEPS mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_env mr_env_posix CLI11::CLI11 absl::strings)
+target_link_libraries(mr_cli PRIVATE mr_commit)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${PROJECT_VERSION}")
 
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli)

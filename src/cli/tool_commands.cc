@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/commit.h"
 #include "cli/bench.h"
 #include "cli/manual.h"
 #include "cli/session.h"
@@ -97,10 +98,12 @@ Exit run_man(Session& session, const Arguments&) {
 
 Exit run_version(Session& session, const Arguments&) {
   if (session.options().format == Format::kTable) {
-    session.write("multiraftctl " MULTIRAFT_VERSION "\n");
+    session.write(std::string("multiraftctl " MULTIRAFT_VERSION " (commit ") + built_commit() +
+                  ")\n");
   } else {
-    session.show_card({},
-                      json::object{{"program", "multiraftctl"}, {"version", MULTIRAFT_VERSION}});
+    session.show_card({}, json::object{{"program", "multiraftctl"},
+                                       {"version", MULTIRAFT_VERSION},
+                                       {"commit", built_commit()}});
   }
   return Exit::kOk;
 }

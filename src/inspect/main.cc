@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/commit.h"
 #include "env/posix/posix_env.h"
 #include "inspect/read_only_files.h"
 #include "inspect/report.h"
@@ -34,6 +35,7 @@ may look damaged. Nothing but repair writes anything.
   -group=N -segment=N -from=INDEX -to=INDEX    dump: only these
   -yes           repair: do it; without it the plan is shown
   -live          look although a node runs
+  -version       print the version and exit
 
 Exit status: 0 fine, 1 damage was found, 2 usage, 3 refused (in use, not a state directory),
 5 the disk failed.
@@ -53,8 +55,9 @@ Status usage(std::string message) {
 
 /// Flags, and whether each one takes a value.
 const std::map<std::string, bool, std::less<>> kFlags = {
-    {"state_dir", true}, {"o", true},    {"group", true},       {"segment", true}, {"from", true},
-    {"to", true},        {"yes", false}, {"from_peers", false}, {"live", false},   {"help", false}};
+    {"state_dir", true}, {"o", true},     {"group", true},   {"segment", true},
+    {"from", true},      {"to", true},    {"yes", false},    {"from_peers", false},
+    {"live", false},     {"help", false}, {"version", false}};
 
 Result<Arguments> parse(int argc, char** argv) {
   Arguments out;
@@ -84,7 +87,7 @@ Result<Arguments> parse(int argc, char** argv) {
       return usage("-" + name + " needs a value");
     }
   }
-  if (out.has("help")) return out;
+  if (out.has("help") || out.has("version")) return out;
   if (out.has("state_dir")) {
     if (!out.path.empty()) return usage("give either -state_dir or a path, not both");
     out.path = out.flags["state_dir"];
@@ -212,6 +215,10 @@ int run(int argc, char** argv) {
   }
   if (arguments->has("help")) {
     std::fputs(std::string(kHelp).c_str(), stdout);
+    return static_cast<int>(Exit::kOk);
+  }
+  if (arguments->has("version")) {
+    std::printf("multiraft-log " MULTIRAFT_VERSION " (commit %s)\n", built_commit());
     return static_cast<int>(Exit::kOk);
   }
   const auto env = env::make_posix_environment();

@@ -26,4 +26,4 @@ mr_test(rest_test REBINDS_PORTS
           rest_server_test.cc v1_keys_test.cc watch/position_text_test.cc watch_test.cc
           routes/document_test.cc routes/match_test.cc watch/event_reader_test.cc
   DEPS mr_rest_testing mr_env_sim Boost::json
-  DEFINES MULTIRAFT_API_DOCUMENT="${CMAKE_SOURCE_DIR}/docs/reference/http.md")
+  DEFINES MULTIRAFT_API_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/reference/http.md")

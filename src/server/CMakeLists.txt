@@ -6,6 +6,7 @@ mr_module(server
   DEPS mr_node mr_rest mr_service mr_upkeep mr_cluster mr_kv mr_host mr_env_posix mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_registry mr_state_dir absl::flags absl::flags_reflection spdlog::spdlog
                prometheus-cpp::core)
+target_link_libraries(mr_server PRIVATE mr_commit)
 target_compile_definitions(mr_server PRIVATE MULTIRAFT_VERSION="${PROJECT_VERSION}")
 
 mr_binary(multiraft SOURCES main.cc DEPS mr_server ${MR_ALLOCATOR})

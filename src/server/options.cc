@@ -13,6 +13,7 @@
 #include <map>
 #include <set>
 
+#include "base/commit.h"
 #include "base/limits.h"
 #include "base/typed_text.h"
 #include "placement/labels.h"
@@ -570,6 +571,8 @@ std::string help_text() {
 
 std::string openapi_text() { return rest::openapi_text(MULTIRAFT_VERSION); }
 
-std::string version_text() { return "multiraft " MULTIRAFT_VERSION "\n"; }
+std::string version_text() {
+  return std::string("multiraft " MULTIRAFT_VERSION " (commit ") + built_commit() + ")\n";
+}
 
 }  // namespace multiraft::server

@@ -3,8 +3,8 @@ mr_binary(raft_conformance
   DEPS mr_raft mr_raft_testing)
 
 add_test(NAME raft_conformance_own
-         COMMAND raft_conformance ${CMAKE_SOURCE_DIR}/src/raft/testdata)
-set(shared_conformance ${CMAKE_SOURCE_DIR}/../shared/conformance)
+         COMMAND raft_conformance ${PROJECT_SOURCE_DIR}/src/raft/testdata)
+set(shared_conformance ${PROJECT_SOURCE_DIR}/../shared/conformance)
 if(IS_DIRECTORY ${shared_conformance})
   add_test(NAME raft_conformance_shared COMMAND raft_conformance ${shared_conformance})
 endif()

@@ -1,3 +1,3 @@
 add_subdirectory(linearizability)
-add_test(NAME style COMMAND ${CMAKE_SOURCE_DIR}/scripts/check_style)
-add_test(NAME layering COMMAND ${CMAKE_SOURCE_DIR}/scripts/check_layering)
+add_test(NAME style COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_style)
+add_test(NAME layering COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_layering)

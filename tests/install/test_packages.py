@@ -1,0 +1,138 @@
+"""What scripts/package puts into the packages."""
+
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+BUILD = pathlib.Path(os.environ.get("MULTIRAFT_BUILD_DIR", ROOT / "build/release"))
+PROGRAMS = ("multiraft", "multiraftctl", "multiraft-log")
+
+
+def run(*command, **options):
+    done = subprocess.run(command, capture_output=True, text=True, **options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def unpacked(tmp_path_factory):
+    """A folder with the packages, and with their contents in programs, library and archive."""
+    folder = tmp_path_factory.mktemp("packages")
+    (folder / "multiraft_0.0.1_amd64.deb").touch()
+    run(ROOT / "scripts/package", "--built", BUILD, "--out", folder, "--fast")
+    for name, pattern in (("programs", "multiraft_*"), ("library", "libmultiraft-dev_*")):
+        (deb,) = folder.glob(pattern)
+        run("dpkg-deb", "--raw-extract", deb, folder / name)
+    (folder / "archive").mkdir()
+    run("tar", "-xf", *folder.glob("*.tar.gz"), "-C", folder / "archive", "--strip-components=1")
+    yield folder
+    run("rm", "-r", folder)
+
+
+def test_Checksums_MatchAllThreePackages(unpacked):
+    assert run("sha256sum", "--check", "SHA256SUMS", cwd=unpacked).count(": OK") == 3
+
+
+@pytest.mark.parametrize("tree", ["programs/usr", "archive"])
+def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
+    for name in (
+        *(f"share/man/man1/{program}.1.gz" for program in PROGRAMS),
+        "lib/sysusers.d/multiraft.conf",
+        "share/bash-completion/completions/multiraftctl",
+        "share/multiraft/grafana/multiraft.json",
+        "share/doc/multiraft/CHANGELOG.md",
+        "share/doc/multiraft/openapi.json",
+        "share/doc/multiraft/third-party/rocksdb/LICENSE.Apache",
+    ):
+        assert (unpacked / tree / name).stat().st_size > 0, name
+    alerts = (unpacked / tree / "share/multiraft/prometheus/multiraft.rules.yml").read_text()
+    pages = set(re.findall(r"docs/[\w/-]+\.md", alerts))
+    assert pages and all((unpacked / tree / "share/doc/multiraft" / p).exists() for p in pages)
+
+
+@pytest.mark.parametrize("tree, prefix", [("programs/usr", "/usr"), ("archive", "/usr/local")])
+def test_Unit_StartsTheProgramOfItsPrefix(unpacked, tree, prefix):
+    unit = (unpacked / tree / "lib/systemd/system/multiraft.service").read_text()
+    assert f"\nExecStart={prefix}/bin/multiraft -config " in unit
+    assert "-state_dir ${STATE_DIRECTORY}" in unit
+
+
+@pytest.mark.parametrize("program", ["multiraft", "multiraft-log"])
+def test_ManualPage_NamesEveryFlag(unpacked, program):
+    page = run("zcat", unpacked / f"programs/usr/share/man/man1/{program}.1.gz")
+    flags = re.findall(r"(?m)^  (-\w+)", run(BUILD / "bin" / program, "-help"))
+    assert len(flags) >= 4
+    assert [flag for flag in flags if "\\" + flag not in page] == []
+
+
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_Program_NamesTheVersionOfThePackageAndItsCommit(unpacked, program):
+    version = re.search("Version: (.*)", (unpacked / "programs/DEBIAN/control").read_text())[1]
+    asked = "version" if program == "multiraftctl" else "-version"
+    commit = r"[0-9a-f]{12}(-modified)?" if (ROOT / ".git").exists() else r"\w+"
+    for tree in ("programs/usr", "archive"):
+        said = run(unpacked / tree / "bin" / program, asked)
+        assert re.fullmatch(rf"{program} {re.escape(version)} \(commit {commit}\)\n", said)
+
+
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_Program_IsStripped_AndHasTheCodeThatWasTested(unpacked, program, tmp_path):
+    def code_of(path):
+        run("objcopy", "-O", "binary", "--only-section=.text", path, tmp_path / "code")
+        return (tmp_path / "code").read_bytes()
+
+    tested = code_of(BUILD / "bin" / program)
+    for tree in ("programs/usr", "archive"):
+        packed = unpacked / tree / "bin" / program
+        assert not re.search(r"\.symtab|\.debug_", run("readelf", "--sections", "--wide", packed))
+        same = code_of(packed) == tested
+        assert tested and same
+
+
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_ProgramOfTheArchive_LoadsOnlyGlibcFromTheSystem(unpacked, program):
+    loaded = re.findall(r"(\S+) => (\S+)", run("ldd", unpacked / "archive/bin" / program))
+    outside = {name for name, path in loaded if not path.startswith(str(unpacked / "archive"))}
+    assert outside in ({"libc.so.6"}, {"libc.so.6", "libm.so.6"})
+
+
+def test_Archive_HasTheNoticesOfItsLibraries(unpacked):
+    notices = unpacked / "archive/share/doc/multiraft/third-party"
+    sources = re.findall(r"(?m)^([\w.+-]+)=", (notices / "SOURCES").read_text())
+    assert {"abseil", "jemalloc", "libisal", "openssl"} <= set(sources)
+    assert all((notices / source).stat().st_size > 0 for source in sources)
+
+
+def test_SampleConfiguration_IsValid_AndSurvivesUpgrades(unpacked, tmp_path):
+    programs = unpacked / "programs"
+    assert (programs / "DEBIAN/conffiles").read_text() == "/etc/multiraft/multiraft.conf\n"
+    run(programs / "usr/bin/multiraft", "-config", programs / "etc/multiraft/multiraft.conf",
+        "-state_dir", tmp_path, "-check_config")
+
+
+def test_Library_HasAllHeaders_AndDependsOnWhatItLinks(unpacked):
+    library = unpacked / "library"
+    headers = {path.name for path in (library / "usr/include/multiraft").iterdir()}
+    assert headers == {path.name for path in (ROOT / "include/multiraft").iterdir()}
+    depends = re.search("Depends: (.*)", (library / "DEBIAN/control").read_text())[1].split(", ")
+    assert {"libabsl-dev", "libisal-dev", "libssl-dev", "liburing-dev"} <= set(depends)
+
+
+def test_TwoPackages_ShareNoFile(unpacked):
+    programs, library = ({path.relative_to(tree) for path in tree.rglob("*") if path.is_file()}
+                         for tree in (unpacked / "programs/usr", unpacked / "library/usr"))
+    assert not programs & library
+
+
+@pytest.mark.parametrize("options, said", [
+    (["--built", ROOT / "docs"], "build it first"),
+    (["--built", BUILD, "--suffix", "a b"], "--suffix must be"),
+])
+def test_WrongOptions_AreRefused(options, said, tmp_path):
+    done = subprocess.run([ROOT / "scripts/package", "--out", tmp_path, *options],
+                          capture_output=True, text=True)
+    assert done.returncode == 1 and said in done.stderr
