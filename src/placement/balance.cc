@@ -108,12 +108,18 @@ double tolerance_bytes(const Round& round) {
   const Model& model = round.model();
   const double mean = static_cast<double>(model.data_bytes()) /
                       static_cast<double>(std::max<size_t>(1, model.range_count()));
-  return std::max(2.0 * static_cast<double>(round.options().range_bytes_max),
-                  0.005 * static_cast<double>(round.overview().replicas_max) * mean);
+  const double fullest = static_cast<double>(round.overview().replicas_max) * mean;
+  // Two full ranges, so that growth and splits cause no moves. A small cluster may not have that
+  // much in all: there a few of its own ranges count, or a part of a node's data.
+  const double typical = std::max(mean, static_cast<double>(model.smallest_weight()));
+  const double for_growth = std::min(2.0 * static_cast<double>(round.options().range_bytes_max),
+                                     std::max(1.5 * typical, 0.04 * fullest));
+  return std::max(for_growth, 0.005 * fullest);
 }
 
 std::string difference_text(double tolerance) {
-  return std::to_string(static_cast<uint64_t>(2 * tolerance) >> 20) + " MiB";
+  const auto kib = static_cast<uint64_t>(2 * tolerance) >> 10;
+  return kib < 1'024 ? std::to_string(kib) + " KiB" : std::to_string(kib >> 10) + " MiB";
 }
 
 /// The emptiest node to which the replica can usefully move: the score must improve even for

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 
 #include "base/range_groups.h"
 #include "placement/balance.h"
@@ -21,6 +22,40 @@ double excess(const std::vector<uint64_t>& values) {
   if (sum == 0) return 0;
   const double mean = static_cast<double>(sum) / static_cast<double>(values.size());
   return static_cast<double>(*std::max_element(values.begin(), values.end())) / mean - 1;
+}
+
+/// The limits that keep further replicas from moving to the node, or from its leaders.
+void explain_limits(const Round& round, const NodeState& node, std::vector<std::string>& reasons) {
+  const Options& options = round.options();
+  if (round.exceeds_rate(node)) {
+    reasons.push_back("its next replica waits " +
+                      std::to_string((node.history.received_by_ms - round.now_ms()) / 1000) +
+                      " s: it receives at most " +
+                      std::to_string(options.incoming_bytes_per_s >> 20) +
+                      " MiB per second (-move_mb_per_s)");
+  } else if (node.incoming >= options.incoming_per_node) {
+    reasons.push_back("its next replica waits: it receives " +
+                      std::to_string(options.incoming_per_node) + " at a time");
+  }
+  if (node.sending >= options.outgoing_per_node) {
+    reasons.push_back("the ranges that it leads wait: it sends " +
+                      std::to_string(options.outgoing_per_node) + " replicas at a time");
+  }
+}
+
+/// What the replicas of a dead or leaving node wait for.
+void explain_repairs(const Round& round, const NodeState& node, std::vector<std::string>& reasons) {
+  // Each look compares all nodes.
+  const size_t looks = std::min(node.held.size(), 2'000 / round.model().nodes().size() + 1);
+  std::map<Obstacle, size_t> counts;
+  for (size_t i = 0; i < looks; ++i) ++counts[next_repair(round, node.held[i].range).obstacle];
+  counts.erase(Obstacle::kNone);
+  for (const auto& [obstacle, count] : counts) {
+    reasons.push_back((looks < node.held.size() ? "at least " : "") + std::to_string(count) +
+                      " of its " + std::to_string(node.held.size()) +
+                      " replicas cannot move now; for each, " +
+                      std::string(obstacle_text(obstacle)));
+  }
 }
 
 }  // namespace
@@ -54,6 +89,8 @@ NodeReport Planner::State::explain_node(NodeIndex index) {
   if (standing.presence == Presence::kDeparting) {
     report.reasons.push_back("its replicas move away: it leaves the cluster");
   }
+  if (standing.presence != Presence::kLive) explain_repairs(round(), node, report.reasons);
+  explain_limits(round(), node, report.reasons);
   if (standing.replicas != Refusal::kNone) {
     report.reasons.push_back("takes no replicas: " + std::string(refusal_text(standing.replicas)));
   } else if (std::string why = explain_emptiness(round(), index); !why.empty()) {

@@ -31,7 +31,7 @@ class Explain : public ::testing::Test {
 };
 
 TEST_F(Explain, EmptyNode_SaysThatTheOthersHaveTooLittleData) {
-  EXPECT_THAT(reasons_of(4), ElementsAre(HasSubstr("no node is fuller by more than 512 MiB")));
+  EXPECT_THAT(reasons_of(4), ElementsAre(HasSubstr("no node is fuller by more than 192 MiB")));
   EXPECT_THAT(reasons_of(2), IsEmpty());
   for (uint64_t range = 1; range < 20; ++range) cluster_.add_range(range, {1, 2, 3}, 64);
   EXPECT_THAT(cluster_.planner().explain(NodeId(4))->reasons, IsEmpty());

@@ -102,6 +102,7 @@ class Model {
 
   /// Each range counts as at least this many bytes, because even an empty one has a cost.
   void set_smallest_weight(uint64_t bytes);
+  uint64_t smallest_weight() const { return smallest_weight_; }
   void set_rules(RuleSet rules);
   const RuleSet& rules() const { return rules_; }
   /// Forgets planned actions that never began, and returns their ranges.

@@ -195,6 +195,16 @@ TEST(Balance, NewNode_GetsItsShare) {
   EXPECT_EQ(moves, cluster.replicas_on(4));
 }
 
+TEST(Balance, NewNode_GetsItsShareOfFewOrSmallRanges) {
+  for (const uint64_t size_mib : {0, 1, 20, 100}) {
+    SmallCluster cluster = four_nodes();
+    for (uint64_t range = 0; range < 21; ++range) cluster.add_range(range, {1, 2, 3}, size_mib);
+    cluster.settle();
+    EXPECT_GE(cluster.replicas_on(4), 14) << size_mib;
+    EXPECT_LE(cluster.replicas_on(4), 16) << size_mib;
+  }
+}
+
 /// Thirty replicas of 100 MiB have just moved from node 3 to node 4.
 SmallCluster with_new_replicas_on_node_four() {
   SmallCluster cluster = four_nodes();
@@ -264,14 +274,14 @@ TEST(Balance, SmallDisk_GetsLess) {
   EXPECT_LE(cluster.replicas_on(4), 25);
 }
 
-TEST(Balance, SmallRangeAmongEmptyOnes_StaysWhereItIs) {
+TEST(Balance, SmallRangeAmongEmptyOnes_IsNotPassedAround) {
   SmallCluster cluster;
   for (uint64_t node = 1; node <= 4; ++node) cluster.add_node(node);
   cluster.add_range(0, {1, 2, 3}, 10);
   for (uint64_t range = 1; range < 9; ++range) cluster.add_range(range, {1 + range % 2, 3, 4}, 0);
-  for (const Action& action : cluster.settle()) {
-    EXPECT_EQ(action.kind, ActionKind::kTransferLeader) << action.to_string();
-  }
+  EXPECT_LE(std::ranges::count(cluster.settle(), ActionKind::kMoveReplica, &Action::kind), 1);
+  cluster.pass(120 * kMinuteMs);
+  EXPECT_THAT(cluster.settle(), IsEmpty());
 }
 
 TEST(Limits, NodeReceivesTwoReplicasAtATime) {
@@ -285,14 +295,25 @@ TEST(Limits, NodeReceivesTwoReplicasAtATime) {
   EXPECT_EQ(cluster.planner().explain(NodeId(4))->incoming, 2);
 }
 
-TEST(Limits, NodeReceivesSixtyReplicasAMinute) {
+TEST(Limits, SmallReplicas_AreNotCounted) {
   SmallCluster cluster = four_nodes();
   for (uint64_t range = 0; range < 200; ++range) cluster.add_range(range, {1, 2, 3}, 1);
   cluster.change_node(3, [](Node& node) { node.leaving = true; });
   for (int second = 0; second < 60; ++second) {
     for (const Action& action : cluster.plan()) cluster.finish(action);
   }
-  EXPECT_EQ(cluster.replicas_on(4), 60);
+  EXPECT_EQ(cluster.replicas_on(4), 120);
+}
+
+TEST(Limits, RepairThatWaitsForBytes_IsExplained) {
+  SmallCluster cluster = four_nodes({.incoming_bytes_per_s = kMiB});
+  cluster.add_range(1, {1, 2, 3});
+  cluster.change_node(3, [](Node& node) { node.leaving = true; });
+  for (const Action& action : cluster.plan()) cluster.finish(action);
+  EXPECT_THAT(cluster.planner().explain(NodeId(4)).value().reasons,
+              Contains(HasSubstr("waits 64 s: it receives at most 1 MiB per second")));
+  EXPECT_THAT(cluster.planner().explain(NodeId(3)).value().reasons,
+              Contains(HasSubstr("1 of its 1 replicas cannot move now")));
 }
 
 TEST(Limits, LeadersNodeSendsFourReplicasAtATime) {
@@ -393,7 +414,7 @@ TEST(ExplicitGroups, ChangeTowardsADeadNode_IsCancelledOnlyIfItIsARepair) {
 /// The reasons of node 4, except that these small clusters have too little data to balance.
 std::vector<std::string> refusals_of_node_4(SmallCluster& cluster) {
   std::vector<std::string> reasons = cluster.planner().explain(NodeId(4))->reasons;
-  std::erase(reasons, "gets no replicas for balance: no node is fuller by more than 512 MiB");
+  std::erase(reasons, "gets no replicas for balance: no node is fuller by more than 192 MiB");
   return reasons;
 }
 

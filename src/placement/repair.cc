@@ -23,6 +23,10 @@ class Repair {
     if (fit_.is_perfect()) return {};
     if (round_.options().essentials_only && !is_essential()) return {{}, Obstacle::kOff};
     if (!has_majority(model_, range_)) return {{}, Obstacle::kNoMajority};
+    // Only a replica that is being renewed comes this far; see awaits_a_repair().
+    if (range_.is_changing()) {
+      return replace(has_dead_voter() ? Presence::kDead : Presence::kDeparting);
+    }
     if (range_.replicas.size() > wanted_.all()) return shed_surplus();
     if (range_.replicas.size() < wanted_.all()) return grow();
     if (fit_.missing > 0) return replace(Presence::kDead);
@@ -213,6 +217,22 @@ class Repair {
   const Fit fit_;
 };
 
+/// A replica that is being renewed leaves only when the other voters have a working majority. If
+/// one of them is lost, that takes a move.
+bool awaits_a_repair(const Model& model, RangeIndex index) {
+  const RangeState& range = model.ranges()[index];
+  if (range.merging || model.is_planned(index)) return false;
+  bool has_lost_a_voter = false;
+  for (const Replica& replica : range.replicas) {
+    const Phase phase = replica.member.phase;
+    if (phase != Phase::kSettled && phase != Phase::kRenewing) return false;
+    const Standing& standing = model.nodes()[replica.node].standing;
+    has_lost_a_voter |= replica.member.role == Role::kVoter && standing.is_silent &&
+                        standing.presence != Presence::kLive;
+  }
+  return has_lost_a_voter;
+}
+
 }  // namespace
 
 std::string_view obstacle_text(Obstacle obstacle) {
@@ -242,7 +262,9 @@ Step next_repair(const Round& round, RangeIndex index) {
   if (!is_range_group(range.id) && !round.options().explicit_groups) {
     return {{}, Obstacle::kNotAsked};
   }
-  if (round.model().is_busy(index)) return {{}, Obstacle::kUnderWay};
+  if (round.model().is_busy(index) && !awaits_a_repair(round.model(), index)) {
+    return {{}, Obstacle::kUnderWay};
+  }
   return Repair(round, range).next();
 }
 

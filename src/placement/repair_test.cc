@@ -282,5 +282,18 @@ TEST(Repair, DeadNode_ComesBeforeALeavingOne) {
   EXPECT_THAT(briefly(cluster.plan()), Contains("move_replica 4>5 dead_node"));
 }
 
+TEST(Repair, ReplicaThatIsRenewed_DoesNotHoldUpTheReplacementOfADeadVoter) {
+  SmallCluster cluster = four_nodes();
+  cluster.change_range(range_id(0),
+                       [](Range& range, Load&) { range.members[1].phase = Phase::kRenewing; });
+  cluster.pass(20 * kMinuteMs);
+  EXPECT_THAT(cluster.plan(), IsEmpty());
+  cluster.silence(3);
+  EXPECT_THAT(cluster.plan(), IsEmpty());
+  cluster.pass(5 * kMinuteMs);
+  EXPECT_THAT(briefly(cluster.plan()), ElementsAre("move_replica 3>4 dead_node"));
+  EXPECT_THAT(cluster.plan(), IsEmpty());
+}
+
 }  // namespace
 }  // namespace multiraft::placement

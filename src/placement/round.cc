@@ -3,14 +3,14 @@
 namespace multiraft::placement {
 
 constexpr uint64_t kSecondMs = 1'000;
-constexpr uint64_t kMinuteMs = 60'000;
 
 bool Round::may_receive(NodeIndex index) const {
   const NodeState& node = model_.nodes()[index];
-  const bool is_new_minute = now_ms() - node.history.minute_began_ms >= kMinuteMs;
-  return node.incoming < options_.incoming_per_node &&
-         node.history.received_by_ms < now_ms() + kSecondMs &&
-         (is_new_minute || node.history.arrivals < options_.incoming_per_minute);
+  return node.incoming < options_.incoming_per_node && !exceeds_rate(node);
+}
+
+bool Round::exceeds_rate(const NodeState& node) const {
+  return node.history.received_by_ms >= now_ms() + kSecondMs;
 }
 
 bool Round::may_send(const RangeState& range) const {
@@ -20,11 +20,6 @@ bool Round::may_send(const RangeState& range) const {
 
 void Round::count_arrival(NodeId node, GroupId range) {
   NodeHistory& history = model_.node(model_.find_node(node)).history;
-  if (now_ms() - history.minute_began_ms >= kMinuteMs) {
-    history.minute_began_ms = now_ms();
-    history.arrivals = 0;
-  }
-  ++history.arrivals;
   if (options_.incoming_bytes_per_s != 0) {
     const uint64_t bytes = model_.ranges()[model_.find_range(range)].size_bytes;
     history.received_by_ms = std::max(history.received_by_ms, now_ms()) +

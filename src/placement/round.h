@@ -29,6 +29,8 @@ class Round {
   bool may_transfer() const { return model_.transfers() < options_.leader_transfers_max; }
   bool may_receive(NodeIndex node) const;
   bool may_send(const RangeState& range) const;
+  /// True if the node has been given more bytes than Options::incoming_bytes_per_s allows so far.
+  bool exceeds_rate(const NodeState& node) const;
 
   void begin(Action action);
   std::vector<Action> take_actions() { return std::move(actions_); }

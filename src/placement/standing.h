@@ -61,9 +61,7 @@ struct NodeHistory {
   uint64_t slow_until_ms = 0;
   uint64_t slow_sync_us = 0;  ///< The duration in the last of these reports.
   uint64_t saturated_since_ms = 0;
-  uint64_t busy_since_ms = 0;  ///< When its load began to exceed that of others.
-  uint64_t minute_began_ms = 0;
-  uint32_t arrivals = 0;        ///< Replicas that started to arrive in that minute.
+  uint64_t busy_since_ms = 0;   ///< When its load began to exceed that of others.
   uint64_t received_by_ms = 0;  ///< When its new replicas have arrived at the permitted rate.
   /// Bytes in the engine's files that belong to no replica and that compaction does not remove.
   RecentMinimum garbage;

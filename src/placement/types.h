@@ -39,6 +39,9 @@ enum class Phase : uint8_t {
   kComing,    ///< Its node is to get a replica that is not ready yet.
   kChanging,  ///< It is a member and is to get this role.
   kLeaving,   ///< It is being removed, but still counts for the majority.
+  /// Its state is wrong. It counts for the majority until the other voters can do without it, and
+  /// is then replaced by a new copy on the same node.
+  kRenewing,
 };
 
 struct Member {
@@ -138,7 +141,6 @@ struct Options {
   uint64_t stuck_after_ms = 600'000;   ///< If a new replica takes longer, it is dropped.
   uint32_t incoming_per_node = 2;      ///< Replicas that a node receives at a time.
   uint32_t outgoing_per_node = 4;      ///< Replicas that a leader's node sends at a time.
-  uint32_t incoming_per_minute = 60;   ///< Replicas that a node receives per minute.
   uint64_t incoming_bytes_per_s = 0;   ///< Data that a node receives, on average. 0: no limit.
   uint32_t moves_max = 256;            ///< Moves in progress in the cluster.
   uint32_t leader_transfers_max = 8;   ///< Transfers in progress in the cluster.

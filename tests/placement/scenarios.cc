@@ -136,9 +136,10 @@ Outcome empty_ranges(const Size& size) {
   Setup setup = setup_of(size);
   setup.empty_ranges = true;
   World world(setup);
+  const Figures before = let_settle(world);
   const uint64_t began = world.second();
   world.run_until(began + 2 * kHour);
-  Outcome outcome = outcome_since(world, {}, began);
+  Outcome outcome = outcome_since(world, before, began);
   Check(outcome.failures).at_most("moves", outcome.moves, uint64_t{0});
   return outcome;
 }

@@ -92,6 +92,7 @@ placement::Range planned_range(const GroupRecord& range, uint64_t unix_ms) {
     // A change of the role counts as coming too, so that it is cancelled if its node dies.
     const placement::Phase phase = !staying             ? placement::Phase::kLeaving
                                    : staying->confirmed ? placement::Phase::kSettled
+                                   : listed.differs     ? placement::Phase::kRenewing
                                                         : placement::Phase::kComing;
     planned.members.push_back({node, role_of(staying ? *staying : listed), phase});
   }

@@ -85,12 +85,10 @@ class World {
   void begin_range_clients() {
     range_clients_.begin(think_ns(settings_.range_clients, settings_.range_operations));
   }
-  /// Placement gives a node only so many replicas a minute, and ranges split in the meantime.
+  /// Placement gives a node only two replicas at a time, and ranges split in the meantime.
   int64_t recovery_ns() {
-    const size_t minutes =
-        2 * operators_.view()->ranges().size() / placement::Options().incoming_per_minute;
-    return kRecoveryElections * settings_.election_ns() +
-           static_cast<int64_t>(minutes) * 60 * env::kSecond;
+    const auto ranges = static_cast<int64_t>(operators_.view()->ranges().size());
+    return kRecoveryElections * settings_.election_ns() + 2 * ranges * env::kSecond;
   }
 
   void disturb() {
