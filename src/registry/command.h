@@ -30,7 +30,8 @@ struct Bootstrap {
 };
 
 /// Adds a node to the cluster, to group 0 and to `initial_group`. Idempotent for the same uuid. A
-/// new uuid for the same node means a new disk: its replicas are replaced by new ones.
+/// new uuid for the same node means a new disk: its replicas are replaced by new ones. From cluster
+/// version 3 on, a node whose `initial_group` is 1 joins without it if it is full or missing.
 struct RegisterNode {
   NodeId node;
   StateDirId uuid;
@@ -368,8 +369,9 @@ struct RecordComparison {
   uint64_t version = 0;            ///< Of the borders of a range; 0: an explicit group.
   std::vector<ReplicaId> members;  ///< All of them, ascending.
   Agreement agreement = Agreement::kEqual;
-  std::vector<ReplicaId> differing;  ///< For Agreement::kMinorityDiffers.
-  uint32_t damaged = 0;              ///< How many of those cannot read their state.
+  /// For Agreement::kMinorityDiffers. Empty: members that have not reported must decide.
+  std::vector<ReplicaId> differing;
+  uint32_t damaged = 0;  ///< How many of those cannot read their state.
   friend bool operator==(const RecordComparison&, const RecordComparison&) = default;
 };
 /// The node's replica has installed a snapshot; see MemberRecord::is_copy.

@@ -17,6 +17,11 @@ namespace {
 /// More than a group 0 could have used before the surviving node learned of it.
 constexpr uint32_t kSerialsSkipped = 1'000'000;
 
+/// The group of a node that names none. Such a node may be meant for ranges only, so it joins the
+/// cluster even if this group is full or deleted.
+constexpr GroupId kDefaultGroup{1};
+constexpr uint32_t kOptionalGroupVersion = 3;
+
 bool valid_node_id(NodeId node) { return node.value >= 1 && node.value <= limits::kNodeIdMax; }
 bool valid_address(const std::string& address) {
   return !address.empty() && address.size() <= limits::kAddressBytesMax;
@@ -121,7 +126,12 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
   }
   const NodeRecord* before = view_->node(c.node);
   if (before && before->uuid == c.uuid) return register_again(*before, c);
-  if (!view_->group(c.initial_group)) {
+  const GroupRecord* entered = view_->group(c.initial_group);
+  const bool is_full = entered && !has_replica_on(*entered, c.node) &&
+                       entered->members.size() >= limits::kGroupMembersMax;
+  const bool stays_out = (!entered || is_full) && c.initial_group == kDefaultGroup &&
+                         view_->cluster_version() >= kOptionalGroupVersion;
+  if (!entered && !stays_out) {
     return invalid(group_text(c.initial_group) +
                    " does not exist: create it before a node joins it");
   }
@@ -131,8 +141,7 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
   if (!before && view_->nodes().size() >= limits::kNodesMax) {
     return exhausted("the cluster has " + std::to_string(limits::kNodesMax) + " nodes, its limit");
   }
-  const GroupRecord& entered = *view_->group(c.initial_group);
-  if (!has_replica_on(entered, c.node) && entered.members.size() >= limits::kGroupMembersMax) {
+  if (is_full && !stays_out) {
     return exhausted(group_text(c.initial_group) + " has " +
                      std::to_string(limits::kGroupMembersMax) +
                      " members, its limit: join with another -initial_group_id");
@@ -157,6 +166,7 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
     edit().put_group(registry);
   }
   outcome.replica = registry.member_on(c.node)->replica;
+  if (stays_out) return outcome;
   GroupRecord initial = *view_->group(c.initial_group);
   if (!initial.member_on(c.node)) {
     add_member(initial, take_serial(c.node), true);

@@ -41,7 +41,7 @@ RegistryOutcome Registry::run(const RecordComparison& c) {
   const GroupRecord* found = view_->group(c.group);
   if (!found || c.group == kRegistryGroup) return no_such_group(c.group);
   if (c.agreement == Agreement::kUnchecked || c.damaged > c.differing.size() ||
-      c.differing.empty() == (c.agreement == Agreement::kMinorityDiffers)) {
+      (!c.differing.empty() && c.agreement != Agreement::kMinorityDiffers)) {
     return invalid("the result of the comparison contradicts itself");
   }
   GroupRecord group = *found;

@@ -145,5 +145,21 @@ TEST_F(RegistryComparisons, ResultThatNamesAllVoters_LeavesOne) {
   EXPECT_EQ(std::ranges::count(apply_.group(1).members, true, &MemberRecord::leaving), 2);
 }
 
+TEST_F(RegistryComparisons, Dispute_ReplacesNobody_AndALaterMajorityStillDecides) {
+  RecordComparison dispute = third_differs(1);
+  dispute.differing.clear();
+  ASSERT_TRUE(apply_(dispute).changed);
+  EXPECT_TRUE(apply_.group(1).differs());
+  EXPECT_TRUE(is_at_rest(apply_.group(1)));
+  apply_(third_differs(1));
+  EXPECT_FALSE(is_at_rest(apply_.group(1)));
+}
+
+TEST_F(RegistryComparisons, RemovalOfANode_DoesNotWaitForTheSuccessorOfAWrongReplica) {
+  apply_(third_differs(kRange));
+  apply_(RemoveNode{NodeId(2), {}});
+  EXPECT_THAT(apply_.voters(kRange), ::testing::ElementsAre(1, 3));
+}
+
 }  // namespace
 }  // namespace multiraft::registry

@@ -18,6 +18,17 @@ RegistryOutcome no_cluster() {
   return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
 }
 
+/// From this cluster version on, a learner is promoted before the voter of a leaving node goes.
+constexpr uint32_t kPromoteFirstVersion = 3;
+
+/// True if the node's replica differs from the majority and has not made way for its successor. It
+/// does not while a dead voter remains.
+bool is_being_renewed(const GroupRecord& range, NodeId node) {
+  return std::ranges::any_of(range.members, [&](const MemberRecord& member) {
+    return member.differs && member.replica.node() == node;
+  });
+}
+
 /// True if every node that stays has a replica of the range, and one of these votes. A replica that
 /// is still being added does not count: it may never arrive, and placement then finds no other
 /// node.
@@ -26,6 +37,7 @@ bool is_on_all_staying_nodes(const RegistryView& view, const GroupRecord& range)
   for (const NodeRecord& node : view.nodes()) {
     if (node.state == NodeState::kLeaving) continue;
     const MemberRecord* member = range.member_on(node.id);
+    if (member && is_being_renewed(range, node.id)) continue;
     if (!member || !member->confirmed) return false;
     votes |= member->voter;
   }
@@ -40,6 +52,27 @@ bool has_surplus_learner(const RegistryView& view, const GroupRecord& range) {
   const auto learners =
       static_cast<size_t>(std::ranges::count(places, Place::kLearner, &MemberPlace::place));
   return learners > rule.learners && places.size() > rule.voters + rule.learners;
+}
+
+/// The node whose learner must vote before the range can do without its replica on `leaving`; 0:
+/// none.
+NodeId learner_to_promote(const RegistryView& view, const GroupRecord& range, NodeId leaving) {
+  if (view.cluster_version() < kPromoteFirstVersion || place_of(range, leaving) != Place::kVoter) {
+    return {};
+  }
+  uint32_t voters = 0;
+  NodeId learner;
+  for (const MemberPlace& member : places_of(range)) {
+    const NodeRecord* node = view.node(member.node);
+    if (!node || node->state == NodeState::kLeaving) continue;
+    if (member.place == Place::kVoter) {
+      ++voters;
+    } else if (!learner) {
+      learner = member.node;
+    }
+  }
+  const placement::Rule& rule = view.rule_set().governing(range.range->start, range.range->end);
+  return voters < rule.voters ? learner : NodeId();
 }
 
 }  // namespace
@@ -116,6 +149,13 @@ void Registry::shrink_ranges(std::optional<GroupId> changed) {
       const GroupRecord* group = view_->group(id);
       if (!group || !group->range || group->is_reserved()) continue;
       if (!is_on_all_staying_nodes(*view_, *group) || has_surplus_learner(*view_, *group)) continue;
+      if (const NodeId learner = learner_to_promote(*view_, *group, node.id)) {
+        // An operation that has just made this learner must end well first. The confirmation of the
+        // new voter leads here again.
+        follow_operations(id);
+        give_place(id, learner, Place::kVoter, true);
+        continue;
+      }
       give_place(id, node.id, Place::kNone, false);
     }
   }

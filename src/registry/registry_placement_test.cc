@@ -187,5 +187,35 @@ TEST_F(RegistryPlacement, OnlyVoterHasMoved_CancelIsRefused) {
   EXPECT_THAT(apply_.voters(kRange), ElementsAre(4));
 }
 
+TEST_F(RegistryPlacement, LeavingVoter_StaysUntilTheLearnerVotes) {
+  placement::Rule rule = placement::default_rule();
+  rule.learners = 1;
+  ASSERT_TRUE(apply_(PutRule{rule}).changed);
+  const OperationId addition = apply_(place({{NodeId(4), Place::kLearner}})).operation;
+  remove_node(3);
+  apply_(MemberConfirmed{kFirstRangeGroup, apply_.replica(kRange, 4), false});
+  EXPECT_EQ(state_of(addition), OperationState::kDone);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3, 4));
+  apply_.settle_all();
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 4));
+}
+
+TEST_F(RegistryPlacement, Nodes_JoinBeyondAFullOrDeletedGroupOne) {
+  for (uint64_t node = 5; node <= 70; ++node) ASSERT_TRUE(apply_(join(node)).changed) << node;
+  EXPECT_EQ(apply_.group(1).members.size(), 64U);
+  EXPECT_EQ(apply_.group(0).members.size(), 70U);
+  ASSERT_TRUE(apply_(DeleteGroup{GroupId(1)}).changed);
+  EXPECT_TRUE(apply_(join(71)).changed);
+  EXPECT_TRUE(apply_(join(70, 1, 2, uuid_of(70))).changed) << "with a new disk";
+  EXPECT_EQ(apply_.view().group(GroupId(1)), nullptr);
+  EXPECT_EQ(apply_(join(72, 9)).code, RegistryCode::kInvalid);
+}
+
+TEST(RegistryOfVersion2, MissingGroupOne_RefusesANode) {
+  Applied apply;
+  apply(bootstrap(1, 5, {1, 2}));
+  EXPECT_EQ(apply(join(2)).code, RegistryCode::kInvalid);
+}
+
 }  // namespace
 }  // namespace multiraft::registry

@@ -388,7 +388,10 @@ TEST(Registry_Confirmed, RoleThatIsWantedNoMore_IsJudgedAgain) {
 
 TEST(Registry_Register, InitialGroupIsFull_IsRefusedWithWhatToDo) {
   Applied apply = cluster_of(limits::kGroupMembersMax);
-  const RegistryOutcome outcome = apply(join(limits::kGroupMembersMax + 1));
+  CreateGroup full{GroupId(2), {}};
+  for (const NodeRecord& node : apply.view().nodes()) full.nodes.push_back(node.id);
+  ASSERT_TRUE(apply(full).changed);
+  const RegistryOutcome outcome = apply(join(limits::kGroupMembersMax + 1, 2));
   EXPECT_EQ(outcome.code, RegistryCode::kExhausted);
   EXPECT_THAT(outcome.text, ::testing::HasSubstr("-initial_group_id"));
 }

@@ -209,7 +209,6 @@ void Operators::change_rules() {
   if (members_fixed_) return;
   const placement::Rule rule = draw_rule(random_, settings_);
   if (random_.chance(0.2)) return change("delete " + rule.id, service::DeleteRule{rule.id});
-  has_enlarged_a_range_ |= rule.members() > placement::default_rule().members();
   change("put " + rule.id + " from " + rule.start, service::PutRule{rule});
 }
 

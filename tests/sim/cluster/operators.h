@@ -73,9 +73,6 @@ class Operators {
   /// True if a replica of some range was to be removed without a successor.
   bool has_shrunk_a_range() const { return has_shrunk_a_range_; }
 
-  /// True if some rule was to give ranges more than three replicas.
-  bool has_enlarged_a_range() const { return has_enlarged_a_range_; }
-
   /// The newest registry state that any node has.
   std::shared_ptr<const registry::RegistryView> view();
   /// True if each group has the members that the registry wants, all up to date, and one leader
@@ -123,7 +120,6 @@ class Operators {
   std::set<GroupId> may_be_deleted_;
   bool members_fixed_ = false;
   bool has_shrunk_a_range_ = false;
-  bool has_enlarged_a_range_ = false;
   uint64_t given_up_ = 0;
   bool ends_drains_ = false;
   bool ends_rules_ = false;

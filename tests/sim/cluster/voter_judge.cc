@@ -31,22 +31,6 @@ bool lacks_nodes(const registry::RegistryView& view, NodeId joining) {
   return static_cast<size_t>(staying) < kVotersOfTheRule;
 }
 
-/// A node that leaves the cluster drops a range that all other nodes have. Under a rule with more
-/// than three replicas one of those may be a learner, and the range lacks a voter until placement
-/// has promoted it.
-bool leaves_learner_in_place(const registry::RegistryView& view, const registry::GroupRecord& range,
-                             const std::vector<ReplicaId>& leavers) {
-  if (leavers.size() != 1) return false;
-  const registry::NodeRecord* const node = view.node(leavers[0].node());
-  if (!node || node->state != registry::NodeState::kLeaving) return false;
-  const bool is_everywhere = std::ranges::all_of(view.nodes(), [&](const auto& other) {
-    return other.state == registry::NodeState::kLeaving || range.member_on(other.id);
-  });
-  if (!is_everywhere) return false;
-  MR_COVERAGE("sim: range loses a voter before its learner is promoted");
-  return true;
-}
-
 /// The node that this proposal of group 0 adds; 0: none. The cluster was without it until now.
 NodeId joining_by(const ProposedChange& proposal) {
   const std::vector<raft::ConfChangeSingle>& changes = proposal.change.changes;
@@ -121,9 +105,7 @@ void VoterJudge::judge(const ProposedChange& proposal, const raft::ConfState& be
   const auto has_left = [&](ReplicaId id) { return view->node(id.node()) == nullptr; };
   machines_.violate(judge_newcomers(proposal, newcomers));
   if (after->voters.size() < found && !std::ranges::all_of(leavers, has_left) &&
-      !may_shrink(*range, leavers) &&
-      !(operators_.has_enlarged_a_range() && !before.learners.empty() &&
-        leaves_learner_in_place(*view, *range, leavers))) {
+      !may_shrink(*range, leavers)) {
     machines_.violate("INVARIANT 31: range " + to_string(proposal.group) + " goes from " +
                       std::to_string(found) + " voters to " + std::to_string(after->voters.size()) +
                       ", which nobody asked for");
