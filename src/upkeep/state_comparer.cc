@@ -27,6 +27,10 @@ constexpr size_t kStatesWaitingMax = 8;
 constexpr int64_t kFirstPart = 24;
 /// How often the registry is asked for groups in doubt.
 constexpr int64_t kDoubtsLookNs = env::kSecond;
+/// A dispute is reported when the members that would decide it are silent for the first time, or
+/// have not decided it after the second.
+constexpr int64_t kArbiterSilenceNs = 3 * env::kSecond;
+constexpr int64_t kDisputePatienceNs = 60 * env::kSecond;
 
 std::string names_of(const std::vector<NodeId>& nodes) {
   std::string text = nodes.size() == 1 ? "node " : "nodes ";
@@ -38,7 +42,9 @@ std::string names_of(const std::vector<NodeId>& nodes) {
 struct Comparison {
   LogIndex checkpoint;
   std::map<NodeId, uint64_t> hashes;
-  size_t named = 0;  ///< How many members were reported as different.
+  size_t named = 0;         ///< How many members were reported as different.
+  bool is_counted = false;  ///< As different.
+  std::optional<env::MonotonicTime> disputed_since = {};
 };
 
 /// A comparison that this process has begun, so it knows which replicas the reports come from.
@@ -75,7 +81,7 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
     inbox_ = executor_;
     executor_->post([self = shared_from_this()] {
       self->compare_all_at(self->clock_->now() + self->options_.interval_ns / kFirstPart);
-      if (self->options_.registry) self->look_for_doubts();
+      self->look_for_doubts();
     });
   }
   void stop() {
@@ -114,7 +120,9 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   void read_next();
   void read_step();
   void finish(Result<std::optional<uint64_t>> hash);
+  void judge_soon(GroupId group);
   void judge_group(GroupId group, const raft::ConfState& conf);
+  void report_dispute(GroupId group, Comparison& comparison, const raft::ConfState& conf);
   void record(GroupId group, const Comparison& comparison, const Verdict& verdict);
   void propose_result(SharedBytes command);
 
@@ -135,6 +143,7 @@ class StateComparer::Work : public std::enable_shared_from_this<Work> {
   std::optional<State> reading_;  ///< The pool has its hash during a step.
   absl::flat_hash_map<GroupId, Comparison> comparisons_;
   absl::flat_hash_map<GroupId, OwnComparison> own_;
+  std::set<GroupId> disputes_;  ///< Not reported yet, because a member may soon decide them.
   std::vector<SharedBytes> unrecorded_;  ///< Results that group 0 could not take.
   /// Copies that the registry does not know yet. They report no hash, which would count as a vote.
   std::set<GroupId> new_copies_;
@@ -151,6 +160,8 @@ void StateComparer::Work::look_for_doubts() {
   if (stopped_) return;
   doubts_timer_ = executor_->run_at(clock_->now() + kDoubtsLookNs,
                                     [self = shared_from_this()] { self->look_for_doubts(); });
+  for (const GroupId group : std::exchange(disputes_, {})) judge_soon(group);
+  if (!options_.registry) return;
   for (SharedBytes& command : std::exchange(unrecorded_, {})) propose_result(std::move(command));
   for (const GroupId group : std::exchange(unrecorded_copies_, {})) record_copy(group);
   if (proposing_ || !due_.empty() || reading_ || !waiting_.empty()) return;
@@ -265,6 +276,10 @@ void StateComparer::Work::note(GroupId group, const kv::StateReport& report) {
   if (report.checkpoint < comparison.checkpoint) return;
   if (report.checkpoint > comparison.checkpoint) comparison = {report.checkpoint, {}};
   comparison.hashes[report.node] = report.hash;
+  judge_soon(group);
+}
+
+void StateComparer::Work::judge_soon(GroupId group) {
   host_->status(group, *executor_,
                 [self = shared_from_this(), group](const Result<host::ReplicaStatus>& status) {
                   if (status) self->judge_group(group, status->raft.conf_state);
@@ -277,15 +292,47 @@ void StateComparer::Work::judge_group(GroupId group, const raft::ConfState& conf
   Comparison& comparison = it->second;
   const Verdict verdict = judge(comparison.hashes, conf);
   if (verdict.differ.size() > comparison.named) {
-    if (comparison.named == 0) ++different;
+    if (!std::exchange(comparison.is_counted, true)) ++different;
     comparison.named = verdict.differ.size();
     options_.on_difference(difference_text(group, comparison.checkpoint, verdict));
     record(group, comparison, verdict);
   } else if (verdict.complete && verdict.differ.empty()) {
     ++equal;
     record(group, comparison, verdict);
+  } else if (verdict.disputed && !comparison.is_counted) {
+    report_dispute(group, comparison, conf);
   }
   if (verdict.complete) comparisons_.erase(it);
+}
+
+/// Records a difference without naming a replica. If a missing member returns, a later comparison
+/// finds the majority, and no operator is needed.
+void StateComparer::Work::report_dispute(GroupId group, Comparison& comparison,
+                                         const raft::ConfState& conf) {
+  const env::MonotonicTime now = clock_->now();
+  if (!comparison.disputed_since) comparison.disputed_since = now;
+  const bool awaits_voter = std::ranges::any_of(conf.voters, [&](ReplicaId voter) {
+    if (comparison.hashes.contains(voter.node())) return false;
+    return voter.node() == options_.node ||
+           host_->transport().contact(voter.node()).alive(now, kArbiterSilenceNs);
+  });
+  if (awaits_voter && now - *comparison.disputed_since < kDisputePatienceNs) {
+    disputes_.insert(group);
+    return;
+  }
+  comparison.is_counted = true;
+  ++different;
+  std::vector<NodeId> nodes;
+  for (const auto& [node, hash] : comparison.hashes) nodes.push_back(node);
+  options_.on_difference("group " + to_string(group) + " at index " +
+                         to_string(comparison.checkpoint) + ": the states of " + names_of(nodes) +
+                         " differ or are damaged, and the members that could decide have not "
+                         "reported; multiraftctl health says what to do");
+  const auto own = own_.find(group);
+  if (own == own_.end() || own->second.checkpoint != comparison.checkpoint) return;
+  registry::RecordComparison result = own->second.result;
+  result.agreement = registry::Agreement::kMinorityDiffers;
+  propose_result(registry::encode_command(result));
 }
 
 void StateComparer::Work::record(GroupId group, const Comparison& comparison,

@@ -107,15 +107,17 @@ TEST_F(ComparerTest, OneDiffers_IsNamedByAllAndLeftAsItIs) {
   for (const auto& comparer : comparers_) EXPECT_EQ(comparer->different(), 1u);
 }
 
-TEST_F(ComparerTest, TwoOfThreeDiffer_NobodyIsNamed) {
+TEST_F(ComparerTest, TwoDifferWhileTheThirdIsDown_IsReportedWithoutAVerdict) {
   ASSERT_TRUE(hosts_.put(0, "k", "value"));
   comparers_[2]->stop();
   hosts_.crash(2);
   memories_[1].faulty = true;
   hosts_.pass(20 * env::kSecond);
   // The third member may still decide which of the two is right.
-  EXPECT_THAT(texts_[0], IsEmpty());
-  EXPECT_EQ(comparers_[0]->equal() + comparers_[0]->different(), 0u);
+  ASSERT_EQ(texts_[0].size(), 1u);
+  EXPECT_THAT(texts_[0][0], AllOf(HasSubstr("nodes 1, 2 differ"), HasSubstr("have not reported")));
+  EXPECT_EQ(comparers_[0]->equal(), 0u);
+  EXPECT_EQ(comparers_[0]->different(), 1u);
 }
 
 }  // namespace

@@ -19,6 +19,9 @@ Verdict judge(const std::map<NodeId, uint64_t>& hashes, const raft::ConfState& c
   verdict.complete = std::ranges::all_of(conf.voters, has_reported) &&
                      std::ranges::all_of(conf.learners, has_reported);
   verdict.majority = agreed.has_value();
+  verdict.disputed = !verdict.known() && std::ranges::any_of(hashes, [&](const auto& report) {
+    return report.second == kDamagedState || report.second != hashes.begin()->second;
+  });
   if (!verdict.known()) return verdict;
   for (const auto& [node, hash] : hashes) {
     if (hash != agreed) verdict.differ.push_back(node);

@@ -16,6 +16,7 @@ inline constexpr uint64_t kDamagedState = 0;
 struct Verdict {
   bool complete = false;       ///< All members have reported.
   bool majority = false;       ///< Most voters agree with each other.
+  bool disputed = false;       ///< Those that have reported disagree, and the others must decide.
   std::vector<NodeId> differ;  ///< Those not in the majority; without one, all.
 
   /// A member that is away for long must not prevent the comparison of the others.
