@@ -1,1 +1,2 @@
 mr_fuzz(nodes_gossip gossip_fuzz.cc mr_nodes)
+mr_fuzz(nodes_report report_fuzz.cc mr_nodes)

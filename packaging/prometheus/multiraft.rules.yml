@@ -85,13 +85,40 @@ groups:
           description: 'multiraftctl health names the groups; see docs/operate/failures.md, "Replicas that differ"'
       - alert: MultiraftSlowRequests
         expr: >-
-          histogram_quantile(0.99, sum by (le, instance) (rate(multiraft_http_request_duration_seconds_bucket{route="kv"}[5m]))) > 0.5
+          histogram_quantile(0.99, sum by (le, instance) (rate(multiraft_http_request_duration_seconds_bucket{route=~"kv.*"}[5m]))) > 0.5
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: 'One request of a hundred takes more than half a second on {{ $labels.instance }}'
           description: 'Compare the time of synced writes and the load of the nodes'
+      - alert: MultiraftClockOffset
+        expr: >-
+          abs(multiraft_clock_offset_seconds) > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The clock of {{ $labels.instance }} is {{ $value }} s away from those of the other nodes'
+          description: 'Set the clock; see docs/operate/monitor.md, "Clocks"'
+      - alert: MultiraftFrequentElections
+        expr: >-
+          increase(multiraft_elections_total[1h]) > 5 * multiraft_groups
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The groups on {{ $labels.instance }} keep electing leaders'
+          description: 'Look at the network, at synced writes and at the pauses of workers; or raise -election_ms'
+      - alert: MultiraftRestartsOften
+        expr: >-
+          changes(process_start_time_seconds{job="multiraft"}[1h]) > 3
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} keeps restarting'
+          description: 'Its log and its exit status say why; see docs/operate/failures.md'
       - alert: MultiraftGroupsUnfilled
         expr: >-
           multiraft_groups_unfilled > 0

@@ -25,6 +25,7 @@ Status Controller::attach(host::NodeHost& host) {
   MR_ASSERT(!work_);
   work_ = std::make_unique<ClusterAgent>(host, env_, identity_, registry_, serial_floor_,
                                          range_stats_, placement_board_, options_, listener_);
+  if (options_.cluster_clock) work_->context().cluster_clock = options_.cluster_clock;
   if (Status status = work_->check_start(); !status) {
     work_->context().stop();
     work_->close_files();

@@ -52,6 +52,8 @@ struct ControllerOptions {
   int64_t operation_timeout_ns = 20 * env::kSecond;
   /// A voter of group 0 that is silent for this long is replaced by a live learner.
   int64_t registry_voter_patience_ns = 30 * env::kSecond;
+  /// The time of day for the registry's records. Null: that of the machine.
+  const env::Clock* cluster_clock = nullptr;
   /// Optional. Starts the parts of the node that must know its cluster, just before it is ready.
   std::function<void()> before_ready;
   /// Optional. Called before a range with a replica on this node is split. Makes the states of the

@@ -76,6 +76,16 @@ struct HostOptions {
   std::function<bool(GroupId, std::string_view command)> increases_state_size;
   /// Frees disk space; see DiskGuard::Hooks::reclaim. May be null.
   std::function<void(bool low, std::atomic<bool>& cancelled)> reclaim_space;
+  /// The time for commands that take it (StateMachine::takes_time()). Null: that of the machine.
+  const env::Clock* command_clock = nullptr;
+  /// While this returns false, leaders keep such commands waiting. Any thread.
+  std::function<bool()> knows_time = [] { return true; };
+  /// Whether operators want a node to lead nothing. It then leads only if no other member can. Any
+  /// thread.
+  std::function<bool(NodeId)> is_drained = [](NodeId) { return false; };
+  /// Sees each client's command that this node proposes as leader, on the group's worker. May be
+  /// null.
+  std::function<void(GroupId, std::string_view payload)> on_propose;
 
   uint64_t worker_buffer_bytes() const {
     return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);

@@ -353,8 +353,8 @@ Status EmbeddedNode::transfer_leadership(GroupId group, NodeId to) {
       await<service::TransferResult>([&](SlotFiller<service::TransferResult> filler) {
         env::Executor& executor = executor_of(group);
         executor.post([this, &executor, group, to, filler = std::move(filler)]() mutable {
-          service::transfer_leadership(node_.host(), executor, env_->clock(), group, to,
-                                       std::move(filler));
+          service::transfer_leadership(node_.host(), executor, env_->clock(),
+                                       node_.controller().view(), group, to, std::move(filler));
         });
       });
   return result ? result->status : cancelled();

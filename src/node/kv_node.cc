@@ -1,5 +1,6 @@
 #include "node/kv_node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -18,6 +19,13 @@ namespace {
 constexpr int64_t kColdReadTimeoutNs = 5 * env::kSecond;
 /// Each flush makes a table file, which is not worth it for a few writes.
 constexpr uint64_t kFlushBytesMin = 256 * limits::kKiB;
+
+bool has_wrong_state(const registry::RegistryView& view, GroupId group, NodeId node) {
+  const registry::GroupRecord* record = view.group(group);
+  return record && std::ranges::any_of(record->members, [&](const registry::MemberRecord& member) {
+           return member.differs && member.replica.node() == node;
+         });
+}
 
 }  // namespace
 
@@ -51,6 +59,7 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.engines = {engine_.get()};
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
   host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, engine_.get());
+  host.on_propose = std::bind_front(&upkeep::RangeMeter::see_command, &ranges_.meter());
   options.cluster.flush_engine = std::bind_front(&KvNode::flush_in_background, this);
   auto& describe = options.cluster.placement.describe;
   describe = [this, of_program = std::move(describe)](cluster::NodeLoad& load) {
@@ -86,7 +95,8 @@ upkeep::StateComparerOptions KvNode::comparer_options() {
 
 void KvNode::start_upkeep() {
   host::NodeHost& host = node_.host();
-  sweeper_ = std::make_unique<upkeep::ExpirySweeper>(options_.id, host, *engine_, env_.clock());
+  sweeper_ =
+      std::make_unique<upkeep::ExpirySweeper>(options_.id, host, *engine_, node_.cluster_clock());
   if (options_.balance_interval_ns > 0) {
     balancer_ = std::make_unique<upkeep::LeaderBalancer>(
         host, env_.clock(), options_.balance_interval_ns,
@@ -117,7 +127,8 @@ void KvNode::start_services() {
   context_.node = options_.id;
   context_.host = &host;
   context_.controller = &node_.controller();
-  context_.clock = &env_.clock();
+  context_.clock = &node_.cluster_clock();
+  context_.reports = &node_.reports();
   context_.cold_reads = cold_reads_.get();
   context_.watch_feed = &watch_feed_;
   const ProcessFacts& process = options_.process;
@@ -127,7 +138,12 @@ void KvNode::start_services() {
   context_.render_metrics = process.render_metrics;
   context_.registry_silence_ns = [this] { return node_.gossip().registry_silence_ns(); };
   context_.is_leaderless = [this](GroupId group) { return node_.gossip().is_leaderless(group); };
+  context_.has_wrong_state = [this](GroupId group) {
+    return has_wrong_state(*node_.controller().view(), group, options_.id);
+  };
   context_.on_range_read = std::bind_front(&upkeep::RangeMeter::count_read, &ranges_.meter());
+  context_.on_range_transaction =
+      std::bind_front(&upkeep::RangeMeter::see_transaction, &ranges_.meter());
   context_.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &ranges_.meter());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,
                                            options_.held_bytes_max);

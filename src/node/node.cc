@@ -4,6 +4,8 @@
 
 #include "base/mutex.h"
 #include "cluster/common/node_files.h"
+#include "cluster/members/leader_fitness.h"
+#include "node/report_exchange.h"
 
 namespace multiraft::node {
 
@@ -12,13 +14,17 @@ namespace multiraft::node {
 class Node::HostReports final : public host::HostListener {
  public:
   HostReports(NodeListener& listener, cluster::Controller& controller, Gossip& gossip,
-              KeyServer serve_keys)
+              const ReportExchange& exchange, ElectionCounts& elections, KeyServer serve_keys)
       : listener_(listener),
         controller_(controller),
         gossip_(gossip),
+        exchange_(exchange),
+        elections_(elections),
         serve_keys_(std::move(serve_keys)) {}
 
   void on_leadership(GroupId group, const raft::SoftState& state, Term term) override {
+    if (state.role == raft::Role::kCandidate) ++elections_.campaigns;
+    if (state.leader != raft::kNoReplica) ++elections_.new_leaders;
     listener_.on_leadership(group, state, term);
     controller_.on_leadership(group, state, term);
     gossip_.on_leadership(group, state, term);
@@ -39,6 +45,8 @@ class Node::HostReports final : public host::HostListener {
                   Callback<void(StatusCode, SharedBytes)> respond) override {
     if (request.kind == wire::RequestKind::kKeys) {
       serve_keys(std::move(request.payload), std::move(respond));
+    } else if (request.payload.view() == nodes::kSelfReportQuery) {
+      exchange_.on_request(from, std::move(respond));
     } else if (nodes::gossip::is_exchange(request.payload)) {
       gossip_.on_request(std::move(request.payload), std::move(respond));
     } else {
@@ -81,10 +89,13 @@ class Node::HostReports final : public host::HostListener {
   NodeListener& listener_;
   cluster::Controller& controller_;
   Gossip& gossip_;
+  const ReportExchange& exchange_;
+  ElectionCounts& elections_;
   const KeyServer serve_keys_;
 };
 
-Node::Node(env::Environment& env, NodeListener& listener) : env_(env), listener_(listener) {}
+Node::Node(env::Environment& env, NodeListener& listener)
+    : env_(env), listener_(listener), cluster_clock_(env.clock()) {}
 
 Node::~Node() {
   stop();
@@ -103,8 +114,12 @@ Status Node::start(NodeOptions options) {
   const ClusterId cluster = identity_->facts().cluster;
   make_gossip(options);
   start_controller(std::move(options.cluster));
-  host_reports_ = std::make_unique<HostReports>(listener_, *controller_, *gossip_,
-                                                std::move(options.serve_keys));
+  report_exchange_ = std::make_unique<ReportExchange>(
+      options.id, registry_, cluster_clock_, reports_,
+      [this](raft::LogLevel level, const std::string& text) { listener_.log(level, text); });
+  host_reports_ =
+      std::make_unique<HostReports>(listener_, *controller_, *gossip_, *report_exchange_,
+                                    elections_, std::move(options.serve_keys));
   auto host = host::NodeHost::start(complete(options), env_, *host_reports_);
   if (!host) return host.status();
   host_ = std::move(*host);
@@ -112,6 +127,7 @@ Status Node::start(NodeOptions options) {
     return Status(StatusCode::kConflict, status.message());
   }
   gossip_->start(*host_, cluster);
+  report_exchange_->start(*host_);
   return Status::ok();
 }
 
@@ -133,6 +149,7 @@ void Node::make_gossip(NodeOptions& options) {
 void Node::start_controller(cluster::ControllerOptions options) {
   // A node that has just joined did not know its cluster before.
   options.before_ready = [this] { gossip_->start(*host_, registry_.view()->cluster()); };
+  options.cluster_clock = &cluster_clock_;
   controller_ = std::make_unique<cluster::Controller>(*identity_, registry_, env_,
                                                       std::move(options), listener_);
 }
@@ -150,6 +167,9 @@ host::HostOptions Node::complete(NodeOptions& options) {
     return engine(group);
   };
   host.was_destroyed = [this](ReplicaId replica) { return controller_->was_destroyed(replica); };
+  host.command_clock = &cluster_clock_;
+  host.knows_time = [this] { return report_exchange_->knows_time(); };
+  host.is_drained = [this](NodeId node) { return cluster::is_drained(*registry_.view(), node); };
   host.engines.insert(host.engines.begin(), &registry_);
   if (host.increases_state_size) {
     host.increases_state_size = [grows = std::move(host.increases_state_size)](
@@ -179,16 +199,19 @@ void Node::drain() {
 }
 
 void Node::stop() {
+  if (report_exchange_) report_exchange_->stop();
   if (gossip_) gossip_->stop();
   if (controller_) controller_->stop();
   if (host_) host_->stop();
 }
 
 void Node::abandon() {
+  if (report_exchange_) report_exchange_->stop();
   if (gossip_) gossip_->stop();
   if (controller_) controller_->stop();
   host_.reset();
   host_reports_.reset();
+  report_exchange_.reset();
   gossip_.reset();
   controller_.reset();
 }

@@ -7,6 +7,7 @@
 //            recovers replicas, joins or founds the cluster
 //   stop()   the controller first, then the host: nothing calls the listener afterwards
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -20,10 +21,20 @@
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 #include "node/gossip.h"
+#include "nodes/cluster_clock.h"
+#include "nodes/report_table.h"
 #include "registry/machine.h"
 #include "state_dir/node_identity.h"
 
 namespace multiraft::node {
+
+class ReportExchange;
+
+/// Events of the replicas on this node since it started.
+struct ElectionCounts {
+  std::atomic<uint64_t> campaigns{0};    ///< One of them asked for votes.
+  std::atomic<uint64_t> new_leaders{0};  ///< One of them became leader, or learned of a new one.
+};
 
 /// Receives events of a node. Methods are called on any thread, some while a replica is
 /// being processed: they must not block or call Node::stop(). By default they do
@@ -84,6 +95,11 @@ class Node {
   cluster::Controller& controller() { return *controller_; }
   const cluster::Controller& controller() const { return *controller_; }
   Gossip& gossip() { return *gossip_; }
+  // -- Any thread.
+  nodes::ClusterClock& cluster_clock() { return cluster_clock_; }
+  const nodes::ReportTable& reports() const { return reports_; }
+  const ElectionCounts& elections() const { return elections_; }
+
   bool started() const { return host_ != nullptr; }
 
  private:
@@ -96,9 +112,13 @@ class Node {
   env::Environment& env_;
   NodeListener& listener_;
   registry::RegistryEngine registry_;
+  nodes::ClusterClock cluster_clock_;
+  nodes::ReportTable reports_;
+  ElectionCounts elections_;
   std::unique_ptr<state_dir::NodeIdentity> identity_;
   std::unique_ptr<cluster::Controller> controller_;
   std::unique_ptr<Gossip> gossip_;
+  std::unique_ptr<ReportExchange> report_exchange_;
   std::unique_ptr<HostReports> host_reports_;
   std::unique_ptr<host::NodeHost> host_;
 };

@@ -76,6 +76,10 @@ std::string health_text(const service::Health& health) {
         {"under_replicated", health.under_replicated},
         {"differing", health.differing},
         {"not_compared", health.not_compared}}},
+      {"ranges",
+       {{"total", health.ranges},
+        {"leaderless", health.ranges_leaderless},
+        {"under_replicated", health.ranges_under_replicated}}},
       {"nodes", {{"live", health.live}, {"suspect", health.suspect}, {"dead", health.dead}}}};
   return json::serialize(out) + "\n";
 }

@@ -361,6 +361,20 @@ void add_process(const MetricsInput& input, Families& f) {
   f.gauge("multiraft_groups_differing", "Groups of the cluster whose replicas are known to differ",
           number(input.kv.groups_differing));
   f.gauge("multiraft_uptime_seconds", "Time since the process started", seconds(input.uptime_ns));
+  f.gauge("multiraft_clock_offset_seconds",
+          "How far the clock of this machine is ahead of the time on which most nodes agree",
+          seconds(input.clock_error_ns));
+  f.gauges("multiraft_build_info", "1, with the version of the program", "version",
+           {{input.version, 1}});
+  f.gauge("multiraft_cluster_version", "The version with which the cluster works",
+          input.cluster_version);
+  f.counter("multiraft_elections_total", "Times that a replica on this node asked for votes",
+            number(input.campaigns));
+  f.counter("multiraft_leader_changes_total",
+            "Times that a replica on this node became leader or learned of a new one",
+            number(input.new_leaders));
+  f.gauge("process_start_time_seconds", "Start of the process, in seconds since 1970",
+          seconds(input.started_unix_ns));
   f.counter("process_cpu_seconds_total", "CPU time of the process",
             seconds(usage.cpu_user_ns + usage.cpu_system_ns));
   f.gauge("process_resident_memory_bytes", "Resident memory", number(usage.resident_bytes));

@@ -24,6 +24,12 @@ struct MetricsInput {
   cluster::PlacementStats placement;
   registry::OperationTable operations;
   int64_t uptime_ns = 0;
+  int64_t started_unix_ns = 0;
+  int64_t clock_error_ns = 0;  ///< See nodes::ClusterClock::own_error_ns().
+  std::string version;
+  uint32_t cluster_version = 0;
+  uint64_t campaigns = 0;  ///< Both as in node::ElectionCounts.
+  uint64_t new_leaders = 0;
   uint64_t http_connections_max = 0;
   uint64_t log_lines_lost = 0;
   std::optional<nodes::gossip::AgentStats> gossip;  ///< nullopt: gossip is off.

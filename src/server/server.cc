@@ -72,6 +72,7 @@ class ServerImpl final : public Server {
       plan_for_memory(options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes());
   DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX);
   const env::MonotonicTime started_ = env_.clock().now();
+  const int64_t started_unix_ns_ = env_.clock().wall_ns();
   std::atomic<bool> caught_up_{false};  ///< With the registry, and with a backup to restore.
   NodeReporter reporter_;
   node::KvNode kv_node_;
@@ -293,10 +294,16 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.host = stats;
   input.kv = kv_node_.stats();
   input.uptime_ns = env_.clock().now() - started_;
+  input.started_unix_ns = started_unix_ns_;
+  input.clock_error_ns = node_.cluster_clock().own_error_ns();
+  input.version = MULTIRAFT_VERSION;
+  input.campaigns = node_.elections().campaigns;
+  input.new_leaders = node_.elections().new_leaders;
   input.http_connections_max = http_connections_max_;
   input.log_lines_lost = log_lines_lost();
   input.gossip = node_.gossip().stats();
   const auto registry = node_.controller().view();
+  input.cluster_version = registry->cluster_version();
   input.ranges = registry->ranges().size();
   input.operations = registry->operations();
   input.range_splits = node_.controller().range_splits();

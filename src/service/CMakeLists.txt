@@ -8,7 +8,7 @@ mr_module(service
           leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
           node_service.cc node_watches.cc range_hints.cc read_slices.cc redirect_order.cc
           registry_ranges.cc
-          watch/change_history.cc watch/watch.cc watch/watch_feed.cc
+          watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
   DEPS mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test

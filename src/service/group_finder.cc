@@ -10,6 +10,7 @@
 #include "service/node_service.h"
 #include "service/redirect_order.h"
 #include "service/replies.h"
+#include "service/reported_facts.h"
 
 namespace multiraft::service {
 
@@ -47,7 +48,13 @@ NodeId GroupFinder::rumoured_leader(GroupId group) const {
   if (!known || known->hint.leader == context_.node) return {};
   const auto member = table.member(known->hint.leader);
   const bool lives = member && member->state == nodes::MemberState::kLive;
-  return lives ? known->hint.leader : NodeId();
+  if (!lives) return {};
+  // Gossip never learns that a leader has stepped down, only who followed it.
+  const auto view = context_.controller->view();
+  const registry::GroupRecord* record = view->group(group);
+  const bool is_led =
+      !record || is_reported_as_led(*context_.reports, *view, *record).value_or(true);
+  return is_led ? known->hint.leader : NodeId();
 }
 
 NodeId GroupFinder::likely_leader(GroupId group) const {

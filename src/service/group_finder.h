@@ -29,7 +29,8 @@ class GroupFinder {
   /// `done` gets kWrongNode with the members, kNoSuchGroup, or kUnavailable: no node can serve the
   /// group now, or this node cannot find out.
   void find(GroupId group, Callback<void(Error)> done);
-  /// The leader according to gossip; 0 if unknown or dead.
+  /// The leader according to gossip; 0 if unknown or dead, or if the voters report that they have
+  /// none.
   NodeId rumoured_leader(GroupId group) const;
   /// The same, but also 0 if this node has just lost its connection to the leader.
   NodeId likely_leader(GroupId group) const;

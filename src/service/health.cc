@@ -4,32 +4,15 @@
 
 #include <algorithm>
 
+#include "service/name_list.h"
+
 namespace multiraft::service {
 namespace {
 
-constexpr size_t kNamedMax = 5;
 /// See host/disk/disk_guard.h: below this a node refuses writes that make the state grow.
 constexpr uint64_t kDiskLowBytes = uint64_t{768} << 20;
 
-/// Formats a list like "7, 8, 9 and 4 more".
-class Names {
- public:
-  template <class Id>
-  void add(Id id) {
-    if (++count_ > kNamedMax) return;
-    if (count_ > 1) text_ += ", ";
-    text_ += to_string(id);
-  }
-  uint64_t count() const { return count_; }
-  std::string text() const {
-    return count_ > kNamedMax ? text_ + " and " + std::to_string(count_ - kNamedMax) + " more"
-                              : text_;
-  }
-
- private:
-  std::string text_;
-  uint64_t count_ = 0;
-};
+using Names = NameList;
 
 struct Members {
   size_t voters = 0;
@@ -61,7 +44,9 @@ Health assess_health(const HealthFacts& facts) {
       ++health.live;
     }
     const bool told = node.disk_total_bytes > 0 && !gone.contains(node.id.value);
-    if (told && node.disk_free_bytes < kDiskLowBytes) low.add(node.id);
+    if ((told && node.disk_free_bytes < kDiskLowBytes) || facts.reports_low_disk(node.id)) {
+      low.add(node.id);
+    }
   }
   health.suspect = suspect.count();
   health.dead = dead.count();
@@ -71,10 +56,15 @@ Health assess_health(const HealthFacts& facts) {
   Names under_replicated;
   Names repairing;
   Names undecided;
+  Names disputed;
   facts.view.for_each_group([&](const registry::GroupRecord& group) {
     if (group.id == registry::kRegistryGroup || group.is_reserved()) return;
     ++health.groups;
-    if (group.agreement == registry::Agreement::kMinorityDiffers) repairing.add(group.id);
+    if (group.agreement == registry::Agreement::kMinorityDiffers) {
+      const bool is_named = std::ranges::any_of(
+          group.members, [](const auto& member) { return member.differs || !member.confirmed; });
+      (is_named ? repairing : disputed).add(group.id);
+    }
     if (group.agreement == registry::Agreement::kNoMajority) undecided.add(group.id);
     if (group.agreement == registry::Agreement::kUnchecked) ++health.not_compared;
     Members members;
@@ -89,17 +79,22 @@ Health assess_health(const HealthFacts& facts) {
       ++members.voters;
       members.live_voters += lives ? 1 : 0;
     }
+    const uint64_t as_range = group.range ? 1 : 0;
+    health.ranges += as_range;
     if (members.live_voters <= members.voters / 2) {
       without_quorum.add(group.id);
+      health.ranges_leaderless += as_range;
     } else if (!facts.has_leader(group.id)) {
       without_leader.add(group.id);
+      health.ranges_leaderless += as_range;
     } else if (members.lacking > members.moving) {
       under_replicated.add(group.id);
+      health.ranges_under_replicated += as_range;
     }
   });
   health.leaderless = without_quorum.count() + without_leader.count();
   health.under_replicated = under_replicated.count();
-  health.differing = repairing.count() + undecided.count();
+  health.differing = repairing.count() + undecided.count() + disputed.count();
 
   const auto reason = [&](std::string text) { health.reasons.push_back(std::move(text)); };
   if (!facts.registry_has_leader) {
@@ -124,11 +119,17 @@ Health assess_health(const HealthFacts& facts) {
            ". Reads may be wrong. Choose the copy to keep: multiraftctl -g GROUP member set NODE; "
            "see \"Replicas that differ\" in docs/operate/failures.md");
   }
+  if (disputed.count() > 0) {
+    reason("groups whose replicas differed at their last comparison: " + disputed.text() +
+           ". Reads may be wrong. They are compared again when all members are up, so start those "
+           "that are down; see \"Replicas that differ\" in docs/operate/failures.md");
+  }
   if (repairing.count() > 0) {
     reason("groups with a replica that differs from the majority: " + repairing.text() +
            ". It is replaced as soon as the other members are up. The log line \"replicas "
            "differ\" names its node; see \"Replicas that differ\" in docs/operate/failures.md");
   }
+  for (const std::string& problem : facts.node_problems) reason(problem);
   if (dead.count() > 0) {
     reason("dead nodes: " + dead.text() +
            ". Start them again; one that will not come back: " + "multiraftctl node remove ID");

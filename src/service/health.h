@@ -24,6 +24,10 @@ struct Health {
   uint64_t under_replicated = 0;
   uint64_t differing = 0;     ///< Their replicas have different states.
   uint64_t not_compared = 0;  ///< Still to be compared after an upgrade.
+  // -- The part of these that are ranges.
+  uint64_t ranges = 0;
+  uint64_t ranges_leaderless = 0;
+  uint64_t ranges_under_replicated = 0;
   // -- Nodes.
   uint64_t live = 0;
   uint64_t suspect = 0;
@@ -38,6 +42,9 @@ struct HealthFacts {
   std::function<bool(GroupId)> has_leader;
   std::string disk_is_low;                           ///< Why this node refuses writes, or empty.
   std::vector<std::string> placement_problems = {};  ///< Such as rules that cannot be met.
+  std::vector<std::string> node_problems = {};       ///< What nodes report of themselves.
+  /// True if the node has reported that it refuses writes for lack of space.
+  std::function<bool(NodeId)> reports_low_disk = [](NodeId) { return false; };
 };
 
 Health assess_health(const HealthFacts& facts);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/sorted_ids.h"
+#include "cluster/members/leader_fitness.h"
 
 namespace multiraft::service {
 namespace {
@@ -20,11 +21,13 @@ constexpr uint64_t kBehindMax = 10'000;
 /// Kept alive by pending callbacks.
 class Transfer final : public std::enable_shared_from_this<Transfer> {
  public:
-  Transfer(host::NodeHost& host, env::Executor& executor, env::Clock& clock, GroupId group,
-           NodeId to, Callback<void(TransferResult)> done)
+  Transfer(host::NodeHost& host, env::Executor& executor, env::Clock& clock,
+           std::shared_ptr<const registry::RegistryView> registry, GroupId group, NodeId to,
+           Callback<void(TransferResult)> done)
       : host_(host),
         executor_(executor),
         clock_(clock),
+        registry_(std::move(registry)),
         group_(group),
         to_(to),
         deadline_(clock.now() + kChoiceNs),
@@ -52,13 +55,20 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
     if (raft.soft_state.role != raft::Role::kLeader) {
       return done_({Status(StatusCode::kNotLeader, "another node leads the group"), leader});
     }
+    if (to_ && cluster::is_drained(*registry_, to_)) {
+      return done_({Status(StatusCode::kConflict,
+                           "node " + to_string(to_) +
+                               " is drained or leaving, and takes no leaderships: end that first, "
+                               "or choose another node"),
+                    leader});
+    }
     target_ = choose(status);
     if (!target_) {
       if (has_candidate(raft) && clock_.now() < deadline_) return look_later();
       return done_({Status(StatusCode::kConflict,
                            to_ ? "node " + to_string(to_) +
                                      " is not a voter of the group, is silent, or is too far behind"
-                               : "no other voter has caught up"),
+                               : "no other voter that may lead has caught up"),
                     leader});
     }
     deadline_ = clock_.now() + kTimeoutNs;
@@ -67,7 +77,8 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
   }
 
   bool is_candidate(const raft::RaftStatus& raft, ReplicaId id) const {
-    return (to_ ? id.node() == to_ : id != raft.id) && contains(raft.conf_state.voters, id);
+    return (to_ ? id.node() == to_ : id != raft.id) && contains(raft.conf_state.voters, id) &&
+           !cluster::is_drained(*registry_, id.node());
   }
 
   bool has_candidate(const raft::RaftStatus& raft) const {
@@ -96,6 +107,7 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
   host::NodeHost& host_;
   env::Executor& executor_;
   env::Clock& clock_;
+  const std::shared_ptr<const registry::RegistryView> registry_;
   const GroupId group_;
   const NodeId to_;
   env::MonotonicTime deadline_;  ///< First for the choice of the target, then for the transfer.
@@ -106,8 +118,10 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
 }  // namespace
 
 void transfer_leadership(host::NodeHost& host, env::Executor& executor, env::Clock& clock,
-                         GroupId group, NodeId to, Callback<void(TransferResult)> done) {
-  std::make_shared<Transfer>(host, executor, clock, group, to, std::move(done))->look();
+                         std::shared_ptr<const registry::RegistryView> registry, GroupId group,
+                         NodeId to, Callback<void(TransferResult)> done) {
+  std::make_shared<Transfer>(host, executor, clock, std::move(registry), group, to, std::move(done))
+      ->look();
 }
 
 }  // namespace multiraft::service

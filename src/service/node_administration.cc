@@ -11,6 +11,7 @@
 #include "service/node_directory.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/reported_facts.h"
 
 namespace multiraft::service {
 namespace {
@@ -34,9 +35,19 @@ GroupId group_of(const Change& change) {
       change);
 }
 
-bool has_replica_on(const registry::RegistryView& view, GroupId id, NodeId node) {
-  const registry::GroupRecord* group = view.group(id);
-  return group && group->member_on(node);
+/// Asks the replica on this node first, then the reports of the voters. Gossip only says who led
+/// last, and nothing of a node that takes no part in it.
+bool is_led(const NodeServiceContext& context, const registry::RegistryView& view,
+            const registry::GroupRecord& group, std::optional<bool> is_rumoured) {
+  const registry::MemberRecord* own = group.member_on(context.node);
+  if (own && own->confirmed) {
+    if (context.is_leaderless(group.id)) return false;
+    if (is_rumoured.value_or(false)) return true;
+    // A replica that has just started has not lost a leader, but may not have found one either.
+    const auto entry = context.reports->find(context.node);
+    return !entry || entry->report.knows_leader(group.id).value_or(true);
+  }
+  return is_reported_as_led(*context.reports, view, group).value_or(is_rumoured.value_or(true));
 }
 
 /// The keys of a frozen range may have been written in its neighbour since.
@@ -211,20 +222,23 @@ void NodeAdministration::health(Callback<void(const Health&)> done) {
         // Without gossip this node does not know the leaders of groups elsewhere.
         const bool told = !table.members().empty();
         const auto has_leader = [&](GroupId group) {
-          // Members know better than hints, which say who led last.
-          if (context_.is_leaderless(group) && has_replica_on(*view, group, context_.node))
-            return false;
-          if (!told) return true;
           const auto known = table.leaders().find(group);
-          return known && live.contains(known->hint.leader.value);
+          const bool is_rumoured = known && live.contains(known->hint.leader.value);
+          return is_led(context_, *view, *view->group(group),
+                        told ? std::optional(is_rumoured) : std::nullopt);
         };
         const host::DiskGuard& disk = context_.host->disk();
-        const HealthFacts facts{*view,
-                                nodes,
-                                context_.registry_silence_ns() == 0,
-                                has_leader,
-                                disk.low() ? disk.no_space_status().message() : std::string(),
-                                context_.controller->placement_stats().problems};
+        HealthFacts facts{*view,
+                          nodes,
+                          context_.registry_silence_ns() == 0,
+                          has_leader,
+                          disk.low() ? disk.no_space_status().message() : std::string(),
+                          context_.controller->placement_stats().problems};
+        facts.node_problems = reported_problems(*context_.reports, *view);
+        facts.reports_low_disk = [this](NodeId node) {
+          const auto entry = context_.reports->find(node);
+          return entry && entry->report.disk_low;
+        };
         executor_.post(
             [done = std::move(done), health = assess_health(facts)]() mutable { done(health); });
       });
@@ -321,7 +335,7 @@ void NodeAdministration::backup(GroupId group, Task wake,
       });
     });
   };
-  context_.host->read(group, host::ReadMode::kLinearizable, std::move(read));
+  context_.read_trusted(group, host::ReadMode::kLinearizable, std::move(read));
 }
 
 }  // namespace multiraft::service

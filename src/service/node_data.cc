@@ -143,12 +143,22 @@ void NodeService::write(const Caller&, GroupId group, SharedBytes command,
 
 // -- Choosing the state to read.
 
+void NodeServiceContext::read_trusted(GroupId group, host::ReadMode mode,
+                                      Callback<void(host::ReadPermit)> done) const {
+  if (!has_wrong_state(group)) return host->read(group, mode, std::move(done));
+  host->executor(host->worker_of(group)).post([done = std::move(done)]() mutable {
+    host::ReadPermit refusal;
+    refusal.status = Status(StatusCode::kNotFound, "the replica here differs from the majority");
+    done(std::move(refusal));
+  });
+}
+
 void NodeService::permit(GroupId group, const ReadOptions& options, PermitDone done) {
   if (options.consistency == Consistency::kLocal &&
       (options.staleness_ns_max || options.min_index)) {
     return permit_recent(group, options, std::move(done));
   }
-  context_.host->read(group, options.consistency, std::move(done));
+  context_.read_trusted(group, options.consistency, std::move(done));
 }
 
 void NodeService::permit_recent(GroupId group, const ReadOptions& options, PermitDone done) {
@@ -159,20 +169,20 @@ void NodeService::permit_recent(GroupId group, const ReadOptions& options, Permi
     }
     to(permit);
   };
-  context_.host->read(group, host::ReadMode::kLocal,
-                      [this, group, options, now, served,
-                       done = std::move(done)](const host::ReadPermit& permit) mutable {
-                        const bool recent = !options.staleness_ns_max ||
-                                            permit.current_at >= now + -*options.staleness_ns_max;
-                        if (recent || !permit.status) return served(permit, std::move(done));
-                        // Nothing was heard of the leader for too long, or this replica leads but
-                        // was not confirmed recently.
-                        context_.host->read(group, host::ReadMode::kLinearizable,
-                                            [served, done = std::move(done)](
-                                                const host::ReadPermit& confirmed) mutable {
-                                              served(confirmed, std::move(done));
-                                            });
-                      });
+  context_.read_trusted(group, host::ReadMode::kLocal,
+                        [this, group, options, now, served,
+                         done = std::move(done)](const host::ReadPermit& permit) mutable {
+                          const bool recent = !options.staleness_ns_max ||
+                                              permit.current_at >= now + -*options.staleness_ns_max;
+                          if (recent || !permit.status) return served(permit, std::move(done));
+                          // Nothing was heard of the leader for too long, or this replica leads but
+                          // was not confirmed recently.
+                          context_.host->read(group, host::ReadMode::kLinearizable,
+                                              [served, done = std::move(done)](
+                                                  const host::ReadPermit& confirmed) mutable {
+                                                served(confirmed, std::move(done));
+                                              });
+                        });
 }
 
 void NodeService::await_index(GroupId group, const ReadOptions& options,
@@ -407,6 +417,7 @@ void NodeService::read_transaction(const Caller&, GroupId group, SharedBytes com
     WriteAnswer read{std::move(*outcome)};
     if (is_range_group(group)) {
       context_.on_range_read(group, kv::remembering_key(view.transaction), bytes_of(read));
+      context_.on_range_transaction(group, view.transaction);
     }
     return read;
   };

@@ -51,6 +51,11 @@ bool is_gone(nodes::NodeTable& table, NodeId node, env::MonotonicTime now) {
          !table.contacts().contact(node).alive(now, kSuspectNs / 2);
 }
 
+bool is_dead(nodes::NodeTable& table, NodeId node, env::MonotonicTime now) {
+  if (table.member(node)) return is_gone(table, node, now);
+  return state_of(std::nullopt, table.contacts().contact(node), now) == "dead";
+}
+
 std::vector<NodeInfo> list_known_nodes(const registry::RegistryView& view, nodes::NodeTable& table,
                                        NodeId self, env::MonotonicTime now) {
   std::map<NodeId, NodeInfo> nodes;

@@ -19,4 +19,7 @@ bool is_gone(nodes::NodeTable& table, NodeId node, env::MonotonicTime now);
 std::vector<NodeInfo> list_known_nodes(const registry::RegistryView& view, nodes::NodeTable& table,
                                        NodeId self, env::MonotonicTime now);
 
+/// Like is_gone(), but without gossip the silence of the node's connections decides.
+bool is_dead(nodes::NodeTable& table, NodeId node, env::MonotonicTime now);
+
 }  // namespace multiraft::service

@@ -9,6 +9,7 @@
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"
+#include "service/reported_facts.h"
 
 namespace multiraft::service {
 namespace {
@@ -127,15 +128,20 @@ void NodeService::add_status(const registry::RegistryView& view, const host::Rep
 
 std::string_view NodeService::state_of(const registry::RegistryView& view,
                                        const GroupInfo& info) const {
-  if (!info.leader) return "leaderless";
   const registry::GroupRecord* record = view.group(info.id);
+  // Without gossip, the leader of a group on other nodes is not known by name.
+  const bool is_led =
+      info.leader || (record && !record->member_on(context_.node) &&
+                      is_reported_as_led(*context_.reports, view, *record).value_or(false));
+  if (!is_led) return "leaderless";
   if (!record) return "ok";
   const env::MonotonicTime now = context_.clock->now();
   const bool lacks_one = std::any_of(
       record->members.begin(), record->members.end(), [&](const registry::MemberRecord& member) {
         if (member.leaving) return false;
+        const NodeId node = member.replica.node();
         return !member.confirmed ||
-               is_gone(context_.host->transport().nodes(), member.replica.node(), now);
+               (node != context_.node && is_dead(context_.host->transport().nodes(), node, now));
       });
   return lacks_one ? "under_replicated" : "ok";
 }
@@ -365,7 +371,7 @@ void NodeService::split_range(const Caller&, GroupId range, std::string key,
 void NodeService::transfer_leadership(const Caller&, GroupId group, NodeId to,
                                       Callback<void(Reply<GroupInfo>)> done) {
   service::transfer_leadership(
-      *context_.host, executor_, *context_.clock, group, to,
+      *context_.host, executor_, *context_.clock, context_.controller->view(), group, to,
       [this, group, done = std::move(done)](const TransferResult& result) mutable {
         if (result.status) return group_info(group, std::move(done));
         if (result.status.code() == StatusCode::kNotFound) {

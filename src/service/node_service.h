@@ -12,7 +12,9 @@
 
 #include "cluster/controller.h"
 #include "host/node_host.h"
+#include "kv/command.h"
 #include "kv/kv_engine.h"
+#include "nodes/report_table.h"
 #include "service/cold_reads.h"
 #include "service/group_finder.h"
 #include "service/leader_gauge.h"
@@ -26,6 +28,7 @@ namespace multiraft::service {
 
 /// Shared by the services of all workers; must outlive them.
 struct NodeServiceContext {
+  const nodes::ReportTable no_reports;
   NodeId node;
   host::NodeHost* host = nullptr;
   cluster::Controller* controller = nullptr;
@@ -34,6 +37,7 @@ struct NodeServiceContext {
   ColdReads* cold_reads = nullptr;
   WatchFeed* watch_feed = nullptr;
   const env::EventHistory* events = nullptr;
+  const nodes::ReportTable* reports = &no_reports;
   std::string program_version;
   /// Whether this node's groups have leaders. Any thread.
   std::function<LeaderGauge()> leaders;
@@ -43,14 +47,24 @@ struct NodeServiceContext {
   std::function<int64_t()> registry_silence_ns = [] { return 0; };
   /// Whether a replica on this node has lost its group's leader and knows no other.
   std::function<bool(GroupId)> is_leaderless = [](GroupId) { return false; };
+  /// Whether the replica here is known to differ from the majority. Any thread.
+  std::function<bool(GroupId)> has_wrong_state = [](GroupId) { return false; };
   /// A read that begins at `key` was served from a range. Any thread.
   std::function<void(GroupId, std::string_view key, size_t bytes)> on_range_read =
       [](GroupId, std::string_view, size_t) {};
+  /// A transaction that only reads was served from a range. Any thread.
+  std::function<void(GroupId, const kv::Transaction&)> on_range_transaction =
+      [](GroupId, const kv::Transaction&) {};
   /// Whether a range refuses to grow until it is split. Any thread.
   std::function<bool(GroupId)> is_range_full = [](GroupId) { return false; };
   std::vector<std::unique_ptr<ReadSlices>> read_slices;  ///< One per worker of the host.
   std::atomic<bool> ready{false};                        ///< Set by the controller, forever.
   std::atomic<bool> draining{false};
+
+  /// Like NodeHost::read(), but a replica whose state is known to be wrong counts as missing, so
+  /// that the request goes to another member.
+  void read_trusted(GroupId group, host::ReadMode mode,
+                    Callback<void(host::ReadPermit)> done) const;
 };
 
 class NodeService final : public Service {

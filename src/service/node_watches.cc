@@ -71,7 +71,7 @@ void NodeService::watch(const Caller&, GroupId group, WatchRequest request, Task
 
 void NodeService::find_watch(GroupId group, WatchRequest request, Task wake, WatchDone done) {
   // Any member can serve a watch: what it has not applied yet will come later.
-  context_.host->read(
+  context_.read_trusted(
       group, host::ReadMode::kLocal,
       [this, group, request = std::move(request), wake = std::move(wake),
        done = std::move(done)](const host::ReadPermit& permit) mutable {

@@ -1,5 +1,6 @@
 #include "upkeep/range_meter.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace multiraft::upkeep {
@@ -34,11 +35,50 @@ void RangeMeter::count_writes(GroupId range, std::span<const kv::Change> changes
   }
 }
 
+void RangeMeter::see_command(GroupId range, std::string_view payload) {
+  if (!is_range_group(range) || !is_sampling(range)) return;
+  kv::CommandView command;
+  if (kv::decode_command(payload, command) != kv::ResultCode::kApplied) return;
+  if (command.kind == kv::CommandKind::kTransaction) see_transaction(range, command.transaction);
+}
+
+void RangeMeter::see_transaction(GroupId range, const kv::Transaction& transaction) {
+  if (!is_sampling(range)) return;
+  std::string_view first = kv::remembering_key(transaction);
+  std::string_view last = first;
+  const auto include = [&](const auto& items) {
+    for (const auto& item : items) {
+      first = std::min(first, item.key);
+      last = std::max(last, item.key);
+    }
+  };
+  include(transaction.compares);
+  include(transaction.then);
+  include(transaction.otherwise);
+  if (first == last) return;
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  Entry& entry = shard.ranges[range];
+  std::vector<KeySpan>& spans = entry.traffic.spans;
+  if (++entry.spans_seen <= kSampledKeysMax) {
+    spans.push_back({std::string(first), std::string(last)});
+  } else if (const uint64_t slot = shard.random.below(entry.spans_seen); slot < kSampledKeysMax) {
+    spans[slot] = {std::string(first), std::string(last)};
+  }
+}
+
+bool RangeMeter::is_sampling(GroupId range) const {
+  Shard& shard = shard_of(range);
+  const MutexLock lock(shard.mutex);
+  const auto it = shard.ranges.find(range);
+  return it != shard.ranges.end() && it->second.sampling;
+}
+
 Traffic RangeMeter::take(GroupId range) {
   Shard& shard = shard_of(range);
   const MutexLock lock(shard.mutex);
   Entry& entry = shard.ranges[range];
-  entry.keys_seen = 0;
+  entry.keys_seen = entry.spans_seen = 0;
   return std::exchange(entry.traffic, {});
 }
 

@@ -15,7 +15,9 @@
 #include "base/prng.h"
 #include "base/range_groups.h"
 #include "kv/change_feed.h"
+#include "kv/command.h"
 #include "multiraft/types.h"
+#include "upkeep/key_span.h"
 
 namespace multiraft::upkeep {
 
@@ -25,6 +27,9 @@ struct Traffic {
   uint64_t reads = 0;
   uint64_t bytes = 0;
   std::vector<std::string> keys = {};  ///< A uniform sample, if sampling is on.
+  /// The same of transactions with several keys. It is separate, so that they are seen among any
+  /// number of other requests.
+  std::vector<KeySpan> spans = {};
 };
 
 /// One per node. Any thread. A read, or a whole batch of writes, costs one lock that is rarely
@@ -35,6 +40,9 @@ class RangeMeter {
 
   void count_read(GroupId range, std::string_view key, size_t bytes);
   void count_writes(GroupId range, std::span<const kv::Change> changes);
+  /// These two only feed the sample of spans. The payload may be any command.
+  void see_transaction(GroupId range, const kv::Transaction& transaction);
+  void see_command(GroupId range, std::string_view payload);
   /// Returns the traffic since the previous call.
   Traffic take(GroupId range);
   bool has_traffic(GroupId range) const;
@@ -50,6 +58,7 @@ class RangeMeter {
   struct Entry {
     Traffic traffic;
     uint64_t keys_seen = 0;  ///< Candidates for the sample.
+    uint64_t spans_seen = 0;
     bool sampling = false;
     bool full = false;
 
@@ -63,6 +72,7 @@ class RangeMeter {
   /// A prime, because the ids of ranges grow in regular steps.
   static constexpr size_t kShards = 61;
 
+  bool is_sampling(GroupId range) const;
   Shard& shard_of(GroupId range) const { return shards_[range.value % kShards]; }
 
   mutable std::array<Shard, kShards> shards_;

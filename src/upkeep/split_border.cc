@@ -30,6 +30,33 @@ bool is_balanced(const std::vector<std::string>& keys, const std::string& border
   return 4 * smaller_side(keys, border) >= keys.size();
 }
 
+/// Sorted spans that do not overlap, each beginning where an entity does.
+std::vector<KeySpan> united(std::vector<KeySpan> spans, const EntityLookup& entity_of) {
+  for (KeySpan& span : spans) {
+    if (const size_t length = entity_prefix(span.first, entity_of).size()) {
+      span.first.resize(length);
+    }
+  }
+  std::sort(spans.begin(), spans.end(),
+            [](const KeySpan& a, const KeySpan& b) { return a.first < b.first; });
+  std::vector<KeySpan> result;
+  for (KeySpan& span : spans) {
+    if (result.empty() || result.back().last < span.first) {
+      result.push_back(std::move(span));
+    } else if (result.back().last < span.last) {
+      result.back().last = std::move(span.last);
+    }
+  }
+  return result;
+}
+
+/// The span that a border at `key` would cut; null if there is none.
+const KeySpan* span_cut_at(const std::vector<KeySpan>& spans, const std::string& key) {
+  const auto found = std::partition_point(spans.begin(), spans.end(),
+                                          [&](const KeySpan& span) { return span.last < key; });
+  return found != spans.end() && found->first < key ? &*found : nullptr;
+}
+
 }  // namespace
 
 std::string_view entity_prefix(std::string_view key, const EntityLookup& entity_of) {
@@ -60,10 +87,12 @@ Result<std::string> border_by_size(const kv::KvReader& reader, const EntityLooku
 }
 
 Result<std::string> border_by_load(KeySamples samples, const EntityLookup& entity_of) {
+  const std::vector<KeySpan> spans = united(std::move(samples.transactions), entity_of);
   for (std::vector<std::string>* keys : {&samples.earlier, &samples.later}) {
     if (keys->size() < kSamplesMin) return no_border("too few of its requests were sampled");
     for (std::string& key : *keys) {
       if (const size_t length = entity_prefix(key, entity_of).size()) key.resize(length);
+      if (const KeySpan* span = span_cut_at(spans, key)) key = span->first;
     }
     std::sort(keys->begin(), keys->end());
   }
@@ -72,8 +101,12 @@ Result<std::string> border_by_load(KeySamples samples, const EntityLookup& entit
   const auto best = std::max_element(keys.begin(), keys.end(), [&](const auto& a, const auto& b) {
     return smaller_side(keys, a) < smaller_side(keys, b);
   });
-  if (!is_balanced(keys, *best)) return no_border("most of its load is on one key or entity");
+  if (!is_balanced(keys, *best)) {
+    return no_border(spans.empty() ? "most of its load is on one key or entity"
+                                   : "most of its load is on keys that transactions use together");
+  }
   std::string border = kv::shortest_border(*(best - 1), *best);
+  if (span_cut_at(spans, border)) border = *best;
   if (!is_balanced(samples.later, border)) return no_border("its load moves from key to key");
   return border;
 }

@@ -9,6 +9,7 @@
 
 #include "kv/kv_engine.h"
 #include "multiraft/status.h"
+#include "upkeep/key_span.h"
 
 namespace multiraft::upkeep {
 
@@ -33,9 +34,11 @@ Result<std::string> border_by_size(const kv::KvReader& reader, const EntityLooku
 struct KeySamples {
   std::vector<std::string> earlier;
   std::vector<std::string> later;
+  std::vector<KeySpan> transactions;  ///< Of both periods.
 };
 /// A border with at least a quarter of the requests on each side, in both periods. There is none
-/// if one key has most of the load, or if the load moves through the keys, as in a queue.
+/// if one key has most of the load, or if the load moves through the keys, as in a queue. It
+/// never lies within a sampled transaction.
 Result<std::string> border_by_load(KeySamples samples, const EntityLookup& entity_of);
 
 }  // namespace multiraft::upkeep

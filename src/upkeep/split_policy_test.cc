@@ -57,6 +57,35 @@ TEST_F(SplitPolicyTest, LastingLoad_IsSplitNearItsMiddle) {
   EXPECT_LT(border, "165");
 }
 
+/// A transaction that compares the first key and writes the last.
+SharedBytes transaction_on(std::string_view first, std::string_view last) {
+  kv::Transaction transaction;
+  transaction.compares.push_back({kv::Compare::Kind::kExists, first});
+  transaction.then.push_back({kv::Operation::Kind::kPut, last, "v"});
+  return kv::encode_transaction(transaction);
+}
+
+TEST_F(SplitPolicyTest, TransactionOnAllBusyKeys_IsNotCut) {
+  const SharedBytes command = transaction_on("100", "199");
+  const Keys keys = [&](int request) {
+    meter_.see_command(kRange, command.view());
+    return uniform(request);
+  };
+  EXPECT_EQ(run(30, 1'000, keys), "");
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("transactions use together")));
+}
+
+TEST_F(SplitPolicyTest, RareTransactionAmongOtherLoad_MovesTheBorderAside) {
+  const SharedBytes command = transaction_on("138", "162");
+  const Keys keys = [&](int request) {
+    if (request % 1'000 == 0) meter_.see_command(kRange, command.view());
+    return uniform(request);
+  };
+  const std::string border = run(30, 1'000, keys);
+  ASSERT_NE(border, "");
+  EXPECT_TRUE(border <= "138" || border > "162") << border;
+}
+
 TEST_F(SplitPolicyTest, Bursts_AreNotSplit) {
   for (int burst = 0; burst < 5; ++burst) {
     EXPECT_EQ(run(6, 1'000), "");

@@ -27,6 +27,20 @@ def test_EveryMetricOfAlertsAndBoard_Exists(cluster):
         assert named <= known, named - known
 
 
+def test_Alerts_SeeAllRequestsForKeys_AndNameSectionsThatExist(cluster):
+    rules = (ROOT / "packaging/prometheus/multiraft.rules.yml").read_text()
+    for path in ("/1", "/v1/kv/k", "/v1/groups/1/kv/k"):
+        cluster[1].request("GET", path)
+    metrics = cluster[1].request("GET", "/metrics").text()
+    routes = set(re.findall(r'duration_seconds_count\{route="(kv\w*)"', metrics))
+    pattern = re.search(r'duration_seconds_bucket\{route=~"([^"]+)"', rules)[1]
+    assert len(routes) > 1 and all(re.fullmatch(pattern, route) for route in routes)
+    assert set(re.findall(r"\bprocess_\w+", rules)) <= metric_names(cluster[1])
+    assert re.search(r'^multiraft_build_info\{version="[^"]+"\} 1$', metrics, re.MULTILINE)
+    for page, title in re.findall(r'(docs/\S+\.md), "([^"]+)"', rules):
+        assert f"# {title}\n" in (ROOT / page).read_text(), (page, title)
+
+
 def test_LatencyHistograms_CountWhatHappens(cluster):
     def count(name):
         total = 0

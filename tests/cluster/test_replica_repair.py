@@ -89,6 +89,48 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
     wait_repaired(cluster, path + "2", other)
 
 
+def test_TwoThatDifferWhileTheThirdIsDown_RaiseTheAlarm_AndItsReturnRepairsThem(new_cluster):
+    cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
+    group, path, value = store(cluster, "group")
+    away, victim = cluster.followers(group)
+    away.kill()
+    damage_memory(victim, value.encode())
+    eventually(lambda: victim.metric(DIFFERING) == 1, "the gauge")
+    assert any("differed at their last comparison" in text for text in health(victim)["reasons"])
+    away.start().wait_ready()
+    wait_repaired(cluster, path, value)
+
+
+@pytest.mark.parametrize("way_out", ["spare node", "node remove"])
+def test_VoterThatDiesAfterTheVerdict_HoldsNothingUp(new_cluster, way_out):
+    flags = ["-election_ms=1500", "-compare_every_s=2", "-engine=memory", "-dead_after_s=1"]
+    cluster = new_cluster(flags=flags).start(3)
+    group, path, value = store(cluster, "range")
+    right = cluster.leader(group)
+    lost, victim = cluster.followers(group)
+
+    def index():
+        return int(right.ask("GET", path + "?consistency=local").headers["multiraft-index"])
+
+    # The victim's hash comes last, when the other follower has given its own and is dead.
+    damage_memory(victim, value.encode())
+    victim.signal(signal.SIGSTOP)
+    before = index()
+    eventually(lambda: index() >= before + 3, "a checkpoint and two hashes")
+    lost.kill()
+    victim.signal(signal.SIGCONT)
+    right.wait_logged("differs from that of the majority")
+    eventually(lambda: victim.ask("GET", path).text() == value, "no wrong value is served")
+    assert victim.request("GET", path + "?consistency=local&redirect=1").status == 307
+    if way_out == "spare node":
+        cluster.add(4, join=right).start().wait_ready()
+    else:
+        assert right.ask("DELETE", f"/v1/nodes/{lost.id}?wait=30s").status == 200
+    del cluster.nodes[lost.id]
+    for node in cluster:
+        eventually(lambda node=node: own_copy(node, path) == value, "the right value", 60)
+
+
 def test_DamagedTableFile_IsFoundWithoutAReader_AndNoKeyIsLost(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
     values = {f"/v1/groups/1/kv/k{i:03}": os.urandom(500).hex() for i in range(100)}

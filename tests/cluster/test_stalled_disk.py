@@ -149,3 +149,38 @@ def test_Follower_WithAFrozenDisk_HoldsNobodyUp(new_cluster):
         eventually(lambda: frozen.get(1, "during-the-stall").text() == "z\n", "it caught up")
         for i in range(50):
             assert frozen.read(1, f"during-{i}").text() == "y" * 60_000 + "\n"
+
+
+@needs_root
+def test_HungEngine_MakesEveryNodeReportDegraded(new_cluster):
+    cluster = new_cluster(flags=["-memory_mb=512", "-workers=1"])
+    first = cluster.add(1)
+    hung = cluster.add(2, join=first)
+    cluster.add(3, join=first)
+    disk = Disk(hung.state_dir / "kv", cluster.folder / "kv.img")
+    disk.mount()
+    try:
+        (disk.path / "lost+found").rmdir()
+        for node in cluster:
+            node.start()
+        cluster.wait_ready()
+        cluster.wait_voters(1, [1, 2, 3])
+        disk.freeze()
+        keys = iter(range(300))
+
+        def stalls():
+            first.put(1, f"k{next(keys)}", "x" * (1 << 20))
+            return hung.metric("multiraft_engine_stalled_seconds") > 0
+
+        def reasons(node):
+            return " ".join(node.ask("GET", "/v1/health").json()["reasons"])
+
+        eventually(stalls, "the memtables are full", deadline_s=90)
+        for node in cluster:
+            eventually(lambda n=node: "engine accepts no writes: 2." in reasons(n), "the reason")
+        disk.thaw()
+        eventually(lambda: not reasons(first), "health")
+    finally:
+        disk.thaw()
+        hung.kill()
+        subprocess.run(["umount", "-l", str(disk.path)], check=True)

@@ -47,6 +47,7 @@ class NodeContext {
   const StateDirId uuid;
   const Timing timing;
   Prng random;
+  const env::Clock* cluster_clock = &env.clock();  ///< See ControllerOptions.
 
   /// This node's replica of group 0; 0 before it has one.
   ReplicaId registry_replica;
@@ -61,6 +62,9 @@ class NodeContext {
       std::make_shared<const registry::RegistryView>();
   bool leads_registry() const { return registry_state.role == raft::Role::kLeader; }
   env::MonotonicTime now() { return env.clock().now(); }
+  uint64_t unix_ms() const {
+    return static_cast<uint64_t>(cluster_clock->wall_ns() / env::kMillisecond);
+  }
   void log(raft::LogLevel level, std::string_view text) const {
     if (log_) log_(level, text);
   }

@@ -61,7 +61,7 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
   const RequestPtr request = admit(options.wait_ns, reply_on, std::move(done));
   if (!request) return;
   request->command = std::move(command);
-  const auto now_ms = static_cast<uint64_t>(context_.env.clock().wall_ns() / env::kMillisecond);
+  const uint64_t now_ms = context_.unix_ms();
   if (auto* change = std::get_if<registry::ChangeMembers>(&request->command)) {
     change->now_ms = now_ms;
     if (!options.force) return judge_members(request, *change);

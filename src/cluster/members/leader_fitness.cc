@@ -12,6 +12,10 @@ bool may_lead(const registry::RegistryView& view, NodeId node) {
   return record && !record->draining && record->state == registry::NodeState::kMember;
 }
 
+bool is_drained(const registry::RegistryView& view, NodeId node) {
+  return view.node(node) && !may_lead(view, node);
+}
+
 bool keeps_up(const host::ReplicaStatus& leader, const raft::MemberProgress& member) {
   // Each check of the quorum clears `recent_active` until the next answer, which is a heartbeat
   // away in an idle group.

@@ -12,6 +12,9 @@ namespace multiraft::cluster {
 /// False for a node that is drained, leaving or unknown.
 bool may_lead(const registry::RegistryView& view, NodeId node);
 
+/// True for a node that is drained or leaving.
+bool is_drained(const registry::RegistryView& view, NodeId node);
+
 /// True if the member is close enough to this leader to take over from it.
 bool keeps_up(const host::ReplicaStatus& leader, const raft::MemberProgress& member);
 

@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/former_leader.h"
+#include "cluster/members/leader_fitness.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -28,6 +29,7 @@ Step step_for(const registry::RegistryView& view, const registry::GroupRecord& r
   for (const registry::MemberRecord& member : record.members) {
     if (registry::may_stay_after_cancellation(view, record, member))
       facts.may_stay.push_back(member.replica);
+    if (is_drained(view, member.replica.node())) facts.drained.push_back(member.replica);
   }
   facts.answered = std::move(answered);
   facts.leader = raft.id;

@@ -21,8 +21,11 @@ class Planner {
     // A leader whose state is wrong would copy it to every new member.
     if (const registry::MemberRecord* leader = record_of(facts_.leader);
         leader && leader->differs) {
-      for (const ReplicaId id : conf_.voters) {
-        if (wanted_voter(id) && caught_up(id)) return {StepKind::kTransfer, id, {}};
+      for (const bool drained : {false, true}) {
+        for (const ReplicaId id : conf_.voters) {
+          if (is_drained(id) != drained) continue;
+          if (wanted_voter(id) && caught_up(id)) return {StepKind::kTransfer, id, {}};
+        }
       }
       return {StepKind::kWait, {}, {}};
     }
@@ -52,6 +55,7 @@ class Planner {
     const registry::MemberRecord* record = record_of(id);
     return record && !record->leaving && record->voter;
   }
+  bool is_drained(ReplicaId id) const { return contains(facts_.drained, id); }
   const raft::MemberProgress* progress_of(ReplicaId id) const {
     for (const raft::MemberProgress& p : facts_.members) {
       if (p.id == id) return &p;
@@ -211,6 +215,10 @@ class Planner {
       if (id == facts_.leader || !wanted_voter(id) || !caught_up(id)) continue;
       if (contains(target(id), facts_.leader)) continue;
       const raft::MemberProgress* progress = progress_of(id);
+      if (best && is_drained(id) != is_drained(best->id)) {
+        if (!is_drained(id)) best = progress;
+        continue;
+      }
       if (host::is_better_successor(facts_.group, *progress, best)) best = progress;
     }
     return best ? best->id : raft::kNoReplica;

@@ -56,6 +56,8 @@ struct GroupFacts {
   bool together = false;
   /// The members for which registry::may_stay_after_cancellation() holds, sorted.
   std::vector<ReplicaId> may_stay;
+  /// The members that should lead only if no other one can, sorted.
+  std::vector<ReplicaId> drained = {};
 };
 
 /// A learner counts as caught up if it lacks no more entries than this.

@@ -76,22 +76,20 @@ void Placer::put_range(GroupId id) {
     loads_.erase(id);
     return;
   }
-  const placement::Range range = planned_range(*group, unix_ms());
+  const placement::Range range = planned_range(*group, context_.unix_ms());
   if (range.sticky) sticky_.emplace(group->range->sticky_until_ms, id);
   planner_.put_range(range);
 }
 
 /// The record of a range does not change when its border expires.
 void Placer::expire_sticky_borders() {
-  const uint64_t now_ms = unix_ms();
+  const uint64_t now_ms = context_.unix_ms();
   while (!sticky_.empty() && sticky_.begin()->first <= now_ms) {
     const GroupId id = sticky_.begin()->second;
     sticky_.erase(sticky_.begin());
     put_range(id);
   }
 }
-
-uint64_t Placer::unix_ms() const { return to_ms(context_.env.clock().wall_ns()); }
 
 bool Placer::is_placed(const registry::GroupRecord* group) const {
   if (!group || group->id == registry::kRegistryGroup) return false;
@@ -171,7 +169,7 @@ void Placer::start(const Action& action) {
     if (load == loads_.end()) return planner_.refused(action.range);
     return order(load->second.leader, BorderOrder{action.range, action.key}, action);
   }
-  const auto command = command_for(*view_, action, unix_ms());
+  const auto command = command_for(*view_, action, context_.unix_ms());
   if (!command) return planner_.refused(action.range);
   context_.propose(
       *command,

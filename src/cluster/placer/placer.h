@@ -43,7 +43,6 @@ class Placer {
   bool is_placed(const registry::GroupRecord* group) const;
   void put_range(GroupId id);
   void expire_sticky_borders();
-  uint64_t unix_ms() const;
   void put_loads(NodeId leader, const std::vector<LedRange>& ranges);
   void start(const placement::Action& action);
   void order(NodeId leader, const AdminRequest& request, const placement::Action& action);

@@ -61,9 +61,19 @@ bool Replica::transfer_leadership_away() {
   const raft::RaftStatus status = core_->status();
   if (status.transfer_target != raft::kNoReplica) return false;
   const raft::MemberProgress* best = nullptr;
+  const raft::MemberProgress* best_drained = nullptr;
+  bool has_willing = false;  // It may only look silent: each check of the quorum clears that mark.
   for (const raft::MemberProgress& member : status.members) {
-    if (member.learner || member.id == replica() || !member.recent_active) continue;
-    if (is_better_successor(id(), member, best)) best = &member;
+    if (member.learner || member.id == replica()) continue;
+    const NodeId node = member.id.node();
+    const bool is_drained = services_.options().is_drained(node);
+    has_willing |= !is_drained && services_.is_connected(node);
+    const raft::MemberProgress*& rival = is_drained ? best_drained : best;
+    if (member.recent_active && is_better_successor(id(), member, rival)) rival = &member;
+  }
+  if (best == nullptr && best_drained != nullptr) {
+    if (has_willing) return false;
+    best = best_drained;
   }
   if (best == nullptr) return idle();
   transfer_leadership(best->id);

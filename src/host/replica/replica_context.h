@@ -46,6 +46,8 @@ class ReplicaContext {
   /// See Clock::now_since_boot().
   virtual env::MonotonicTime now_since_boot() const { return now(); }
   virtual uint64_t random_u64() = 0;
+  /// True if this node is connected to that one, and has heard from it lately.
+  virtual bool is_connected(NodeId) const { return true; }
   /// Null: no replica hibernates.
   virtual const raft::NodeLiveness* liveness() const { return nullptr; }
 

@@ -140,6 +140,12 @@ void Replica::propose_gathered() {
     MR_COVERAGE("writes gather under load");
     return;  // finish_apply() and tick() come back here.
   }
+  const HostOptions& options = services_.options();
+  const auto takes_time = [this](const PendingWrite& write) {
+    return !write.command.empty() && state_machine_->takes_time(write.command.view());
+  };
+  // All of them wait, to keep their order. tick() comes back here.
+  if (!options.knows_time() && std::ranges::any_of(writes_.all_waiting(), takes_time)) return;
   std::vector<PendingWrite> writes = take_proposals();
   if (writes.empty()) return;
   std::vector<raft::Payload> payloads;
@@ -147,6 +153,7 @@ void Replica::propose_gathered() {
   for (PendingWrite& write : writes) {
     write.proposed_at = now;
     payloads.push_back(payload_of(write));
+    if (options.on_propose) options.on_propose(id(), payloads.back().data.view());
   }
   auto position = core_->propose(std::move(payloads));
   if (position) {

@@ -22,6 +22,7 @@ class WriteQueue {
     waiting_.push_back(std::move(write));
   }
   bool waiting() const { return !waiting_.empty(); }
+  const std::vector<PendingWrite>& all_waiting() const { return waiting_; }
   size_t size() const { return waiting_.size() + proposed_.size(); }
   /// True if the waiting writes should wait for more, until the next commit: larger batches cost
   /// fewer messages. Only while more writes than these are under way, and only if commits come

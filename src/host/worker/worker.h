@@ -135,11 +135,14 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   TurnBudget& turn_budget() override { return turn_budget_; }
   env::MonotonicTime now() const override { return node_.env().clock().now(); }
   uint64_t wall_ms() const override {
-    return static_cast<uint64_t>(node_.env().clock().wall_ns() / env::kMillisecond);
+    const env::Clock* given = options().command_clock;
+    const env::Clock& clock = given != nullptr ? *given : node_.env().clock();
+    return static_cast<uint64_t>(clock.wall_ns() / env::kMillisecond);
   }
   env::MonotonicTime now_since_boot() const override {
     return node_.env().clock().now_since_boot();
   }
+  bool is_connected(NodeId node) const override;
   uint64_t random_u64() override { return random_.next(); }
   Replica* find(GroupId group, ReplicaId replica) override {
     return replicas_.find(group, replica);

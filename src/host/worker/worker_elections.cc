@@ -35,6 +35,10 @@ void Worker::wake_groups_with(NodeId node) {
   }
 }
 
+bool Worker::is_connected(NodeId node) const {
+  return node_.transport().contact(node).alive(now(), 2 * options().election_ns);
+}
+
 void Worker::note_stopped(const Replica& replica) {
   replicas_.note_stopped(replica.id());
   // The replica sends nothing any more, and its followers may hibernate.
@@ -62,9 +66,11 @@ void Worker::leaders_silent(NodeId node) {
 /// result in the time that this number of elections may take.
 void Worker::call_heirs(const std::vector<Replica*>& orphans, NodeId gone, int64_t delay_ns) {
   std::map<size_t, std::vector<CampaignQueue::Entry>> heirs;
+  // A drained node lets two other members try first.
+  const size_t ranks_yielded = options().is_drained(options().identity.node) ? 2 : 0;
   for (const Replica* replica : orphans) {
     if (const auto rank = replica->rank_as_heir(gone)) {
-      heirs[*rank].push_back({replica->id(), replica->replica()});
+      heirs[*rank + ranks_yielded].push_back({replica->id(), replica->replica()});
     }
   }
   const int64_t step_ns =

@@ -1,0 +1,43 @@
+#pragma once
+// What a node answers when another one asks how it is (docs/formats/meta.md). Unlike gossip, this
+// comes from the node itself, and does not need datagrams.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "multiraft/types.h"
+
+namespace multiraft::nodes {
+
+/// From this cluster version on, nodes ask each other for reports.
+inline constexpr uint32_t kSelfReportsVersion = 3;
+/// The whole payload of the question, a request of kind kAdmin.
+inline constexpr std::string_view kSelfReportQuery = "\xf3";
+
+struct SelfReport {
+  static constexpr size_t kLeaderlessMax = 4'096;
+
+  uint64_t wall_ns = 0;    ///< The clock of its machine.
+  uint64_t agreed_ns = 0;  ///< Its ClusterClock at the same moment; 0: that is not settled.
+  bool disk_low = false;
+  bool disk_stalled = false;
+  bool engine_stalled = false;
+  bool worker_stalled = false;    ///< A worker does not respond, so the next fields are old.
+  uint64_t replicas_stopped = 0;  ///< Replicas that serve nobody any more.
+  /// Groups whose replica on the node knows no leader, ascending. At most the first kLeaderlessMax.
+  std::vector<GroupId> leaderless;
+
+  /// Whether its replica of the group knows a leader. nullopt: the report does not say.
+  std::optional<bool> knows_leader(GroupId group) const;
+  friend bool operator==(const SelfReport&, const SelfReport&) = default;
+};
+
+std::string encode(const SelfReport& report);
+/// Trusts no byte. Ignores fields that a newer program has added at the end.
+std::optional<SelfReport> decode_self_report(std::string_view bytes);
+
+}  // namespace multiraft::nodes

@@ -1,0 +1,45 @@
+#include "nodes/self_report.h"
+
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace multiraft::nodes {
+namespace {
+
+SelfReport sample_report() { return {1, 2, true, false, true, false, 3, {GroupId(7)}}; }
+
+TEST(SelfReport, Bytes_AreGolden) {
+  using std::string_literals::operator""s;
+  const std::string golden =
+      "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"s;
+  EXPECT_EQ(encode(sample_report()), golden);
+  EXPECT_EQ(decode_self_report(golden + "a later field"), sample_report());
+  for (size_t size = 0; size < golden.size(); ++size) {
+    EXPECT_FALSE(decode_self_report(golden.substr(0, size))) << size;
+  }
+}
+
+TEST(SelfReport, ImpossibleTimeOrOrder_IsRefused) {
+  SelfReport report = sample_report();
+  report.wall_ns = UINT64_MAX;
+  EXPECT_FALSE(decode_self_report(encode(report)));
+  report = sample_report();
+  report.leaderless.emplace_back(7);
+  EXPECT_FALSE(decode_self_report(encode(report)));
+}
+
+TEST(SelfReport, FullList_SaysNothingOfLaterGroups) {
+  SelfReport report;
+  for (uint64_t i = 1; i <= SelfReport::kLeaderlessMax; ++i) report.leaderless.emplace_back(2 * i);
+  EXPECT_EQ(report.knows_leader(GroupId(2)), false);
+  EXPECT_EQ(report.knows_leader(GroupId(3)), true);
+  EXPECT_EQ(report.knows_leader(report.leaderless.back()), false);
+  EXPECT_EQ(report.knows_leader(GroupId(report.leaderless.back().value + 1)), std::nullopt);
+}
+
+}  // namespace
+}  // namespace multiraft::nodes

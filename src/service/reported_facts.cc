@@ -1,0 +1,66 @@
+#include "service/reported_facts.h"
+
+#include <cstdlib>
+#include <string_view>
+
+#include "env/clock.h"
+#include "service/name_list.h"
+
+namespace multiraft::service {
+
+std::optional<bool> is_reported_as_led(const nodes::ReportTable& reports,
+                                       const registry::RegistryView& view,
+                                       const registry::GroupRecord& group) {
+  size_t voters = 0;
+  size_t with_leader = 0;
+  size_t without_leader = 0;
+  for (const registry::MemberRecord& member : group.members) {
+    if (!member.voter || !member.confirmed) continue;
+    ++voters;
+    const registry::NodeRecord* node = view.node(member.replica.node());
+    // A node with a new disk says nothing of the replicas that were on the old one.
+    if (!node || member.replica.serial() <= node->serial_floor) continue;
+    const auto entry = reports.find(node->id);
+    const std::optional<bool> knows = entry ? entry->report.knows_leader(group.id) : std::nullopt;
+    if (knows) ++(*knows ? with_leader : without_leader);
+  }
+  if (2 * with_leader > voters) return true;
+  return without_leader > 0 ? std::optional(false) : std::nullopt;
+}
+
+std::vector<std::string> reported_problems(const nodes::ReportTable& reports,
+                                           const registry::RegistryView& view) {
+  NameList disks;
+  NameList engines;
+  NameList workers;
+  NameList stopped;
+  NameList clocks;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto entry = reports.find(node.id);
+    if (!entry) continue;
+    if (entry->report.disk_stalled) disks.add(node.id);
+    if (entry->report.engine_stalled) engines.add(node.id);
+    if (entry->report.worker_stalled) workers.add(node.id);
+    if (entry->report.replicas_stopped > 0) stopped.add(node.id);
+    if (const int64_t error_ns = entry->clock_error_ns; error_ns != 0) {
+      clocks.add(node.id, " (" + std::to_string(std::abs(error_ns) / env::kSecond) +
+                              (error_ns > 0 ? " s ahead)" : " s behind)"));
+    }
+  }
+  std::vector<std::string> problems;
+  const auto tell = [&](std::string_view what, const NameList& nodes, std::string_view advice) {
+    if (nodes.count() == 0) return;
+    problems.push_back(std::string(what) + ": " + nodes.text() + ". " + std::string(advice));
+  };
+  tell("nodes whose disk hangs", disks, "See \"A disk that hangs\" in docs/operate/disks.md");
+  tell("nodes whose engine accepts no writes", engines,
+       "See \"An engine that accepts no writes\" in docs/operate/disks.md");
+  tell("nodes with a worker that does not respond", workers, "Restart them if this lasts");
+  tell("nodes with replicas that have stopped", stopped,
+       "Their logs say why; see docs/operate/failures.md");
+  tell("nodes whose clock differs from the cluster's time", clocks,
+       "Set the clocks: see \"Clocks\" in docs/operate/monitor.md");
+  return problems;
+}
+
+}  // namespace multiraft::service

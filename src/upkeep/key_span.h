@@ -1,0 +1,13 @@
+#pragma once
+// The keys that one transaction needs in the same range.
+
+#include <string>
+
+namespace multiraft::upkeep {
+
+struct KeySpan {
+  std::string first;
+  std::string last;  ///< Included.
+};
+
+}  // namespace multiraft::upkeep
