@@ -52,19 +52,32 @@ struct Response {
 using BodySink = absl::AnyInvocable<bool(std::string_view)>;
 
 struct Options {
-  /// "HOST:PORT", ":PORT" or "http://HOST:PORT". The one that answered last is asked first.
+  /// "HOST:PORT", ":PORT", "http://HOST:PORT" or "https://HOST:PORT". The one that answered last is
+  /// asked first.
   std::vector<std::string> endpoints;
   int64_t connect_timeout_ms = 2'000;
   /// Time limit for a call with all its attempts, until the answer begins.
   int64_t timeout_ms = 15'000;
   /// An answer that pauses for longer than this in its middle counts as broken.
   int64_t silence_timeout_ms = 30'000;
+
+  // -- For a secure cluster (docs/security.md). With any of these, endpoints without a scheme use
+  // TLS, and those with http:// are refused. The files are PEM and are read once, by create().
+
+  /// The authorities of the servers: the cluster's ca.crt. Empty: those of the system.
+  std::string ca_file{};
+  /// Sent as `Authorization: Bearer`, unless the request has its own field. Neither is sent after a
+  /// redirect to another host or port.
+  std::string token{};
+  /// A client certificate and its key, instead of a token.
+  std::string cert_file{};
+  std::string key_file{};
 };
 
 /// Makes one call at a time and keeps its connection open. Use one client per thread.
 class Client {
  public:
-  /// Does not connect yet. kInvalidArgument: an endpoint cannot be parsed.
+  /// Does not connect yet. kInvalidArgument: an endpoint cannot be parsed, or a file is bad.
   static Result<std::unique_ptr<Client>> create(Options options);
   virtual ~Client() = default;
 

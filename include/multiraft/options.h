@@ -62,14 +62,15 @@ struct Options {
   GroupId initial_group{1};
   /// The address for connections from other nodes, TCP and UDP: HOST:PORT, or :PORT for all
   /// interfaces. Port 0 picks a free port at each start; it is announced to the
-  /// other nodes. Danger: everybody who can connect to this port can change all data. Keep it
-  /// inside a trusted network.
+  /// other nodes. Danger: without `security_dir`, everybody who can connect to this port can
+  /// change all data.
   std::string listen = "127.0.0.1:0";
   /// The address that other nodes use, if it differs from `listen`. Danger: an address without a
   /// host (":8080") only works on the same machine.
   std::string advertise{};
   /// Keys that encrypt the gossip between nodes (UDP), each 64 hexadecimal digits. The first one
   /// encrypts, and all of them decrypt. Empty: no encryption. They do not protect the TCP port.
+  /// `security_dir` has its own keys; with it these are only for `security_permissive`.
   std::vector<std::string> gossip_keys{};
 
   // -- Timing. Use the same values on all nodes.
@@ -133,6 +134,18 @@ struct Options {
   /// those of a group. Can never change for a given `state_dir`. Danger: set it on all nodes of a
   /// cluster or on none, or ranges are made on nodes whose state machines do not understand them.
   std::optional<KeyspaceOptions> keyspace{};
+
+  // -- Security (docs/security.md).
+
+  /// A directory from `multiraftctl security init`, the same on all nodes. Nodes then talk by TLS,
+  /// and only accept each other. Changes of its files take effect within seconds. Empty: none.
+  std::string security_dir{};
+  /// With `security_dir`: also talks to nodes without one, so that a running cluster can be secured
+  /// by two rounds of restarts. Danger: until the second round the cluster is as open as before.
+  bool security_permissive = false;
+  /// With certificates of your own authority: only those with a name that matches one of these
+  /// patterns count as nodes. `*` matches within one label. Empty: all do.
+  std::vector<std::string> peer_names{};
 };
 
 }  // namespace multiraft

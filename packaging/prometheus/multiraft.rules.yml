@@ -137,3 +137,21 @@ groups:
         annotations:
           summary: 'A range on {{ $labels.instance }} is frozen for a merge and serves no keys'
           description: 'The lower range and group 0 need leaders to end it; see multiraftctl operation list'
+      - alert: MultiraftCertificateExpires
+        expr: >-
+          multiraft_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The certificate "{{ $labels.certificate }}" of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: 'multiraftctl health says how to replace it; see docs/security.md'
+      - alert: MultiraftSecurityFilesRejected
+        expr: >-
+          multiraft_security_files_rejected > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has bad security files, and would not start again'
+          description: 'multiraftctl health names the file and the cause'

@@ -6,8 +6,8 @@
 
 #include "base/mutex.h"
 #include "base/prng.h"
+#include "client/access.h"
 #include "client/caller.h"
-#include "client/endpoint.h"
 #include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
@@ -16,19 +16,20 @@ namespace {
 /// All connections run on one thread.
 class Bench {
  public:
-  Bench(const BenchOptions& options, std::vector<env::Address> endpoints)
+  Bench(const BenchOptions& options, env::Environment& env, const client::Access& access)
       : options_(options),
-        env_(env::make_posix_environment()),
-        thread_(env_->start_executor("bench")),
-        random_(env_->random_u64()),
+        env_(env),
+        thread_(env_.start_executor("bench")),
+        random_(env_.random_u64()),
         value_(options.value_bytes, 'x') {
     thread_->run_and_wait([&] {
-      started_ = env_->clock().now();
+      started_ = env_.clock().now();
       end_ = started_ + options_.duration_ns;
       clients_.resize(options_.connections);
       for (size_t i = 0; i < clients_.size(); ++i) {
         clients_[i].caller = std::make_unique<client::Caller>(
-            *env_, *thread_, std::vector{endpoints[i % endpoints.size()]}, client::Caller::Times());
+            env_, *thread_, std::vector{access.endpoints[i % access.endpoints.size()]},
+            client::Caller::Times(), access.credentials);
         ++running_;
         next(i);
       }
@@ -45,7 +46,7 @@ class Bench {
       MutexLock lock(mutex_);
       while (!done_) changed_.wait(mutex_);
     }
-    thread_->run_and_wait([this] { report_.elapsed_ns = env_->clock().now() - started_; });
+    thread_->run_and_wait([this] { report_.elapsed_ns = env_.clock().now() - started_; });
     return std::move(report_);
   }
 
@@ -73,7 +74,7 @@ class Bench {
 
   void next(size_t number) {
     Client& client = clients_[number];
-    const env::MonotonicTime start = env_->clock().now();
+    const env::MonotonicTime start = env_.clock().now();
     if (start >= end_) return finish();
     const uint64_t key = draw_key(number);
     client::Request request;
@@ -96,9 +97,9 @@ class Bench {
   }
 
   void report_later() {
-    thread_->run_at(env_->clock().now() + env::kSecond, [this] {
+    thread_->run_at(env_.clock().now() + env::kSecond, [this] {
       if (running_ == 0) return;
-      options_.on_progress(env_->clock().now() - started_, report_.latency_ns.count());
+      options_.on_progress(env_.clock().now() - started_, report_.latency_ns.count());
       report_later();
     });
   }
@@ -112,7 +113,7 @@ class Bench {
 
   void record(env::MonotonicTime start, const Result<client::Response>& response) {
     if (response && is_success(*response)) {
-      report_.latency_ns.record(static_cast<uint64_t>(env_->clock().now() - start));
+      report_.latency_ns.record(static_cast<uint64_t>(env_.clock().now() - start));
       return;
     }
     ++report_.failed;
@@ -129,7 +130,7 @@ class Bench {
   }
 
   const BenchOptions& options_;
-  const std::unique_ptr<env::Environment> env_;
+  env::Environment& env_;
   const std::unique_ptr<env::Executor> thread_;
   // -- Used on the thread only.
   Prng random_;
@@ -148,13 +149,10 @@ class Bench {
 }  // namespace
 
 Result<BenchReport> run_bench(const BenchOptions& options) {
-  std::vector<env::Address> endpoints;
-  for (const std::string& text : options.endpoints) {
-    auto address = client::parse_endpoint(text);
-    if (!address) return address.status();
-    endpoints.push_back(std::move(*address));
-  }
-  return Bench(options, std::move(endpoints)).wait();
+  const std::unique_ptr<env::Environment> env = env::make_posix_environment();
+  const Result<client::Access> access = client::prepare_access(*env, options.client);
+  if (!access) return access.status();
+  return Bench(options, *env, *access).wait();
 }
 
 }  // namespace multiraft::cli

@@ -4,17 +4,17 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "base/histogram.h"
+#include "multiraft/client.h"
 #include "multiraft/status.h"
 
 namespace multiraft::cli {
 
 struct BenchOptions {
-  std::vector<std::string> endpoints;  ///< Connections are spread over them.
-  std::string keyspace;                ///< "/v1/groups/1"
-  bool writes = true;                  ///< False: reads.
+  client::Options client;  ///< Connections are spread over its endpoints.
+  std::string keyspace;    ///< "/v1/groups/1"
+  bool writes = true;      ///< False: reads.
   /// Each write names the last version of its key, and succeeds only if nobody wrote in between.
   /// Each connection has its own keys.
   bool conditional = false;
@@ -34,7 +34,7 @@ struct BenchReport {
   int64_t elapsed_ns = 0;
 };
 
-/// Blocks for the duration of the test. kInvalidArgument: an endpoint cannot be parsed.
+/// Blocks for the duration of the test. kInvalidArgument: as for Client::create().
 Result<BenchReport> run_bench(const BenchOptions& options);
 
 }  // namespace multiraft::cli

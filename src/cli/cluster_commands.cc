@@ -35,7 +35,8 @@ Exit run_cluster_status(Session& session, const Arguments&) {
                      {"registry leader", "registry_leader"},
                      {"cluster version", "cluster_version"},
                      {"answered by node", "node"},
-                     {"its program", "version"}},
+                     {"its program", "version"},
+                     {"its security", "security"}},
                     answer.json());
   return Exit::kOk;
 }

@@ -76,7 +76,11 @@ std::vector<Command> backup_commands();
 std::vector<Command> unsafe_commands();
 std::vector<Command> change_commands();
 std::vector<Command> watch_commands();
+std::vector<Command> security_commands();
 std::vector<Command> tool_commands();
+
+/// The name in Arguments of the global option --key, since commands have a --key of their own.
+inline constexpr std::string_view kClientKeyArgument = "client-key";
 
 inline constexpr const char* kRangeIsANumber =
     "RANGE is the number of a range; `range list` shows them";

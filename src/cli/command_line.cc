@@ -33,7 +33,7 @@ struct Parser {
 
 void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
   Slot& slot = parser.slots.emplace_back();
-  slot.name = spec.name;
+  slot.name = &app == &parser.app && spec.name == "key" ? kClientKeyArgument : spec.name;
   slot.is_switch = spec.value.empty();
   const std::string flags = (spec.name.size() == 1 ? "-" : "--") + std::string(spec.name) +
                             (spec.name == "output"  ? ",-o"

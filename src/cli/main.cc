@@ -24,13 +24,11 @@ int run(int argc, const char* const* argv) {
     }
     return static_cast<int>(line.exit);
   }
-  auto options = Session::read_options(line.arguments);
-  client::Options client_options;
-  if (options) {
-    client_options.endpoints = options->endpoints;
-    client_options.timeout_ms = options->timeout_ms;
-  }
-  auto client = options ? client::Client::create(std::move(client_options))
+  Arguments globals = line.arguments;
+  // MULTIRAFTCTL_SECURITY_DIR may name the very directory that is about to be created.
+  if (line.command->name.starts_with("security ")) globals.set("security-dir", "");
+  auto options = Session::read_options(globals);
+  auto client = options ? client::Client::create(options->client_options())
                         : Result<std::unique_ptr<client::Client>>(options.status());
   if (!client) {
     std::fprintf(stderr, "multiraftctl: %s\n",

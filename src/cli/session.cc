@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/typed_text.h"
+#include "cli/credentials.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
@@ -86,6 +87,14 @@ Result<Session::Options> Session::read_options(const Arguments& arguments) {
   if (!options.group.empty() && !parse_number(options.group)) {
     return wrong("--group must be the number of a group, not \"" + options.group + "\"");
   }
+  MR_RETURN_IF_ERROR(read_credentials(arguments, options.credentials));
+  return options;
+}
+
+client::Options Session::Options::client_options() const {
+  client::Options options = credentials;
+  options.endpoints = endpoints;
+  options.timeout_ms = timeout_ms;
   return options;
 }
 

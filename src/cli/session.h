@@ -38,7 +38,10 @@ class Session {
     std::vector<std::string> endpoints;
     Format format = Format::kTable;
     int64_t timeout_ms = 15'000;
-    std::string group;  ///< Empty: the sharded keyspace.
+    std::string group;            ///< Empty: the sharded keyspace.
+    client::Options credentials;  ///< Only its files and its token are set.
+
+    client::Options client_options() const;
   };
   /// Reads the global options. kInvalidArgument names the one that is wrong.
   static Result<Options> read_options(const Arguments& arguments);

@@ -38,7 +38,7 @@ Exit bench(Session& session, const Arguments& arguments, bool writes) {
   if (!connections || !seconds || !value_bytes || !keys) return Exit::kUsage;
 
   BenchOptions options;
-  options.endpoints = session.options().endpoints;
+  options.client = session.options().client_options();
   options.keyspace = session.keyspace();
   options.writes = writes;
   options.conditional = arguments.has("conditional");
@@ -147,7 +147,7 @@ const std::vector<Command>& commands() {
     std::vector<Command> list;
     for (auto part : {key_commands(), cluster_commands(), group_commands(), change_commands(),
                       range_commands(), placement_commands(), watch_commands(), backup_commands(),
-                      unsafe_commands(), tool_commands()}) {
+                      unsafe_commands(), security_commands(), tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;
@@ -161,6 +161,11 @@ const std::vector<OptionSpec>& global_options() {
       {"output", "FORMAT", "table (default), json or yaml"},
       {"group", "N", "the group to work with"},
       {"timeout", "SECONDS", "time limit for a request with all of its retries (15)"},
+      {"cacert", "FILE", "the authorities of the servers: the cluster's ca.crt"},
+      {"token-file", "FILE", "a file with your token, which can also be in MULTIRAFTCTL_TOKEN"},
+      {"cert", "FILE", "your client certificate, instead of a token"},
+      {"key", "FILE", "the key of that certificate"},
+      {"security-dir", "DIR", "act as the admin, with ca.crt and admin.token of this directory"},
   };
   return options;
 }

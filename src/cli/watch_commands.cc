@@ -30,9 +30,9 @@ std::string text_field(const json::value& document, std::string_view field) {
 }
 
 std::unique_ptr<client::Client> client_for(const Session& session, const std::string& endpoint) {
-  client::Options options;
-  options.endpoints = {endpoint};
-  options.timeout_ms = session.options().timeout_ms;
+  client::Options options = session.options().client_options();
+  const bool is_https = options.endpoints.front().starts_with("https://");
+  options.endpoints = {is_https ? "https://" + endpoint : endpoint};
   auto client = client::Client::create(std::move(options));
   return client ? std::move(*client) : nullptr;
 }

@@ -33,6 +33,10 @@ bool is_applied_once(const Request& request) {
          });
 }
 
+bool is_authorization(const Field& field) {
+  return strcasecmp(field.name.c_str(), "Authorization") == 0;
+}
+
 bool asks_for_later(int status) { return status == 429 || status == 503; }
 
 /// True for the answers that a group remembers under an idempotency key: they hold for every
@@ -57,8 +61,12 @@ int64_t retry_after_ns(const Response& response) {
 }  // namespace
 
 Caller::Caller(env::Environment& env, env::Executor& executor, std::vector<env::Address> endpoints,
-               Times times)
-    : env_(env), executor_(executor), endpoints_(std::move(endpoints)), times_(times) {
+               Times times, Credentials credentials)
+    : env_(env),
+      executor_(executor),
+      endpoints_(std::move(endpoints)),
+      times_(times),
+      credentials_(std::move(credentials)) {
   MR_ASSERT(!endpoints_.empty());
 }
 
@@ -72,6 +80,10 @@ void Caller::call(Request request, BodySink sink, Done done) {
   ++*call_number_;
   request_ = std::move(request);
   target_ = request_.target;
+  authorization_ = credentials_.token.empty() ? "" : "Bearer " + credentials_.token;
+  for (const Field& field : request_.fields) {
+    if (is_authorization(field)) authorization_ = field.value;
+  }
   sink_ = std::move(sink);
   done_ = std::move(done);
   deadline_ = env_.clock().now() + times_.call_ns;
@@ -104,15 +116,24 @@ void Caller::begin_round() {
   ask(endpoints_[preferred_]);
 }
 
+/// Whoever can send a redirect must not be able to direct the credentials elsewhere.
+void Caller::set_authorization(const env::Address& address) {
+  std::erase_if(request_.fields, is_authorization);
+  if (authorization_.empty() || address != endpoints_[preferred_]) return;
+  request_.fields.push_back({"Authorization", authorization_});
+}
+
 void Caller::ask(const env::Address& address) {
+  set_authorization(address);
   if (connection_ && connection_->is_open() && connected_to_ == address) return send();
   connection_.reset();
-  env_.network().connect(executor_, address,
-                         std::min(times_.connect_ns, std::max<int64_t>(time_left(), 1)),
-                         [this, address, number = *call_number_,
-                          current = call_number_](Result<std::unique_ptr<env::Stream>> stream) {
-                           if (*current == number) on_connected(address, std::move(stream));
-                         });
+  env::Network& network = credentials_.tls ? *credentials_.tls : env_.network();
+  network.connect(executor_, address,
+                  std::min(times_.connect_ns, std::max<int64_t>(time_left(), 1)),
+                  [this, address, number = *call_number_,
+                   current = call_number_](Result<std::unique_ptr<env::Stream>> stream) {
+                    if (*current == number) on_connected(address, std::move(stream));
+                  });
 }
 
 void Caller::on_connected(const env::Address& address,
@@ -133,6 +154,9 @@ void Caller::send() {
 }
 
 void Caller::on_answer(Result<Response> response) {
+  if (response.status().code() == StatusCode::kUnavailable) {
+    return ask_next(connected_to_, response.status().message());
+  }
   if (!response) return on_no_answer(response.status().message());
   response->endpoint = connected_to_.to_string();
   const int status = response->status;
@@ -169,7 +193,8 @@ void Caller::on_no_answer(const std::string& why) {
 
 void Caller::follow_redirect(Response response) {
   auto location = parse_location(response.field("Location"));
-  if (!location) return finish(std::move(response));
+  const bool is_https = credentials_.tls != nullptr;
+  if (!location || location->is_https != is_https) return finish(std::move(response));
   if (++redirects_ > kRedirectsMax) {
     return ask_again_later(
         0, Status(StatusCode::kUnavailable, "the servers redirected the request in a circle"));

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/backoff.h"
+#include "client/access.h"
 #include "client/connection.h"
 #include "env/env.h"
 #include "multiraft/client.h"
@@ -28,7 +29,7 @@ class Caller {
 
   /// Needs at least one endpoint.
   Caller(env::Environment& env, env::Executor& executor, std::vector<env::Address> endpoints,
-         Times times);
+         Times times, Credentials credentials = {});
   ~Caller();
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
@@ -46,6 +47,7 @@ class Caller {
   int64_t attempt_ns() const;
   void begin_round();
   void ask(const env::Address& address);
+  void set_authorization(const env::Address& address);
   void on_connected(const env::Address& address, Result<std::unique_ptr<env::Stream>> stream);
   void send();
   void on_answer(Result<Response> response);
@@ -60,6 +62,7 @@ class Caller {
   env::Executor& executor_;
   const std::vector<env::Address> endpoints_;
   const Times times_;
+  const Credentials credentials_;
   size_t preferred_ = 0;  ///< The endpoint that answered last, or the one after a failure.
 
   std::unique_ptr<Connection> connection_;
@@ -68,6 +71,7 @@ class Caller {
   // -- About the current call.
   Request request_;
   std::string target_;  ///< The original target; request_.target may be changed by redirects.
+  std::string authorization_;  ///< In request_ only while an endpoint is asked; or empty.
   BodySink sink_;
   Done done_;
   env::MonotonicTime deadline_;

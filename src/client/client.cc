@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/mutex.h"
+#include "client/access.h"
 #include "client/caller.h"
-#include "client/endpoint.h"
 #include "env/posix/posix_env.h"
 
 namespace multiraft::client {
@@ -24,10 +24,17 @@ bool same_name(std::string_view a, std::string_view b) {
 
 class BlockingClient final : public Client {
  public:
-  BlockingClient(std::vector<env::Address> endpoints, Caller::Times times)
-      : env_(env::make_posix_environment()), thread_(env_->start_executor("client")) {
-    thread_->run_and_wait(
-        [&] { caller_ = std::make_unique<Caller>(*env_, *thread_, std::move(endpoints), times); });
+  /// `own_env` is `env`, or null if that belongs to somebody else.
+  BlockingClient(env::Environment& env, std::unique_ptr<env::Environment> own_env, Access access,
+                 const Options& options)
+      : own_env_(std::move(own_env)), thread_(env.start_executor("client")) {
+    const Caller::Times times{options.connect_timeout_ms * env::kMillisecond,
+                              options.timeout_ms * env::kMillisecond,
+                              options.silence_timeout_ms * env::kMillisecond};
+    thread_->run_and_wait([&] {
+      caller_ = std::make_unique<Caller>(env, *thread_, std::move(access.endpoints), times,
+                                         std::move(access.credentials));
+    });
   }
   ~BlockingClient() override {
     thread_->run_and_wait([this] { caller_.reset(); });
@@ -50,7 +57,7 @@ class BlockingClient final : public Client {
   }
 
  private:
-  const std::unique_ptr<env::Environment> env_;
+  const std::unique_ptr<env::Environment> own_env_;
   const std::unique_ptr<env::Executor> thread_;
   std::unique_ptr<Caller> caller_;  ///< Used on the thread.
   Mutex mutex_;
@@ -68,19 +75,16 @@ std::string_view Response::field(std::string_view name) const {
 }
 
 Result<std::unique_ptr<Client>> Client::create(Options options) {
-  if (options.endpoints.empty()) {
-    return Status(StatusCode::kInvalidArgument, "a client needs an endpoint");
-  }
-  std::vector<env::Address> endpoints;
-  for (const std::string& text : options.endpoints) {
-    auto address = parse_endpoint(text);
-    if (!address) return address.status();
-    endpoints.push_back(std::move(*address));
-  }
-  const Caller::Times times{options.connect_timeout_ms * env::kMillisecond,
-                            options.timeout_ms * env::kMillisecond,
-                            options.silence_timeout_ms * env::kMillisecond};
-  return std::unique_ptr<Client>(std::make_unique<BlockingClient>(std::move(endpoints), times));
+  std::unique_ptr<env::Environment> own_env = env::make_posix_environment();
+  env::Environment& env = *own_env;
+  Result<Access> access = prepare_access(env, options);
+  if (!access) return access.status();
+  return std::unique_ptr<Client>(
+      std::make_unique<BlockingClient>(env, std::move(own_env), std::move(*access), options));
+}
+
+std::unique_ptr<Client> make_client(env::Environment& env, Access access, const Options& options) {
+  return std::make_unique<BlockingClient>(env, nullptr, std::move(access), options);
 }
 
 std::string percent_encode(std::string_view text) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "env/peer.h"
 
 namespace multiraft::client {
 namespace {
@@ -84,6 +85,9 @@ void Connection::on_read(const Result<size_t>& n) {
   if (!n || *n == 0) {
     open_ = false;
     if (parser_->finish() && parser_->is_complete()) return complete();
+    if (n.status().code() == StatusCode::kInvalidArgument && env::peer_of(*stream_).is_tls) {
+      return fail(n.status().message(), StatusCode::kUnavailable);
+    }
     return fail(n ? "the server closed the connection before it answered" : n.status().message());
   }
   if (Status status = parser_->feed({buffer_.data(), *n}); !status) {
@@ -157,11 +161,11 @@ void Connection::complete() {
   done(std::move(response_));
 }
 
-void Connection::fail(std::string why) {
+void Connection::fail(std::string why, StatusCode code) {
   if (timer_ != 0) executor_.cancel(std::exchange(timer_, 0));
   stream_->close();
   Done done = std::exchange(done_, nullptr);
-  done(Status(StatusCode::kUnknownOutcome, std::move(why)));
+  done(Status(code, std::move(why)));
 }
 
 }  // namespace multiraft::client

@@ -33,7 +33,8 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   /// Requires is_open() and no other request under way. kUnknownOutcome: the request may have
-  /// arrived, but no answer came; the message says why. `sink` may be null.
+  /// arrived, but no answer came; the message says why. kUnavailable: the server has refused
+  /// the certificate, and with it the request. `sink` may be null.
   void exchange(const Request& request, BodySink sink, Limits limits, Done done);
   /// True if it can send a request: as far as known, the server has not closed it. An answer may
   /// come before the request is known to be written; then the connection cannot be used again.
@@ -57,7 +58,7 @@ class Connection {
   void arm_timer();
   void on_timer();
   void complete();
-  void fail(std::string why);
+  void fail(std::string why, StatusCode code = StatusCode::kUnknownOutcome);
 
   env::Environment& env_;
   env::Executor& executor_;

@@ -5,8 +5,6 @@
 namespace multiraft::client {
 namespace {
 
-constexpr std::string_view kScheme = "http://";
-
 Status wrong(std::string_view text, std::string_view why) {
   return {StatusCode::kInvalidArgument, "\"" + std::string(text) + "\" " + std::string(why)};
 }
@@ -15,11 +13,8 @@ Status wrong(std::string_view text, std::string_view why) {
 
 Result<env::Address> parse_endpoint(std::string_view text) {
   std::string_view address = text;
-  if (address.starts_with("https://")) {
-    return wrong(text, "is an HTTPS address, but the servers speak plain HTTP");
-  }
-  if (address.starts_with(kScheme)) {
-    address.remove_prefix(kScheme.size());
+  if (address.starts_with(kHttpScheme) || address.starts_with(kHttpsScheme)) {
+    address.remove_prefix(address.find("//") + 2);
     if (address.ends_with('/')) address.remove_suffix(1);
   }
   if (address.find('/') != std::string_view::npos) {
@@ -33,7 +28,8 @@ Result<Location> parse_location(std::string_view text) {
   if (!parts || parts->authority.empty()) return wrong(text, "is not an address to redirect to");
   auto address = parse_endpoint(parts->authority);
   if (!address) return address.status();
-  Location location{std::move(*address), std::string(parts->path)};
+  Location location{std::move(*address), std::string(parts->path),
+                    text.find(':') == kHttpsScheme.find(':')};
   if (!parts->query.empty()) location.target += "?" + std::string(parts->query);
   return location;
 }

@@ -9,7 +9,7 @@ namespace {
 
 TEST(Endpoint, HostAndPort_WithAndWithoutScheme) {
   for (const char* text :
-       {"db.example:9090", "http://db.example:9090", "http://db.example:9090/"}) {
+       {"db.example:9090", "http://db.example:9090", "https://db.example:9090/"}) {
     const auto address = parse_endpoint(text);
     ASSERT_TRUE(address) << text;
     EXPECT_EQ(*address, (env::Address{"db.example", 9090})) << text;
@@ -18,8 +18,6 @@ TEST(Endpoint, HostAndPort_WithAndWithoutScheme) {
 }
 
 TEST(Endpoint, WhatIsNone_SaysWhatIsWrong) {
-  EXPECT_NE(parse_endpoint("https://db:1").status().message().find("plain HTTP"),
-            std::string::npos);
   EXPECT_NE(parse_endpoint("db:1/v1").status().message().find("path"), std::string::npos);
   for (const char* text : {"", "db", "db:x", "db:99999", "http://"}) {
     EXPECT_EQ(parse_endpoint(text).status().code(), StatusCode::kInvalidArgument) << text;
@@ -31,6 +29,8 @@ TEST(Location, AbsoluteAddress_IsSplit) {
   ASSERT_TRUE(location);
   EXPECT_EQ(location->address, (env::Address{"10.0.0.2", 9091}));
   EXPECT_EQ(location->target, "/1/a%2Fb?x=1");
+  EXPECT_FALSE(location->is_https);
+  EXPECT_TRUE(parse_location("https://db:1/")->is_https);
   EXPECT_FALSE(parse_location("/1/relative"));
   EXPECT_FALSE(parse_location(""));
 }

@@ -53,6 +53,7 @@ Connection::Connection(ConnectionSet& set, std::unique_ptr<env::Stream> stream, 
                        bool probes_only)
     : set_(set),
       stream_(std::move(stream)),
+      peer_(env::peer_of(*stream_)),
       slot_(std::move(slot)),
       probes_only_(probes_only),
       request_(set.budget()),
@@ -204,6 +205,10 @@ bool Connection::step_head() {
   const HeadOutcome parsed = parse_head(head, request_.head);
   if (!parsed.ok) {
     refuse(parsed.error, parsed.detail);
+    return false;
+  }
+  if (!peer_.is_tls && set_.needs_tls(request_.head)) {
+    refuse(ProtocolError::kMalformed, "this port needs TLS: use https:// instead of http://");
     return false;
   }
   if (probes_only_) {

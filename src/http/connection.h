@@ -96,6 +96,8 @@ class Connection {
   /// Closes the connection now.
   void abort() { die(); }
   std::string local_address() const { return stream_->local_address(); }
+  std::string remote_address() const { return stream_->remote_address(); }
+  const env::Peer& peer() const { return peer_; }
   bool is_server_overloaded() const;
   const std::shared_ptr<MemoryBudget>& budget() const;
 
@@ -169,6 +171,7 @@ class Connection {
 
   ConnectionSet& set_;
   const std::unique_ptr<env::Stream> stream_;
+  const env::Peer& peer_;
   const ConnectionSlot slot_;
   const bool probes_only_;  ///< Above the limit for connections: only probes are answered.
   State state_ = State::kHead;

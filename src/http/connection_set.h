@@ -72,6 +72,8 @@ class ConnectionSet {
     std::string common_headers;     ///< For every answer; each line with its CRLF.
     /// Shared with the service, which counts values there. Null: the worker creates its own.
     std::shared_ptr<MemoryBudget> budget;
+    /// True for a request that is refused on a plain connection. Null: none is.
+    bool (*needs_tls)(const RequestHead& head) = nullptr;
   };
 
   ConnectionSet(Config config, env::Executor& executor, env::Clock& clock, Handler& handler,
@@ -90,6 +92,9 @@ class ConnectionSet {
   // -- For connections and handlers.
   const Limits& limits() const { return config_.limits; }
   std::string_view common_headers() const { return config_.common_headers; }
+  bool needs_tls(const RequestHead& head) const {
+    return config_.needs_tls != nullptr && config_.needs_tls(head);
+  }
   Handler& handler() { return handler_; }
   AccessStats& stats() { return stats_; }
   ExchangePool& exchanges() { return *exchanges_; }

@@ -27,6 +27,16 @@ std::string Exchange::local_address() const {
   return connection_->local_address();
 }
 
+std::string Exchange::remote_address() const {
+  MR_ASSERT(connection_ != nullptr);
+  return connection_->remote_address();
+}
+
+const env::Peer& Exchange::peer() const {
+  MR_ASSERT(connection_ != nullptr);
+  return connection_->peer();
+}
+
 bool Exchange::is_server_overloaded() const {
   MR_ASSERT(connection_ != nullptr);
   return connection_->is_server_overloaded();

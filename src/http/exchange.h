@@ -10,6 +10,7 @@
 
 #include "base/memory_budget.h"
 #include "env/clock.h"
+#include "env/peer.h"
 #include "http/message.h"
 
 namespace multiraft::http {
@@ -55,6 +56,10 @@ class Exchange {
   bool is_abandoned() const { return connection_ == nullptr; }
   /// The address that the client used, like "127.0.0.1:9090". Not when abandoned.
   std::string local_address() const;
+  /// The address of the client, with its port. Not when abandoned.
+  std::string remote_address() const;
+  /// What TLS has proved about the client. Not when abandoned.
+  const env::Peer& peer() const;
   /// True if too many requests or bytes are waiting on this worker. Not when abandoned.
   bool is_server_overloaded() const;
   /// Counts memory that the request uses elsewhere until it is answered, such as a command that

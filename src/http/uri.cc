@@ -49,11 +49,12 @@ bool is_valid_ipv6(std::string_view address) {
 }  // namespace
 
 std::optional<Target> split_target(std::string_view target) {
-  constexpr std::string_view kScheme = "http://";
+  const bool is_https = target.size() > 4 && (target[4] == 's' || target[4] == 'S');
+  const std::string_view scheme = is_https ? "https://" : "http://";
   Target parts;
-  if (target.size() > kScheme.size() &&
-      equals_ignoring_case(target.substr(0, kScheme.size()), kScheme)) {
-    target.remove_prefix(kScheme.size());
+  if (target.size() > scheme.size() &&
+      equals_ignoring_case(target.substr(0, scheme.size()), scheme)) {
+    target.remove_prefix(scheme.size());
     const size_t end = std::min(target.find_first_of("/?#"), target.size());
     parts.authority = target.substr(0, end);
     target.remove_prefix(end);

@@ -14,7 +14,7 @@ struct Target {
   std::string_view authority;  ///< For "http://HOST:PORT/path"; otherwise empty.
 };
 
-/// Accepts "/path" and "http://HOST/path"; nullopt for anything else or with a '#'.
+/// Accepts "/path" and "http[s]://HOST/path"; nullopt for anything else or with a '#'.
 std::optional<Target> split_target(std::string_view target);
 
 /// Appends the decoded bytes. False if a '%' is not followed by two hexadecimal digits. '+' means a

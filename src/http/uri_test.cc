@@ -34,7 +34,7 @@ TEST(SplitTarget_Forms, AreTold) {
   EXPECT_EQ(absolute->path, "/x");
   EXPECT_EQ(split_target("http://h")->path, "/");
   for (const char* bad : {"", "*", "h:1", "x/y", "/a#b", "http://", "http://a b/", "http:///x",
-                          "https://h/", "http://user@h/"}) {
+                          "ftp://h/", "http://user@h/"}) {
     EXPECT_FALSE(split_target(bad)) << bad;
   }
 }

@@ -112,7 +112,23 @@ Status check(const Options& options) {
   if (options.force_new_registry && (options.replace_lost_disk || options.force_new_cluster)) {
     return wrong("force_new_registry excludes replace_lost_disk and force_new_cluster");
   }
+  if (options.security_dir.empty() &&
+      (options.security_permissive || !options.peer_names.empty())) {
+    return wrong("security_permissive and peer_names need security_dir");
+  }
+  if (!options.security_dir.empty() && !options.security_permissive &&
+      !options.gossip_keys.empty()) {
+    return wrong("security_dir excludes gossip_keys: it has its own");
+  }
   return Status::ok();
+}
+
+security::NodeSecurityOptions security_options(const Options& options) {
+  security::NodeSecurityOptions security;
+  security.directory = options.security_dir;
+  security.is_permissive = options.security_permissive;
+  security.peer_names = options.peer_names;
+  return security;
 }
 
 Result<env::Address> choose_listen_address(env::Environment& env, const std::string& text) {

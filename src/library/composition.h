@@ -8,11 +8,14 @@
 #include "multiraft/options.h"
 #include "multiraft/status.h"
 #include "node/kv_node.h"
+#include "security/node_security.h"
 
 namespace multiraft::library {
 
 /// kInvalidArgument names the first invalid option.
 Status check(const Options& options);
+
+security::NodeSecurityOptions security_options(const Options& options);
 
 /// Parses `text`. Port 0 is replaced by a port that is free at the moment, for TCP and UDP: the
 /// node has to announce its address before it listens.

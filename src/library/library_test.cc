@@ -11,8 +11,10 @@
 #include <thread>
 
 #include "base/testing/scratch.h"
+#include "env/posix/posix_env.h"
 #include "multiraft/key_value_store.h"
 #include "multiraft/node_host.h"
+#include "security/authority.h"
 
 namespace multiraft {
 namespace {
@@ -167,6 +169,29 @@ class LibraryTest : public ::testing::Test {
   std::string directory_;
   std::array<Member, 4> members_;
 };
+
+TEST_F(LibraryTest, SecurityDir_AdmitsOnlyNodesThatHaveIt) {
+  const auto secure = [this](uint64_t id) {
+    Options made = options(id);
+    made.gossip_keys.clear();
+    made.security_dir = directory_ + "/security";
+    return made;
+  };
+  EXPECT_EQ(NodeHost::start(secure(1)).status().code(), StatusCode::kInvalidArgument);
+  ASSERT_THAT(security::create_directory(*env::make_posix_environment(), secure(1).security_dir),
+              Succeeds());
+  start(1, secure(1));
+  Options in_memory = secure(2);
+  in_memory.state_dir.clear();
+  in_memory.log_in_memory = true;
+  start(2, std::move(in_memory));
+  propose(host(1), kGroup, "5");
+  EXPECT_TRUE(reads(2, 5));
+
+  const auto open = NodeHost::start(options(3));
+  ASSERT_TRUE(open);
+  EXPECT_THAT((*open)->wait_ready().message(), ::testing::HasSubstr("only accepts TLS"));
+}
 
 TEST_F(LibraryTest, OneNode_AppliesCommands_AndAnswersWithTheirResults) {
   NodeHost& host = start(1);

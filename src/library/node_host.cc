@@ -90,8 +90,9 @@ OperationStatus::State state_of(registry::OperationState state) {
   MR_UNREACHABLE("an operation state that does not exist");
 }
 
-std::unique_ptr<env::Environment> environment_for(const Options& options, env::EventLog& events) {
-  std::unique_ptr<env::Environment> real = env::make_posix_environment(&events);
+std::unique_ptr<env::Environment> environment_for(const Options& options,
+                                                  security::NodeSecurity& security) {
+  std::unique_ptr<env::Environment> real = security.environment(security::Port::kRaft);
   return options.log_in_memory ? env::with_files_in_memory(std::move(real)) : std::move(real);
 }
 
@@ -100,7 +101,9 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   EmbeddedNode(Options options, Listener* listener)
       : options_(std::move(options)),
         reports_(listener != nullptr ? *listener : nobody_),
-        env_(environment_for(options_, reports_)),
+        system_(env::make_posix_environment(&reports_)),
+        security_(security::NodeSecurity::create(*system_, security_options(options_))),
+        env_(environment_for(options_, *security_)),
         kv_node_(options_.keyspace
                      ? std::make_unique<node::KvNode>(*env_, reports_, kv_node_options(options_))
                      : nullptr),
@@ -161,7 +164,9 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   Options options_;
   Listener nobody_;
   Reports reports_;
-  const std::unique_ptr<env::Environment> env_;
+  const std::unique_ptr<env::Environment> system_;
+  const std::unique_ptr<security::NodeSecurity> security_;
+  const std::unique_ptr<env::Environment> env_;  ///< As the node sees it.
   // One of these two exists, and has the node.
   const std::unique_ptr<node::KvNode> kv_node_;
   const std::unique_ptr<node::Node> plain_node_;
@@ -173,6 +178,7 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
 
 Status EmbeddedNode::start() {
   MR_RETURN_IF_ERROR(check(options_));
+  MR_RETURN_IF_ERROR(security_->start());
   if (options_.log_in_memory) options_.state_dir = "(memory)";  // Messages name it.
   MR_RETURN_IF_ERROR(node_.open(options_.id, options_.state_dir, options_.join.empty()));
   if (node_.facts().phase == state_dir::NodePhase::kRemoved) {
@@ -181,11 +187,15 @@ Status EmbeddedNode::start() {
                                        "replicas: see multiraft::give_up_replicas()"};
   }
   MR_RETURN_IF_ERROR(check_kind_of_directory(env_->file_system(), options_));
-  const auto listen = choose_listen_address(*env_, options_.listen);
+  const auto listen = choose_listen_address(*system_, options_.listen);
   if (!listen) return listen.status();
   address_ = options_.advertise.empty() ? listen->to_string() : options_.advertise;
   auto node = node_options(options_, *listen, address_);
   if (!node) return node.status();
+  if (security_->mode() != security::Mode::kOff) {
+    node->gossip.current_keys = [this] { return security_->gossip_keys(); };
+    node->gossip.has_former_nodes = options_.security_permissive;
+  }
   // This cannot be undone, so it comes after all checks of the options.
   if (options_.force_new_cluster) MR_RETURN_IF_ERROR(node_.separate());
   return kv_node_ ? start_with_keyspace(std::move(*node)) : node_.start(std::move(*node));

@@ -59,6 +59,8 @@ void Gossip::start(host::NodeHost& host, ClusterId cluster) {
     agent.host = agent.listen.host.empty() || !options_.listen ? host_of(identity_.raft_address)
                                                                : agent.listen.host;
     agent.keys = options_.keys;
+    agent.current_keys = options_.current_keys;
+    agent.has_former_nodes = options_.has_former_nodes;
     agent.log = log_;
     agent.ask = [&host](NodeId node, SharedBytes payload, env::Executor& executor,
                         Callback<void(Result<SharedBytes>)> done) {

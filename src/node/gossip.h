@@ -24,7 +24,11 @@ struct GossipOptions {
   bool enabled = true;
   /// The address for datagrams. nullopt: the same host and port number as the Raft port.
   std::optional<env::Address> listen;
+  // -- These three as in nodes::gossip::AgentOptions.
   std::vector<nodes::gossip::Key> keys;
+  std::function<std::vector<nodes::gossip::Key>()> current_keys;
+  bool has_former_nodes = false;
+
   nodes::gossip::SwimOptions swim;
   /// Adds what the program knows about itself: version, labels, load. Called every few seconds on
   /// the gossip thread. May be null.

@@ -108,7 +108,8 @@ void RestHandler::on_group(http::Exchange& exchange, const service::GroupInfo& g
 }
 
 void RestHandler::on_cluster(http::Exchange& exchange, const service::ClusterInfo& cluster) {
-  fill_text(exchange, kJsonType, cluster_text(cluster));
+  const security::Mode mode = config_.security ? config_.security->mode() : security::Mode::kOff;
+  fill_text(exchange, kJsonType, cluster_text(cluster, to_string(mode)));
 }
 
 bool RestHandler::take_list_query(http::Exchange& exchange, std::string_view query, size_t& limit,

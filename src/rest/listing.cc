@@ -145,7 +145,7 @@ std::string removed_member_text(GroupId group, NodeId node) {
   return text_of(json::object{{"GroupID", group.value}, {"ID", node.value}});
 }
 
-std::string cluster_text(const service::ClusterInfo& cluster) {
+std::string cluster_text(const service::ClusterInfo& cluster, std::string_view security) {
   json::object out;
   out["id"] = to_string(cluster.id);
   out["node"] = cluster.node.value;
@@ -155,6 +155,7 @@ std::string cluster_text(const service::ClusterInfo& cluster) {
   out["nodes"] = cluster.nodes;
   out["groups"] = cluster.groups;
   out["ranges"] = cluster.ranges;
+  out["security"] = std::string(security);
   if (cluster.registry_leader) {
     out["registry_leader"] = cluster.registry_leader.value;
   } else {

@@ -17,7 +17,7 @@ std::string new_group_text(GroupId group, const std::vector<NodeId>& nodes);
 /// {"GroupID":2,"ID":1}
 std::string removed_member_text(GroupId group, NodeId node);
 /// For /v1. Fields that this node does not know are omitted.
-std::string cluster_text(const service::ClusterInfo& cluster);
+std::string cluster_text(const service::ClusterInfo& cluster, std::string_view security);
 std::string group_text(const service::GroupInfo& group);
 std::string node_text(const service::NodeInfo& node);
 /// {"id":"4611686018427387904","start":"a","end":"m","version":2,"leader":1,"members":[...]},

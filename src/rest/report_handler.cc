@@ -87,8 +87,12 @@ std::string health_text(const service::Health& health) {
 }  // namespace
 
 void ReportHandler::health(Call& call) {
-  admin_.health([exchange = std::move(call.exchange)](const service::Health& health) {
+  admin_.health([this, exchange = std::move(call.exchange)](service::Health health) {
     if (exchange->is_abandoned()) return;
+    if (process_problems_) {
+      for (std::string& problem : process_problems_()) health.reasons.push_back(std::move(problem));
+      if (health.status == "ok" && !health.reasons.empty()) health.status = "degraded";
+    }
     fill_text(*exchange, kJsonType, health_text(health));
     exchange->finish();
   });

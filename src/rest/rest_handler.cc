@@ -206,9 +206,10 @@ void RestHandler::redirect(http::Exchange& exchange, const service::Error& error
   api::Problem problem = api::status_problem(error, leader, is_safe(exchange.method));
   // Requests for a key are forwarded, unless the sender wants to know the location.
   if (config_.redirect || is_for_keyspace(exchange)) {
-    const std::string location =
+    std::string location =
         redirect_location(error.members, exchange.target, exchange.host, exchange.local_address());
     if (!location.empty()) {
+      if (exchange.peer().is_tls) location.replace(0, location.find(':'), "https");
       exchange.response.add_header("Location", location);
       problem.status = 307;
     }

@@ -24,6 +24,7 @@
 #include "rest/routes/route.h"
 #include "rest/traffic_history.h"
 #include "rest/watch/watch_handler.h"
+#include "security/policy.h"
 #include "service/service.h"
 
 namespace multiraft::rest {
@@ -41,6 +42,8 @@ class RestHandler final : public http::Handler {
     std::vector<const http::AccessStats*> all_stats;  ///< One per worker, for /metrics.
     std::vector<const Forwarder*> all_forwarders;     ///< Likewise.
     std::vector<const keyspace::Router*> all_routers;
+    const security::Policy* security = nullptr;  ///< Null: off.
+    ReportHandler::Problems process_problems;
     const TrafficHistory* traffic = nullptr;
     bool console = true;
   };
@@ -55,7 +58,7 @@ class RestHandler final : public http::Handler {
         admin_(service_, failer()),
         recovery_(service_, forwarder, failer()),
         watches_(service_, router.watches(), forwarder, failer()),
-        reports_(service_.administration()) {}
+        reports_(service_.administration(), config_.process_problems) {}
 
   /// From now on /readyz fails.
   void begin_drain() { draining_ = true; }

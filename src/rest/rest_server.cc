@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "http/server.h"
+#include "http/uri.h"
 #include "rest/forwarder.h"
 #include "rest/remote/http_ranges.h"
 #include "rest/rest_handler.h"
@@ -11,6 +12,18 @@
 
 namespace multiraft::rest {
 namespace {
+
+/// In strict mode. Load balancers and kubelets may probe a node without TLS.
+bool strict_needs_tls(const http::RequestHead& head) {
+  const std::optional<http::Target> target = http::split_target(head.target);
+  if (!target || !http::is_safe(head.method)) return true;
+  std::string_view query = target->query;
+  http::QueryParameter parameter;
+  while (http::next_parameter(query, parameter)) {
+    if (parameter.name == "verbose") return true;
+  }
+  return target->path != "/livez" && target->path != "/readyz";
+}
 
 class RestServerImpl final : public RestServer {
  public:
@@ -21,6 +34,8 @@ class RestServerImpl final : public RestServer {
     config.redirect = options.redirect;
     config.reads = options.reads;
     config.version = options.version;
+    config.security = options.security;
+    config.process_problems = options.process_problems;
     config.advertised_host = options.advertised_host;
     for (size_t i = 0; i < routers_.size(); ++i) {
       stats_.push_back(std::make_unique<http::AccessStats>(kRouteClassNames));
@@ -58,6 +73,9 @@ class RestServerImpl final : public RestServer {
     for (size_t i = 0; i < routers_.size(); ++i) {
       http::ConnectionSet::Config config;
       config.limits = options.limits;
+      if (options.security != nullptr && options.security->mode() == security::Mode::kStrict) {
+        config.needs_tls = strict_needs_tls;
+      }
       config.budget = routers_[i]->budget();
       config.request_id_prefix = request_id_prefix(node, run, i);
       config.common_headers = "Multiraft-Served-By: " + to_string(node) + "\r\n";

@@ -2,13 +2,16 @@
 // The HTTP interface of a node; the entry point of this module.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "env/env.h"
 #include "http/connection_set.h"
 #include "keyspace/router.h"
 #include "multiraft/status.h"
+#include "security/policy.h"
 #include "service/service.h"
 
 namespace multiraft::rest {
@@ -23,6 +26,9 @@ struct RestOptions {
   bool console = true;  ///< Serves /console/.
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
+  const security::Policy* security = nullptr;  ///< Null: off. Must outlive the server.
+  /// More reasons for /v1/health, from the process around the node. Any thread; may be null.
+  std::function<std::vector<std::string>()> process_problems;
   /// Connections of each worker to each other node, for forwarded requests.
   size_t forward_connections_max = 128;
   int64_t stop_grace_ns = 5 * env::kSecond;  ///< For requests in progress during stop().

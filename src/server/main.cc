@@ -14,6 +14,7 @@
 #include "env/posix/process.h"
 #include "server/logging.h"
 #include "server/options.h"
+#include "server/security_plan.h"
 #include "server/server.h"
 
 namespace multiraft::server {
@@ -110,7 +111,10 @@ std::optional<ExitStatus> serve_once(const ServerOptions& options, env::Environm
     log_event(Severity::kError, "not started", {{"reason", server.status().message()}});
     return status_of_failed_start(server.status().code());
   }
-  while (signal.empty() && !shutdown_request.requested()) signal = stop_signal.wait();
+  while (signal.empty() && !shutdown_request.requested()) {
+    if (stop_signal.take_hangup()) (*server)->reload();
+    signal = stop_signal.wait();
+  }
   if (!signal.empty()) log_event(Severity::kInfo, "stopping", {{"signal", signal}});
   const bool rejoins = signal.empty() && shutdown_request.rejoins();
   if (!rejoins) env::notify_service_manager("STOPPING=1");
@@ -146,6 +150,18 @@ int serve(const CommandLine& line, env::Environment& env, env::StopSignal& stop_
   return as_int(*status);
 }
 
+/// The flags were checked already.
+int check_configuration(const ServerOptions& options, env::Environment& env) {
+  const auto security =
+      security::NodeSecurity::create(env, security_options(options, env::open_files_max()));
+  if (const Status read = security->start(); !read) {
+    std::fprintf(stderr, "multiraft: %s\n", read.message().c_str());
+    return as_int(ExitStatus::kUsage);
+  }
+  std::puts("the configuration is valid");
+  return 0;
+}
+
 int run(int argc, char** argv) {
   env::StopSignal stop_signal;  // First: later threads inherit the mask.
   env::exit_when_resources_run_out(as_int(ExitStatus::kTryAgain));
@@ -166,8 +182,7 @@ int run(int argc, char** argv) {
     case CommandLine::Action::kOpenApi:
       return std::fputs(openapi_text().c_str(), stdout) < 0 || std::fflush(stdout) != 0 ? 1 : 0;
     case CommandLine::Action::kCheckConfig:
-      std::puts("the configuration is valid");
-      return 0;
+      return check_configuration(line->options, *env);
     case CommandLine::Action::kServe:
       return serve(*line, *env, stop_signal);
   }

@@ -18,6 +18,7 @@
 #include "base/typed_text.h"
 #include "placement/labels.h"
 #include "rest/openapi.h"
+#include "security/node_security.h"
 #include "server/config_file.h"
 
 ABSL_FLAG(std::string, state_dir, "",
@@ -56,6 +57,17 @@ ABSL_FLAG(std::string, gossip, "",
 ABSL_FLAG(std::string, gossip_keys, "",
           "file with the keys that encrypt gossip, one per line: the first one encrypts, all of "
           "them decrypt");
+ABSL_FLAG(std::string, security_dir, "",
+          "directory from `multiraftctl security init`: TLS on both ports, and clients need "
+          "credentials (docs/security.md)");
+ABSL_FLAG(std::string, security_mode, "",
+          "with -security_dir: strict (default), or permissive while an open cluster is secured");
+ABSL_FLAG(std::string, tls_names, "",
+          "more DNS names and IP addresses for the certificate that the node issues, "
+          "comma-separated");
+ABSL_FLAG(std::string, peer_names, "",
+          "only certificates with one of these names count as nodes, comma-separated; * matches "
+          "within one label");
 ABSL_FLAG(uint32_t, suspect_s, 3, "seconds of silence after which a node is suspected");
 ABSL_FLAG(uint32_t, gone_s, 10, "seconds of silence after which a node is considered dead");
 ABSL_FLAG(std::string, labels, "", "labels that describe this node, such as zone=a,rack=7");
@@ -181,6 +193,10 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "compare_every_s",
                                    "gossip",
                                    "gossip_keys",
+                                   "security_dir",
+                                   "security_mode",
+                                   "tls_names",
+                                   "peer_names",
                                    "suspect_s",
                                    "gone_s",
                                    "labels"};
@@ -273,7 +289,8 @@ std::vector<std::string> unknown_variables() {
   return unknown;
 }
 
-constexpr std::array<std::string_view, 3> kPathFlags = {"state_dir", "restore", "gossip_keys"};
+constexpr std::array<std::string_view, 4> kPathFlags = {"state_dir", "restore", "gossip_keys",
+                                                        "security_dir"};
 
 Status read_file(const std::string& path, env::FileSystem& fs, const std::set<std::string>& given) {
   const auto settings = read_config_file(fs, path);
@@ -425,6 +442,36 @@ Status check_gossip(ServerOptions& o, env::FileSystem& fs) {
   return read_labels(o.labels);
 }
 
+Status check_security(ServerOptions& o) {
+  o.security_dir = absl::GetFlag(FLAGS_security_dir);
+  if (o.security_dir.empty()) {
+    // The operator would believe the node to be secure.
+    for (const std::string name : {"security_mode", "tls_names", "peer_names"}) {
+      if (!flag(name).CurrentValue().empty()) return usage("-" + name + " needs -security_dir");
+    }
+    return Status::ok();
+  }
+  if (const std::string mode = absl::GetFlag(FLAGS_security_mode); !mode.empty()) {
+    MR_RETURN_IF_ERROR(one_of("security_mode", mode, {"strict", "permissive"}));
+    o.security_permissive = mode == "permissive";
+  }
+  if (!o.gossip_keys.empty() && !o.security_permissive) {
+    return usage("remove -gossip_keys: a strict node uses gossip.keys of -security_dir");
+  }
+  const std::string hosts = absl::GetFlag(FLAGS_tls_names);
+  for (const std::string_view host : typed_list(hosts)) {
+    if (!security::is_certificate_host(o.tls_names.emplace_back(host))) {
+      return usage("-tls_names: \"" + std::string(host) + "\" is no DNS name or IP address");
+    }
+  }
+  const std::string patterns = absl::GetFlag(FLAGS_peer_names);
+  for (const std::string_view pattern : typed_list(patterns)) {
+    if (pattern.empty()) return usage("-peer_names has an empty pattern");
+    o.peer_names.emplace_back(pattern);
+  }
+  return Status::ok();
+}
+
 Status read_engine_sizes(ServerOptions& o) {
   const uint32_t buffer_kb = absl::GetFlag(FLAGS_engine_buffer_kb);
   // The plan for the memory has no room for larger buffers.
@@ -546,6 +593,7 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
   MR_RETURN_IF_ERROR(check_paths(fs));
   MR_RETURN_IF_ERROR(check(line.options));
   MR_RETURN_IF_ERROR(check_gossip(line.options, fs));
+  MR_RETURN_IF_ERROR(check_security(line.options));
   if (absl::GetFlag(FLAGS_check_config)) line.action = CommandLine::Action::kCheckConfig;
   return line;
 }

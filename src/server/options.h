@@ -32,6 +32,10 @@ struct ServerOptions {
   bool gossip_enabled = true;
   std::optional<env::Address> gossip;  ///< For datagrams; default: that of -raft.
   std::vector<nodes::gossip::Key> gossip_keys;
+  std::string security_dir;  ///< Empty: no security.
+  bool security_permissive = false;
+  std::vector<std::string> tls_names;
+  std::vector<std::string> peer_names;
   int64_t suspect_ns = 0;  ///< A node that is silent for this long is suspected.
   int64_t gone_ns = 0;
   std::string labels;

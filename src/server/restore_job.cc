@@ -5,6 +5,7 @@
 #include "backup/archive.h"
 #include "backup/restore.h"
 #include "backup/state_reader.h"
+#include "client/access.h"
 #include "multiraft/client.h"
 
 namespace multiraft::server {
@@ -88,9 +89,9 @@ RestoreJob::~RestoreJob() {
 }
 
 void RestoreJob::run() {
-  auto client = client::Client::create({.endpoints = {options_.endpoint}, .timeout_ms = kCallMs});
-  if (!client) return options_.on_end(client.status());
-  StoppableClient stoppable(std::move(*client), stops_);
+  const client::Access access{{options_.endpoint}, {nullptr, options_.token}};
+  StoppableClient stoppable(
+      client::make_client(env_, access, {.endpoints = {}, .timeout_ms = kCallMs}), stops_);
   backup::Restorer::Options restore;
   restore.directory = directory_;
   // A part of it may be here from before a restart: nobody else has written anything yet.

@@ -18,7 +18,8 @@ class RestoreJob {
  public:
   struct Options {
     std::string state_dir;
-    std::string endpoint;  ///< Of this node's API.
+    env::Address endpoint;  ///< Of this node's API.
+    std::string token;      ///< The admin's; or empty.
     std::function<void(const std::string&)> on_progress;
     std::function<void(const std::string&)> on_warning;
     /// On the thread of the job. kCancelled never comes.
@@ -37,7 +38,7 @@ class RestoreJob {
   /// The backup that is being restored; empty if there is none.
   static Result<std::string> pending(env::FileSystem& fs, const std::string& state_dir);
 
-  /// `env` outlives it.
+  /// `env` outlives it; its network must reach the API.
   RestoreJob(env::Environment& env, std::string directory, Options options);
   /// Waits for the request that is under way.
   ~RestoreJob();

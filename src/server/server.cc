@@ -22,6 +22,7 @@
 #include "server/node_reporter.h"
 #include "server/process_watch.h"
 #include "server/restore_job.h"
+#include "server/security_plan.h"
 #include "state_dir/repair.h"
 
 namespace multiraft::server {
@@ -41,14 +42,17 @@ class ServerImpl final : public Server {
         shutdown_request_(shutdown_request),
         pause_(std::move(pause)),
         reporter_(env.clock(), shutdown_request, [this] { on_ready(); }),
-        kv_node_(env, reporter_, kv_node_options()) {}
+        kv_node_(*raft_env_, reporter_, kv_node_options()) {}
   ~ServerImpl() override { stop(); }
 
   Status start();
+  void reload() override { security_->reload(); }
   void stop() override;
 
  private:
   node::KvNodeOptions kv_node_options();
+  bool is_secure() const { return security_->mode() != security::Mode::kOff; }
+  Status start_security();
   Status open_state();
   uint32_t worker_count() const;
   DescriptorPlan descriptors(uint32_t workers) const {
@@ -74,6 +78,10 @@ class ServerImpl final : public Server {
   const env::MonotonicTime started_ = env_.clock().now();
   const int64_t started_unix_ns_ = env_.clock().wall_ns();
   std::atomic<bool> caught_up_{false};  ///< With the registry, and with a backup to restore.
+  const std::unique_ptr<security::NodeSecurity> security_ =
+      security::NodeSecurity::create(env_, security_options(options_, descriptors_max_));
+  const std::unique_ptr<env::Environment> raft_env_ = security_->environment(security::Port::kRaft);
+  const std::unique_ptr<env::Environment> api_env_ = security_->environment(security::Port::kApi);
   NodeReporter reporter_;
   node::KvNode kv_node_;
   node::Node& node_ = kv_node_.node();
@@ -100,10 +108,24 @@ Status ServerImpl::start() {
                 std::to_string(descriptors(worker_count()).http_connections_max)},
                {"advice", "raise the limit of open files (ulimit -n, LimitNOFILE)"}});
   }
+  MR_RETURN_IF_ERROR(start_security());
   MR_RETURN_IF_ERROR(open_state());
   MR_RETURN_IF_ERROR(wait_until_addresses_are_there());
   MR_RETURN_IF_ERROR(start_node());
   MR_RETURN_IF_ERROR(start_rest());
+  return Status::ok();
+}
+
+Status ServerImpl::start_security() {
+  MR_RETURN_IF_ERROR(security_->start());
+  if (options_.security_permissive) {
+    log_event(Severity::kWarn, "security is permissive: anybody can still read, write and join",
+              {{"advice", "once all nodes and clients use TLS, remove -security_mode"}});
+  } else if (!is_secure() &&
+             (is_beyond_loopback(options_.raft) || is_beyond_loopback(options_.api))) {
+    log_event(Severity::kWarn, "security is off: anybody on the network can read, write and join",
+              {{"advice", "use -security_dir (docs/security.md), or listen on 127.0.0.1"}});
+  }
   return Status::ok();
 }
 
@@ -226,7 +248,8 @@ Status ServerImpl::prepare_restore() {
   }
   RestoreJob::Options job;
   job.state_dir = options_.state_dir;
-  job.endpoint = options_.api.to_string();
+  job.endpoint = options_.api;
+  job.token = security_->admin_token();
   job.on_progress = [this, next = env::MonotonicTime{}](const std::string& text) mutable {
     const env::MonotonicTime now = env_.clock().now();
     if (text.empty() || now < next) return;
@@ -242,7 +265,7 @@ Status ServerImpl::prepare_restore() {
     shutdown_request_.request(status_of_fatal(status.code()));
   };
   log_event(Severity::kWarn, "restores a backup", {{"directory", *directory}});
-  restore_ = std::make_unique<RestoreJob>(env_, std::move(*directory), std::move(job));
+  restore_ = std::make_unique<RestoreJob>(*api_env_, std::move(*directory), std::move(job));
   return Status::ok();
 }
 
@@ -263,6 +286,10 @@ Status ServerImpl::start_node() {
   // This node opens as many connections to others.
   options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
+  if (is_secure()) {
+    options.gossip.current_keys = [this] { return security_->gossip_keys(); };
+    options.gossip.has_former_nodes = options_.security_permissive;
+  }
   return kv_node_.start(std::move(options), std::move(kv_));
 }
 
@@ -270,6 +297,11 @@ Status ServerImpl::start_rest() {
   watch_ = std::make_unique<ProcessWatch>(env_, node_.host(), caught_up_, [this] { be_ready(); });
   const DescriptorPlan plan = descriptors(node_.host().workers());
   http_connections_max_ = plan.http_connections_max;
+  if (is_secure()) {
+    const uint64_t memory =
+        options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes();
+    http_connections_max_ = tls_connections_max(http_connections_max_, descriptors_max_, memory);
+  }
   std::vector<keyspace::Router*> routers;
   for (uint32_t i = 0; i < node_.host().workers(); ++i) routers.push_back(&kv_node_.router(i));
   rest::RestOptions options;
@@ -278,11 +310,13 @@ Status ServerImpl::start_rest() {
   options.console = options_.console;
   options.version = MULTIRAFT_VERSION;
   options.advertised_host = options_.advertise_api.host;
-  options.limits.connections_max = plan.http_connections_max;
+  options.limits.connections_max = http_connections_max_;
   options.limits.probe_connections_max = plan.http_probes_max;
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
-  auto rest = rest::RestServer::start(options, env_, std::move(routers));
+  if (is_secure()) options.security = security_.get();
+  options.process_problems = [this] { return security_->problems(); };
+  auto rest = rest::RestServer::start(options, *api_env_, std::move(routers));
   if (!rest) return rest.status();
   rest_ = std::move(*rest);
   return Status::ok();
@@ -309,7 +343,7 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.range_splits = node_.controller().range_splits();
   input.merges = node_.controller().merge_stats();
   input.placement = node_.controller().placement_stats();
-  return render_metrics(input);
+  return render_metrics(input) + security_->metrics();
 }
 
 void ServerImpl::on_ready() {

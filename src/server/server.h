@@ -57,6 +57,8 @@ class Server {
   static Result<std::unique_ptr<Server>> start(const ServerOptions& options, env::Environment& env,
                                                ShutdownRequest& shutdown_request,
                                                std::function<bool(int64_t ns)> pause);
+  /// Reads the security directory again, if there is one. Does not wait.
+  virtual void reload() = 0;
   /// Transfers leaderships, finishes requests in progress, and stops. Takes at most about 10 s.
   virtual void stop() = 0;
 };

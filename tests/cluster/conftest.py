@@ -101,10 +101,10 @@ def separate_cluster(new_cluster):
     networks = []
     clusters = []
 
-    def make(size, flags=(), disk_mib=None):
+    def make(size, flags=(), disk_mib=None, security=None):
         flags = ["-election_ms", "500", "-heartbeat_ms", "50", *flags]
         networks.append(Network(size).__enter__())
-        clusters.append(new_cluster(flags=flags, network=networks[-1]))
+        clusters.append(new_cluster(flags=flags, network=networks[-1], security=security))
         if disk_mib:
             for node_id in range(1, size + 1):
                 state_dir = clusters[-1].folder / str(node_id)

@@ -14,6 +14,7 @@ import time
 
 import http_client
 import scratch
+from security import Directory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("MULTIRAFT_BIN_DIR", ROOT / "build/release/bin"))
@@ -113,6 +114,8 @@ class Node:
         self.bin = BIN  # The folder of its program.
         self.env = {}  # Further environment variables.
         self.join = None
+        self.security = None  # See secure().
+        self.security_mode = None
         self.process = None
 
     @property
@@ -121,7 +124,13 @@ class Node:
 
     @property
     def url(self):
-        return f"http://{self.address}:{self.api_port}"
+        return f"{'https' if self.security else 'http'}://{self.address}:{self.api_port}"
+
+    def secure(self, directory, mode="strict"):
+        """From its next start on; requests of the harness use TLS and the admin's token."""
+        self.security = http_client.SECURE_PORTS[self.api_port] = directory
+        self.security_mode = mode
+        return self
 
     def command(self):
         command = ["ip", "netns", "exec", self.namespace] if self.namespace else []
@@ -137,6 +146,9 @@ class Node:
         ]
         if self.join:
             command += ["-join", self.join]
+        if self.security:
+            command += [f"-security_dir={self.security.path}"]
+            command += [f"-security_mode={self.security_mode}"]
         return command + self.flags
 
     def start(self, extra=()):
@@ -287,10 +299,13 @@ class Cluster:
 
     `light` nodes are cheap to start: their state is in memory if possible, with the smallest log
     segments and an empty reserve file. Other nodes run on a disk as they would for a user.
+    With `security`, "strict" or "permissive", they share a new security directory.
     """
 
-    def __init__(self, flags=(), host="", network=None, light=False):
+    def __init__(self, flags=(), host="", network=None, light=False, security=None):
         self.folder = scratch.create(on_disk=not light)
+        self.security_mode = security
+        self.security = Directory(self.folder / "security", BIN) if security else None
         self.light = light
         self.flags = list(flags)
         self.host = host
@@ -308,6 +323,8 @@ class Cluster:
         flags = self.flags + list(flags)
         node = Node(self.folder, node_id, flags, self.host, self.network, self.light)
         node.join = join.raft_address if join else None
+        if self.security:
+            node.secure(self.security, self.security_mode)
         self.nodes[node_id] = node
         return node
 

@@ -129,7 +129,7 @@ class Client(threading.Thread):
     def connect(self):
         if self.connection is None:
             host, port = self.random.choice(self.load.servers)
-            self.connection = http.client.HTTPConnection(host, port, timeout=10)
+            self.connection = http_client.connect(host, port, timeout=10)
             self.connection.connect()
 
     def disconnect(self):
@@ -195,7 +195,7 @@ class Load:
         """Every acknowledged write is there, and the history is linearizable."""
         assert self.stopping.is_set()
         self.raise_errors()
-        connection = http.client.HTTPConnection(node.address, node.api_port, timeout=40)
+        connection = http_client.connect(node.address, node.api_port, timeout=40)
 
         def read(key):
             return served(http_client.exchange(connection, "GET", self.target("get", key, None)[0]))

@@ -18,9 +18,9 @@ def metric_names(node):
     return names
 
 
-def test_EveryMetricOfAlertsAndBoard_Exists(cluster):
+def test_EveryMetricOfAlertsAndBoard_Exists(cluster, new_cluster):
     cluster[1].put(1, "k", "v")
-    known = metric_names(cluster[1])
+    known = metric_names(cluster[1]) | metric_names(new_cluster(security="strict").start(1)[1])
     for path in ("packaging/prometheus/multiraft.rules.yml", "packaging/grafana/multiraft.json"):
         named = set(re.findall(r"\bmultiraft_[a-z_0-9]+", (ROOT / path).read_text()))
         assert len(named) > 8

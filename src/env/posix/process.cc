@@ -32,6 +32,7 @@ sigset_t stop_signals() {
   sigemptyset(&set);
   sigaddset(&set, SIGTERM);
   sigaddset(&set, SIGINT);
+  sigaddset(&set, SIGHUP);
   sigaddset(&set, kNotifySignal);
   return set;
 }
@@ -100,13 +101,16 @@ std::string StopSignal::wait() {
   int number = 0;
   while (sigwait(&set, &number) != 0) {
   }
+  if (number == SIGHUP) has_hangup_.store(true);
   return name_of(number);
 }
 
 std::string StopSignal::wait_for(int64_t timeout_ns) {
   const sigset_t set = stop_signals();
   const timespec timeout{timeout_ns / 1'000'000'000, timeout_ns % 1'000'000'000};
-  return name_of(sigtimedwait(&set, nullptr, &timeout));
+  const int number = sigtimedwait(&set, nullptr, &timeout);
+  if (number == SIGHUP) has_hangup_.store(true);
+  return name_of(number);
 }
 
 void StopSignal::notify() { kill(getpid(), kNotifySignal); }
@@ -196,6 +200,11 @@ uint64_t memory_bytes() {
   limit("/sys/fs/cgroup/memory.max");
   limit("/sys/fs/cgroup/memory/memory.limit_in_bytes");  // For cgroups version 1.
   return bytes;
+}
+
+std::string host_name() {
+  char name[256] = {};
+  return gethostname(name, sizeof name - 1) == 0 ? name : "";
 }
 
 uint32_t processor_count() {

@@ -2,24 +2,30 @@
 // System functions for a whole process: stop signals, messages to the service manager, limits and
 // CPU time.
 
+#include <atomic>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
 namespace multiraft::env {
 
-/// Waits for SIGTERM and SIGINT. Create it in main() before any other thread, so that all threads
-/// inherit the blocked signals. From then on SIGPIPE is ignored.
+/// Waits for SIGTERM, SIGINT and SIGHUP. Create it in main() before any other thread, so that all
+/// threads inherit the blocked signals. From then on SIGPIPE is ignored.
 class StopSignal {
  public:
   StopSignal();
   /// Blocks the calling thread until a signal or notify() comes. Returns the signal's name, or ""
-  /// for notify().
+  /// for notify() and SIGHUP.
   std::string wait();
   /// Like wait(), but also returns "" after `timeout_ns`.
   std::string wait_for(int64_t timeout_ns);
   /// Any thread.
   void notify();
+  /// True if a wait has ended with SIGHUP since the last call.
+  bool take_hangup() { return has_hangup_.exchange(false); }
+
+ private:
+  std::atomic<bool> has_hangup_{false};
 };
 
 /// Notifies the service manager that started this process, if any (sd_notify(3), NOTIFY_SOCKET).
@@ -45,6 +51,8 @@ uint64_t raise_open_files_limit();
 uint64_t open_files();
 uint64_t open_files_max();
 
+/// The name of this machine; empty if it has none.
+std::string host_name();
 uint32_t processor_count();
 /// Memory this process may use: that of the machine, or less if its control group has a limit.
 uint64_t memory_bytes();

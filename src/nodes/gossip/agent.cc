@@ -56,6 +56,8 @@ Agent::Agent(AgentOptions options, env::Environment& env, NodeTable& table, Node
       thread_(env.start_executor("gossip")),
       codec_(options_.cluster, options_.self, env.random_u64(), options_.keys),
       facts_(std::move(facts)) {
+  if (options_.current_keys) codec_.set_keys(options_.current_keys());
+  if (options_.has_former_nodes) codec_.set_former_keys(options_.keys);
   const uint64_t seed = env.random_u64();
   thread_->run_and_wait([this, seed] {
     open_socket();
@@ -92,9 +94,7 @@ void Agent::stop() {
     if (std::exchange(stopped_, true)) return;
     thread_->cancel(timer_);
     swim_->leave(env_.clock().now());
-    for (const Swim::Outgoing& out : swim_->take_outgoing()) {
-      if (socket_) socket_->send(out.to, codec_.pack(out.message));
-    }
+    for (const Swim::Outgoing& out : swim_->take_outgoing()) send(out);
     socket_.reset();
   });
   thread_->stop();
@@ -165,6 +165,7 @@ void Agent::receive(const env::Address& from, std::string_view datagram) {
 
 void Agent::tick() {
   const env::MonotonicTime now = env_.clock().now();
+  if (now >= next_look_ && options_.current_keys) codec_.set_keys(options_.current_keys());
   if (now >= next_look_) look_at_contacts(now);
   if (now >= next_watch_) watch_datagrams(now);
   swim_->tick(now);
@@ -209,14 +210,19 @@ void Agent::watch_datagrams(env::MonotonicTime now) {
   table_.leaders().expire(now);
 }
 
-void Agent::settle() {
-  for (const Swim::Outgoing& out : swim_->take_outgoing()) {
-    if (!socket_) continue;
-    const std::string datagram = codec_.pack(out.message);
+void Agent::send(const Swim::Outgoing& out) {
+  if (!socket_) return;
+  const auto send_datagram = [&](const std::string& datagram) {
     ++counted_.packets_sent;
     counted_.bytes_sent += datagram.size();
     socket_->send(out.to, datagram);
-  }
+  };
+  send_datagram(codec_.pack(out.message));
+  if (codec_.has_former_keys()) send_datagram(codec_.pack_for_former(out.message));
+}
+
+void Agent::settle() {
+  for (const Swim::Outgoing& out : swim_->take_outgoing()) send(out);
   for (const Swim::Event& event : swim_->take_events()) {
     // Any other state of a member was reported by others.
     publish(*swim_->member(event.node), event.now == MemberState::kLive);

@@ -37,6 +37,11 @@ struct AgentOptions {
   /// The host at which others reach this node. The port is that of `listen`.
   std::string host;
   std::vector<Key> keys;  ///< Empty: packets are not encrypted.
+  /// If set, it replaces `keys`, and is asked twice per second on the agent's thread.
+  std::function<std::vector<Key>()> current_keys;
+  /// With `current_keys`: other nodes may still use `keys`, so each packet is sent in both forms,
+  /// and both are accepted.
+  bool has_former_nodes = false;
   /// Sends a payload to on_exchange() of another node, over the transport, and returns the answer.
   /// Called on the agent's thread, which also receives the answer.
   std::function<void(NodeId, SharedBytes, env::Executor&, Callback<void(Result<SharedBytes>)>)> ask;
@@ -93,6 +98,7 @@ class Agent {
 
  private:
   void open_socket();
+  void send(const Swim::Outgoing& out);
   void post(Callback<void(Swim&, env::MonotonicTime)> act);
   void receive(const env::Address& from, std::string_view datagram);
   void tick();

@@ -159,19 +159,28 @@ std::string PacketCodec::pack(std::string_view message) {
   MR_ASSERT(message.size() <= kMessageBytesMax);
   // Happens after years. The next session number is not random, but hardly used by anybody else.
   if (++sequence_ == 0) ++session_;
+  return pack_with(keys_, message);
+}
+
+std::string PacketCodec::pack_for_former(std::string_view message) const {
+  MR_ASSERT(former_keys_.has_value());
+  return pack_with(*former_keys_, message);
+}
+
+std::string PacketCodec::pack_with(const std::vector<Key>& keys, std::string_view message) const {
   std::string packet;
   ByteWriter out(packet);
   out.u32(kMagic);
   out.u8(kVersion);
-  out.u8(keys_.empty() ? 0 : kSealed);
+  out.u8(keys.empty() ? 0 : kSealed);
   out.u64(cluster_.value);
   out.u64(session_);
   out.u32(sequence_);
   std::string plain;
   ByteWriter(plain).u32(static_cast<uint32_t>(self_.value));
   plain += message;
-  if (!keys_.empty()) {
-    packet += seal(keys_.front(), packet, plain);
+  if (!keys.empty()) {
+    packet += seal(keys.front(), packet, plain);
     return packet;
   }
   packet += plain;
@@ -190,13 +199,18 @@ Refusal PacketCodec::unpack(std::string_view datagram, Packet& packet) {
   const uint8_t flags = in.u8();
   if (flags > kSealed) return Refusal::kGarbage;
   if (ClusterId(in.u64()) != cluster_) return Refusal::kOtherCluster;
-  if ((flags == kSealed) == keys_.empty()) return Refusal::kWrongKey;
+  const auto fits = [flags](const std::vector<Key>& keys) {
+    return (flags == kSealed) != keys.empty();
+  };
+  if (!fits(keys_) && !(former_keys_ && fits(*former_keys_))) return Refusal::kWrongKey;
   std::string plain;
   if (flags == kSealed) {
     if (rest.size() < kTagBytes + kNodeBytes) return Refusal::kGarbage;
-    const bool opened = std::any_of(keys_.begin(), keys_.end(),
-                                    [&](const Key& key) { return open(key, header, rest, plain); });
-    if (!opened) return Refusal::kWrongKey;
+    const auto opens = [&](const std::vector<Key>& keys) {
+      return std::any_of(keys.begin(), keys.end(),
+                         [&](const Key& key) { return open(key, header, rest, plain); });
+    };
+    if (!opens(keys_) && !(former_keys_ && opens(*former_keys_))) return Refusal::kWrongKey;
   } else {
     const size_t checked = datagram.size() - kCrcBytes;
     if (ByteReader(datagram.substr(checked)).u32() != crc32c(datagram.substr(0, checked))) {

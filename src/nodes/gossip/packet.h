@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -74,12 +75,23 @@ class PacketCodec {
   std::string pack(std::string_view message);
   Refusal unpack(std::string_view datagram, Packet& packet);
 
+  void set_keys(std::vector<Key> keys) { keys_ = std::move(keys); }
+  /// While a cluster gets new keys by restarts: packets with the keys of the nodes that were not
+  /// restarted yet are accepted too. Without any, these are unencrypted packets.
+  void set_former_keys(std::vector<Key> keys) { former_keys_ = std::move(keys); }
+  bool has_former_keys() const { return former_keys_.has_value(); }
+  /// The message of the last pack() once more, for those nodes. Others take it for a replay.
+  std::string pack_for_former(std::string_view message) const;
+
  private:
+  std::string pack_with(const std::vector<Key>& keys, std::string_view message) const;
+
   const ClusterId cluster_;
   const NodeId self_;
   uint64_t session_;
   uint32_t sequence_ = 0;
-  const std::vector<Key> keys_;
+  std::vector<Key> keys_;
+  std::optional<std::vector<Key>> former_keys_;
   ReplayGuard replays_;
 };
 

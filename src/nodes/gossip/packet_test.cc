@@ -41,6 +41,26 @@ TEST(GossipPacket, Message_ArrivesOnce) {
   }
 }
 
+TEST(GossipPacket, BothForms_ReachFormerAndNewNodes_Once) {
+  for (const std::vector<Key>& former_keys : {std::vector<Key>{}, std::vector<Key>{key_of(1)}}) {
+    PacketCodec former = codec(1, former_keys);
+    PacketCodec sender = codec(2, {key_of(2)});
+    PacketCodec permissive = codec(3, {key_of(2)});
+    PacketCodec strict = codec(4, {key_of(2)});
+    sender.set_former_keys(former_keys);
+    permissive.set_former_keys(former_keys);
+    const std::string new_form = sender.pack("hello");
+    const std::string former_form = sender.pack_for_former("hello");
+    Packet packet;
+    EXPECT_EQ(former.unpack(former_form, packet), Refusal::kNone);
+    EXPECT_EQ(strict.unpack(former_form, packet), Refusal::kWrongKey);
+    EXPECT_EQ(strict.unpack(new_form, packet), Refusal::kNone);
+    EXPECT_EQ(permissive.unpack(new_form, packet), Refusal::kNone);
+    EXPECT_EQ(permissive.unpack(former_form, packet), Refusal::kReplayed);
+    EXPECT_EQ(permissive.unpack(former.pack("hello"), packet), Refusal::kNone);
+  }
+}
+
 TEST(GossipPacket, WhatIsNotForUs_IsRefusedForItsReason) {
   PacketCodec receiver = codec(2);
   Packet packet;

@@ -1,0 +1,39 @@
+#include "cli/credentials.h"
+
+#include <cstdlib>
+#include <string>
+#include <utility>
+
+#include "base/typed_text.h"
+#include "env/posix/posix_env.h"
+#include "security/directory.h"
+
+namespace multiraft::cli {
+
+Status read_credentials(const Arguments& arguments, client::Options& options) {
+  const std::string& directory = arguments.text("security-dir");
+  options.ca_file = arguments.text("cacert");
+  if (options.ca_file.empty() && !directory.empty()) {
+    options.ca_file = directory + "/" + security::kAuthorityFile;
+  }
+  options.cert_file = arguments.text("cert");
+  options.key_file = arguments.text(kClientKeyArgument);
+  if (options.cert_file.empty() != options.key_file.empty()) {
+    return {StatusCode::kInvalidArgument, "--cert and --key need each other"};
+  }
+  // There is no option for the token itself, because all users can see a command line.
+  if (const char* token = std::getenv("MULTIRAFTCTL_TOKEN")) options.token = trim_blanks(token);
+  std::string token_file = arguments.text("token-file");
+  // Who names other credentials does not want to act as the admin.
+  if (token_file.empty() && options.token.empty() && options.cert_file.empty() &&
+      !directory.empty()) {
+    token_file = directory + "/" + security::kAdminTokenFile;
+  }
+  if (token_file.empty()) return Status::ok();
+  auto token = security::read_token(env::make_posix_environment()->file_system(), token_file);
+  if (!token) return token.status();
+  options.token = std::move(*token);
+  return Status::ok();
+}
+
+}  // namespace multiraft::cli

@@ -1,0 +1,12 @@
+# OpenSSL's types occur in private headers only.
+mr_module(security
+  PUBLIC authority.h client_network.h directory.h node_security.h policy.h
+  SOURCES acceptor.cc certificates.cc client_network.cc connect.cc names.cc tls_context.cc
+          tls_session.cc tls_stream.cc authority.cc credentials.cc directory.cc node_security.cc
+          refusal_log.cc
+  DEPS mr_env mr_base
+  PRIVATE_DEPS mr_nodes mr_wire OpenSSL::SSL OpenSSL::Crypto)
+
+mr_test(security_test
+  SOURCES names_test.cc node_security_test.cc
+  DEPS mr_security mr_env_posix OpenSSL::SSL OpenSSL::Crypto)

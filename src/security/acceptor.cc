@@ -1,0 +1,293 @@
+#include "security/acceptor.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "base/lifetime.h"
+#include "base/limits.h"
+#include "security/tls_stream.h"
+
+namespace multiraft::security {
+namespace {
+
+/// From the accept to the end of the handshake.
+constexpr int64_t kPendingNs = 10 * env::kSecond;
+/// Handshakes at a time. Each needs about 60 KB, and 200 KB if the other side tries hard.
+constexpr size_t kHandshakesMax = 128;
+/// After this time an unfinished handshake gives its place to a connection that waits.
+constexpr int64_t kHandshakeGraceNs = 500 * env::kMillisecond;
+/// A thousand handshakes per second take about half a processor.
+constexpr int64_t kHandshakeSpacingNs = env::kMillisecond;
+constexpr int64_t kHandshakeBurst = 32;
+constexpr int64_t kBusyTickNs = 5 * env::kMillisecond;
+constexpr int64_t kIdleTickNs = env::kSecond;
+
+/// A plain stream whose first byte was read already.
+class PeekedStream final : public env::Stream {
+ public:
+  PeekedStream(env::Executor& executor, std::unique_ptr<env::Stream> inner, char first)
+      : executor_(executor), inner_(std::move(inner)), first_(first) {}
+
+  void read_some(std::span<char> buffer, Callback<void(Result<size_t>)> done) override {
+    if (!first_) return inner_->read_some(buffer, std::move(done));
+    buffer[0] = *std::exchange(first_, std::nullopt);
+    executor_.post(if_alive(lifetime_, [done = std::move(done)]() mutable { done(size_t{1}); }));
+  }
+  void write(std::span<const std::string_view> parts, Callback<void(Status)> done) override {
+    inner_->write(parts, std::move(done));
+  }
+  void shutdown_write() override { inner_->shutdown_write(); }
+  void close() override {
+    lifetime_.end();
+    inner_->close();
+  }
+  std::string local_address() const override { return inner_->local_address(); }
+  std::string remote_address() const override { return inner_->remote_address(); }
+  void move_to(env::Executor& other, Callback<void(std::unique_ptr<Stream>)> ready) override {
+    if (!first_) return inner_->move_to(other, std::move(ready));
+    inner_->move_to(other, [&other, first = *first_,
+                            ready = std::move(ready)](std::unique_ptr<Stream> moved) mutable {
+      ready(std::make_unique<PeekedStream>(other, std::move(moved), first));
+    });
+  }
+
+ private:
+  env::Executor& executor_;
+  const std::unique_ptr<env::Stream> inner_;
+  std::optional<char> first_;
+  Lifetime lifetime_;
+};
+
+class TlsAcceptor final : public env::Listener {
+ public:
+  TlsAcceptor(env::Environment& env, env::Executor& owner, AcceptorOptions options,
+              Callback<void(std::unique_ptr<env::Stream>)> on_accept)
+      : env_(env),
+        owner_(owner),
+        options_(std::move(options)),
+        receiver_(std::make_shared<Receiver>()),
+        thread_(env.start_executor("tls-" + options_.name)) {
+    receiver_->on_accept = std::move(on_accept);
+  }
+  ~TlsAcceptor() override { TlsAcceptor::close(); }
+
+  Status listen(const env::Address& address) {
+    auto listener = env_.network().listen(
+        *thread_, address, [this](std::unique_ptr<env::Stream> s) { accepted(std::move(s)); });
+    if (!listener) return listener.status();
+    listener_ = std::move(*listener);
+    port_ = listener_->port();
+    return Status::ok();
+  }
+
+  uint16_t port() const override { return port_; }
+
+  void close() override {
+    if (receiver_->is_closed.exchange(true)) return;
+    thread_->run_and_wait([this] {
+      listener_.reset();
+      thread_->cancel(timer_);
+      while (!pending_.empty()) forget(pending_.begin()->second);
+    });
+    thread_->stop();
+  }
+
+ private:
+  /// Shared with the connections that are on their way to the owner.
+  struct Receiver {
+    Callback<void(std::unique_ptr<env::Stream>)> on_accept;
+    std::atomic<bool> is_closed{false};
+  };
+  struct Pending {
+    uint64_t id = 0;
+    std::string address;
+    std::string source;
+    env::MonotonicTime accepted_at;
+    env::MonotonicTime began_at;  ///< Its handshake.
+    char first = 0;
+    bool is_refused = false;
+    std::unique_ptr<TlsSession> session;
+    std::unique_ptr<env::Stream> stream;
+  };
+  /// Ids of connections by their source. No set is empty.
+  using BySource = std::map<std::string, std::set<uint64_t>>;
+
+  static void remove(BySource& ids, const Pending& connection) {
+    const auto found = ids.find(connection.source);
+    if (found == ids.end()) return;
+    found->second.erase(connection.id);
+    if (found->second.empty()) ids.erase(found);
+  }
+
+  void accepted(std::unique_ptr<env::Stream> stream) {
+    if (pending_.size() >= options_.pending_max) make_space();
+    Pending& connection = pending_[++last_id_];
+    connection.id = last_id_;
+    connection.address = stream->remote_address();
+    connection.source = host_part(connection.address);
+    connection.accepted_at = env_.clock().now();
+    connection.stream = std::move(stream);
+    of_source_[connection.source].insert(connection.id);
+    connection.stream->read_some({&connection.first, 1},
+                                 [this, &connection](const Result<size_t>& n) {
+                                   n&&* n == 1 ? classify(connection) : forget(connection);
+                                 });
+    set_timer();
+  }
+
+  void make_space() {
+    const auto largest = std::max_element(
+        of_source_.begin(), of_source_.end(),
+        [](const auto& a, const auto& b) { return a.second.size() < b.second.size(); });
+    drop(pending_.at(*largest->second.begin()), "too many connections wait for their handshake");
+  }
+
+  void classify(Pending& connection) {
+    if (connection.first == kHandshakeRecord) {
+      queued_[connection.source].insert(connection.id);
+      return begin_handshakes();
+    }
+    if (options_.plain_refusal.empty()) {
+      return hand_out(connection, std::make_unique<PeekedStream>(
+                                      *thread_, std::move(connection.stream), connection.first));
+    }
+    report(connection, "it does not speak TLS");
+    const std::string_view answer = options_.plain_refusal;
+    connection.stream->write({&answer, 1},
+                             [this, &connection](const Status&) { linger(connection); });
+  }
+
+  void begin_handshakes() {
+    const env::MonotonicTime now = env_.clock().now();
+    next_turn_ = std::max(next_turn_, now + -kHandshakeBurst * kHandshakeSpacingNs);
+    while (!queued_.empty() && next_turn_ <= now && find_place(now)) {
+      next_turn_ = next_turn_ + kHandshakeSpacingNs;
+      auto source = queued_.upper_bound(last_source_);
+      if (source == queued_.end()) source = queued_.begin();
+      last_source_ = source->first;
+      // The newest one first: under a flood the older ones have mostly given up.
+      begin_handshake(pending_.at(*source->second.rbegin()), now);
+    }
+    set_timer();
+  }
+
+  bool find_place(env::MonotonicTime now) {
+    if (shaking_.size() < kHandshakesMax) return true;
+    if (now - shaking_.begin()->first < kHandshakeGraceNs) return false;
+    drop(pending_.at(shaking_.begin()->second), "too many unfinished handshakes");
+    return true;
+  }
+
+  void begin_handshake(Pending& connection, env::MonotonicTime now) {
+    remove(queued_, connection);
+    connection.began_at = now;
+    shaking_.emplace(now, connection.id);
+    connection.session = std::make_unique<TlsSession>(options_.context());
+    connection.session->input_space(0)[0] = connection.first;
+    connection.session->commit_input(1);
+    shake_hands(*connection.stream, *connection.session, [this, &connection](const Status& status) {
+      if (status) {
+        return hand_out(connection, make_tls_stream(*thread_, std::move(connection.stream),
+                                                    std::move(connection.session)));
+      }
+      shaking_.erase({connection.began_at, connection.id});
+      connection.session.reset();
+      report(connection, status.message());
+      linger(connection);
+    });
+  }
+
+  void hand_out(Pending& connection, std::unique_ptr<env::Stream> stream) {
+    forget(connection);
+    stream->move_to(owner_, [receiver = receiver_](std::unique_ptr<env::Stream> moved) {
+      if (!receiver->is_closed.load()) receiver->on_accept(std::move(moved));
+    });
+  }
+
+  /// Closing with unread data would reset the connection, and the refusal might be lost.
+  void linger(Pending& connection) {
+    connection.stream->shutdown_write();
+    discard(connection, 64 * limits::kKiB);
+  }
+
+  void discard(Pending& connection, size_t bytes_left) {
+    connection.stream->read_some(trash_, [this, &connection, bytes_left](const Result<size_t>& n) {
+      n&&* n > 0 && *n < bytes_left ? discard(connection, bytes_left - *n) : forget(connection);
+    });
+  }
+
+  void report(Pending& connection, const std::string& why) {
+    if (std::exchange(connection.is_refused, true)) return;
+    options_.refusals->report(options_.name, connection.address, why);
+  }
+
+  void drop(Pending& connection, const std::string& why) {
+    report(connection, why);
+    forget(connection);
+  }
+
+  void forget(Pending& connection) {
+    const uint64_t id = connection.id;
+    remove(of_source_, connection);
+    remove(queued_, connection);
+    shaking_.erase({connection.began_at, id});
+    pending_.erase(id);
+  }
+
+  void set_timer() {
+    if (pending_.empty()) return;
+    const env::MonotonicTime when =
+        env_.clock().now() + (queued_.empty() ? kIdleTickNs : kBusyTickNs);
+    if (timer_ != 0 && timer_at_ <= when) return;
+    thread_->cancel(timer_);
+    timer_at_ = when;
+    timer_ = thread_->run_at(when, [this] { tick(); });
+  }
+
+  void tick() {
+    timer_ = 0;
+    const env::MonotonicTime now = env_.clock().now();
+    while (!pending_.empty() && now - pending_.begin()->second.accepted_at >= kPendingNs) {
+      drop(pending_.begin()->second, "no handshake in time");
+    }
+    begin_handshakes();
+  }
+
+  env::Environment& env_;
+  env::Executor& owner_;
+  const AcceptorOptions options_;
+  const std::shared_ptr<Receiver> receiver_;
+  const std::unique_ptr<env::Executor> thread_;
+  std::unique_ptr<env::Listener> listener_;
+  uint16_t port_ = 0;
+
+  // -- Used on the thread only.
+  std::map<uint64_t, Pending> pending_;  ///< By id, which is the order of arrival.
+  uint64_t last_id_ = 0;
+  BySource of_source_;
+  BySource queued_;
+  std::string last_source_;                                    ///< Whose turn it was.
+  std::set<std::pair<env::MonotonicTime, uint64_t>> shaking_;  ///< Began at, id.
+  env::MonotonicTime next_turn_;
+  env::TimerId timer_ = 0;
+  env::MonotonicTime timer_at_;
+  std::array<char, 4 * limits::kKiB> trash_{};
+};
+
+}  // namespace
+
+Result<std::unique_ptr<env::Listener>> listen_with_tls(
+    env::Environment& env, env::Executor& executor, const env::Address& address,
+    AcceptorOptions options, Callback<void(std::unique_ptr<env::Stream>)> on_accept) {
+  auto acceptor =
+      std::make_unique<TlsAcceptor>(env, executor, std::move(options), std::move(on_accept));
+  MR_RETURN_IF_ERROR(acceptor->listen(address));
+  return std::unique_ptr<env::Listener>(std::move(acceptor));
+}
+
+}  // namespace multiraft::security

@@ -1,0 +1,267 @@
+#include "security/certificates.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <array>
+#include <ctime>
+#include <utility>
+
+#include "base/assert.h"
+#include "security/names.h"
+
+namespace multiraft::security {
+namespace {
+
+constexpr int kSerialBits = 127;
+/// 112 bits: RSA keys of 2048 bits or more, and no SHA-1.
+constexpr int kAuthenticationLevel = 2;
+
+using Bio = std::unique_ptr<BIO, decltype(&BIO_free)>;
+
+Bio reader_of(std::string_view text) {
+  Bio bio(BIO_new_mem_buf(text.empty() ? "" : text.data(), static_cast<int>(text.size())),
+          BIO_free);
+  MR_ASSERT(bio != nullptr);
+  return bio;
+}
+
+template <class Write>
+std::string written_by(Write write) {
+  const Bio bio(BIO_new(BIO_s_mem()), BIO_free);
+  const bool written = bio && write(bio.get()) == 1;
+  MR_ASSERT_MSG(written, "OpenSSL does not write PEM");
+  char* data = nullptr;
+  const long size = BIO_get_mem_data(bio.get(), &data);
+  return {data, static_cast<size_t>(size)};
+}
+
+/// Without it OpenSSL would ask at the terminal.
+int no_password(char*, int, int, void*) { return -1; }
+
+int64_t seconds_of(const ASN1_TIME* moment) {
+  std::tm parts{};
+  return ASN1_TIME_to_tm(moment, &parts) == 1 ? timegm(&parts) : 0;
+}
+
+std::string text_of(const ASN1_STRING* string) {
+  unsigned char* bytes = nullptr;
+  const int size = ASN1_STRING_to_UTF8(&bytes, string);
+  if (size < 0) return {};
+  std::string text(reinterpret_cast<const char*>(bytes), static_cast<size_t>(size));
+  OPENSSL_free(bytes);
+  return text;
+}
+
+bool set_random_serial(X509* certificate) {
+  const std::unique_ptr<BIGNUM, decltype(&BN_free)> serial(BN_new(), BN_free);
+  return serial && BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+         BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr;
+}
+
+std::vector<std::pair<int, std::string>> extensions_for(const Subject& subject) {
+  const bool is_authority = subject.use == Subject::Use::kAuthority;
+  std::vector<std::pair<int, std::string>> extensions = {
+      {NID_basic_constraints, is_authority ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE"},
+      {NID_key_usage, is_authority ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature"},
+      {NID_subject_key_identifier, "hash"}};
+  if (is_authority) return extensions;
+  extensions.emplace_back(NID_authority_key_identifier, "keyid,issuer");
+  extensions.emplace_back(NID_ext_key_usage, subject.use == Subject::Use::kNode
+                                                 ? "serverAuth,clientAuth"
+                                                 : "clientAuth");
+  std::string names;
+  for (const std::string& host : subject.hosts) {
+    const bool is_address = is_ip_address(host);
+    MR_ASSERT(is_address || is_dns_name(host));
+    names.append(names.empty() ? "" : ",").append(is_address ? "IP:" : "DNS:").append(host);
+  }
+  if (!names.empty()) extensions.emplace_back(NID_subject_alt_name, std::move(names));
+  return extensions;
+}
+
+bool add_extensions(X509* certificate, X509* issuer, const Subject& subject) {
+  X509V3_CTX context{};
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  for (const auto& [id, value] : extensions_for(subject)) {
+    X509_EXTENSION* extension = X509V3_EXT_conf_nid(nullptr, &context, id, value.c_str());
+    const bool added = extension != nullptr && X509_add_ext(certificate, extension, -1) == 1;
+    X509_EXTENSION_free(extension);
+    if (!added) return false;
+  }
+  return true;
+}
+
+/// Edwards curves bring their own.
+const EVP_MD* digest_for(const EVP_PKEY* key) {
+  return EVP_PKEY_is_a(key, "ED25519") || EVP_PKEY_is_a(key, "ED448") ? nullptr : EVP_sha256();
+}
+
+}  // namespace
+
+Result<std::vector<Certificate>> parse_certificates(std::string_view pem) {
+  const Bio bio = reader_of(pem);
+  std::vector<Certificate> certificates;
+  ERR_clear_error();
+  while (X509* certificate = PEM_read_bio_X509(bio.get(), nullptr, no_password, nullptr)) {
+    certificates.emplace_back(certificate, X509_free);
+  }
+  const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+  const std::string why = take_openssl_error();
+  if (!at_end) {
+    return Status(StatusCode::kInvalidArgument, "has a damaged PEM certificate (" + why + ")");
+  }
+  if (certificates.empty()) {
+    return Status(StatusCode::kInvalidArgument, "is not PEM, or has no certificate");
+  }
+  return certificates;
+}
+
+Result<PrivateKey> parse_private_key(std::string_view pem) {
+  const Bio bio = reader_of(pem);
+  EVP_PKEY* key = PEM_read_bio_PrivateKey(bio.get(), nullptr, no_password, nullptr);
+  ERR_clear_error();
+  if (key != nullptr) return PrivateKey(key, EVP_PKEY_free);
+  return Status(StatusCode::kInvalidArgument,
+                pem.find("ENCRYPTED") != std::string_view::npos
+                    ? "is protected by a password; remove it with `openssl pkey`"
+                    : "is not PEM, or has no private key");
+}
+
+std::string to_pem(const Certificate& certificate) {
+  return written_by([&](BIO* bio) { return PEM_write_bio_X509(bio, certificate.get()); });
+}
+
+std::string to_pem(const PrivateKey& key) {
+  return written_by([&](BIO* bio) {
+    return PEM_write_bio_PrivateKey(bio, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
+}
+
+bool key_belongs_to(const PrivateKey& key, const Certificate& certificate) {
+  const bool belongs = X509_check_private_key(certificate.get(), key.get()) == 1;
+  ERR_clear_error();
+  return belongs;
+}
+
+int64_t valid_from(const X509* certificate) { return seconds_of(X509_get0_notBefore(certificate)); }
+int64_t valid_until(const X509* certificate) { return seconds_of(X509_get0_notAfter(certificate)); }
+
+std::string common_name_of(const X509* certificate) {
+  const X509_NAME* subject = X509_get_subject_name(certificate);
+  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  if (at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0) return {};
+  return text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+}
+
+std::vector<std::string> names_of(const X509* certificate) {
+  std::vector<std::string> names;
+  auto* alternatives = static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
+  for (int i = 0; i < sk_GENERAL_NAME_num(alternatives); ++i) {
+    const GENERAL_NAME* name = sk_GENERAL_NAME_value(alternatives, i);
+    if (name->type == GEN_DNS || name->type == GEN_URI) names.push_back(text_of(name->d.ia5));
+  }
+  GENERAL_NAMES_free(alternatives);
+  names.push_back(common_name_of(certificate));
+  std::erase(names, std::string());
+  return names;
+}
+
+std::string date_text(int64_t seconds) {
+  const std::time_t moment = seconds;
+  std::tm parts{};
+  gmtime_r(&moment, &parts);
+  std::array<char, 32> text{};
+  return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%SZ", &parts)};
+}
+
+std::string take_openssl_error() {
+  const char* reason = ERR_reason_error_string(ERR_peek_last_error());
+  ERR_clear_error();
+  return reason != nullptr ? reason : "no reason is known";
+}
+
+std::string random_secret() {
+  std::array<unsigned char, 32> bytes{};
+  const int made = RAND_priv_bytes(bytes.data(), static_cast<int>(bytes.size()));
+  MR_ASSERT_MSG(made == 1, "OpenSSL has no random numbers");
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  for (const unsigned char byte : bytes) text.append({kDigits[byte >> 4], kDigits[byte & 15]});
+  return text;
+}
+
+Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t now) {
+  const Identity made{
+      {Certificate(X509_new(), X509_free)},
+      PrivateKey(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free)};
+  const Identity& signer = issuer != nullptr ? *issuer : made;
+  X509* certificate = made.leaf();
+  const auto* name = reinterpret_cast<const unsigned char*>(subject.common_name.c_str());
+  const bool ok =
+      certificate != nullptr && made.key && X509_set_version(certificate, X509_VERSION_3) == 1 &&
+      set_random_serial(certificate) &&
+      X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), NID_commonName, MBSTRING_UTF8,
+                                 name, -1, -1, 0) == 1 &&
+      X509_set_issuer_name(certificate, X509_get_subject_name(signer.leaf())) == 1 &&
+      ASN1_TIME_set(X509_getm_notBefore(certificate), now - kDaySeconds) != nullptr &&
+      ASN1_TIME_set(X509_getm_notAfter(certificate), now + subject.lifetime_s) != nullptr &&
+      X509_set_pubkey(certificate, made.key.get()) == 1 &&
+      add_extensions(certificate, signer.leaf(), subject) &&
+      X509_sign(certificate, signer.key.get(), digest_for(signer.key.get())) > 0;
+  if (ok) return made;
+  return Status(StatusCode::kInvalidArgument,
+                "no certificate can be issued (" + take_openssl_error() + ")");
+}
+
+Authorities::Authorities(std::vector<Certificate> certificates)
+    : certificates_(std::move(certificates)), store_(X509_STORE_new(), X509_STORE_free) {
+  MR_ASSERT(store_ != nullptr);
+  X509_STORE_set_flags(store_.get(), X509_V_FLAG_PARTIAL_CHAIN);
+  for (const Certificate& each : certificates_) X509_STORE_add_cert(store_.get(), each.get());
+}
+
+Authorities::Verdict Authorities::verify(X509* leaf, STACK_OF(X509) * others, Purpose purpose,
+                                         int64_t now) const {
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> context(
+      X509_STORE_CTX_new(), X509_STORE_CTX_free);
+  Verdict verdict{X509_V_ERR_UNSPECIFIED};
+  if (!context || X509_STORE_CTX_init(context.get(), store_.get(), leaf, others) != 1) {
+    return verdict;
+  }
+  if (purpose != Purpose::kAny) {
+    X509_STORE_CTX_set_purpose(context.get(), purpose == Purpose::kServer
+                                                  ? X509_PURPOSE_SSL_SERVER
+                                                  : X509_PURPOSE_SSL_CLIENT);
+  }
+  X509_STORE_CTX_set_time(context.get(), 0, now);
+  X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context.get()), kAuthenticationLevel);
+  if (X509_verify_cert(context.get()) != 1) {
+    const int error = X509_STORE_CTX_get_error(context.get());
+    if (error != X509_V_OK) verdict.error = error;
+    ERR_clear_error();
+    return verdict;
+  }
+  verdict.error = X509_V_OK;
+  const STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context.get());
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    verdict.issuers_valid_until =
+        std::min(verdict.issuers_valid_until, valid_until(sk_X509_value(chain, i)));
+  }
+  return verdict;
+}
+
+Authorities::Verdict Authorities::verify(const Identity& identity, Purpose purpose,
+                                         int64_t now) const {
+  STACK_OF(X509)* others = sk_X509_new_null();
+  for (const Certificate& each : identity.chain) sk_X509_push(others, each.get());
+  const Verdict verdict = verify(identity.leaf(), others, purpose, now);
+  sk_X509_free(others);
+  return verdict;
+}
+
+}  // namespace multiraft::security

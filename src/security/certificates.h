@@ -1,0 +1,90 @@
+#pragma once
+// X.509 certificates and their keys: reading, issuing and verifying. Times are seconds since 1970.
+// None of these objects changes after it was made, so threads may share them.
+
+#include <openssl/x509.h>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "multiraft/status.h"
+
+namespace multiraft::security {
+
+inline constexpr int64_t kDaySeconds = 24 * 3'600;
+
+using Certificate = std::shared_ptr<X509>;
+using PrivateKey = std::shared_ptr<EVP_PKEY>;
+
+/// What one side of a connection shows, and the proof that it may.
+struct Identity {
+  std::vector<Certificate> chain;  ///< Its own certificate, then any intermediate ones.
+  PrivateKey key;
+
+  X509* leaf() const { return chain.front().get(); }
+};
+
+// -- Reading and writing. Errors are kInvalidArgument, and complete a sentence about the file.
+
+/// At least one.
+Result<std::vector<Certificate>> parse_certificates(std::string_view pem);
+Result<PrivateKey> parse_private_key(std::string_view pem);
+std::string to_pem(const Certificate& certificate);
+std::string to_pem(const PrivateKey& key);
+
+bool key_belongs_to(const PrivateKey& key, const Certificate& certificate);
+int64_t valid_from(const X509* certificate);
+int64_t valid_until(const X509* certificate);
+/// Empty unless there is exactly one.
+std::string common_name_of(const X509* certificate);
+/// The DNS names and URIs among its alternative names, and its common name.
+std::vector<std::string> names_of(const X509* certificate);
+/// "2031-05-17T08:00:00Z".
+std::string date_text(int64_t seconds);
+/// Why the last call of OpenSSL on this thread has failed. Clears its errors.
+std::string take_openssl_error();
+
+// -- Issuing.
+
+/// 256 random bits as 64 hexadecimal digits.
+std::string random_secret();
+
+struct Subject {
+  enum class Use : uint8_t { kAuthority, kNode, kClient };
+  Use use = Use::kClient;
+  std::string common_name;
+  std::vector<std::string> hosts;  ///< Each one is_ip_address() or is_dns_name().
+  int64_t lifetime_s = 0;
+};
+/// Makes a new key and its certificate, which is valid from a day before `now`, since clocks
+/// differ. Without an `issuer` it is self-signed.
+Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t now);
+
+// -- Verifying.
+
+/// The certificates of a file such as ca.crt. Each is trusted, whether it is a root or not.
+class Authorities {
+ public:
+  enum class Purpose : uint8_t { kAny, kServer, kClient };
+  struct Verdict {
+    int error = X509_V_OK;
+    int64_t issuers_valid_until = INT64_MAX;  ///< The earliest end among those that were needed.
+  };
+
+  explicit Authorities(std::vector<Certificate> certificates = {});
+
+  /// `others`: intermediate certificates, which are not trusted; may be null.
+  Verdict verify(X509* leaf, STACK_OF(X509) * others, Purpose purpose, int64_t now) const;
+  Verdict verify(const Identity& identity, Purpose purpose, int64_t now) const;
+  const std::vector<Certificate>& certificates() const { return certificates_; }
+  X509_STORE* store() const { return store_.get(); }
+
+ private:
+  std::vector<Certificate> certificates_;
+  std::shared_ptr<X509_STORE> store_;
+};
+
+}  // namespace multiraft::security

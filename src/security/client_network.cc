@@ -1,0 +1,85 @@
+#include "security/client_network.h"
+
+#include <optional>
+#include <utility>
+
+#include "security/certificates.h"
+#include "security/connect.h"
+#include "security/directory.h"
+
+namespace multiraft::security {
+namespace {
+
+class ClientNetwork final : public env::Network {
+ public:
+  ClientNetwork(env::Environment& env, std::shared_ptr<const TlsContext> context)
+      : env_(env), context_(std::move(context)) {}
+
+  Result<std::unique_ptr<env::Listener>> listen(
+      env::Executor&, const env::Address&, Callback<void(std::unique_ptr<env::Stream>)>) override {
+    return Status(StatusCode::kUnsupported, "the network of a client does not listen");
+  }
+
+  void connect(env::Executor& executor, const env::Address& address, int64_t timeout_ns,
+               Callback<void(Result<std::unique_ptr<env::Stream>>)> done) override {
+    const std::string host = address.host.empty() ? "localhost" : address.host;
+    connect_with_tls(env_, executor, address, timeout_ns,
+                     std::make_unique<TlsSession>(context_, host), std::move(done));
+  }
+
+ private:
+  env::Environment& env_;
+  const std::shared_ptr<const TlsContext> context_;
+};
+
+template <class T>
+Result<T> parse_file(env::FileSystem& fs, const std::string& path,
+                     Result<T> (*parser)(std::string_view)) {
+  const Result<std::string> content = read_credentials_file(fs, path);
+  if (!content) return content.status();
+  Result<T> parsed = parser(*content);
+  if (!parsed) return Status(StatusCode::kInvalidArgument, path + " " + parsed.status().message());
+  return parsed;
+}
+
+Result<Identity> read_identity(env::FileSystem& fs, const ClientFiles& files) {
+  if (files.certificate.empty() || files.key.empty()) {
+    return Status(StatusCode::kInvalidArgument, "a client certificate needs both its file and key");
+  }
+  auto chain = parse_file(fs, files.certificate, parse_certificates);
+  if (!chain) return chain.status();
+  auto key = parse_file(fs, files.key, parse_private_key);
+  if (!key) return key.status();
+  if (!key_belongs_to(*key, chain->front())) {
+    return Status(StatusCode::kInvalidArgument, files.key + " does not match " + files.certificate);
+  }
+  return Identity{std::move(*chain), std::move(*key)};
+}
+
+}  // namespace
+
+Result<std::shared_ptr<env::Network>> make_client_network(env::Environment& env,
+                                                          const ClientFiles& files) {
+  TlsContext::Options options;
+  std::optional<Authorities> authorities;
+  if (!files.authorities.empty()) {
+    auto certificates = parse_file(env.file_system(), files.authorities, parse_certificates);
+    if (!certificates) return certificates.status();
+    options.authorities = &authorities.emplace(std::move(*certificates));
+  }
+  Identity identity;
+  if (!files.certificate.empty() || !files.key.empty()) {
+    Result<Identity> read = read_identity(env.file_system(), files);
+    if (!read) return read.status();
+    identity = std::move(*read);
+    options.identity = &identity;
+  }
+  auto context = TlsContext::make(options);
+  if (!context) {
+    return Status(StatusCode::kInvalidArgument,
+                  files.certificate + " " + context.status().message());
+  }
+  return std::shared_ptr<env::Network>(std::make_shared<ClientNetwork>(env, std::move(*context)));
+}
+
+}  // namespace multiraft::security

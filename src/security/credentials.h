@@ -1,0 +1,60 @@
+#pragma once
+// What a node makes of the files of its security directory.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "env/clock.h"
+#include "multiraft/status.h"
+#include "nodes/gossip/packet.h"
+#include "security/certificates.h"
+#include "security/directory.h"
+#include "security/tls_context.h"
+
+namespace multiraft::security {
+
+/// Never changes: new files make new credentials.
+struct Credentials {
+  struct Expiry {
+    std::string certificate;  ///< The label of the metric: "node".
+    std::string advice;       ///< How to replace it.
+    int64_t at = 0;           ///< Seconds since 1970.
+  };
+
+  std::shared_ptr<const TlsContext> raft_server;  ///< Accepts nodes.
+  std::shared_ptr<const TlsContext> api_server;   ///< Accepts nodes, users and anonymous clients.
+  std::shared_ptr<const TlsContext> node_client;  ///< Connects to either port of a node.
+  std::vector<nodes::gossip::Key> gossip_keys;
+  std::vector<std::string> admin_tokens;
+  std::vector<Expiry> expiries;
+  /// When the node has issued its own certificate; nullopt for that of the operator.
+  std::optional<int64_t> issued_at;
+
+  /// True if the node should issue a new certificate.
+  bool needs_renewal(int64_t now) const;
+};
+
+struct CredentialOptions {
+  std::vector<std::string> hosts;       ///< For a certificate that the node issues.
+  std::vector<std::string> peer_names;  ///< Patterns; empty: any name.
+};
+
+/// The files that make_credentials() looks at.
+std::vector<std::string> credential_files();
+
+/// kInvalidArgument names the file and the cause. The node's own certificate must pass the checks
+/// that other nodes will make. `clock` must outlive the result and all of its connections.
+Result<std::shared_ptr<const Credentials>> make_credentials(const Files& files,
+                                                            const CredentialOptions& options,
+                                                            const env::Clock& clock);
+
+/// The certificate in the file `certificates` to which the key in the file `key` belongs.
+Result<Identity> find_authority(const Files& files, const std::string& certificates,
+                                const std::string& key);
+/// As nodes::gossip::parse_keys(), for Files::parse().
+Result<std::vector<nodes::gossip::Key>> parse_gossip_keys(std::string_view text);
+
+}  // namespace multiraft::security

@@ -1,0 +1,82 @@
+#include "security/directory.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/limits.h"
+#include "base/typed_text.h"
+
+namespace multiraft::security {
+namespace {
+
+/// Enough for all public authorities.
+constexpr size_t kFileBytesMax = limits::kMiB;
+constexpr size_t kTokenBytesMax = 1'024;
+
+}  // namespace
+
+Result<std::string> read_credentials_file(env::FileSystem& fs, const std::string& path) {
+  Result<std::string> content = fs.read_file(path);
+  if (!content) return Status(StatusCode::kInvalidArgument, content.status().message());
+  if (content->size() > kFileBytesMax) {
+    return Status(StatusCode::kInvalidArgument, path + " is larger than 1 MiB");
+  }
+  return content;
+}
+
+Result<Files> Files::read(env::FileSystem& fs, const std::string& directory,
+                          const std::vector<std::string>& names) {
+  const Result<bool> is_there = fs.exists(directory);
+  if (is_there && !*is_there) {
+    return Status(StatusCode::kInvalidArgument,
+                  directory + " does not exist; `multiraftctl security init` creates it");
+  }
+  Files files;
+  files.directory_ = directory;
+  for (const std::string& name : names) {
+    const Result<bool> exists = fs.exists(files.path(name));
+    if (!exists) return Status(StatusCode::kInvalidArgument, exists.status().message());
+    if (!*exists) continue;
+    Result<std::string> content = read_credentials_file(fs, files.path(name));
+    if (!content) return content.status();
+    files.contents_[name] = std::move(*content);
+  }
+  return files;
+}
+
+bool is_token(std::string_view text) {
+  return !text.empty() && text.size() <= kTokenBytesMax &&
+         std::all_of(text.begin(), text.end(), [](char c) {
+           return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                  std::string_view("-._~+/=").find(c) != std::string_view::npos;
+         });
+}
+
+Result<std::vector<std::string>> parse_tokens(std::string_view text) {
+  const Result<std::vector<TypedLine>> lines = typed_lines(text);
+  if (!lines) {
+    return Status(StatusCode::kInvalidArgument, "cannot be read: " + lines.status().message());
+  }
+  std::vector<std::string> tokens;
+  for (const TypedLine& line : *lines) {
+    const Result<std::string_view> token = typed_value(line.text);
+    if (!token || !is_token(*token)) {
+      return Status(StatusCode::kInvalidArgument,
+                    "has no token in line " + std::to_string(line.number) +
+                        ": a token has only letters, digits and -._~+/=");
+    }
+    tokens.emplace_back(*token);
+  }
+  if (tokens.empty()) return Status(StatusCode::kInvalidArgument, "has no token");
+  return tokens;
+}
+
+Result<std::string> read_token(env::FileSystem& fs, const std::string& path) {
+  const Result<std::string> content = read_credentials_file(fs, path);
+  if (!content) return content.status();
+  const Result<std::vector<std::string>> tokens = parse_tokens(*content);
+  if (!tokens) return Status(StatusCode::kInvalidArgument, path + " " + tokens.status().message());
+  return tokens->front();
+}
+
+}  // namespace multiraft::security

@@ -1,0 +1,343 @@
+#include "security/node_security.h"
+
+#include <openssl/crypto.h>
+
+#include <algorithm>
+#include <atomic>
+#include <optional>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/mutex.h"
+#include "security/acceptor.h"
+#include "security/connect.h"
+#include "security/credentials.h"
+#include "security/names.h"
+#include "security/refusal_log.h"
+#include "wire/handshake.h"
+
+namespace multiraft::security {
+namespace {
+
+constexpr int64_t kLookIntervalNs = env::kSecond;
+constexpr int64_t kWarnBeforeExpirySeconds = 14 * kDaySeconds;
+
+/// A final refusal in the protocol between nodes, so that a node without TLS ends and says why.
+std::string refusal_of_plain_node() {
+  wire::HelloReply reply;
+  reply.code = StatusCode::kInvalidArgument;
+  reply.text = "this port only accepts TLS; start the node with the cluster's -security_dir";
+  return wire::encode(reply);
+}
+
+CredentialOptions credential_options(const NodeSecurityOptions& options) {
+  CredentialOptions made{{"localhost", "127.0.0.1", "::1"}, options.peer_names};
+  for (const std::string& host : options.hosts) {
+    const bool is_known = std::find(made.hosts.begin(), made.hosts.end(), host) != made.hosts.end();
+    if (!is_known && host != "0.0.0.0" && host != "::" && is_certificate_host(host)) {
+      made.hosts.push_back(host);
+    }
+  }
+  return made;
+}
+
+std::string metric_head(const std::string& name, const char* type, const char* help) {
+  return "# HELP " + name + " " + help + "\n# TYPE " + name + " " + type + "\n";
+}
+
+class WatchedDirectory final : public NodeSecurity {
+ public:
+  WatchedDirectory(env::Environment& env, NodeSecurityOptions options)
+      : env_(env), options_(std::move(options)) {}
+  ~WatchedDirectory() override {
+    if (thread_) thread_->stop();
+  }
+
+  Mode mode() const override {
+    if (options_.directory.empty()) return Mode::kOff;
+    return options_.is_permissive ? Mode::kPermissive : Mode::kStrict;
+  }
+  uint64_t generation() const override { return generation_.load(std::memory_order_acquire); }
+  bool is_admin_token(std::string_view token) const override;
+
+  Status start() override;
+  void reload() override {
+    if (thread_) thread_->post([this] { look(/*is_asked=*/true); });
+  }
+  std::unique_ptr<env::Environment> environment(Port port) override;
+  std::vector<nodes::gossip::Key> gossip_keys() const override { return current()->gossip_keys; }
+  std::string admin_token() const override {
+    const auto credentials = current();
+    return credentials->admin_tokens.empty() ? "" : credentials->admin_tokens.front();
+  }
+  std::vector<std::string> problems() const override;
+  std::string metrics() const override;
+
+ private:
+  class PortEnvironment;
+
+  std::shared_ptr<const Credentials> current() const {
+    MutexLock lock(mutex_);
+    return credentials_;
+  }
+  int64_t now() const { return env_.clock().wall_ns() / env::kSecond; }
+  Result<Files> read_files() const {
+    return Files::read(env_.file_system(), options_.directory, credential_files());
+  }
+  Status adopt(const Files& files);
+  void look_later();
+  void look(bool is_asked);
+  void follow_files(bool is_asked);
+  void set_failure(const std::string& why);
+  void warn_of_expiry();
+  std::vector<std::string> expiry_problems() const;
+
+  env::Environment& env_;
+  const NodeSecurityOptions options_;
+  RefusalLog refused_{env_, "TLS connection refused"};
+  RefusalLog failed_{env_, "TLS connection to a node failed"};
+  std::atomic<uint64_t> generation_{0};
+
+  mutable Mutex mutex_;
+  std::shared_ptr<const Credentials> credentials_ MR_GUARDED_BY(mutex_) =
+      std::make_shared<Credentials>();
+  std::string failure_ MR_GUARDED_BY(mutex_);  ///< Why the present files are not in force.
+
+  // -- Used on the thread only, once it runs.
+  Files in_force_;
+  std::optional<Files> last_seen_;  ///< nullopt: they could not be read.
+  int64_t warned_at_ = 0;
+  std::unique_ptr<env::Executor> thread_;
+};
+
+class WatchedDirectory::PortEnvironment final : public env::Environment, private env::Network {
+ public:
+  PortEnvironment(WatchedDirectory& security, Port port)
+      : security_(security), real_(security.env_), port_(port) {}
+
+  env::Network& network() override {
+    return security_.mode() == Mode::kOff ? real_.network() : *this;
+  }
+  env::Clock& clock() override { return real_.clock(); }
+  env::FileSystem& file_system() override { return real_.file_system(); }
+  env::EventLog& event_log() override { return real_.event_log(); }
+  uint64_t random_u64() override { return real_.random_u64(); }
+  std::unique_ptr<env::Executor> start_executor(const std::string& name) override {
+    return real_.start_executor(name);
+  }
+  std::unique_ptr<env::Executor> start_blocking_executor(const std::string& name) override {
+    return real_.start_blocking_executor(name);
+  }
+  Result<std::unique_ptr<env::DirectWriter>> make_direct_writer(
+      env::Executor& owner, const std::string& directory) override {
+    return real_.make_direct_writer(owner, directory);
+  }
+
+ private:
+  using Connected = Callback<void(Result<std::unique_ptr<env::Stream>>)>;
+
+  const char* port_name() const { return port_ == Port::kRaft ? "raft" : "api"; }
+
+  Result<std::unique_ptr<env::Listener>> listen(
+      env::Executor& executor, const env::Address& address,
+      Callback<void(std::unique_ptr<env::Stream>)> on_accept) override {
+    MR_ASSERT_MSG(security_.generation() > 0, "the security directory was not read");
+    AcceptorOptions options;
+    options.name = port_name();
+    options.context = [this] {
+      const auto credentials = security_.current();
+      return port_ == Port::kRaft ? credentials->raft_server : credentials->api_server;
+    };
+    if (port_ == Port::kRaft && security_.mode() == Mode::kStrict) {
+      options.plain_refusal = refusal_of_plain_node();
+    }
+    options.refusals = &security_.refused_;
+    options.pending_max = security_.options_.pending_connections_max;
+    return listen_with_tls(real_, executor, address, std::move(options), std::move(on_accept));
+  }
+
+  void connect(env::Executor& executor, const env::Address& address, int64_t timeout_ns,
+               Connected done) override {
+    connect_with_tls(real_, executor, address, timeout_ns,
+                     std::make_unique<TlsSession>(security_.current()->node_client),
+                     [this, &executor, address, timeout_ns,
+                      done = std::move(done)](Result<std::unique_ptr<env::Stream>> stream) mutable {
+                       // Only an answer in another protocol leads back to a plain connection.
+                       if (stream.status().code() == StatusCode::kUnsupported &&
+                           security_.mode() == Mode::kPermissive) {
+                         return real_.network().connect(executor, address, timeout_ns,
+                                                        std::move(done));
+                       }
+                       stream ? done(std::move(stream)) : done(explain(address, stream.status()));
+                     });
+  }
+
+  Status explain(const env::Address& address, const Status& failure) {
+    const bool is_plain = failure.code() == StatusCode::kUnsupported;
+    if (!is_plain && failure.code() != StatusCode::kInvalidArgument) return failure;
+    const std::string why = is_plain
+                                ? "it does not speak TLS; beside nodes without -security_dir use "
+                                  "-security_mode=permissive"
+                                : failure.message();
+    security_.failed_.report(port_name(), address.to_string(), why);
+    return {StatusCode::kInvalidArgument, "the node at " + address.to_string() + ": " + why};
+  }
+
+  /// Gossip encrypts its datagrams itself.
+  Result<std::unique_ptr<env::DatagramSocket>> bind_datagrams(env::Executor& executor,
+                                                              const env::Address& address,
+                                                              env::OnDatagram receive) override {
+    return real_.network().bind_datagrams(executor, address, std::move(receive));
+  }
+
+  WatchedDirectory& security_;
+  env::Environment& real_;
+  const Port port_;
+};
+
+std::unique_ptr<env::Environment> WatchedDirectory::environment(Port port) {
+  return std::make_unique<PortEnvironment>(*this, port);
+}
+
+bool WatchedDirectory::is_admin_token(std::string_view token) const {
+  MutexLock lock(mutex_);
+  bool is_known = false;
+  for (const std::string& known : credentials_->admin_tokens) {
+    is_known |= known.size() == token.size() &&
+                CRYPTO_memcmp(known.data(), token.data(), known.size()) == 0;
+  }
+  return is_known;
+}
+
+Status WatchedDirectory::start() {
+  if (mode() == Mode::kOff) return Status::ok();
+  const Result<Files> files = read_files();
+  if (!files) return files.status();
+  MR_RETURN_IF_ERROR(adopt(*files));
+  last_seen_ = *files;
+  thread_ = env_.start_executor("security-files");
+  thread_->post([this] { look_later(); });
+  return Status::ok();
+}
+
+Status WatchedDirectory::adopt(const Files& files) {
+  auto made = make_credentials(files, credential_options(options_), env_.clock());
+  if (!made) return made.status();
+  in_force_ = files;
+  MutexLock lock(mutex_);
+  credentials_.swap(*made);
+  generation_.fetch_add(1, std::memory_order_release);
+  return Status::ok();
+}
+
+void WatchedDirectory::look_later() {
+  thread_->run_at(env_.clock().now() + kLookIntervalNs, [this] {
+    look(/*is_asked=*/false);
+    look_later();
+  });
+}
+
+void WatchedDirectory::look(bool is_asked) {
+  follow_files(is_asked);
+  // If this fails, the authority has expired, of which the operator is warned.
+  if (current()->needs_renewal(now()) && adopt(Files(in_force_))) {
+    env_.event_log().info("certificate renewed",
+                          {{"until", date_text(current()->expiries.front().at)}});
+  }
+  warn_of_expiry();
+}
+
+/// Compares contents, not times, so it does not matter how files or links were replaced.
+void WatchedDirectory::follow_files(bool is_asked) {
+  const Result<Files> files = read_files();
+  const std::optional<Files> seen = files ? std::optional(*files) : std::nullopt;
+  // Somebody may be in the middle of copying them.
+  const bool is_steady = std::exchange(last_seen_, seen) == seen;
+  if (!is_steady && !is_asked) return;
+  if (!files) return set_failure(files.status().message());
+  if (*files == in_force_) {
+    if (is_asked) env_.event_log().info("security files are unchanged");
+    return set_failure("");
+  }
+  const Status adopted = adopt(*files);
+  set_failure(adopted.message());
+  if (adopted) env_.event_log().info("security files loaded", {{"directory", options_.directory}});
+}
+
+void WatchedDirectory::set_failure(const std::string& why) {
+  {
+    MutexLock lock(mutex_);
+    if (std::exchange(failure_, why) == why || why.empty()) return;
+  }
+  env_.event_log().error("security files not loaded; the former ones stay in force",
+                         {{"reason", why}});
+}
+
+void WatchedDirectory::warn_of_expiry() {
+  if (now() - warned_at_ < kDaySeconds) return;
+  for (const std::string& problem : expiry_problems()) {
+    warned_at_ = now();
+    env_.event_log().warn("certificate expires", {{"detail", problem}});
+  }
+}
+
+std::vector<std::string> WatchedDirectory::expiry_problems() const {
+  std::vector<std::string> problems;
+  const auto credentials = current();
+  for (const Credentials::Expiry& expiry : credentials->expiries) {
+    if (expiry.at - now() > kWarnBeforeExpirySeconds) continue;
+    problems.push_back("the certificate \"" + expiry.certificate + "\" of this node " +
+                       (expiry.at < now() ? "has expired" : "expires") + " at " +
+                       date_text(expiry.at) + ". " + expiry.advice + "; see docs/security.md");
+  }
+  return problems;
+}
+
+std::vector<std::string> WatchedDirectory::problems() const {
+  std::vector<std::string> problems = expiry_problems();
+  MutexLock lock(mutex_);
+  if (!failure_.empty()) {
+    problems.push_back("this node uses its former security files, and would not start again: " +
+                       failure_);
+  }
+  return problems;
+}
+
+std::string WatchedDirectory::metrics() const {
+  if (mode() == Mode::kOff) return {};
+  const std::string expiry_name = "multiraft_tls_certificate_expiry_timestamp_seconds";
+  std::string text = metric_head(expiry_name, "gauge", "When a certificate in use expires");
+  const auto credentials = current();
+  for (const Credentials::Expiry& expiry : credentials->expiries) {
+    text += expiry_name + "{certificate=\"" + expiry.certificate + "\"} " +
+            std::to_string(expiry.at) + "\n";
+  }
+  const auto add = [&text](const std::string& name, const char* type, const char* help,
+                           uint64_t value) {
+    text += metric_head(name, type, help) + name + " " + std::to_string(value) + "\n";
+  };
+  add("multiraft_tls_connections_refused_total", "counter",
+      "Connections that were refused or dropped before the end of their handshake",
+      refused_.count());
+  add("multiraft_security_loads_total", "counter",
+      "How often new security files or a renewed certificate came into force", generation());
+  MutexLock lock(mutex_);
+  add("multiraft_security_files_rejected", "gauge",
+      "1 if the files of the security directory are bad, and former ones are in force",
+      failure_.empty() ? 0 : 1);
+  return text;
+}
+
+}  // namespace
+
+bool is_certificate_host(const std::string& host) {
+  return is_ip_address(host) || is_dns_name(host);
+}
+
+std::unique_ptr<NodeSecurity> NodeSecurity::create(env::Environment& env,
+                                                   NodeSecurityOptions options) {
+  MR_ASSERT(options.pending_connections_max > 0);
+  return std::make_unique<WatchedDirectory>(env, std::move(options));
+}
+
+}  // namespace multiraft::security

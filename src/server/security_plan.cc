@@ -1,0 +1,49 @@
+#include "server/security_plan.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "env/posix/process.h"
+
+namespace multiraft::server {
+namespace {
+
+/// With OpenSSL's buffer for a record that has arrived in part.
+constexpr uint64_t kTlsConnectionBytes = 48 * limits::kKiB;
+constexpr size_t kTlsConnectionsMin = 16;
+
+size_t pending_per_port(uint64_t descriptors_max) {
+  return std::clamp<uint64_t>(descriptors_max / 16, 16, 2'048);
+}
+
+}  // namespace
+
+security::NodeSecurityOptions security_options(const ServerOptions& flags,
+                                               uint64_t descriptors_max) {
+  security::NodeSecurityOptions options;
+  options.directory = flags.security_dir;
+  options.is_permissive = flags.security_permissive;
+  options.hosts = {flags.advertise_api.host, flags.advertise_raft.host, flags.api.host,
+                   env::host_name()};
+  options.hosts.insert(options.hosts.end(), flags.tls_names.begin(), flags.tls_names.end());
+  options.peer_names = flags.peer_names;
+  options.pending_connections_max = pending_per_port(descriptors_max);
+  return options;
+}
+
+size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t memory_bytes) {
+  const size_t pending = 2 * pending_per_port(descriptors_max);
+  // With many descriptors the plan leaves some unused.
+  const bool is_tight = descriptors_max < 4 * limits::kHttpConnectionsMax;
+  const size_t left = is_tight ? planned - std::min(planned, pending) : planned;
+  return std::max(kTlsConnectionsMin,
+                  std::min<size_t>(left, memory_bytes / 8 / kTlsConnectionBytes));
+}
+
+bool is_beyond_loopback(const env::Address& address) {
+  const bool is_127 = address.host.starts_with("127.") &&
+                      address.host.find_first_not_of("0123456789.") == std::string::npos;
+  return !is_127 && address.host != "localhost" && address.host != "::1";
+}
+
+}  // namespace multiraft::server
