@@ -4,7 +4,6 @@
 #include <array>
 #include <atomic>
 #include <map>
-#include <optional>
 #include <set>
 #include <utility>
 
@@ -21,22 +20,30 @@ constexpr int64_t kPendingNs = 10 * env::kSecond;
 constexpr size_t kHandshakesMax = 128;
 /// After this time an unfinished handshake gives its place to a connection that waits.
 constexpr int64_t kHandshakeGraceNs = 500 * env::kMillisecond;
-/// A thousand handshakes per second take about half a processor.
+/// Further places for addresses with few connections, which a flood from others must not delay.
+constexpr size_t kReservedHandshakes = 32;
+constexpr size_t kFewConnections = 8;
+/// Each handshake uses up twice the time that its first step took, and at least this much. The
+/// client chooses the key exchange, and some cost ten times as much as others.
 constexpr int64_t kHandshakeSpacingNs = env::kMillisecond;
-constexpr int64_t kHandshakeBurst = 32;
-constexpr int64_t kBusyTickNs = 5 * env::kMillisecond;
+/// How much unused time is saved up.
+constexpr int64_t kHandshakeBurstNs = 250 * env::kMillisecond;
+/// Holds the usual first message, also with post-quantum keys.
+constexpr size_t kFirstBytesMax = 2 * limits::kKiB;
+constexpr int64_t kBusyTickNs = 2 * env::kMillisecond;
 constexpr int64_t kIdleTickNs = env::kSecond;
 
-/// A plain stream whose first byte was read already.
+/// A plain stream whose first bytes were read already.
 class PeekedStream final : public env::Stream {
  public:
-  PeekedStream(env::Executor& executor, std::unique_ptr<env::Stream> inner, char first)
-      : executor_(executor), inner_(std::move(inner)), first_(first) {}
+  PeekedStream(env::Executor& executor, std::unique_ptr<env::Stream> inner, std::string first)
+      : executor_(executor), inner_(std::move(inner)), first_(std::move(first)) {}
 
   void read_some(std::span<char> buffer, Callback<void(Result<size_t>)> done) override {
-    if (!first_) return inner_->read_some(buffer, std::move(done));
-    buffer[0] = *std::exchange(first_, std::nullopt);
-    executor_.post(if_alive(lifetime_, [done = std::move(done)]() mutable { done(size_t{1}); }));
+    if (first_.empty()) return inner_->read_some(buffer, std::move(done));
+    const size_t n = first_.copy(buffer.data(), buffer.size());
+    first_.erase(0, n).shrink_to_fit();
+    executor_.post(if_alive(lifetime_, [n, done = std::move(done)]() mutable { done(n); }));
   }
   void write(std::span<const std::string_view> parts, Callback<void(Status)> done) override {
     inner_->write(parts, std::move(done));
@@ -49,17 +56,17 @@ class PeekedStream final : public env::Stream {
   std::string local_address() const override { return inner_->local_address(); }
   std::string remote_address() const override { return inner_->remote_address(); }
   void move_to(env::Executor& other, Callback<void(std::unique_ptr<Stream>)> ready) override {
-    if (!first_) return inner_->move_to(other, std::move(ready));
-    inner_->move_to(other, [&other, first = *first_,
+    if (first_.empty()) return inner_->move_to(other, std::move(ready));
+    inner_->move_to(other, [&other, first = std::move(first_),
                             ready = std::move(ready)](std::unique_ptr<Stream> moved) mutable {
-      ready(std::make_unique<PeekedStream>(other, std::move(moved), first));
+      ready(std::make_unique<PeekedStream>(other, std::move(moved), std::move(first)));
     });
   }
 
  private:
   env::Executor& executor_;
   const std::unique_ptr<env::Stream> inner_;
-  std::optional<char> first_;
+  std::string first_;
   Lifetime lifetime_;
 };
 
@@ -109,7 +116,7 @@ class TlsAcceptor final : public env::Listener {
     std::string source;
     env::MonotonicTime accepted_at;
     env::MonotonicTime began_at;  ///< Its handshake.
-    char first = 0;
+    std::string first;            ///< What it has sent first.
     bool is_refused = false;
     std::unique_ptr<TlsSession> session;
     std::unique_ptr<env::Stream> stream;
@@ -133,10 +140,12 @@ class TlsAcceptor final : public env::Listener {
     connection.accepted_at = env_.clock().now();
     connection.stream = std::move(stream);
     of_source_[connection.source].insert(connection.id);
-    connection.stream->read_some({&connection.first, 1},
-                                 [this, &connection](const Result<size_t>& n) {
-                                   n&&* n == 1 ? classify(connection) : forget(connection);
-                                 });
+    connection.first.resize(kFirstBytesMax);
+    connection.stream->read_some(connection.first, [this, &connection](const Result<size_t>& n) {
+      if (!n || *n == 0) return forget(connection);
+      connection.first.resize(*n);
+      classify(connection);
+    });
     set_timer();
   }
 
@@ -148,13 +157,14 @@ class TlsAcceptor final : public env::Listener {
   }
 
   void classify(Pending& connection) {
-    if (connection.first == kHandshakeRecord) {
+    if (connection.first[0] == kHandshakeRecord) {
       queued_[connection.source].insert(connection.id);
       return begin_handshakes();
     }
     if (options_.plain_refusal.empty()) {
-      return hand_out(connection, std::make_unique<PeekedStream>(
-                                      *thread_, std::move(connection.stream), connection.first));
+      return hand_out(connection,
+                      std::make_unique<PeekedStream>(*thread_, std::move(connection.stream),
+                                                     std::move(connection.first)));
     }
     report(connection, "it does not speak TLS");
     const std::string_view answer = options_.plain_refusal;
@@ -162,25 +172,35 @@ class TlsAcceptor final : public env::Listener {
                              [this, &connection](const Status&) { linger(connection); });
   }
 
+  /// Returns after a moment, so that new connections and answers are seen.
   void begin_handshakes() {
-    const env::MonotonicTime now = env_.clock().now();
-    next_turn_ = std::max(next_turn_, now + -kHandshakeBurst * kHandshakeSpacingNs);
-    while (!queued_.empty() && next_turn_ <= now && find_place(now)) {
-      next_turn_ = next_turn_ + kHandshakeSpacingNs;
-      auto source = queued_.upper_bound(last_source_);
-      if (source == queued_.end()) source = queued_.begin();
+    env::MonotonicTime now = env_.clock().now();
+    const env::MonotonicTime until = now + kBusyTickNs;
+    next_turn_ = std::max(next_turn_, now + -kHandshakeBurstNs);
+    while (!queued_.empty() && next_turn_ <= now && now < until) {
+      const auto source = next_source(now);
+      if (source == queued_.end()) break;
       last_source_ = source->first;
       // The newest one first: under a flood the older ones have mostly given up.
       begin_handshake(pending_.at(*source->second.rbegin()), now);
+      const env::MonotonicTime before = std::exchange(now, env_.clock().now());
+      next_turn_ = next_turn_ + std::max(kHandshakeSpacingNs, 2 * (now - before));
     }
     set_timer();
   }
 
-  bool find_place(env::MonotonicTime now) {
-    if (shaking_.size() < kHandshakesMax) return true;
-    if (now - shaking_.begin()->first < kHandshakeGraceNs) return false;
-    drop(pending_.at(shaking_.begin()->second), "too many unfinished handshakes");
-    return true;
+  /// Whose turn it is; queued_.end() if there is no place for a handshake.
+  BySource::iterator next_source(env::MonotonicTime now) {
+    if (shaking_.size() >= kHandshakesMax && now - shaking_.begin()->first >= kHandshakeGraceNs) {
+      drop(pending_.at(shaking_.begin()->second), "too many unfinished handshakes");
+    }
+    if (shaking_.size() >= kHandshakesMax + kReservedHandshakes) return queued_.end();
+    const auto may_begin = [this](const auto& source) {
+      return shaking_.size() < kHandshakesMax ||
+             of_source_.at(source.first).size() <= kFewConnections;
+    };
+    const auto next = std::find_if(queued_.upper_bound(last_source_), queued_.end(), may_begin);
+    return next != queued_.end() ? next : std::find_if(queued_.begin(), queued_.end(), may_begin);
   }
 
   void begin_handshake(Pending& connection, env::MonotonicTime now) {
@@ -188,8 +208,8 @@ class TlsAcceptor final : public env::Listener {
     connection.began_at = now;
     shaking_.emplace(now, connection.id);
     connection.session = std::make_unique<TlsSession>(options_.context());
-    connection.session->input_space(0)[0] = connection.first;
-    connection.session->commit_input(1);
+    const std::span<char> input = connection.session->input_space(kFirstBytesMax);
+    connection.session->commit_input(connection.first.copy(input.data(), input.size()));
     shake_hands(*connection.stream, *connection.session, [this, &connection](const Status& status) {
       if (status) {
         return hand_out(connection, make_tls_stream(*thread_, std::move(connection.stream),
@@ -217,7 +237,8 @@ class TlsAcceptor final : public env::Listener {
 
   void discard(Pending& connection, size_t bytes_left) {
     connection.stream->read_some(trash_, [this, &connection, bytes_left](const Result<size_t>& n) {
-      n&&* n > 0 && *n < bytes_left ? discard(connection, bytes_left - *n) : forget(connection);
+      if (!n || *n == 0 || *n >= bytes_left) return forget(connection);
+      discard(connection, bytes_left - *n);
     });
   }
 

@@ -2,33 +2,43 @@
 
 #include <openssl/err.h>
 
+#include <algorithm>
+
 #include "base/assert.h"
 
 namespace multiraft::security {
 namespace {
 
-constexpr const char* kSuitesOf13 =
-    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
-constexpr const char* kSuitesOf12 = "ECDHE+AESGCM:ECDHE+CHACHA20";
-/// Without finite fields, whose key shares would let a stranger order expensive work.
-constexpr const char* kKeyExchanges = "X25519:P-256:P-384:P-521";
 constexpr int kSecurityLevel = 2;
 constexpr long kChainBytesMax = 32L * 1024;
 
+/// Of the suites of TLS 1.2, only those with forward secrecy and authenticated encryption.
+bool keep_strong_suites(SSL_CTX* context) {
+  std::string names;
+  const STACK_OF(SSL_CIPHER)* suites = SSL_CTX_get_ciphers(context);
+  for (int i = 0; i < sk_SSL_CIPHER_num(suites); ++i) {
+    const SSL_CIPHER* suite = sk_SSL_CIPHER_value(suites, i);
+    if (SSL_CIPHER_get_kx_nid(suite) != NID_kx_ecdhe || SSL_CIPHER_is_aead(suite) != 1) continue;
+    names.append(names.empty() ? "" : ":").append(SSL_CIPHER_get_name(suite));
+  }
+  if (names.empty()) return SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1;
+  return SSL_CTX_set_cipher_list(context, names.c_str()) == 1;
+}
+
+/// Only narrows what the system's configuration of OpenSSL allows.
 bool set_protocol(SSL_CTX* context, bool is_between_nodes) {
-  SSL_CTX_set_security_level(context, kSecurityLevel);
+  SSL_CTX_set_security_level(context,
+                             std::max(SSL_CTX_get_security_level(context), kSecurityLevel));
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                    SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   // An idle connection gives back the 34 KB of its record buffers.
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_max_cert_list(context, kChainBytesMax);
-  const int version = is_between_nodes ? TLS1_3_VERSION : TLS1_2_VERSION;
+  const long version = std::max<long>(SSL_CTX_get_min_proto_version(context),
+                                      is_between_nodes ? TLS1_3_VERSION : TLS1_2_VERSION);
   return SSL_CTX_set_min_proto_version(context, version) == 1 &&
-         SSL_CTX_set_num_tickets(context, 0) == 1 &&
-         SSL_CTX_set_ciphersuites(context, kSuitesOf13) == 1 &&
-         SSL_CTX_set_cipher_list(context, kSuitesOf12) == 1 &&
-         SSL_CTX_set1_groups_list(context, const_cast<char*>(kKeyExchanges)) == 1;
+         SSL_CTX_set_num_tickets(context, 0) == 1 && keep_strong_suites(context);
 }
 
 bool set_identity(SSL_CTX* context, const Identity& identity) {

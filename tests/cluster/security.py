@@ -51,7 +51,7 @@ class Directory:
 
 
 class Connection(http.client.HTTPSConnection):
-    """Adds the admin's token to requests that have no Authorization. None as its value: no field."""
+    """Adds the admin's token unless a request has Authorization; None as its value omits it."""
 
     def __init__(
         self, host: str, port: int, timeout: float, tls: ssl.SSLContext, admin: Directory | None

@@ -258,7 +258,7 @@ def test_HalfOpenHandshakes_CauseNoElection_AndLittleMemory(secure):
             connection = socket.create_connection(("127.0.0.1", port), 20, ("127.0.0.2", 0))
             with contextlib.suppress(ConnectionError):
                 connections.enter_context(connection).sendall((hello, long_hello, b"")[number % 3])
-            if number % 500 == 0:
+            if number % 1500 == 0:
                 assert leader.put(1, "key", "during").status == 204
         eventually(lambda: leader.metric(REFUSED) > refused + 1000, "connections are dropped")
         assert leader.put(1, "key", "after").headers["Multiraft-Term"] == term

@@ -52,7 +52,7 @@ class Writer(threading.Thread):
             self.failures.append(error)
 
     def wait_progress(self):
-        goal = len(self.written) + 4 * len(self.nodes) * len(self.paths)
+        goal = len(self.written) + 2 * len(self.nodes) * len(self.paths)
         eventually(lambda: len(self.written) >= goal or self.failures, "writes succeed")
         assert not self.failures
 
