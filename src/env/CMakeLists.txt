@@ -10,7 +10,7 @@ set(sources
   posix/bound_socket.cc posix/connector.cc posix/errno_text.cc posix/executor_core.cc
   posix/line_writer.cc posix/posix_datagrams.cc posix/posix_env.cc posix/posix_executor.cc posix/posix_file.cc posix/posix_file_system.cc
   posix/posix_listener.cc posix/posix_stream.cc posix/process.cc posix/reactor.cc
-  posix/resolver.cc posix/socket_address.cc posix/uring_writer.cc)
+  posix/resolver.cc posix/socket_address.cc posix/uring_writer.cc posix/control_group.cc)
 mr_unite(mr_env_posix sources)
 add_library(mr_env_posix STATIC ${sources})
 target_precompile_headers(mr_env_posix REUSE_FROM mr_common_headers)

@@ -192,4 +192,23 @@ int run(int argc, char** argv) {
 }  // namespace
 }  // namespace multiraft::server
 
+/// jemalloc reads its options here when it starts. The variable MALLOC_CONF overrides them.
+extern "C" {
+[[gnu::visibility("default")]] const char* malloc_conf = nullptr;
+}
+
+namespace {
+
+/// jemalloc keeps freed memory mapped, which costs nothing unless a limit counts mappings. Large
+/// heaps need that, or they could exceed the number of mappings that the kernel allows.
+void configure_allocator() {
+  if (multiraft::env::has_limit_on_mappings()) malloc_conf = "retain:false";
+}
+
+/// Runs before the constructors of libraries, which allocate.
+[[gnu::used,
+  gnu::section(".preinit_array")]] void (*const kBeforeAllocations)() = configure_allocator;
+
+}  // namespace
+
 int main(int argc, char** argv) { return multiraft::server::run(argc, argv); }

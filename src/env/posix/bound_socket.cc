@@ -2,6 +2,7 @@
 
 #include <netinet/in.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "env/posix/errno_text.h"
@@ -46,27 +47,42 @@ Bound bind_to(const SocketAddress& address, SocketKind kind, bool dual_stack) {
   return {std::move(fd), 0};
 }
 
+/// True if this machine lacks the address, or its whole family.
+bool is_foreign(int error) { return error == EAFNOSUPPORT || error == EADDRNOTAVAIL; }
+
 Bound bind_all_interfaces(uint16_t port, SocketKind kind) {
   Bound bound = bind_to(*SocketAddress::numeric("::", port), kind, true);
-  if (bound.error != EAFNOSUPPORT && bound.error != EADDRNOTAVAIL) return bound;
+  if (!is_foreign(bound.error)) return bound;
   return bind_to(*SocketAddress::numeric("0.0.0.0", port), kind, false);
 }
 
 }  // namespace
 
-Result<UniqueFd> bind_socket(const Address& address, SocketKind kind) {
-  Bound bound;
+Result<std::vector<UniqueFd>> bind_sockets(const Address& address, SocketKind kind) {
+  std::vector<UniqueFd> sockets;
   if (address.host.empty()) {
-    bound = bind_all_interfaces(address.port, kind);
-  } else {
-    Result<std::vector<SocketAddress>> found = resolve(address);
-    if (!found) {
-      return Status(found.status().code(), what(address, kind) + found.status().message());
-    }
-    bound = bind_to(found->front(), kind, false);
+    Bound bound = bind_all_interfaces(address.port, kind);
+    if (bound.error != 0) return bind_error(bound.error, address, kind);
+    sockets.push_back(std::move(bound.fd));
+    return sockets;
   }
-  if (bound.error != 0) return bind_error(bound.error, address, kind);
-  return std::move(bound.fd);
+  const Result<std::vector<SocketAddress>> found = resolve(address);
+  if (!found) return Status(found.status().code(), what(address, kind) + found.status().message());
+  int error = 0;
+  for (auto at = found->begin(); at != found->end(); ++at) {
+    const auto is_same = [&](const SocketAddress& other) { return other.same_as(*at); };
+    if (std::any_of(found->begin(), at, is_same)) continue;
+    SocketAddress one = *at;
+    // With port 0 the system chooses one for the first socket.
+    if (!sockets.empty()) one.set_port(SocketAddress::local_of(sockets.front().get()).port());
+    Bound bound = bind_to(one, kind, false);
+    error = bound.error;
+    // If another process has one of the addresses, some clients of the name would reach that.
+    if (error != 0 && !is_foreign(error)) return bind_error(error, address, kind);
+    if (error == 0) sockets.push_back(std::move(bound.fd));
+  }
+  if (sockets.empty()) return bind_error(error, address, kind);
+  return sockets;
 }
 
 }  // namespace multiraft::env

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <map>
@@ -45,25 +46,29 @@ SocketAddress for_family(const SocketAddress& address, int family) {
 class DatagramState final : public ExecutorResident,
                             public std::enable_shared_from_this<DatagramState> {
  public:
-  DatagramState(std::shared_ptr<ExecutorCore> core, Resolver& resolver, UniqueFd fd, int family,
+  DatagramState(std::shared_ptr<ExecutorCore> core, Resolver& resolver, std::vector<UniqueFd> fds,
                 OnDatagram on_datagram)
       : core_(std::move(core)),
         resolver_(resolver),
-        fd_(std::move(fd)),
-        family_(family),
         on_datagram_(std::move(on_datagram)),
-        buffer_(kDatagramBytesMax) {}
+        buffer_(kDatagramBytesMax) {
+    for (UniqueFd& fd : fds) {
+      const int family = SocketAddress::local_of(fd.get()).family();
+      sockets_.push_back({std::move(fd), family, nullptr});
+    }
+  }
 
   void start() {
     if (closed_) return;
-    // The original descriptor is used for sending; a duplicate of the same socket is watched.
-    UniqueFd watched(::fcntl(fd_.get(), F_DUPFD_CLOEXEC, 0));
-    signal_ = std::make_unique<ReactorDescriptor>(core_->reactor());
     core_->attach(*this);
     attached_ = true;
-    // Fails only without descriptors or memory right at the start; the node works without it.
-    if (!watched || signal_->assign(std::move(watched)) != 0) return;
-    wait();
+    for (Socket& socket : sockets_) {
+      // The original descriptor is used for sending; a duplicate of the same socket is watched.
+      UniqueFd watched(::fcntl(socket.fd.get(), F_DUPFD_CLOEXEC, 0));
+      socket.signal = std::make_unique<ReactorDescriptor>(core_->reactor());
+      // Fails only without descriptors or memory right at the start; the node works without it.
+      if (watched && socket.signal->assign(std::move(watched)) == 0) wait(socket);
+    }
   }
 
   void send(const Address& to, std::string_view bytes) {
@@ -78,8 +83,9 @@ class DatagramState final : public ExecutorResident,
     resolver_.find(to, [self = shared_from_this(), to,
                         kept = std::string(bytes)](const Resolver::Answer& found) {
       if (!found) return;
-      self->core_->post([self, to, kept, address = found->front()] {
+      self->core_->post([self, to, kept, addresses = *found] {
         if (self->closed_) return;
+        const SocketAddress& address = self->reachable_of(addresses);
         if (self->names_.size() >= kNamesMax) self->names_.clear();
         self->names_[to.to_string()] = {address, monotonic_now()};
         self->send_to(address, kept);
@@ -98,8 +104,10 @@ class DatagramState final : public ExecutorResident,
     const std::shared_ptr<DatagramState> self = shared_from_this();
     closed_ = true;
     attached_ = false;
-    if (signal_) signal_->close();
-    fd_ = UniqueFd();
+    for (Socket& socket : sockets_) {
+      if (socket.signal) socket.signal->close();
+      socket.fd = UniqueFd();
+    }
     // A running callback cannot be destroyed; receive_some() does that afterwards.
     if (!receiving_) on_datagram_ = nullptr;
   }
@@ -110,24 +118,46 @@ class DatagramState final : public ExecutorResident,
     MonotonicTime found_at;
   };
 
-  void wait() {
-    signal_->async_wait_readable([self = shared_from_this()](int error) {
-      if (!self->closed_ && error == 0) self->receive_some();
+  /// There is one for each address of the host.
+  struct Socket {
+    UniqueFd fd;
+    int family = 0;
+    std::unique_ptr<ReactorDescriptor> signal;
+  };
+
+  void wait(Socket& socket) {
+    socket.signal->async_wait_readable([self = shared_from_this(), &socket](int error) {
+      if (!self->closed_ && error == 0) self->receive_some(socket);
     });
   }
 
-  void send_to(const SocketAddress& address, std::string_view bytes) {
-    const SocketAddress to = for_family(address, family_);
-    // Errors like a full buffer or a network that is down count as a lost datagram.
-    (void)::sendto(fd_.get(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL, to.raw(),
-                   to.length);
+  /// The socket of the address's family, if there is one.
+  const Socket& socket_for(const SocketAddress& address) const {
+    const auto found = std::ranges::find(sockets_, address.family(), &Socket::family);
+    return found != sockets_.end() ? *found : sockets_.front();
   }
 
-  void receive_some() {
+  const SocketAddress& reachable_of(const std::vector<SocketAddress>& addresses) const {
+    for (const SocketAddress& address : addresses) {
+      const int family = socket_for(address).family;
+      if (family == address.family() || family == AF_INET6) return address;
+    }
+    return addresses.front();
+  }
+
+  void send_to(const SocketAddress& address, std::string_view bytes) {
+    const Socket& socket = socket_for(address);
+    const SocketAddress to = for_family(address, socket.family);
+    // Errors like a full buffer or a network that is down count as a lost datagram.
+    (void)::sendto(socket.fd.get(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
+                   to.raw(), to.length);
+  }
+
+  void receive_some(Socket& socket) {
     receiving_ = true;
     for (int i = 0; i < kReceivesPerRound && !closed_; ++i) {
       SocketAddress from;
-      const ssize_t n = ::recvfrom(fd_.get(), buffer_.data(), buffer_.size(), MSG_DONTWAIT,
+      const ssize_t n = ::recvfrom(socket.fd.get(), buffer_.data(), buffer_.size(), MSG_DONTWAIT,
                                    from.raw(), &from.length);
       if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) break;
       // Other errors are about datagrams sent earlier: nobody listens there.
@@ -138,18 +168,16 @@ class DatagramState final : public ExecutorResident,
     if (closed_) {
       on_datagram_ = nullptr;
     } else {
-      wait();
+      wait(socket);
     }
   }
 
   const std::shared_ptr<ExecutorCore> core_;
   Resolver& resolver_;
-  UniqueFd fd_;
-  const int family_;
+  std::vector<Socket> sockets_;  ///< Not empty. Elements never move.
   OnDatagram on_datagram_;
   std::vector<char> buffer_;
   std::map<std::string, Name> names_;
-  std::unique_ptr<ReactorDescriptor> signal_;
   bool attached_ = false;
   bool closed_ = false;
   bool receiving_ = false;
@@ -158,11 +186,11 @@ class DatagramState final : public ExecutorResident,
 Result<std::unique_ptr<DatagramSocket>> PosixDatagrams::open(
     const std::shared_ptr<ExecutorCore>& core, Resolver& resolver, const Address& address,
     OnDatagram on_datagram) {
-  Result<UniqueFd> fd = bind_socket(address, SocketKind::kDatagrams);
-  if (!fd) return fd.status();
-  const SocketAddress local = SocketAddress::local_of(fd->get());
-  auto state = std::make_shared<DatagramState>(core, resolver, std::move(*fd), local.family(),
-                                               std::move(on_datagram));
+  Result<std::vector<UniqueFd>> fds = bind_sockets(address, SocketKind::kDatagrams);
+  if (!fds) return fds.status();
+  const SocketAddress local = SocketAddress::local_of(fds->front().get());
+  auto state =
+      std::make_shared<DatagramState>(core, resolver, std::move(*fds), std::move(on_datagram));
   core->post([state] { state->start(); });
   return std::unique_ptr<DatagramSocket>(
       std::make_unique<PosixDatagrams>(std::move(state), local.port()));

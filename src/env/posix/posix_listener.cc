@@ -121,17 +121,27 @@ class ListenerState final : public ExecutorResident,
 Result<std::unique_ptr<Listener>> PosixListener::open(
     const std::shared_ptr<ExecutorCore>& core, const Address& address,
     Callback<void(std::unique_ptr<Stream>)> on_accept) {
-  Result<UniqueFd> fd = bind_socket(address, SocketKind::kListener);
-  if (!fd) return fd.status();
-  const SocketAddress local = SocketAddress::local_of(fd->get());
-  auto state = std::make_shared<ListenerState>(core, std::move(on_accept));
-  core->post([state, fd = std::move(*fd)]() mutable { state->start(std::move(fd)); });
-  return std::unique_ptr<Listener>(std::make_unique<PosixListener>(std::move(state), local.port()));
+  Result<std::vector<UniqueFd>> fds = bind_sockets(address, SocketKind::kListener);
+  if (!fds) return fds.status();
+  const uint16_t port = SocketAddress::local_of(fds->front().get()).port();
+  const auto accept = std::make_shared<decltype(on_accept)>(std::move(on_accept));
+  std::vector<std::shared_ptr<ListenerState>> sockets;
+  for (UniqueFd& fd : *fds) {
+    sockets.push_back(std::make_shared<ListenerState>(
+        core, [accept](std::unique_ptr<Stream> stream) { (*accept)(std::move(stream)); }));
+    core->post(
+        [state = sockets.back(), fd = std::move(fd)]() mutable { state->start(std::move(fd)); });
+  }
+  return std::unique_ptr<Listener>(std::make_unique<PosixListener>(std::move(sockets), port));
 }
 
-PosixListener::PosixListener(std::shared_ptr<ListenerState> state, uint16_t port)
-    : state_(std::move(state)), port_(port) {}
+PosixListener::PosixListener(std::vector<std::shared_ptr<ListenerState>> sockets, uint16_t port)
+    : sockets_(std::move(sockets)), port_(port) {}
 PosixListener::~PosixListener() { close(); }
-void PosixListener::close() { state_->close(); }
+
+void PosixListener::close() {
+  // A copy: the last socket destroys the callback, which may own this listener.
+  for (const auto& socket : std::vector(sockets_)) socket->close();
+}
 
 }  // namespace multiraft::env

@@ -1,7 +1,8 @@
 #pragma once
-// A listening TCP socket in an executor.
+// The listening TCP sockets of one address, in an executor.
 
 #include <memory>
+#include <vector>
 
 #include "env/network.h"
 #include "env/posix/executor_core.h"
@@ -18,14 +19,14 @@ class PosixListener final : public Listener {
                                                 const Address& address,
                                                 Callback<void(std::unique_ptr<Stream>)> on_accept);
 
-  PosixListener(std::shared_ptr<ListenerState> state, uint16_t port);
+  PosixListener(std::vector<std::shared_ptr<ListenerState>> sockets, uint16_t port);
   ~PosixListener() override;
 
   uint16_t port() const override { return port_; }
   void close() override;
 
  private:
-  const std::shared_ptr<ListenerState> state_;
+  const std::vector<std::shared_ptr<ListenerState>> sockets_;
   const uint16_t port_;
 };
 

@@ -21,6 +21,8 @@
 #include <new>
 #include <system_error>
 
+#include "env/posix/control_group.h"
+
 namespace multiraft::env {
 namespace {
 
@@ -181,25 +183,16 @@ uint64_t raise_open_files_limit() {
 
 uint64_t memory_bytes() {
   const auto pages = static_cast<uint64_t>(std::max(1L, sysconf(_SC_PHYS_PAGES)));
-  uint64_t bytes = pages * static_cast<uint64_t>(std::max(1L, sysconf(_SC_PAGESIZE)));
-  const auto limit = [&bytes](const std::string& path) {
-    std::ifstream file(path);
-    uint64_t group = 0;
-    if (file >> group && group > 0) bytes = std::min(bytes, group);  // "max" means no limit.
+  const uint64_t bytes = pages * static_cast<uint64_t>(std::max(1L, sysconf(_SC_PAGESIZE)));
+  return std::min(bytes, control_group_limits().memory_bytes);
+}
+
+bool has_limit_on_mappings() {
+  const auto is_limited = [](auto resource) {
+    rlimit limit{};
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
   };
-  // The limits of the process's group and of all groups above. In a container its own is the root.
-  std::ifstream groups("/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {
-    if (!line.starts_with("0::/")) continue;
-    std::string path = line.substr(3);
-    while (!path.empty()) {
-      limit("/sys/fs/cgroup" + path + "/memory.max");
-      path.resize(path.rfind('/'));
-    }
-  }
-  limit("/sys/fs/cgroup/memory.max");
-  limit("/sys/fs/cgroup/memory/memory.limit_in_bytes");  // For cgroups version 1.
-  return bytes;
+  return is_limited(RLIMIT_DATA) || is_limited(RLIMIT_AS);
 }
 
 std::string host_name() {
@@ -210,10 +203,9 @@ std::string host_name() {
 uint32_t processor_count() {
   cpu_set_t set;
   CPU_ZERO(&set);
-  if (sched_getaffinity(0, sizeof set, &set) == 0) {
-    return static_cast<uint32_t>(std::max(1, CPU_COUNT(&set)));
-  }
-  return 1;
+  if (sched_getaffinity(0, sizeof set, &set) != 0) return 1;
+  const auto allowed = static_cast<uint64_t>(std::max(1, CPU_COUNT(&set)));
+  return static_cast<uint32_t>(std::min(allowed, control_group_limits().processors));
 }
 
 }  // namespace multiraft::env

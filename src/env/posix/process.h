@@ -53,8 +53,12 @@ uint64_t open_files_max();
 
 /// The name of this machine; empty if it has none.
 std::string host_name();
+/// Processors this process may use: those of its affinity, or fewer if it has a quota of CPU time.
 uint32_t processor_count();
 /// Memory this process may use: that of the machine, or less if its control group has a limit.
 uint64_t memory_bytes();
+/// True if a limit counts mapped memory, whether it is in use or not (ulimit -d or -v). Allocates
+/// nothing.
+bool has_limit_on_mappings();
 
 }  // namespace multiraft::env

@@ -20,6 +20,7 @@ struct SocketAddress {
   const sockaddr* raw() const { return reinterpret_cast<const sockaddr*>(&storage); }
   int family() const { return storage.ss_family; }
   uint16_t port() const;
+  void set_port(uint16_t port);
   /// "10.0.0.1:80" or "[::1]:80". An IPv4 address mapped into IPv6 is shown as IPv4.
   std::string to_string() const;
   /// With a numeric host. An IPv4 address mapped into IPv6 becomes IPv4.
