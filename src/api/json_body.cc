@@ -24,6 +24,10 @@ std::string quoted(std::string_view text) {
   return out + (text.size() > kQuotedBytesMax ? "...\"" : "\"");
 }
 
+void append_up_to(std::string& out, JsonView text, size_t bytes_max) {
+  out.append(text.data(), std::min(text.size(), bytes_max - std::min(bytes_max, out.size())));
+}
+
 /// Handles Boost.JSON's events for one flat object, without building a document. Derived classes
 /// define the fields. Contents of unknown fields are skipped.
 ///
@@ -61,7 +65,7 @@ class ObjectHandler {
   }
 
   bool on_key_part(JsonView text, size_t, Error&) {
-    if (depth_ == 1 && key_.size() <= kQuotedBytesMax) key_.append(text.data(), text.size());
+    if (depth_ == 1) append_up_to(key_, text, kQuotedBytesMax + 1);
     return true;
   }
   bool on_key(JsonView text, size_t size, Error& error) {
@@ -83,7 +87,8 @@ class ObjectHandler {
     if (depth_ == 0) return fail("the body is not a JSON object", error);
     if (field_ == nullptr) return true;
     if (depth_ != 1 || field_->text == nullptr) return wrong_type(error);
-    field_->text->append(text.data(), text.size());
+    // One byte above the limit is enough for the error.
+    append_up_to(*field_->text, text, limits::kValueBytesMax + 1);
     return true;
   }
   bool on_string(JsonView text, size_t size, Error& error) {

@@ -12,33 +12,47 @@ namespace {
 namespace json = boost::json;
 using Error = boost::system::error_code;
 
-/// Counts the fields of all objects. The document has fewer if a field was repeated.
-struct FieldCounter {
+/// Counts what a text contains, and stops at the limits.
+struct ContentCounter {
   static constexpr size_t max_object_size = static_cast<size_t>(-1);
   static constexpr size_t max_array_size = static_cast<size_t>(-1);
   static constexpr size_t max_key_size = static_cast<size_t>(-1);
   static constexpr size_t max_string_size = static_cast<size_t>(-1);
 
-  size_t fields = 0;
+  explicit ContentCounter(DocumentLimits& given) : limits(given) {}
+
+  bool count(size_t more_values, size_t more_bytes, Error& error) {
+    values += more_values;
+    text_bytes += more_bytes;
+    limits.exceeded = values > limits.values_max || text_bytes > limits.text_bytes_max;
+    if (limits.exceeded) error = json::error::syntax;
+    return !limits.exceeded;
+  }
+
+  DocumentLimits& limits;
+  size_t values = 0;
+  size_t text_bytes = 0;
+  size_t fields = 0;  ///< Of all objects. The document has fewer if a field was repeated.
+
   bool on_document_begin(Error&) { return true; }
   bool on_document_end(Error&) { return true; }
-  bool on_object_begin(Error&) { return true; }
+  bool on_object_begin(Error& e) { return count(1, 0, e); }
   bool on_object_end(size_t, Error&) { return true; }
-  bool on_array_begin(Error&) { return true; }
+  bool on_array_begin(Error& e) { return count(1, 0, e); }
   bool on_array_end(size_t, Error&) { return true; }
-  bool on_key_part(json::string_view, size_t, Error&) { return true; }
-  bool on_key(json::string_view, size_t, Error&) {
+  bool on_key_part(json::string_view text, size_t, Error& e) { return count(0, text.size(), e); }
+  bool on_key(json::string_view text, size_t, Error& e) {
     ++fields;
-    return true;
+    return count(0, text.size(), e);
   }
-  bool on_string_part(json::string_view, size_t, Error&) { return true; }
-  bool on_string(json::string_view, size_t, Error&) { return true; }
+  bool on_string_part(json::string_view text, size_t, Error& e) { return count(0, text.size(), e); }
+  bool on_string(json::string_view text, size_t, Error& e) { return count(1, text.size(), e); }
   bool on_number_part(json::string_view, Error&) { return true; }
-  bool on_int64(int64_t, json::string_view, Error&) { return true; }
-  bool on_uint64(uint64_t, json::string_view, Error&) { return true; }
-  bool on_double(double, json::string_view, Error&) { return true; }
-  bool on_bool(bool, Error&) { return true; }
-  bool on_null(Error&) { return true; }
+  bool on_int64(int64_t, json::string_view, Error& e) { return count(1, 0, e); }
+  bool on_uint64(uint64_t, json::string_view, Error& e) { return count(1, 0, e); }
+  bool on_double(double, json::string_view, Error& e) { return count(1, 0, e); }
+  bool on_bool(bool, Error& e) { return count(1, 0, e); }
+  bool on_null(Error& e) { return count(1, 0, e); }
   bool on_comment_part(json::string_view, Error&) { return true; }
   bool on_comment(json::string_view, Error&) { return true; }
 };
@@ -57,11 +71,20 @@ size_t fields_of(const json::value& value) {
 }  // namespace
 
 std::string parse_document(std::string_view body, json::value& out) {
+  DocumentLimits limits;
+  return parse_document(body, out, limits);
+}
+
+std::string parse_document(std::string_view body, json::value& out, DocumentLimits& limits) {
   const Result<std::string_view> text = without_byte_order_mark(body);
   if (!text) return "the body is not valid JSON: " + text.status().message();
   Error error;
-  json::basic_parser<FieldCounter> counter{json::parse_options()};
+  json::basic_parser<ContentCounter> counter(json::parse_options(), limits);
   const size_t used = counter.write_some(false, text->data(), text->size(), error);
+  if (limits.exceeded) {
+    return "the body has more than " + std::to_string(limits.values_max) + " JSON values or " +
+           std::to_string(limits.text_bytes_max) + " bytes of strings: send it in parts";
+  }
   if (!error) out = json::parse({text->data(), text->size()}, error, out.storage());
   if (error) {
     const std::string_view before = text->substr(0, used);

@@ -5,10 +5,22 @@
 #include <string>
 #include <string_view>
 
+#include "base/limits.h"
+
 namespace multiraft::api {
 
-/// Returns what is wrong, or an empty string. Errors: invalid JSON, text after it, or a repeated
-/// field. `out` keeps its memory.
+/// What a body may contain. A document needs some 50 bytes for each value, however short its text.
+struct DocumentLimits {
+  size_t values_max = 400'000;  ///< Lists and objects count too.
+  /// Names and strings together, without their escapes.
+  size_t text_bytes_max = 4 * limits::kMiB;
+  bool exceeded = false;  ///< Set by parse_document().
+};
+
+/// Returns what is wrong, or an empty string. Errors: invalid JSON, text after it, a repeated
+/// field, or more than the limits allow, which is found before anything is built. `out` keeps its
+/// memory.
+std::string parse_document(std::string_view text, boost::json::value& out, DocumentLimits& limits);
 std::string parse_document(std::string_view text, boost::json::value& out);
 
 /// A name that a client has sent, for use in a message: printable ASCII, quoted, of limited length.

@@ -52,6 +52,12 @@ Problem cross_site() {
               "them, as the Origin or Sec-Fetch-Site field of this one says");
 }
 
+Problem unsupported_encoding() {
+  return make(415, "unsupported_encoding", "The Content-Encoding is not supported",
+              "bodies are not decoded, and a value is stored without its coding: decode the body, "
+              "or leave Content-Encoding out to store its bytes as they are");
+}
+
 Problem no_such_key() {
   return make(404, "no_such_key", "There is no such key", "this key has no value");
 }

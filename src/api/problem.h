@@ -31,6 +31,8 @@ Problem no_such_path(std::string detail);
 Problem method_not_allowed(std::string_view allowed);
 /// A page of another site made the browser send a write.
 Problem cross_site();
+/// The body is compressed, or has another Content-Encoding.
+Problem unsupported_encoding();
 Problem no_such_key();
 Problem empty_key();
 Problem key_too_large();

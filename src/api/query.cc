@@ -26,14 +26,16 @@ bool lists(std::string_view names, std::string_view name) {
 
 }  // namespace
 
-std::string Query::parse(std::string_view query, std::string_view names) {
+std::string Query::parse(std::string_view query, std::string_view names, bool skips_unknown) {
   parameters_.clear();
   http::QueryParameter parameter;
   while (http::next_parameter(query, parameter)) {
     if (!lists(names, parameter.name)) {
+      if (skips_unknown) continue;
       return quoted_parameter(parameter.name) + " is not a query parameter of this path" +
              (names.empty() ? "" : "; the known ones are: " + std::string(names));
     }
+    if (parameter.name == "page_token" && parameter.value.empty()) continue;
     if (find(parameter.name) != nullptr) {
       return "the query parameter " + quoted_parameter(parameter.name) + " appears twice";
     }

@@ -14,8 +14,9 @@ class Query {
  public:
   /// Returns what is wrong, or an empty string. Errors: a parameter that is not in `names`
   /// (separated by spaces), a repeated one, or a % without two hexadecimal digits. In values '+'
-  /// means a space, as in HTML forms.
-  std::string parse(std::string_view query, std::string_view names);
+  /// means a space, as in HTML forms. An empty "page_token" counts as absent: clients send it for
+  /// the first page. With `skips_unknown`, parameters that are not in `names` are no error.
+  std::string parse(std::string_view query, std::string_view names, bool skips_unknown = false);
 
   /// Null if the parameter is absent.
   const std::string* find(std::string_view name) const;

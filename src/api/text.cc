@@ -48,6 +48,7 @@ uint8_t needs_escape(char c) {
 size_t next_escape(std::string_view text, size_t at) {
   // Blocks of a fixed size and without a branch, so that the compiler uses vector instructions.
   constexpr size_t kBlockBytes = 32;
+  if (at < text.size() && needs_escape(text[at])) return at;  // They often come in runs.
   for (; at + kBlockBytes <= text.size(); at += kBlockBytes) {
     uint8_t found = 0;
     for (size_t i = 0; i < kBlockBytes; ++i) found |= needs_escape(text[at + i]);
@@ -89,6 +90,12 @@ bool is_utf8(std::string_view bytes) {
 
 void append_quoted(std::string& out, std::string_view text) {
   out += '"';
+  append_escaped(out, text);
+  out += '"';
+}
+
+void append_escaped(std::string& out, std::string_view text) {
+  constexpr std::string_view kHexDigits = "0123456789abcdef";
   size_t copied = 0;
   for (size_t i = next_escape(text, 0); i < text.size(); i = next_escape(text, i + 1)) {
     out.append(text, copied, i - copied);
@@ -97,13 +104,23 @@ void append_quoted(std::string& out, std::string_view text) {
       out += '\\';
       out += text[i];
     } else {
-      char escape[8];
-      std::snprintf(escape, sizeof escape, "\\u%04x", static_cast<unsigned>(text[i]));
-      out += escape;
+      const auto code = static_cast<uint8_t>(text[i]);
+      const char escape[] = {'\\', 'u', '0', '0', kHexDigits[code / 16], kHexDigits[code % 16]};
+      out.append(escape, sizeof escape);
     }
   }
   out.append(text, copied);
-  out += '"';
+}
+
+size_t bytes_text_size(std::string_view name, std::string_view bytes) {
+  constexpr size_t kFramingBytes = std::string_view(R"("":"")").size();
+  constexpr size_t kSuffixBytes = std::string_view("_base64").size();
+  size_t size = kFramingBytes + name.size();
+  if (!is_utf8(bytes)) return size + kSuffixBytes + (bytes.size() + 2) / 3 * 4;
+  for (const char c : bytes) {
+    size += static_cast<uint8_t>(c) < 0x20 ? 6U : (c == '"' || c == '\\' ? 2U : 1U);
+  }
+  return size;
 }
 
 void append_bytes(std::string& out, std::string_view name, std::string_view bytes) {

@@ -211,7 +211,17 @@ std::string parse(std::string_view text, TransactionBody& out, Run run) {
   out.texts.clear();
   json::monotonic_resource memory;
   json::value document(&memory);
-  if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
+  // Generous, so that kv::check_limits() names the limit of a body that is slightly too large.
+  DocumentLimits allowed;
+  allowed.values_max = 16 * limits::kTransactionItemsMax;
+  allowed.text_bytes_max = limits::kProposalBytesMax / 3 * 4 + limits::kMiB;  // As base64.
+  std::string wrong = parse_document(text, document, allowed);
+  out.is_too_large = allowed.exceeded;
+  if (out.is_too_large) {
+    return "more than 1024 compares and operations, or more than 4 MiB of keys and values "
+           "besides one value of up to 8 MiB: send the body in parts";
+  }
+  if (!wrong.empty()) return wrong;
   TransactionParser parser(out);
   return run(parser, document);
 }
@@ -228,6 +238,13 @@ std::string parse_batch_body(std::string_view text, TransactionBody& out) {
   return parse(text, out, [](TransactionParser& parser, const json::value& document) {
     return parser.run_batch(document);
   });
+}
+
+std::optional<Problem> problem_of(const TransactionBody& body, std::string wrong) {
+  if (!wrong.empty() && !body.is_too_large) return bad_request(std::move(wrong));
+  if (wrong.empty()) wrong = kv::check_limits(body.transaction).message();
+  if (wrong.empty()) return std::nullopt;
+  return status_problem({StatusCode::kTooLarge, std::move(wrong), {}}, {}, false);
 }
 
 std::string parse_keys_body(std::string_view text, std::vector<std::string>& keys,

@@ -2,10 +2,12 @@
 // Transactions as JSON: {"compare":[C...],"then":[O...],"else":[O...]} (docs/reference/http.md).
 
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "api/problem.h"
 #include "kv/command.h"
 
 namespace multiraft::api {
@@ -14,6 +16,8 @@ namespace multiraft::api {
 struct TransactionBody {
   kv::Transaction transaction;
   std::deque<std::string> texts;  ///< Elements of a deque never move.
+  /// The body was not parsed, because it is far beyond the limits of a transaction.
+  bool is_too_large = false;
 };
 
 /// Returns what is wrong and where, or an empty string. Unknown or repeated fields and wrong types
@@ -27,5 +31,9 @@ std::string parse_keys_body(std::string_view text, std::vector<std::string>& key
 
 /// {"ops":[O...]}: appends them to `transaction.then`, in order. Returns the same.
 std::string parse_batch_body(std::string_view text, TransactionBody& out);
+
+/// Why the request is refused, if it is: `wrong` comes from parsing `body`, or the body exceeds the
+/// limits of a transaction.
+std::optional<Problem> problem_of(const TransactionBody& body, std::string wrong);
 
 }  // namespace multiraft::api

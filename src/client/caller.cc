@@ -17,7 +17,7 @@ bool changes_nothing(const Request& request) {
   return request.method == "GET" || request.method == "HEAD";
 }
 
-/// Other routes ignore an Idempotency-Key, and would apply a repeated request again.
+/// Only on these routes does every release remember an Idempotency-Key.
 bool remembers_idempotency_keys(std::string_view path) {
   path = path.substr(0, path.find('?'));
   constexpr std::string_view kGroups = "/v1/groups/";

@@ -79,6 +79,7 @@ void Connection::refuse_connection() {
 void Connection::read_more() {
   if (state_ == State::kDead || reading_ || end_of_input_) return;
   const std::span<char> target = read_target();
+  count_backlog();
   if (target.empty()) return;
   reading_ = true;
   stream_->read_some(target, [this](const Result<size_t>& result) { on_read(result); });
@@ -396,6 +397,8 @@ void Connection::describe(Exchange& exchange) const {
 
 void Connection::exchange_finished(Exchange& exchange) {
   answers_.finished(exchange);
+  answer_backlog_bytes_ += backlog_of(exchange.response);
+  count_backlog();
   since_ = set_.now();
   set_.stats().record(exchange.route, exchange.response.status, since_ - exchange.started_);
   if (advancing_) return;
@@ -404,6 +407,24 @@ void Connection::exchange_finished(Exchange& exchange) {
   } else {
     set_.flush_later(*this);
   }
+}
+
+size_t Connection::backlog_of(const Response& response) {
+  return sizeof(Exchange) + response.headers.size() + response.text.size() +
+         (response.charge ? 0 : response.value.size());
+}
+
+void Connection::count_backlog() {
+  const size_t grown_bytes = in_.capacity() - std::min(in_.capacity(), kReadBytesFirst);
+  const size_t bytes = state_ == State::kDead ? 0 : answer_backlog_bytes_ + grown_bytes;
+  set_.change_backlog(*this, std::exchange(counted_backlog_bytes_, bytes), bytes);
+}
+
+std::optional<env::MonotonicTime> Connection::stalled_since() const {
+  if (counted_backlog_bytes_ == 0) return std::nullopt;
+  if (writing_) return write_began_;
+  if (answers_.in_flight() > 0) return std::nullopt;
+  return since_;
 }
 
 void Connection::sweep(env::MonotonicTime now) {

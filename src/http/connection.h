@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -101,6 +102,11 @@ class Connection {
   bool is_server_overloaded() const;
   const std::shared_ptr<MemoryBudget>& budget() const;
 
+  /// Since when the client has kept its backlog in memory, by not reading or not sending. nullopt
+  /// if there is no backlog, or if the connection waits for its handler.
+  std::optional<env::MonotonicTime> stalled_since() const;
+  size_t backlog_bytes() const { return counted_backlog_bytes_; }
+
   // -- For the worker.
   size_t place = 0;  ///< In the worker's list.
   bool flush_is_scheduled = false;
@@ -118,6 +124,7 @@ class Connection {
     std::string text;
     std::vector<Part> parts;
     size_t bytes = 0;
+    size_t backlog_bytes = 0;
   };
   /// While its body is read (from kBody on), the head stays at the front of in_.
   struct IncomingRequest {
@@ -153,6 +160,10 @@ class Connection {
   void send_continue();
   ExchangePtr enqueue(bool safe);
   void describe(Exchange& exchange) const;
+
+  /// The memory of an answer that no MemoryBudget counts.
+  static size_t backlog_of(const Response& response);
+  void count_backlog();
 
   // -- Writing (output.cc).
   /// True if the server will stop soon, so that the last answer closes the connection.
@@ -192,10 +203,15 @@ class Connection {
   std::vector<std::string_view> parts_;
   bool writing_ = false;
 
+  // -- See Limits::backlog_bytes_per_worker_max.
+  size_t answer_backlog_bytes_ = 0;
+  size_t counted_backlog_bytes_ = 0;  ///< As the set knows it.
+
   // -- Timeouts.
   env::MonotonicTime since_;  ///< Start of the idle time, head or body window.
   bool head_began_ = false;   ///< The next head has begun to arrive.
   size_t window_bytes_ = 0;   ///< Size of the body at the start of the window.
+  env::MonotonicTime write_began_;
   env::MonotonicTime write_deadline_;
 };
 

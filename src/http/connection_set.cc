@@ -6,9 +6,13 @@
 #include <cstdio>
 
 #include "base/assert.h"
+#include "base/coverage.h"
 
 namespace multiraft::http {
 namespace {
+
+/// In a burst, clients that do read need a moment too.
+constexpr int64_t kStalledNs = 50 * env::kMillisecond;
 
 /// Checks often enough that a timeout is late by at most a quarter of the shortest one.
 int64_t sweep_interval(const Limits& limits) {
@@ -94,6 +98,7 @@ void ConnectionSet::sweep() {
   const env::MonotonicTime time = now();
   // From the end: when a connection dies, the last one, which was visited already, takes its place.
   for (size_t i = connections_.size(); i-- > 0;) connections_[i]->sweep(time);
+  close_stalled();
   if (!connections_.empty()) arm_sweep();
 }
 
@@ -125,8 +130,41 @@ void ConnectionSet::flush_later(Connection& connection) {
       waiting->flush();
     }
     to_flush_.clear();
+    close_stalled();
     report_if_stopped();
   });
+}
+
+void ConnectionSet::change_backlog(Connection& connection, size_t bytes_before, size_t bytes) {
+  backlog_bytes_ = backlog_bytes_ - bytes_before + bytes;
+  // Not now: the caller may be walking over the connections.
+  if (bytes > bytes_before && backlog_bytes_ > config_.limits.backlog_bytes_per_worker_max) {
+    flush_later(connection);
+  }
+}
+
+void ConnectionSet::close_stalled() {
+  size_t bytes_max = config_.limits.backlog_bytes_per_worker_max;
+  if (backlog_bytes_ <= bytes_max || now() < next_stall_check_) return;
+  next_stall_check_ = now_ + kStalledNs / 5;
+  // One answer of any size can be sent, such as the metrics of a hundred thousand groups.
+  const auto largest = std::max_element(
+      connections_.begin(), connections_.end(),
+      [](const auto& a, const auto& b) { return a->backlog_bytes() < b->backlog_bytes(); });
+  bytes_max += (*largest)->backlog_bytes();
+  std::vector<std::pair<env::MonotonicTime, Connection*>> stalled;
+  for (const auto& connection : connections_) {
+    const std::optional<env::MonotonicTime> since = connection->stalled_since();
+    if (!since || now_ - *since < kStalledNs || connection == *largest) continue;
+    stalled.emplace_back(*since, connection.get());
+  }
+  std::stable_sort(stalled.begin(), stalled.end(),
+                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  for (size_t i = 0; i < stalled.size() && backlog_bytes_ > bytes_max; ++i) {
+    MR_COVERAGE("stalled client closed for the memory that it holds");
+    stats_.timeouts.add();
+    stalled[i].second->abort();
+  }
 }
 
 void ConnectionSet::retire(Connection& connection) {

@@ -60,6 +60,10 @@ struct Limits {
   int64_t probe_head_timeout_ns = 2 * env::kSecond;  ///< For a request on such a connection.
   size_t pending_per_worker_max = limits::kPendingRequestsPerWorkerMax;
   size_t held_bytes_per_worker_max = 256 * limits::kMiB;  ///< For large bodies and values.
+  /// Limit for the backlog: the unsent answers that are not counted above, which are small ones and
+  /// lists, and read buffers that have grown. Thousands of connections may each have some. Beyond
+  /// the limit those are closed whose clients have stalled longest.
+  size_t backlog_bytes_per_worker_max = 64 * limits::kMiB;
 };
 
 /// Owns the connections, their timeouts and what they share. Used on the executor's thread only,
@@ -114,12 +118,15 @@ class ConnectionSet {
   void new_request_id(std::string& out);
   /// Calls connection.flush() when all ready work has run, so that answers are sent together.
   void flush_later(Connection& connection);
+  /// The connection's part of the backlog has changed.
+  void change_backlog(Connection& connection, size_t bytes_before, size_t bytes);
   /// The connection has ended: destroys it later, when the current call has returned.
   void retire(Connection& connection);
 
  private:
   void arm_sweep();
   void sweep();
+  void close_stalled();
   void destroy_closed();
   void report_if_stopped();
 
@@ -136,6 +143,9 @@ class ConnectionSet {
   std::vector<Connection*> to_flush_;  ///< Null: was closed.
   bool flush_scheduled_ = false;
   bool destruction_scheduled_ = false;
+
+  size_t backlog_bytes_ = 0;
+  env::MonotonicTime next_stall_check_;
 
   env::MonotonicTime now_;
   env::TimerId sweep_timer_ = 0;

@@ -49,8 +49,10 @@ const std::shared_ptr<MemoryBudget>& Exchange::budget() const {
 
 bool Exchange::hold(size_t bytes) {
   MR_ASSERT(connection_ != nullptr);
-  if (bytes < kChargedBytesMin) return true;
-  held_ = MemoryCharge::take(connection_->budget(), bytes);
+  held_bytes_ += bytes;
+  if (held_bytes_ < kChargedBytesMin) return true;
+  held_.reset();
+  held_ = MemoryCharge::take(connection_->budget(), held_bytes_);
   return held_ != nullptr;
 }
 
@@ -85,6 +87,7 @@ void ExchangePool::give_back(Exchange* exchange) {
   exchange->route = 0;
   if (exchange->state) exchange->state->clear();
   exchange->response.clear();
+  exchange->held_bytes_ = 0;
   exchange->held_.reset();
   exchange->connection_ = nullptr;
   exchange->next_ = nullptr;

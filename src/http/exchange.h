@@ -63,7 +63,8 @@ class Exchange {
   /// True if too many requests or bytes are waiting on this worker. Not when abandoned.
   bool is_server_overloaded() const;
   /// Counts memory that the request uses elsewhere until it is answered, such as a command that
-  /// waits for its group. False if too much is in use already. Not when abandoned.
+  /// waits for its group. Calls add up. False if too much is in use already; then the request
+  /// must be refused. Not when abandoned.
   [[nodiscard]] bool hold(size_t bytes);
   /// The budget for pieces of a streamed body. Not when abandoned.
   const std::shared_ptr<MemoryBudget>& budget() const;
@@ -85,6 +86,7 @@ class Exchange {
   bool head_sent_ = false;  ///< For an answer with a stream.
   bool http11_ = true;
   env::MonotonicTime started_;
+  size_t held_bytes_ = 0;
   std::shared_ptr<const MemoryCharge> held_;
 };
 

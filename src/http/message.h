@@ -40,6 +40,9 @@ struct RequestHead {
   std::string_view accept;         ///< If there are several lines, the last one.
   std::string_view last_event_id;  ///< From a client that continues an event stream.
   std::optional<std::string_view> idempotency_key;
+  bool has_date_condition = false;  ///< If-Unmodified-Since.
+  bool has_content_range = false;   ///< The body is only a part of something.
+  bool has_content_coding = false;  ///< Content-Encoding names one, such as gzip.
   std::string_view origin;          ///< The page that caused the request; or empty.
   std::string_view sec_fetch_site;  ///< "cross-site" and so on, set by browsers.
 };

@@ -55,7 +55,10 @@ void Connection::gather() {
     }
     const bool newest = answers_.has_one() && !exchange.interim_;
     if (newest && !input_closed_ && is_closing()) input_closed_ = linger_ = true;
-    if (!exchange.interim_) batch_.bytes += exchange.response.body_bytes();
+    if (!exchange.interim_) {
+      batch_.bytes += exchange.response.body_bytes();
+      batch_.backlog_bytes += backlog_of(exchange.response);
+    }
     const bool streams = exchange.response.stream && exchange.method != Method::kHead;
     // Without chunks only the end of the connection can mark the end of the body.
     const bool ends_connection = streams && !exchange.http11_;
@@ -167,7 +170,8 @@ void Connection::write_batch() {
   }
   const Limits& limits = set_.limits();
   const auto seconds = static_cast<int64_t>(bytes / limits.write_bytes_per_second_min);
-  write_deadline_ = set_.recent_now() + (limits.write_grace_ns + seconds * env::kSecond);
+  write_began_ = set_.recent_now();
+  write_deadline_ = write_began_ + (limits.write_grace_ns + seconds * env::kSecond);
   writing_ = true;
   stream_->write(parts_, [this](const Status& status) { on_written(status); });
 }
@@ -175,6 +179,8 @@ void Connection::write_batch() {
 void Connection::on_written(const Status& status) {
   writing_ = false;
   answers_.written(std::exchange(batch_.bytes, 0));
+  answer_backlog_bytes_ -= std::exchange(batch_.backlog_bytes, 0);
+  count_backlog();
   batch_.parts.clear();
   clear_for_reuse(batch_.text, kKeptBatchBytesMax);
   if (!status) return die();
@@ -203,6 +209,7 @@ void Connection::die() {
   if (state_ == State::kDead) return;
   state_ = State::kDead;
   stream_->close();
+  count_backlog();
   // The kernel may still use the memory of the batch until the connection is destroyed.
   while (!answers_.empty()) answers_.pop();
   set_.stats().connections_closed.add();

@@ -173,6 +173,15 @@ class Parser final : public http::basic_parser<true> {
       case http::field::if_none_match:
         head_.if_none_match.push_back(view(value));
         return;
+      case http::field::if_unmodified_since:
+        head_.has_date_condition = true;
+        return;
+      case http::field::content_range:
+        head_.has_content_range = true;
+        return;
+      case http::field::content_encoding:
+        head_.has_content_coding |= !value.empty() && !boost::beast::iequals(value, "identity");
+        return;
       case http::field::accept:
         head_.accept = view(value);
         return;

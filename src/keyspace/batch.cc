@@ -136,8 +136,8 @@ class Batch : public std::enable_shared_from_this<Batch> {
     }
     if (bytes >= kChargedBytesMin) {
       std::shared_ptr<const MemoryCharge> charge = MemoryCharge::take(scope_.ranges.budget, bytes);
-      if (!charge && !writes) {
-        return fail(part, {StatusCode::kOverloaded,
+      if (!charge) {
+        return fail(part, {writes ? StatusCode::kUnknownOutcome : StatusCode::kOverloaded,
                            "too many bytes of answers are waiting for their clients",
                            {}});
       }

@@ -8,6 +8,7 @@ mr_module(rest
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
           watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc routes/schema.cc
           console_handler.cc traffic_history.cc traffic_handler.cc
+          charged_text.cc safeguards.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
 foreach(name answers fields operations requests)

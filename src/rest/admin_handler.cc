@@ -89,6 +89,12 @@ void AdminHandler::create_groups(Call& call) {
   if (std::string wrong = api::parse_new_groups_body(call.body, request); !wrong.empty()) {
     return refuse(*call.exchange, std::move(wrong));
   }
+  const auto lacks_id = [](const service::NewGroup& group) { return !group.group; };
+  if (call.head.idempotency_key && std::ranges::any_of(request.groups, lacks_id)) {
+    return refuse(*call.exchange,
+                  "with an Idempotency-Key every group needs its \"id\", because a repetition "
+                  "would create another group otherwise");
+  }
   change(std::move(call.exchange), call.query, service::CreateGroups{std::move(request.groups)},
          [this, is_list = request.is_list](http::ExchangePtr made,
                                            const service::ChangeAnswer& answer) {

@@ -131,6 +131,7 @@ bool RestHandler::take_list_query(http::Exchange& exchange, std::string_view que
       }
       limit = static_cast<size_t>(number);
     } else if (parameter.name == "page_token") {
+      if (parameter.value.empty()) continue;
       if (!is_number || number == 0)
         return refuse_with("this \"page_token\" does not come from an answer of this list");
       after = number;

@@ -7,7 +7,7 @@ namespace {
 
 using Kind = kv::Condition::Kind;
 
-TEST(Etag_Condition, OfAWrite_IsOneTagOrAStar) {
+TEST(Etag_Condition, OfAWrite_IsItsLowestTagOrAStar) {
   struct Case {
     std::vector<std::string_view> if_match;
     std::vector<std::string_view> if_none_match;
@@ -18,6 +18,8 @@ TEST(Etag_Condition, OfAWrite_IsOneTagOrAStar) {
       {{"*"}, {}, {Kind::kExists, {}}},
       {{" \"17\" "}, {}, {Kind::kRevision, kv::Revision(17)}},
       {{}, {"*"}, {Kind::kAbsent, {}}},
+      {{"\"9\", W/\"1\"", "\"2\""}, {}, {Kind::kRevision, kv::Revision(2)}},
+      {{"W/\"17\", \"x\", \"0\""}, {}, {Kind::kRevision, kUnmatchedRevision}},
   };
   for (const Case& c : kCases) {
     kv::Condition condition;
@@ -28,10 +30,8 @@ TEST(Etag_Condition, OfAWrite_IsOneTagOrAStar) {
 
 TEST(Etag_Condition, ThatCannotBeKept_IsRefused) {
   const std::pair<std::vector<std::string_view>, std::vector<std::string_view>> kCases[] = {
-      {{"*"}, {"*"}},           {{"17"}, {}},    {{"W/\"17\""}, {}},
-      {{"\"x\""}, {}},          {{"\"0\""}, {}}, {{"\"1\", \"2\""}, {}},
-      {{"\"1\"", "\"2\""}, {}}, {{""}, {}},      {{}, {"\"17\""}},
-      {{}, {"*", "*"}},         {{"\""}, {}},
+      {{"*"}, {"*"}}, {{"17"}, {}},     {{"\"1\", 2"}, {}}, {{"\"1\"", "*"}, {}},
+      {{""}, {}},     {{}, {"\"17\""}}, {{}, {"*", "*"}},   {{"\""}, {}},
   };
   for (const auto& [if_match, if_none_match] : kCases) {
     kv::Condition condition;

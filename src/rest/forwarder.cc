@@ -208,13 +208,11 @@ bool Forwarder::take(Call& call, std::string_view bytes) {
   call.too_long = size > kBodyBytesMax;
   if (!call.too_long && size >= kChargedBytesMin && size > call.charged_bytes) {
     // In growing steps, like the memory of the body itself.
-    const size_t wanted = std::max(2 * call.charged_bytes, size + kChargeStepBytes);
-    std::shared_ptr<const MemoryCharge> charge = MemoryCharge::take(call.budget, wanted);
-    call.too_long = charge == nullptr;
-    if (charge) {
-      call.charge = std::move(charge);
-      call.charged_bytes = wanted;
-    }
+    call.charged_bytes =
+        std::min(std::max(2 * call.charged_bytes, size + kChargeStepBytes), kBodyBytesMax);
+    call.charge.reset();
+    call.charge = MemoryCharge::take(call.budget, call.charged_bytes);
+    call.too_long = call.charge == nullptr;
   }
   if (!call.too_long) call.body.append(bytes);
   return !call.too_long;

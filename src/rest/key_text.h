@@ -5,15 +5,17 @@
 #include <string_view>
 
 #include "kv/change_feed.h"
+#include "rest/charged_text.h"
 #include "service/service.h"
 
 namespace multiraft::rest {
 
 /// {"key":"k","value":"v","etag":"7","expires_at":"..."}
-std::string key_text(std::string_view key, const service::ReadAnswer& answer);
+void write_key_text(TextWriter& writer, std::string_view key, const service::ReadAnswer& answer);
 /// {"items":[...],"next_page_token":"...","index":"9"}; `token` may be empty.
-std::string page_text(const kv::ScanPage& page, bool keys_only, std::string_view token);
+void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
+                std::string_view token);
 /// {"succeeded":true,"index":"9","results":[...]}
-std::string outcome_text(const kv::Outcome& outcome);
+void write_outcome(TextWriter& writer, const kv::Outcome& outcome);
 
 }  // namespace multiraft::rest

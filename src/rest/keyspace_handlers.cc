@@ -12,7 +12,8 @@ namespace multiraft::rest {
 namespace {
 
 /// {"status":204,"etag":"7"}
-void append_batch_result(std::string& out, const kv::OperationResult& result) {
+void append_batch_result(TextWriter& writer, const kv::OperationResult& result) {
+  std::string& out = writer.text();
   switch (result.kind) {
     case kv::Operation::Kind::kPut:
       api::append_number(out += "{\"status\":204,", "etag", result.revision.value);
@@ -25,7 +26,8 @@ void append_batch_result(std::string& out, const kv::OperationResult& result) {
         out += "{\"status\":404,\"code\":\"no_such_key\"";
         break;
       }
-      api::append_bytes(out += "{\"status\":200,", "value", result.value);
+      out += "{\"status\":200,";
+      writer.append_bytes("value", result.value);
       api::append_number(out += ',', "etag", result.revision.value);
       if (result.expires_at) {
         out += ",\"expires_at\":\"" + api::time_text(result.expires_at.value) + "\"";
@@ -36,7 +38,8 @@ void append_batch_result(std::string& out, const kv::OperationResult& result) {
 }
 
 /// {"status":503,"code":"unavailable","outcome":"not_applied","detail":"..."}
-void append_batch_result(std::string& out, const service::Error& error) {
+void append_batch_result(TextWriter& writer, const service::Error& error) {
+  std::string& out = writer.text();
   const api::Problem problem = api::status_problem(error, NodeId(), false);
   out += "{\"status\":" + std::to_string(problem.status) + ",\"code\":";
   api::append_quoted(out, problem.code);
@@ -45,24 +48,13 @@ void append_batch_result(std::string& out, const service::Error& error) {
   out += '}';
 }
 
-std::string batch_text(keyspace::BatchAnswer answer) {
-  // The text may have many megabytes, which would be copied each time it outgrows its memory.
-  constexpr size_t kFramingBytes = 128;
-  size_t bytes = kFramingBytes;
+void write_batch(TextWriter& out, const keyspace::BatchAnswer& answer) {
+  out.text() += "{\"results\":[";
   for (const auto& result : answer.results) {
-    const auto* done = std::get_if<kv::OperationResult>(&result);
-    bytes += kFramingBytes + (done != nullptr ? done->value.size() : 0);
+    if (&result != answer.results.data()) out.text() += ',';
+    std::visit([&out](const auto& each) { append_batch_result(out, each); }, result);
   }
-  std::string text;
-  text.reserve(bytes);
-  text += "{\"results\":[";
-  for (auto& result : answer.results) {
-    if (&result != answer.results.data()) text += ',';
-    std::visit([&text](const auto& each) { append_batch_result(text, each); }, result);
-    result = {};
-  }
-  text += "]}\n";
-  return text;
+  out.text() += "]}\n";
 }
 
 }  // namespace
@@ -112,30 +104,19 @@ void RestHandler::erase_keyspace(Call& call, KeyBounds bounds, std::string_view 
 }
 
 void RestHandler::batch(Call& call) {
-  // A client that relied on the key would write twice when it repeats the batch.
-  if (call.head.idempotency_key) {
-    return refuse_with(*call.exchange,
-                       "a batch cannot have an Idempotency-Key, because its parts succeed or "
-                       "fail separately: send it without the key, or use POST /v1/txn if "
-                       "its keys are in one range");
-  }
   auto body = std::make_unique<api::TransactionBody>();
-  if (std::string wrong = api::parse_batch_body(call.body, *body); !wrong.empty()) {
-    return refuse_with(*call.exchange, std::move(wrong));
-  }
-  if (const Status status = kv::check_limits(body->transaction); !status) {
-    return refuse_with(
-        *call.exchange,
-        api::status_problem({StatusCode::kTooLarge, status.message(), {}}, {}, false));
+  if (const auto problem = api::problem_of(*body, api::parse_batch_body(call.body, *body))) {
+    return refuse_with(*call.exchange, *problem);
   }
   if (!hold(*call.exchange, call.body.size())) return call.exchange->finish();
   keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
   std::vector<kv::Operation> operations = body->transaction.then;
   auto done = [body = std::move(body),
-               exchange = std::move(call.exchange)](keyspace::BatchAnswer answer) {
+               exchange = std::move(call.exchange)](const keyspace::BatchAnswer& answer) {
     if (exchange->is_abandoned()) return;
-    fill_charged_text(*exchange, kJsonType, batch_text(std::move(answer)),
-                      /*only_read=*/!body->transaction.writes());
+    fill_charged_json(
+        *exchange, [&](TextWriter& out) { write_batch(out, answer); },
+        /*only_read=*/!body->transaction.writes());
     exchange->finish();
   };
   router_.batch(call.caller, std::move(operations), std::move(done), std::move(is_abandoned));

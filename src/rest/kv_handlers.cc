@@ -69,40 +69,39 @@ void RestHandler::put_json(Call& call) {
   } else if (!kv::valid_value(put_.value)) {
     refuse_with(*call.exchange, api::value_too_large());
   } else {
-    write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
-                                    kv::encode_put(put_.key, put_.value));
+    write_key(call, put_.key, put_.value);
   }
   clear_for_reuse(put_.key, kKeptBytesMax);
   clear_for_reuse(put_.value, kKeptBytesMax);
 }
 
-bool RestHandler::take_key(http::Exchange& exchange, std::string_view encoded, std::string& key) {
-  key.clear();
-  if (!http::percent_decode(encoded, key)) {
-    fill_problem(
-        exchange,
-        api::bad_request(
-            "a % in the path is not followed by two hex digits; write a percent sign as %25"));
+bool RestHandler::take_key(Call& call) {
+  key_.clear();
+  std::string wrong;
+  if (!http::percent_decode(call.path.name, key_)) {
+    wrong = "a % in the path is not followed by two hex digits; write a percent sign as %25";
+  } else if (call.query.find("key_base64") != nullptr) {
+    // Clients and proxies remove the keys "." and ".." from a path, even if they are encoded.
+    std::optional<std::string> given;
+    wrong = key_.empty() ? call.query.take_bytes("key", given)
+                         : "give the key in the path or as \"key_base64\", not both";
+    key_ = std::move(given).value_or("");
+  }
+  if (!wrong.empty()) {
+    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
     return false;
   }
-  if (key.empty()) {
-    fill_problem(exchange, api::empty_key());
-    return false;
-  }
-  if (!kv::valid_key(key)) {
-    fill_problem(exchange, api::key_too_large());
-    return false;
-  }
-  return true;
+  if (kv::valid_key(key_)) return true;
+  fill_problem(*call.exchange, key_.empty() ? api::empty_key() : api::key_too_large());
+  return false;
 }
 
 void RestHandler::key(Call& call) {
-  if (!take_key(*call.exchange, call.path.name, key_)) return call.exchange->finish();
-  if (call.head.method == http::Method::kDelete) {
-    return write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
-                                           kv::encode_delete(key_));
-  }
-  service_.read(call.caller, call.path.group, key_, config_.reads,
+  if (!take_key(call)) return call.exchange->finish();
+  if (call.head.method == http::Method::kDelete) return write_key(call, key_, {});
+  service::ReadOptions options;
+  if (!begin_read(call, options)) return;
+  service_.read(call.caller, call.path.group, key_, options,
                 answer<&RestHandler::on_read, service::ReadAnswer>(std::move(call.exchange)));
 }
 
@@ -111,6 +110,13 @@ void RestHandler::on_written(http::Exchange& exchange, const service::WriteAnswe
 }
 
 void RestHandler::on_read(http::Exchange& exchange, const service::ReadAnswer& answer) {
+  const RequestState& state = state_of(exchange);
+  if (!state.if_match.empty() || !state.if_none_match.empty()) {
+    const std::string etag = etag_of(answer.revision);
+    const bool holds = answer.value && !lists_etag(state.if_none_match, etag, /*weak=*/true) &&
+                       (state.if_match.empty() || lists_etag(state.if_match, etag, /*weak=*/false));
+    if (!holds) return on_read_v1(exchange, answer);  // 304, 404 or 412.
+  }
   if (!answer.value) return fill_problem(exchange, api::no_such_key());
   http::Response& response = exchange.response;
   response.status = 200;

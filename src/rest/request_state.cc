@@ -64,14 +64,17 @@ void fill_text(http::Exchange& exchange, std::string_view type, std::string text
   exchange.response.text = std::move(text);
 }
 
-void fill_charged_text(http::Exchange& exchange, std::string_view type, const std::string& text,
-                       bool only_read) {
-  if (text.size() < kChargedBytesMin) return fill_text(exchange, type, text);
-  std::shared_ptr<const MemoryCharge> charge = MemoryCharge::take(exchange.budget(), text.size());
-  if (!charge) return fill_no_room(exchange, only_read);
-  fill_text(exchange, type, {});
-  exchange.response.value = SharedBytes::copy_of(text);
-  exchange.response.charge = std::move(charge);
+void fill_charged_text(http::Exchange& exchange, std::string_view type, std::string_view text) {
+  fill_charged_json(exchange, [text](TextWriter& out) { out.text() += text; });
+  if (exchange.response.status == 200) exchange.response.content_type = type;
+}
+
+void fill_charged_json(http::Exchange& exchange, WriteText write, bool only_read) {
+  std::optional<http::BodyPiece> text = make_charged_text(exchange.budget(), write);
+  if (!text) return fill_no_room(exchange, only_read);
+  fill_text(exchange, kJsonType, {});
+  exchange.response.value = std::move(text->bytes);
+  exchange.response.charge = std::move(text->charge);
 }
 
 void fill_no_room(http::Exchange& exchange, bool only_read) {

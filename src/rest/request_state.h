@@ -11,6 +11,7 @@
 #include "http/exchange.h"
 #include "multiraft/client.h"
 #include "multiraft/types.h"
+#include "rest/charged_text.h"
 
 namespace multiraft::rest {
 
@@ -53,8 +54,9 @@ void fill_problem(http::Exchange& exchange, const api::Problem& problem);
 void fill_text(http::Exchange& exchange, std::string_view type, std::string text);
 
 /// The same for a text that may be large: it is counted in the worker's budget until it is sent.
-void fill_charged_text(http::Exchange& exchange, std::string_view type, const std::string& text,
-                       bool only_read = false);
+void fill_charged_text(http::Exchange& exchange, std::string_view type, std::string_view text);
+/// The same for JSON with keys and values, which is counted before it is made.
+void fill_charged_json(http::Exchange& exchange, WriteText write, bool only_read = false);
 /// There is no memory for the answer: 429, or 504 if the request may have changed something.
 /// `only_read`: it has not, whatever its method.
 void fill_no_room(http::Exchange& exchange, bool only_read = false);

@@ -7,6 +7,7 @@
 #include "http/uri.h"
 #include "rest/listing.h"
 #include "rest/redirect.h"
+#include "rest/safeguards.h"
 
 namespace multiraft::rest {
 namespace {
@@ -33,6 +34,14 @@ bool take_wish(std::string_view target, RouteMatch& path, std::string& rest) {
   path.query =
       std::string_view(rest).substr(question == std::string::npos ? rest.size() : question + 1);
   return true;
+}
+
+/// What a request keeps of its head while it waits: the target, its keys, and the conditions.
+size_t copied_bytes_of(const http::RequestHead& head) {
+  size_t bytes = 3 * head.target.size();
+  for (const std::string_view line : head.if_match) bytes += line.size();
+  for (const std::string_view line : head.if_none_match) bytes += line.size();
+  return bytes;
 }
 
 bool is_for_keyspace(http::Exchange& exchange) {
@@ -141,14 +150,20 @@ bool RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
     fill_problem(exchange, api::cross_site());
     return false;
   }
-  if (path.route->path.starts_with("/v1/")) {
-    // Otherwise a misspelled parameter would silently weaken the request.
-    if (std::string wrong = query_.parse(path.query, path.route->query); !wrong.empty()) {
+  if (const std::optional<api::Problem> problem = unobeyed_safeguard(*path.route, head)) {
+    fill_problem(exchange, *problem);
+    return false;
+  }
+  const bool is_v1 = path.route->path.starts_with("/v1/");
+  if (is_v1 || family.subject == Subject::kGroupKeys) {
+    // Below /v1 a misspelled parameter is an error: it would silently weaken the request.
+    if (std::string wrong = query_.parse(path.query, path.route->query, !is_v1); !wrong.empty()) {
       fill_problem(exchange, api::bad_request(std::move(wrong)));
       return false;
     }
   }
-  if (!family.is_vital() && exchange.is_server_overloaded()) {
+  if (!family.is_vital() &&
+      (exchange.is_server_overloaded() || !exchange.hold(copied_bytes_of(head)))) {
     MR_COVERAGE("request refused by overload");
     fill_problem(exchange, api::overloaded(
                                "too many requests are waiting, or too many bytes are being held"));

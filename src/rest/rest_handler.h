@@ -89,7 +89,8 @@ class RestHandler final : public http::Handler {
   // -- Keys and values (kv_handlers.cc).
   void put_json(Call& call);
   void key(Call& call);
-  bool take_key(http::Exchange& exchange, std::string_view encoded, std::string& key);
+  /// Sets `key_`, from the path or the query. If it is wrong, fills the response and returns false.
+  bool take_key(Call& call);
   void on_written(http::Exchange& exchange, const service::WriteAnswer& answer);
   void on_read(http::Exchange& exchange, const service::ReadAnswer& answer);
   /// If nothing was written, fills the response and returns false.
@@ -98,6 +99,13 @@ class RestHandler final : public http::Handler {
   // -- The same below /v1 (v1_key_handlers.cc). Methods that read from a request return what is
   // wrong, or an empty string.
   void v1_key(Call& call);
+  /// Checks the options of a read of `key_`. If they are wrong, answers and returns false.
+  bool begin_read(Call& call, service::ReadOptions& options);
+  /// A put, or a delete if that is the method, with all options of the request. For both forms.
+  void write_key(Call& call, std::string_view key, std::string_view value);
+  /// `others`: see listed_write.h.
+  void write_listed(Call& call, std::string_view key, SharedBytes command,
+                    std::vector<kv::Revision> others);
   static std::string take_write_options(const http::RequestHead& head, kv::WriteOptions& options);
   std::string take_read_options(service::ReadOptions& options) const;
   void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer);

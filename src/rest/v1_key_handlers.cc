@@ -6,6 +6,7 @@
 #include "rest/accept.h"
 #include "rest/etag.h"
 #include "rest/key_text.h"
+#include "rest/listed_write.h"
 #include "rest/rest_handler.h"
 
 namespace multiraft::rest {
@@ -56,28 +57,36 @@ std::string RestHandler::take_read_options(service::ReadOptions& options) const 
   return query_.take_number("min_index", 0, UINT64_MAX, options.min_index.value);
 }
 
-void RestHandler::v1_key(Call& call) {
-  if (!take_key(*call.exchange, call.path.name, key_)) return call.exchange->finish();
-  if (is_safe(call.head.method)) {
-    service::ReadOptions options;
-    if (std::string wrong = take_read_options(options); !wrong.empty()) {
-      return refuse_with(*call.exchange, std::move(wrong));
-    }
-    // The answer depends on these fields, but the request's head will be gone.
-    RequestState& state = state_of(*call.exchange);
-    state.if_match = joined(call.head.if_match);
-    state.if_none_match = joined(call.head.if_none_match);
-    state.wants_json = accepts_json(call.head.accept);
-    if (state.wants_json) state.key = key_;
-    if (!call.path.has_group) {
-      return router_.read(
-          call.caller, key_, options,
-          routed<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
-    }
-    return service_.read(
-        call.caller, call.path.group, key_, options,
-        answer<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
+bool RestHandler::begin_read(Call& call, service::ReadOptions& options) {
+  if (std::string wrong = take_read_options(options); !wrong.empty()) {
+    refuse_with(*call.exchange, std::move(wrong));
+    return false;
   }
+  // The answer depends on these fields, but the request's head will be gone.
+  RequestState& state = state_of(*call.exchange);
+  state.if_match = joined(call.head.if_match);
+  state.if_none_match = joined(call.head.if_none_match);
+  return true;
+}
+
+void RestHandler::v1_key(Call& call) {
+  if (!take_key(call)) return call.exchange->finish();
+  if (!is_safe(call.head.method)) return write_key(call, key_, call.body);
+  service::ReadOptions options;
+  if (!begin_read(call, options)) return;
+  RequestState& state = state_of(*call.exchange);
+  state.wants_json = accepts_json(call.head.accept);
+  if (state.wants_json) state.key = key_;
+  if (!call.path.has_group) {
+    return router_.read(
+        call.caller, key_, options,
+        routed<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
+  }
+  service_.read(call.caller, call.path.group, key_, options,
+                answer<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
+}
+
+void RestHandler::write_key(Call& call, std::string_view key, std::string_view value) {
   kv::WriteOptions options;
   std::string wrong = take_write_options(call.head, options);
   if (const std::string* ttl = call.query.find("ttl"); ttl != nullptr && wrong.empty()) {
@@ -89,21 +98,52 @@ void RestHandler::v1_key(Call& call) {
     }
     options.ttl_seconds = static_cast<uint32_t>(std::clamp<int64_t>(seconds, 0, UINT32_MAX));
   }
+  std::vector<kv::Revision> others = revisions_in(call.head.if_match);
+  std::erase(others, options.condition.revision);
+  if (wrong.empty() && !others.empty() && !options.token.empty()) {
+    wrong = "with an Idempotency-Key, If-Match can have only one ETag";
+  }
   if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
   const bool deletes = call.head.method == http::Method::kDelete;
-  if (!deletes && !kv::valid_value(call.body)) {
+  if (!deletes && !kv::valid_value(value)) {
     return refuse_with(*call.exchange, api::value_too_large());
   }
   SharedBytes command =
-      deletes ? kv::encode_delete(key_, options) : kv::encode_put(key_, call.body, options);
+      deletes ? kv::encode_delete(key, options) : kv::encode_put(key, value, options);
+  if (!others.empty()) return write_listed(call, key, std::move(command), std::move(others));
+  if (call.path.family().counted_as == RouteClass::kKeyValue) {
+    return write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
+                                           std::move(command));
+  }
   if (call.path.has_group) {
     return write<&RestHandler::on_written_v1>(std::move(call.exchange), call.path.group,
                                               std::move(command));
   }
   if (!hold(*call.exchange, command.size())) return call.exchange->finish();
   router_.write(
-      call.caller, key_, std::move(command),
+      call.caller, std::string(key), std::move(command),
       routed<&RestHandler::on_written_v1, service::WriteAnswer>(std::move(call.exchange)));
+}
+
+void RestHandler::write_listed(Call& call, std::string_view key, SharedBytes command,
+                               std::vector<kv::Revision> others) {
+  using Answer = service::WriteAnswer;
+  if (!hold(*call.exchange, command.size())) return call.exchange->finish();
+  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
+  if (call.path.has_group) {
+    const auto send = [this, caller = call.caller, group = call.path.group](
+                          SharedBytes attempt, Callback<void(service::Reply<Answer>)> done) {
+      service_.write(caller, group, std::move(attempt), std::move(done));
+    };
+    return write_if_listed(std::move(command), std::move(others), send, std::move(is_abandoned),
+                           answer<&RestHandler::on_written_v1, Answer>(std::move(call.exchange)));
+  }
+  const auto send = [this, caller = call.caller, name = std::string(key)](
+                        SharedBytes attempt, keyspace::Router::Done<Answer> done) {
+    router_.write(caller, name, std::move(attempt), std::move(done));
+  };
+  write_if_listed(std::move(command), std::move(others), send, std::move(is_abandoned),
+                  routed<&RestHandler::on_written_v1, Answer>(std::move(call.exchange)));
 }
 
 void RestHandler::on_written_v1(http::Exchange& exchange, const service::WriteAnswer& answer) {
@@ -137,7 +177,8 @@ void RestHandler::on_read_v1(http::Exchange& exchange, const service::ReadAnswer
   }
   response.status = 200;
   if (state.wants_json) {
-    return fill_charged_text(exchange, kJsonType, key_text(state.key, answer));
+    return fill_charged_json(exchange,
+                             [&](TextWriter& out) { write_key_text(out, state.key, answer); });
   }
   response.content_type = "application/octet-stream";
   response.headers.append(

@@ -59,9 +59,6 @@ void RestHandler::v1_keys(Call& call) {
   if (wrong.empty() && !range.given) {
     wrong = "give the keys: \"prefix\", or \"start\" and \"end\"";
   }
-  if (wrong.empty() && options.condition.kind != kv::Condition::Kind::kNone) {
-    wrong = "conditions are not supported here, because several keys have no common ETag";
-  }
   if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
   if (!call.path.has_group) return erase_keyspace(call, std::move(range), options.token);
   write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
@@ -79,23 +76,17 @@ void RestHandler::on_page(http::Exchange& exchange, const service::ScanAnswer& a
     return;
   }
   const std::string token = page.next ? page_token(*page.next, scan.reverse) : std::string();
-  response.value = SharedBytes::copy_of(page_text(page, scan.keys_only, token));
-  response.charge = answer.charge;
+  fill_charged_json(exchange,
+                    [&](TextWriter& out) { write_page(out, page, scan.keys_only, token); });
 }
 
 void RestHandler::transaction(Call& call) {
   api::TransactionBody request;
   kv::WriteOptions options;
   std::string wrong = take_write_options(call.head, options);
-  if (wrong.empty() && options.condition.kind != kv::Condition::Kind::kNone) {
-    wrong = "a transaction takes its conditions in \"compare\", not in If-Match or If-None-Match";
-  }
   if (wrong.empty()) wrong = api::parse_transaction_body(call.body, request);
-  if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
-  if (const Status status = kv::check_limits(request.transaction); !status) {
-    return refuse_with(
-        *call.exchange,
-        api::status_problem({StatusCode::kTooLarge, status.message(), {}}, {}, false));
+  if (const auto problem = api::problem_of(request, std::move(wrong))) {
+    return refuse_with(*call.exchange, *problem);
   }
   request.transaction.token = options.token;
   if (!call.path.has_group) {
@@ -125,7 +116,7 @@ void RestHandler::on_transaction(http::Exchange& exchange, const service::WriteA
     return fill_problem(exchange, api::status_problem(error, NodeId(), false));
   }
   if (!was_written(exchange, answer.outcome)) return;
-  fill_charged_text(exchange, kJsonType, outcome_text(answer.outcome));
+  fill_charged_json(exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); });
 }
 
 }  // namespace multiraft::rest

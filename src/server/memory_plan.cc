@@ -15,6 +15,10 @@ MemoryPlan plan_for_memory(uint64_t total_bytes) {
                                                   service::HistoryLimits().bytes_per_node);
   plan.buffer_bytes = total_bytes / 8;
   plan.http_bytes = total_bytes / 8;
+  plan.http_bytes_per_worker =
+      std::clamp<uint64_t>(plan.http_bytes, 160 * limits::kMiB, 256 * limits::kMiB);
+  plan.http_backlog_bytes = std::max<uint64_t>(16 * limits::kMiB, total_bytes / 32);
+  plan.http_requests = std::max<uint64_t>(16'384, total_bytes / (32 * limits::kKiB));
   plan.workers_max = static_cast<uint32_t>(
       std::clamp<uint64_t>(plan.buffer_bytes / host::kWorkerBufferBytesMin, 1, 64));
   return plan;

@@ -175,6 +175,7 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.balance_interval_ns = options_.balance_leaders_s * env::kSecond;
   options.compare_interval_ns = options_.compare_interval_ns;
   options.held_bytes_max = memory_.http_bytes;
+  options.held_bytes_per_worker_max = memory_.http_bytes_per_worker;
   options.process.version = MULTIRAFT_VERSION;
   options.process.events = &event_history();
   options.process.leaders = [this] { return watch_->leaders(); };
@@ -312,6 +313,9 @@ Status ServerImpl::start_rest() {
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = http_connections_max_;
   options.limits.probe_connections_max = plan.http_probes_max;
+  options.limits.backlog_bytes_per_worker_max = memory_.http_backlog_bytes / routers.size();
+  options.limits.pending_per_worker_max = std::min<uint64_t>(memory_.http_requests / routers.size(),
+                                                             limits::kPendingRequestsPerWorkerMax);
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
   if (is_secure()) options.security = security_.get();

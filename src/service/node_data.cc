@@ -406,22 +406,31 @@ void NodeService::scan(const Caller&, GroupId group, ScanQuery query, const Read
 
 void NodeService::read_transaction(const Caller&, GroupId group, SharedBytes command,
                                    Callback<void(Reply<WriteAnswer>)> done) {
-  Fetch<WriteAnswer> fetch = [this, group, command = std::move(command)](
+  // Counts the values on their way to this thread. `done` makes a text or a message of them, which
+  // has a limit of its own.
+  const auto charge = std::make_shared<std::shared_ptr<const MemoryCharge>>();
+  Fetch<WriteAnswer> fetch = [this, group, budget = budget_, charge, command = std::move(command)](
                                  const kv::KvReader& reader,
                                  kv::ReadTier tier) -> Result<WriteAnswer> {
+    if (budget->exhausted()) return too_many_bytes();
     kv::CommandView view;
     const kv::ResultCode code = kv::decode_command(command.view(), view);
     MR_ASSERT(code == kv::ResultCode::kApplied && view.kind == kv::CommandKind::kTransaction);
     Result<kv::Outcome> outcome = reader.read(view.transaction, tier);
     if (!outcome) return outcome.status();
     WriteAnswer read{std::move(*outcome)};
-    if (is_range_group(group)) {
-      context_.on_range_read(group, kv::remembering_key(view.transaction), bytes_of(read));
-      context_.on_range_transaction(group, view.transaction);
-    }
+    const size_t bytes = bytes_of(read);
+    count_read(group, kv::remembering_key(view.transaction), bytes);
+    if (is_range_group(group)) context_.on_range_transaction(group, view.transaction);
+    if (bytes < kChargedBytesMin) return read;
+    *charge = MemoryCharge::take(budget, bytes);
+    if (!*charge) return too_many_bytes();
     return read;
   };
-  read_state(group, Consistency::kLinearizable, true, std::move(fetch), std::move(done));
+  read_state<WriteAnswer>(group, Consistency::kLinearizable, true, std::move(fetch),
+                          [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
+                            done(std::move(reply));
+                          });
 }
 
 }  // namespace multiraft::service

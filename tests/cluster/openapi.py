@@ -59,6 +59,8 @@ class Checker:
         if "Multiraft-Served-By" not in answer.headers:
             return
         path = target.split("?")[0]
+        if path.endswith("/kv") and "key_base64=" in target:
+            path += "/"  # The route of one key.
         name, methods = next(((name, methods) for pattern, name, methods in self.paths
                               if pattern.fullmatch(path)), (None, {}))
         kind = (method, name, answer.status)

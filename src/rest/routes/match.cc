@@ -110,6 +110,14 @@ const PathNode* descend(const PathNode& node, std::string_view path, std::string
   return node.rest.get();
 }
 
+bool has_key_parameter(std::string_view query) {
+  http::QueryParameter parameter;
+  while (http::next_parameter(query, parameter)) {
+    if (parameter.name == "key_base64") return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 RouteMatch match_route(http::Method method, std::string_view target) {
@@ -123,6 +131,11 @@ RouteMatch match_route(http::Method method, std::string_view target) {
   match.query = parts->query;
   std::string_view group;
   const PathNode* node = descend(path_tree(), parts->path, group, match.name);
+  // ".../kv?key_base64=" is about one key, like ".../kv/{key}".
+  if (node != nullptr && node->rest && parts->path.ends_with("/kv") &&
+      has_key_parameter(match.query)) {
+    node = node->rest.get();
+  }
   if (node == nullptr) {
     match.detail = parts->path.starts_with("/v1/") ? kUnknownV1Path : kUnknownPath;
   } else if (!group.empty() && !api::parse_number(group, match.group.value)) {

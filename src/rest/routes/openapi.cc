@@ -143,6 +143,11 @@ class OpenApiWriter {
     } else if (path.find("{group}") != std::string_view::npos) {
       add("forward", "query");
     }
+    if (route.takes_conditions()) {
+      add("If-Match", "header");
+      add("If-None-Match", "header");
+    }
+    if (route.remembers_idempotency_key()) add("Idempotency-Key", "header");
     each_word(reads, [&](std::string_view name) { add(name, "header"); });
     return list;
   }

@@ -78,8 +78,18 @@ struct Family {
   }
 };
 
-/// No field has a default, and neighbours differ in type: a row without its access does not
-/// compile.
+/// The safeguards of clients that a route obeys. It refuses the others (rest/safeguards.h).
+enum class Guard : uint8_t {
+  kNone,
+  /// A POST that names the state that it wants, as PUT, PATCH and DELETE do. A repetition adds
+  /// nothing to it, so an Idempotency-Key is accepted, although it is not remembered.
+  kRepeatable,
+  kIdempotencyKey,  ///< It is remembered with the answer.
+  kOneKey,          ///< If-Match and If-None-Match; in a write also Idempotency-Key.
+};
+
+/// Neighbours differ in type, and only the last field has a default: a row without its access does
+/// not compile.
 struct Route {
   http::Method method;  ///< HEAD has no row: it works wherever GET does.
   /// Literal segments and parameters. {group} is a number from 1 on; {NAME:any} is the number of
@@ -94,6 +104,12 @@ struct Route {
   std::string_view answers;  ///< Status codes besides those that every request may get.
   std::string_view summary;
   void (*handler)(RestHandler&, Call&);
+  Guard guard = Guard::kNone;
+
+  bool takes_conditions() const { return guard == Guard::kOneKey; }
+  bool remembers_idempotency_key() const {
+    return guard == Guard::kIdempotencyKey || (guard == Guard::kOneKey && !http::is_safe(method));
+  }
 };
 
 /// All routes (routes/table.cc).
@@ -128,7 +144,7 @@ struct Call {
   const http::RequestHead& head;
   std::string_view body;
   const RouteMatch& path;
-  const api::Query& query;  ///< Only below /v1.
+  const api::Query& query;  ///< Only below /v1, and for keys.
   Caller caller;
 };
 

@@ -6,6 +6,7 @@
 #include "api/text.h"
 #include "base/coverage.h"
 #include "base/limits.h"
+#include "rest/charged_text.h"
 #include "rest/watch/position_text.h"
 
 namespace multiraft::rest {
@@ -23,10 +24,14 @@ constexpr int kMemoryPausesMax = 120;
 constexpr std::string_view kLaggingEvent = "event: lagging\ndata: {}\n\n";
 constexpr std::string_view kProgressEvent = "event: progress\ndata: {}\n\n";
 
-void append_event(std::string& out, const kv::Change& change) {
+void append_event(TextWriter& writer, const kv::Change& change) {
+  std::string& out = writer.text();
   out += change.removed ? "event: delete\ndata: {" : "event: put\ndata: {";
-  api::append_bytes(out, "key", change.key);
-  if (!change.removed) api::append_bytes(out += ',', "value", change.value);
+  writer.append_bytes("key", change.key);
+  if (!change.removed) {
+    out += ',';
+    writer.append_bytes("value", change.value);
+  }
   api::append_number(out += ',', "etag", change.revision.value);
   out += "}\n\n";
 }
@@ -38,13 +43,13 @@ void append_id(std::string& out, std::string_view id) {
 /// A client resumes after the id of the last event that it got, so only the last change of an entry
 /// may have the entry's index. The others get the index before it, and not none: multiraftctl and
 /// the nodes of cluster version 2 skip a change without an id.
-void append_numbered_events(std::string& out, std::span<const kv::Change> changes,
+void append_numbered_events(TextWriter& out, std::span<const kv::Change> changes,
                             bool is_last_complete = true) {
   for (size_t i = 0; i < changes.size(); ++i) {
     const uint64_t index = changes[i].revision.value;
     const bool ends_entry =
         i + 1 < changes.size() ? changes[i + 1].revision.value != index : is_last_complete;
-    append_id(out, std::to_string(ends_entry ? index : index - 1));
+    append_id(out.text(), std::to_string(ends_entry ? index : index - 1));
     append_event(out, changes[i]);
   }
 }
@@ -65,14 +70,10 @@ const http::BodyPiece* LastEvent::find_or_make(const service::Watch::Batch& batc
   const bool same_owner = !owner_.owner_before(owner) && !owner.owner_before(owner_);
   if (same_owner && change_ == change.key.data()) return &event_;
   if (change.key.size() + change.value.size() > kKeptEventBytesMax) return nullptr;
-  std::string text;
-  append_numbered_events(text, batch.changes);
-  std::shared_ptr<const MemoryCharge> charge;
-  if (text.size() >= kChargedBytesMin) {
-    charge = MemoryCharge::take(budget, text.size());
-    if (!charge) return nullptr;
-  }
-  event_ = {SharedBytes::copy_of(text), std::move(charge)};
+  std::optional<http::BodyPiece> event = make_charged_text(
+      budget, [&](TextWriter& out) { append_numbered_events(out, batch.changes); });
+  if (!event) return nullptr;
+  event_ = std::move(*event);
   owner_ = owner;
   change_ = change.key.data();
   return &event_;
@@ -90,46 +91,42 @@ http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
       return State::kOpen;
     }
   }
-  std::string text;
-  append_numbered_events(text, batch.changes);
-  if (batch.progress) {
+  std::optional<http::BodyPiece> events = make_charged_text(budget_, [&](TextWriter& out) {
+    append_numbered_events(out, batch.changes);
+    if (!batch.progress) return;
     // Without an id the client keeps its old position.
-    if (batch.through) append_id(text, to_string(*batch.through));
-    text += kProgressEvent;
+    if (batch.through) append_id(out.text(), to_string(*batch.through));
+    out.text() += kProgressEvent;
+  });
+  if (!events) {
+    MR_COVERAGE("watch ended: too many bytes wait for other clients");
+    state = service::Watch::State::kLagging;
+  } else if (!events->bytes.empty()) {
+    pieces.push_back(std::move(*events));
   }
-  std::shared_ptr<const MemoryCharge> charge;
-  if (text.size() >= kChargedBytesMin) {
-    charge = MemoryCharge::take(budget_, text.size());
-    if (!charge) {
-      MR_COVERAGE("watch ended: too many bytes wait for other clients");
-      text.clear();
-      state = service::Watch::State::kLagging;
-    }
+  if (state == service::Watch::State::kLagging) {
+    pieces.push_back({SharedBytes::copy_of(kLaggingEvent), nullptr});
   }
-  if (state == service::Watch::State::kLagging) text += kLaggingEvent;
-  if (!text.empty()) pieces.push_back({SharedBytes::copy_of(text), std::move(charge)});
   return state == service::Watch::State::kOpen ? State::kOpen : State::kEnd;
 }
 
-std::string MergedStream::batch_text() {
+void MergedStream::write_batch(TextWriter& out) {
   const std::vector<kv::Change>& changes = batch_->changes;
-  std::string text;
   std::string id;
   if (is_one_range_) {
     const kv::Revision through = changes_->position().begin()->second;
-    append_numbered_events(text, changes, changes.empty() || changes.back().revision <= through);
+    append_numbered_events(out, changes, changes.empty() || changes.back().revision <= through);
     id = to_string(through);
   } else {
-    for (const kv::Change& change : changes) append_event(text, change);
+    for (const kv::Change& change : changes) append_event(out, change);
     if (batch_->progress) id = position_text(changes_->position());
   }
   // The client could not send it back. It learns the reason when it connects again.
   is_last_batch_ |= id.size() > kPositionBytesMax;
   if (batch_->progress && id.size() <= kPositionBytesMax) {
-    append_id(text, id);
-    text += kProgressEvent;
+    append_id(out.text(), id);
+    out.text() += kProgressEvent;
   }
-  return text;
 }
 
 http::BodyStream::State MergedStream::next(size_t bytes_max, bool closing,
@@ -137,26 +134,22 @@ http::BodyStream::State MergedStream::next(size_t bytes_max, bool closing,
   if (closing) return State::kEnd;
   if (is_pausing_) return State::kOpen;
   if (!batch_) is_last_batch_ = changes_->next(bytes_max, batch_.emplace()).has_value();
-  std::string text = batch_text();
-  std::shared_ptr<const MemoryCharge> charge;
-  if (text.size() >= kChargedBytesMin) {
-    charge = MemoryCharge::take(exchange_.budget(), text.size());
-    if (!charge && ++pauses_ <= kMemoryPausesMax) {
-      MR_COVERAGE("watch waits for memory");
-      is_pausing_ = true;
-      timer_.after(kMemoryPauseNs, if_alive(lifetime_, [this] {
-                     is_pausing_ = false;
-                     exchange_.resume();
-                   }));
-      return State::kOpen;
-    }
-    if (!charge) text.clear();
-    is_last_batch_ |= !charge;
+  std::optional<http::BodyPiece> events =
+      make_charged_text(exchange_.budget(), [this](TextWriter& out) { write_batch(out); });
+  if (!events && ++pauses_ <= kMemoryPausesMax) {
+    MR_COVERAGE("watch waits for memory");
+    is_pausing_ = true;
+    timer_.after(kMemoryPauseNs, if_alive(lifetime_, [this] {
+                   is_pausing_ = false;
+                   exchange_.resume();
+                 }));
+    return State::kOpen;
   }
+  is_last_batch_ |= !events;
   batch_.reset();
   pauses_ = 0;
-  if (is_last_batch_) text += kLaggingEvent;
-  if (!text.empty()) pieces.push_back({SharedBytes::copy_of(text), std::move(charge)});
+  if (events && !events->bytes.empty()) pieces.push_back(std::move(*events));
+  if (is_last_batch_) pieces.push_back({SharedBytes::copy_of(kLaggingEvent), nullptr});
   return is_last_batch_ ? State::kEnd : State::kOpen;
 }
 

@@ -13,6 +13,7 @@
 #include "http/exchange.h"
 #include "http/message.h"
 #include "keyspace/watch/watches.h"
+#include "rest/charged_text.h"
 #include "rest/forwarder.h"
 #include "service/watch/watch.h"
 
@@ -69,7 +70,7 @@ class MergedStream final : public http::BodyStream {
   State next(size_t bytes_max, bool closing, std::vector<http::BodyPiece>& pieces) override;
 
  private:
-  std::string batch_text();
+  void write_batch(TextWriter& out);
 
   const std::unique_ptr<keyspace::ChangeStream> changes_;
   const bool is_one_range_;
