@@ -1,6 +1,7 @@
 """What the benchmarks share: clusters under load, wrk, and the CPU time of servers."""
 
 import contextlib
+import http.client
 import json
 import os
 import pathlib
@@ -30,11 +31,12 @@ class Multiraft:
 
     kind = "multiraft"
 
-    def __init__(self, name, bin_dir, flags=(), wrapper=()):
+    def __init__(self, name, bin_dir, flags=(), wrapper=(), security=None):
         self.name = name
         self.bin_dir = pathlib.Path(bin_dir)
         self.wrapper = list(wrapper)
-        self.cluster = harness.Cluster(flags=flags)
+        harness.BIN = self.bin_dir  # For its multiraftctl.
+        self.cluster = harness.Cluster(flags=flags, security=security)
         assert self.cluster.folder.parent.samefile(tempfile.gettempdir()), "not on the chosen disk"
         self.groups = 1
 
@@ -100,9 +102,13 @@ class Multiraft:
 
 
 class Etcd:
-    name = kind = "etcd"
+    """With a security.Directory it uses TLS, between nodes with certificates on both sides."""
 
-    def __init__(self):
+    name = kind = "etcd"
+    token = ""  # Its authentication stays off, which is in its favour.
+
+    def __init__(self, security=None):
+        self.security = security
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="etcd-bench-"))
         self.processes = []
         self.clients = []
@@ -110,16 +116,37 @@ class Etcd:
     def start(self):
         ports = [(PORTS.take(), PORTS.take()) for _ in range(NODES)]
         self.clients = [client for client, _ in ports]
-        members = ",".join(f"n{i}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(ports))
+        host = "https://127.0.0.1" if self.security else "http://127.0.0.1"
+        tls = self._set_up_tls() if self.security else []
+        members = ",".join(f"n{i}={host}:{peer}" for i, (_, peer) in enumerate(ports))
         for i, (client, peer) in enumerate(ports):
             command = ["etcd", "--name", f"n{i}", "--data-dir", str(self.folder / str(i))]
             for role, port in (("client", client), ("peer", peer)):
-                command += [f"--listen-{role}-urls", f"http://127.0.0.1:{port}"]
-            command += ["--advertise-client-urls", f"http://127.0.0.1:{client}"]
-            command += ["--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}"]
-            command += ["--initial-cluster", members, "--log-level", "error"]
+                command += [f"--listen-{role}-urls", f"{host}:{port}"]
+            command += ["--advertise-client-urls", f"{host}:{client}"]
+            command += ["--initial-advertise-peer-urls", f"{host}:{peer}"]
+            command += ["--initial-cluster", members, "--log-level", "error", *tls]
             self.processes.append(launch(command, self.folder / f"{i}.log"))
         self.ports()
+
+    def _set_up_tls(self):
+        """Returns the flags."""
+        http_client.SECURE_PORTS.update(dict.fromkeys(self.clients, self))
+        certificate, key = self.folder / "tls.crt", self.folder / "tls.key"
+        command = ["openssl", "req", "-new", "-subj", "/CN=etcd", "-noenc", "-newkey", "ec"]
+        command += ["-pkeyopt", "ec_paramgen_curve:P-256", "-out", certificate, "-keyout", key]
+        command += ["-CA", self.security.ca_file, "-CAkey", self.security.path / "ca.key"]
+        command += ["-addext", "subjectAltName=IP:127.0.0.1"]
+        command += ["-addext", "basicConstraints=CA:FALSE"]
+        subprocess.run(command, check=True, capture_output=True)
+        flags = ["--peer-client-cert-auth", f"--peer-trusted-ca-file={self.security.ca_file}"]
+        for role in ("", "peer-"):
+            flags += [f"--{role}cert-file={certificate}", f"--{role}key-file={key}"]
+        return flags
+
+    def connection(self, host, port, timeout):
+        context = self.security.context()
+        return http.client.HTTPSConnection(host, port, timeout=timeout, context=context)
 
     def pids(self):
         return [process.pid for process in self.processes]
@@ -176,9 +203,12 @@ def wrk(ports, seconds, connections, *script_arguments):
     threads = min(len(ports), connections)
     # wrk leaves requests that exceed its timeout out of the latencies.
     command = ["wrk", f"-t{threads}", f"-c{connections}", f"-d{seconds}s", "--timeout=6s"]
-    command += ["-s", str(HERE / "requests.lua"), f"http://127.0.0.1:{ports[0]}", "--"]
+    security = http_client.SECURE_PORTS.get(ports[0])
+    url = f"{'https' if security else 'http'}://127.0.0.1:{ports[0]}"
+    command += ["-s", str(HERE / "requests.lua"), url, "--"]
     command += map(str, script_arguments)
     environment = {**os.environ, "PORTS": ",".join(map(str, ports))}
+    environment["BENCH_TOKEN"] = security.token if security else ""
     done = subprocess.run(command, capture_output=True, text=True, check=True, env=environment)
     result = json.loads(done.stdout.strip().splitlines()[-1])
     if result["refused"] or result["broken"]:

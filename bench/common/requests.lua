@@ -2,7 +2,7 @@
 -- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|etcd|plain) OPERATION (put|get|fill|txn) KEYS
 -- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
 -- ports in the environment's PORTS, "9090,9091", in turn. For multiraft a list of groups per thread
--- may follow, "1,4,5" "2,3"; the default is group 1.
+-- may follow, "1,4,5" "2,3"; the default is group 1. BENCH_TOKEN is sent with every request.
 
 local alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
@@ -54,6 +54,12 @@ local function request_for(system, operation, group, key, value)
   return wrk.format("PUT", "/" .. group, json, '{"Key":"' .. key .. '","Value":"' .. value .. '"}')
 end
 
+local function with_token(request)
+  local token = os.getenv("BENCH_TOKEN") or ""
+  if token == "" then return request end
+  return (request:gsub("\r\n", "\r\nAuthorization: Bearer " .. token .. "\r\n", 1))
+end
+
 local threads = 0
 
 function setup(thread)
@@ -67,7 +73,7 @@ end
 function init(args)
   local system, operation = args[1], args[2]
   if system == "plain" then
-    requests[1] = wrk.format("GET", operation)
+    requests[1] = with_token(wrk.format("GET", operation))
     return
   end
   local keys, value = tonumber(args[3]), string.rep("v", tonumber(args[4]))
@@ -75,7 +81,7 @@ function init(args)
   for group in (args[4 + thread_number] or "1"):gmatch("%d+") do groups[#groups + 1] = group end
   for i = 1, math.max(keys, #groups) do
     local key = string.format("key-%012d", i) -- 16 bytes.
-    requests[i] = request_for(system, operation, groups[i % #groups + 1], key, value)
+    requests[i] = with_token(request_for(system, operation, groups[i % #groups + 1], key, value))
   end
   in_order = operation == "fill"
   math.randomseed(os.time() + math.floor(os.clock() * 1e6))

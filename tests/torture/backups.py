@@ -26,6 +26,8 @@ def run_backup_verb(
     servers: Servers, node: Node, verb: str, *options: str
 ) -> subprocess.CompletedProcess[str]:
     program = [servers.programs / "multiraftctl", "--endpoints", node.url]
+    if node.security:
+        program += ["--security-dir", node.security.path]
     arguments = ["--timeout", str(PATIENCE_S), "backup", verb, servers.cluster.folder / "backup"]
     command = [*program, *arguments, *options]
     return subprocess.run(command, capture_output=True, text=True, check=False)
@@ -48,7 +50,7 @@ def save(servers: Servers, node: Node, paused: list[Client]) -> list[Model]:
 
 
 def restore_and_compare(servers: Servers, models: list[Model]) -> None:
-    cluster = Cluster(servers.flags, host="127.0.0.1", light=True)
+    cluster = Cluster(servers.flags, "127.0.0.1", light=True, security=servers.security_mode)
     failed = True
     try:
         node = cluster.add(1)

@@ -100,11 +100,12 @@ class Gateway:
             return connection
         if connection:
             connection.close()
-        connection = http.client.HTTPConnection(node.address, node.api_port, timeout=TIMEOUT_S)
+        connection = http_client.connect(node.address, node.api_port, timeout=TIMEOUT_S)
         self.connections[node.id] = connection
         try:
             connection.connect()
         except OSError as error:
+            connection.close()  # A failed TLS handshake leaves a dead socket in it.
             self.shun(node)
             raise NotApplied from error
         return connection

@@ -41,10 +41,13 @@ def can_age(programs: pathlib.Path) -> bool:
 class Servers:
     """For the main thread, with which the processes end."""
 
-    def __init__(self, programs: pathlib.Path, flags: list[str], disk_mb: int = 0) -> None:
+    def __init__(
+        self, programs: pathlib.Path, flags: list[str], disk_mb: int = 0, secure: bool = False
+    ) -> None:
         self.programs = programs
         self.flags = [*FLAGS, *flags]
-        self.cluster = Cluster(self.flags, host="127.0.0.1", light=True)
+        self.security_mode = "strict" if secure else None
+        self.cluster = Cluster(self.flags, "127.0.0.1", light=True, security=self.security_mode)
         self.nodes: list[Node] = []
         self.has_small_disks = disk_mb > 0
         self.disks = contextlib.ExitStack()

@@ -46,6 +46,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--faults", type=fault_names, default=list(FAULTS), help=f"none, or of {','.join(FAULTS)}")
     add("--value-bytes", type=positive, default=800, help="average size of a value (800)")
     add("--disk-mb", type=positive, help="gives each node a tmpfs of this size; needs root")
+    add("--secure", action="store_true", help="TLS everywhere, and a token with every request")
     add("flags", nargs="*", help="after --: further flags for the servers")
     arguments = parser.parse_args()
     if not (arguments.bin / "multiraft").is_file():
@@ -60,7 +61,8 @@ class Run:
         self.aged = can_age(arguments.bin)
         flags = [*(AGED if self.aged else ()), *arguments.flags]
         self.tally = Tally()
-        self.servers = Servers(arguments.bin.resolve(), flags, arguments.disk_mb or 0)
+        programs = arguments.bin.resolve()
+        self.servers = Servers(programs, flags, arguments.disk_mb or 0, arguments.secure)
         self.clients = Clients(
             self.servers.nodes, arguments.seed, arguments.value_bytes, self.tally
         )

@@ -4,8 +4,10 @@ import collections
 import dataclasses
 import http.client
 import json
+import ssl
 import time
 
+import http_client
 from contents import Json, bytes_of, query_of
 from gateway import NOT_APPLIED, REDIRECTS_MAX, Failed, NotApplied
 from harness import Node
@@ -32,7 +34,7 @@ class Stream:
         for _ in range(1 + REDIRECTS_MAX):
             self.name = f"node {node.id}, GET {path} {headers}"
             space.gateway.last_request = self.name
-            self.connection = http.client.HTTPConnection(node.address, node.api_port, SILENCE_S)
+            self.connection = http_client.connect(node.address, node.api_port, SILENCE_S)
             try:
                 self.connection.request("GET", path, headers=headers)
                 self.response = self.connection.getresponse()
@@ -62,7 +64,7 @@ class Stream:
                     fields[name] = value
                 elif "event" in fields:
                     return fields
-        except (ConnectionError, http.client.HTTPException):
+        except (ConnectionError, ssl.SSLEOFError, http.client.HTTPException):
             pass
         return None
 
