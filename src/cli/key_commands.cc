@@ -44,6 +44,13 @@ void add_parameter(std::string& target, std::string_view name, const std::string
   target += std::string(name) + "=" + client::percent_encode(value);
 }
 
+/// Two long keys fit into the target of a request only in base64.
+void add_key_parameter(std::string& target, std::string_view name, const std::string& key) {
+  constexpr size_t kLongKeyBytes = 1024;
+  if (key.size() < kLongKeyBytes) return add_parameter(target, name, key);
+  add_parameter(target, std::string(name) + "_base64", absl::WebSafeBase64Escape(key));
+}
+
 /// The field `name` or, for bytes that are not text, `name`_base64.
 std::string bytes_of(const json::value& item, const std::string& name) {
   const json::object& object = item.as_object();
@@ -128,10 +135,9 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   std::string target = session.keyspace() + "/kv";
   if (arguments.has("start") || arguments.has("end")) {
     if (arguments.has("PREFIX")) return session.refuse_usage("give a prefix or --start and --end");
-    if (arguments.has("start")) add_parameter(target, "start", arguments.text("start"));
-    if (arguments.has("end")) add_parameter(target, "end", arguments.text("end"));
+    if (arguments.has("end")) add_key_parameter(target, "end", arguments.text("end"));
   } else {
-    add_parameter(target, "prefix", arguments.text("PREFIX"));
+    add_key_parameter(target, "prefix", arguments.text("PREFIX"));
   }
   if (arguments.has("keys-only")) add_parameter(target, "keys_only", "true");
 
@@ -139,7 +145,12 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   do {
     std::string page = target;
     add_parameter(page, "limit", std::to_string(std::min<uint64_t>(left, 1000)));
-    if (!page_token.empty()) add_parameter(page, "page_token", page_token);
+    // A token takes the place of the start.
+    if (!page_token.empty()) {
+      add_parameter(page, "page_token", page_token);
+    } else if (arguments.has("start")) {
+      add_key_parameter(page, "start", arguments.text("start"));
+    }
     const Answer answer = session.get(std::move(page));
     if (!answer) return answer.exit;
     const json::value document = answer.json();

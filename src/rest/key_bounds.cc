@@ -18,6 +18,7 @@ std::string take_bounds(const api::Query& query, KeyBounds& bounds) {
   bounds.given = prefix || start || end;
   if (prefix && (start || end)) return "\"prefix\" cannot be combined with \"start\" and \"end\"";
   if (prefix) {
+    bounds.is_prefix = true;
     bounds.start = *prefix;
     bounds.end = kv::prefix_end(*prefix);
   } else {
@@ -33,20 +34,32 @@ std::string take_bounds(const api::Query& query, KeyBounds& bounds) {
   return {};
 }
 
-/// The first byte of a token stands for the direction.
-std::string page_token(const std::string& border, bool reverse) {
+/// The first byte of a token stands for the direction; a capital one says that the prefix is left
+/// out.
+std::string page_token(const std::string& border, bool reverse, size_t prefix_bytes) {
+  // With a shorter prefix both fit, even if each of its bytes is percent-encoded.
+  constexpr size_t kLongPrefixBytes = 2 * limits::kKiB;
   std::string token;
-  api::append_base64(token, (reverse ? "d" : "a") + border, api::Base64::kUrl);
+  if (prefix_bytes > kLongPrefixBytes && border.size() >= prefix_bytes) {
+    api::append_base64(token, (reverse ? "D" : "A") + border.substr(prefix_bytes),
+                       api::Base64::kUrl);
+  } else {
+    api::append_base64(token, (reverse ? "d" : "a") + border, api::Base64::kUrl);
+  }
   return token;
 }
 
 std::string take_page_token(std::string_view token, KeyBounds& bounds, bool reverse) {
   constexpr std::string_view kWrong = "this \"page_token\" belongs to another list";
   const std::optional<std::string> decoded = api::decode_base64(token);
-  if (!decoded || decoded->size() < 2 || decoded->front() != (reverse ? 'd' : 'a')) {
+  if (!decoded || decoded->empty()) return std::string(kWrong);
+  std::string border = decoded->substr(1);
+  if (bounds.is_prefix && decoded->front() == (reverse ? 'D' : 'A')) {
+    border.insert(0, bounds.start);
+  } else if (decoded->front() != (reverse ? 'd' : 'a')) {
     return std::string(kWrong);
   }
-  std::string border = decoded->substr(1);
+  if (border.empty()) return std::string(kWrong);
   if (border < bounds.start || (!bounds.end.empty() && border > bounds.end))
     return std::string(kWrong);
   (reverse ? bounds.end : bounds.start) = std::move(border);

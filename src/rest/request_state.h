@@ -33,6 +33,7 @@ struct RequestState final : http::HandlerState {
     bool reverse = false;
     bool keys_only = false;
     bool count_only = false;
+    size_t prefix_bytes = 0;
   };
   Scan scan;
   /// A copy of a request for a group, for sending it to a member. Null: the client is redirected.

@@ -46,7 +46,9 @@ void RestHandler::v1_keys(Call& call) {
     if (wrong.empty()) wrong = take_read_options(options);
     if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
     RequestState& state = state_of(*call.exchange);
-    state.scan = {query.reverse, query.keys_only, query.count_only};
+    std::optional<std::string> prefix;
+    (void)query_.take_bytes("prefix", prefix);  // take_scan() has checked it.
+    state.scan = {query.reverse, query.keys_only, query.count_only, prefix ? prefix->size() : 0};
     if (!call.path.has_group) return scan_keyspace(call, std::move(query), options);
     return service_.scan(
         call.caller, call.path.group, std::move(query), options,
@@ -75,7 +77,8 @@ void RestHandler::on_page(http::Exchange& exchange, const service::ScanAnswer& a
     response.text = "{\"count\":" + std::to_string(page.count) + "}\n";
     return;
   }
-  const std::string token = page.next ? page_token(*page.next, scan.reverse) : std::string();
+  const std::string token =
+      page.next ? page_token(*page.next, scan.reverse, scan.prefix_bytes) : std::string();
   fill_charged_json(exchange,
                     [&](TextWriter& out) { write_page(out, page, scan.keys_only, token); });
 }
