@@ -123,8 +123,23 @@ Result<std::vector<NodeId>> ask_live_nodes(client::Client& client) {
   return live;
 }
 
-Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace) {
-  const auto answer = get(client, keyspace + "/kv?count_only=true");
+Result<PlacementAnswer> ask_placement(client::Client& client) {
+  const auto answer = get(client, "/v1/placement");
+  if (!answer) return answer.status();
+  const json::value* paused = field(*answer, "paused");
+  if (paused == nullptr || !paused->is_bool()) return no_answer("the state of placement");
+  return PlacementAnswer{paused->get_bool(), number(*answer, "moves").value_or(0),
+                         number(*answer, "unmet_ranges").value_or(0)};
+}
+
+Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
+                               std::string_view start, std::string_view end) {
+  std::string target = keyspace + "/kv?count_only=true";
+  if (!start.empty()) {
+    target += "&start_base64=" + absl::WebSafeBase64Escape({start.data(), start.size()});
+  }
+  if (!end.empty()) target += "&end_base64=" + absl::WebSafeBase64Escape({end.data(), end.size()});
+  const auto answer = get(client, std::move(target));
   if (!answer) return answer.status();
   const auto count = number(*answer, "count");
   if (!count) return no_answer("a count");

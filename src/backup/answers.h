@@ -26,8 +26,17 @@ Status problem_of(const client::Response& response);
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 /// The nodes that are live, ids ascending.
 Result<std::vector<NodeId>> ask_live_nodes(client::Client& client);
-/// How many keys there are below "/v1" or "/v1/groups/7".
-Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace);
+/// How many keys in [start, end) there are below "/v1" or "/v1/groups/7". An empty `end` is the end
+/// of the keyspace.
+Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
+                               std::string_view start = {}, std::string_view end = {});
+
+struct PlacementAnswer {
+  bool is_paused = false;
+  uint64_t moves = 0;         ///< Replicas that are being moved.
+  uint64_t unmet_ranges = 0;  ///< Ranges that break their rule.
+};
+Result<PlacementAnswer> ask_placement(client::Client& client);
 Result<ClusterId> ask_cluster(client::Client& client);
 
 /// With padding.

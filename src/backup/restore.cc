@@ -11,6 +11,7 @@
 #include "base/range_groups.h"
 #include "base/typed_text.h"
 #include "client/problem.h"
+#include "kv/revision_floor.h"
 #include "registry/types.h"
 
 namespace multiraft::backup {
@@ -18,8 +19,6 @@ namespace {
 
 namespace json = boost::json;
 
-/// More than a group can have been written to between the backup and the end of its cluster.
-constexpr uint64_t kRevisionsSkipped = uint64_t{1} << 40;
 /// One log entry.
 constexpr size_t kPieceBytes = 1 * limits::kMiB;
 /// For one step: long enough for an election, a move or a slow disk.
@@ -110,17 +109,6 @@ std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
 
 // -- The cluster.
 
-kv::Revision revision_floor(kv::Revision highest, uint64_t now_ms) {
-  // At this rate revisions stay below 2^53, which every language can count to, until 2089.
-  constexpr uint64_t kRevisionsPerMs = 4096;
-  constexpr uint64_t kYear2020Ms = 1'577'836'800'000;
-  const kv::Revision by_clock((now_ms - std::min(now_ms, kYear2020Ms)) * kRevisionsPerMs);
-  const kv::Revision least = highest + kRevisionsSkipped;
-  // The saved cluster was itself restored in the last days, or the clock is behind.
-  if (by_clock < least) return least + now_ms * kRevisionsPerMs % kRevisionsSkipped;
-  return by_clock;
-}
-
 Restorer::Restorer(client::Client& client, env::Environment& env, Options options)
     : impatient_client_(client),
       client_(client, env, kPatienceNs),
@@ -137,6 +125,12 @@ Status Restorer::run() {
   MR_RETURN_IF_ERROR(
       read_file(env_.file_system(), options_.directory, archive_.files.front(), registry_reader));
   const registry::RegistryView& former = registry_reader.registry();
+  MR_RETURN_IF_ERROR(is_part() ? restore_part(former) : restore_all(former));
+  options_.progress("");
+  return Status::ok();
+}
+
+Status Restorer::restore_all(const registry::RegistryView& former) {
   const bool has_ranges = former.ranges().size() > 0;
   if (!options_.goes_on) {
     for (const GroupId group : explicit_groups()) {
@@ -152,14 +146,102 @@ Status Restorer::run() {
   // The rules say where ranges may be cut and where their keys may be, so they come first.
   MR_RETURN_IF_ERROR(set_rules(former.rules()));
   MR_RETURN_IF_ERROR(divide_ranges(former));
+  return load_with_placement_paused(former);
+}
+
+/// Placement would merge the ranges that are still empty, and move those that are being filled.
+Status Restorer::load_with_placement_paused(const registry::RegistryView& former) {
+  const bool pauses = former.ranges().size() > 0 || former.placement_paused();
+  bool stays_paused = former.placement_paused();
+  if (pauses) {
+    const auto placement = ask_placement(client_);
+    if (!placement) return placement.status();
+    // A pause that an interrupted restoration has left is not the operator's.
+    stays_paused |= placement->is_paused && !options_.goes_on;
+    const std::vector<placement::Rule>& rules = former.rules();
+    const auto restricts = [](const placement::Rule& rule) { return !rule.constraints.empty(); };
+    if (std::any_of(rules.begin(), rules.end(), restricts)) MR_RETURN_IF_ERROR(await_moves());
+    MR_RETURN_IF_ERROR(pause_placement(true));
+  }
   for (const ArchiveFile& file : archive_.files) {
-    if (file.name != kRegistryFile) MR_RETURN_IF_ERROR(load(file));
+    const Status loaded = file.name == kRegistryFile ? Status::ok() : load(file);
+    if (!loaded && pauses) options_.warn("placement stays paused until the restoration has ended");
+    MR_RETURN_IF_ERROR(loaded);
   }
   if (former.placement_paused()) {
-    MR_RETURN_IF_ERROR(call("/v1/placement", R"({"paused":true})", "PUT"));
     options_.warn("placement is paused, as it was when the backup was taken");
   }
-  options_.progress("");
+  return pauses && !stays_paused ? pause_placement(false) : Status::ok();
+}
+
+/// Lets the empty ranges go to the nodes that their rules allow, so that no key is ever on another.
+/// Rules that the nodes of this cluster cannot meet do not stop the restoration.
+Status Restorer::await_moves() {
+  constexpr int kLooksIfMet = 3;
+  constexpr int kLooksIfUnmet = 15;
+  options_.progress("waits for placement to follow the rules");
+  const env::MonotonicTime deadline = env_.clock().now() + kPatienceNs;
+  for (int quiet_looks = 0; env_.clock().now() < deadline; wait_for(env_, kLookupPauseNs)) {
+    const auto placement = ask_placement(client_);
+    if (!placement) return placement.status();
+    quiet_looks = placement->moves == 0 ? quiet_looks + 1 : 0;
+    if (quiet_looks >= (placement->unmet_ranges == 0 ? kLooksIfMet : kLooksIfUnmet)) break;
+  }
+  return Status::ok();
+}
+
+Status Restorer::pause_placement(bool paused) {
+  return call("/v1/placement", json::serialize(json::object{{"paused", paused}}), "PUT");
+}
+
+Status Restorer::restore_part(const registry::RegistryView& former) {
+  if (!options_.goes_on) {
+    for (const GroupId group : explicit_groups()) {
+      MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(group)));
+    }
+    for (const RangePart& part : range_parts_) MR_RETURN_IF_ERROR(check_empty("/v1", part.keys));
+  }
+  MR_RETURN_IF_ERROR(create_groups(former));
+  for (const GroupId group : explicit_groups()) MR_RETURN_IF_ERROR(send(group));
+  for (const ArchiveFile& file : archive_.files) {
+    if (!is_range_group(file.group) && file.name != kRegistryFile) MR_RETURN_IF_ERROR(load(file));
+  }
+  for (const RangePart& part : range_parts_) MR_RETURN_IF_ERROR(load(part.file, part.keys));
+  return Status::ok();
+}
+
+Status Restorer::choose_files() {
+  const std::vector<GroupId>& named = options_.only_groups;
+  for (const GroupId group : named) {
+    const auto is_its = [&](const ArchiveFile& file) { return file.group == group; };
+    if (group && std::any_of(archive_.files.begin(), archive_.files.end(), is_its)) continue;
+    return {StatusCode::kNotFound,
+            options_.directory + " has no group or range " + to_string(group) +
+                ". backup inspect lists what it has; --start and --end choose keys of any ranges"};
+  }
+  if (archive_.files.empty() || archive_.files.front().name != kRegistryFile) {
+    return {StatusCode::kCorruption, options_.directory + " has no registry"};
+  }
+  std::vector<ArchiveFile> chosen = {archive_.files.front()};
+  for (const ArchiveFile& file : archive_.files) {
+    const bool is_named = std::find(named.begin(), named.end(), file.group) != named.end();
+    const bool is_range = is_range_group(file.group);
+    if (!is_named && !(is_range && options_.only_keys)) continue;
+    options_.progress("checks " + file.name);
+    StateReader reader;
+    MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, file, reader));
+    Span keys{reader.summary().descriptor.start, reader.summary().descriptor.end};
+    if (!is_named) {
+      const Span& wanted = *options_.only_keys;
+      keys.start = std::max(keys.start, wanted.start);
+      if (keys.end.empty() || (!wanted.end.empty() && wanted.end < keys.end)) keys.end = wanted.end;
+      if (!keys.end.empty() && keys.end <= keys.start) continue;
+    }
+    chosen.push_back(file);
+    if (is_range) range_parts_.push_back({file, std::move(keys)});
+  }
+  archive_.files = std::move(chosen);
+  archive_.missing.clear();
   return Status::ok();
 }
 
@@ -167,7 +249,8 @@ Status Restorer::check() {
   auto archive = read_archive(env_.file_system(), options_.directory);
   if (!archive) return archive.status();
   archive_ = std::move(*archive);
-  if (!archive_.missing.empty() && !options_.accepts_partial) {
+  const bool needs_all = options_.only_groups.empty() || options_.only_keys;
+  if (!archive_.missing.empty() && needs_all && !options_.accepts_partial) {
     return {StatusCode::kConflict, options_.directory + " is a partial backup that lacks " +
                                        std::to_string(archive_.missing.size()) +
                                        " groups or ranges. To restore the rest, add --partial"};
@@ -175,18 +258,21 @@ Status Restorer::check() {
   // A user who has mistyped the endpoint should not have to wait.
   const auto cluster = ask_cluster(options_.is_checked ? client_ : impatient_client_);
   if (!cluster) return cluster.status();
-  if (*cluster == archive_.cluster) {
+  if (*cluster == archive_.cluster && !is_part()) {
     return {StatusCode::kConflict,
-            "this is the cluster that was saved: a backup is restored into a new one"};
+            "this is the cluster that was saved: a backup is restored into a new one. To bring "
+            "back what this one has lost, name that with --only, or with --start and --end"};
   }
-  if (!options_.is_checked || archive_.files.empty()) {
+  if (is_part()) {
+    MR_RETURN_IF_ERROR(choose_files());
+  } else if (!options_.is_checked || archive_.files.empty()) {
     MR_RETURN_IF_ERROR(
         check_archive(env_.file_system(), options_.directory, archive_,
                       [&](const ArchiveFile& file) { options_.progress("checks " + file.name); }));
   }
   kv::Revision highest;
   for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);
-  floor_ = revision_floor(highest, now_ms());
+  floor_ = kv::revision_floor(highest, now_ms());
   if (floor_ > kv::kLoadFloorMax) {
     return {StatusCode::kInvalidArgument, "its revisions are too high to go on from"};
   }
@@ -218,6 +304,8 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   for (const GroupId id : explicit_groups()) {
     const registry::GroupRecord* group = former.group(id);
     if (group == nullptr) continue;
+    // In a cluster that is in use the group may exist, with other members.
+    if (is_part() && ask_key_count(client_, "/v1/groups/" + to_string(id))) continue;
     const std::vector<NodeId> voters = placer.place(nodes_of(*group, true), {});
     json::array members;
     for (const NodeId node : voters) members.emplace_back(node.value);
@@ -230,13 +318,16 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   return create();
 }
 
-Status Restorer::check_empty(const std::string& keyspace) {
-  const auto keys = ask_key_count(client_, keyspace);
-  if (!keys) return keys.status().code() == StatusCode::kNotFound ? Status::ok() : keys.status();
-  if (*keys == 0) return Status::ok();
-  return {StatusCode::kConflict, keyspace + "/kv has " + std::to_string(*keys) +
-                                     " keys already: a backup is restored into a new cluster. "
-                                     "Where that was interrupted, go on with --continue"};
+Status Restorer::check_empty(const std::string& keyspace, const Span& keys) {
+  const auto count = ask_key_count(client_, keyspace, keys.start, keys.end);
+  if (!count) return count.status().code() == StatusCode::kNotFound ? Status::ok() : count.status();
+  if (*count == 0) return Status::ok();
+  return {StatusCode::kConflict,
+          keyspace + "/kv has " + std::to_string(*count) +
+              (is_part() ? " keys already where the backup would go. To keep them and add those "
+                           "of the backup, also keys that were deleted since, add --continue"
+                         : " keys already: a backup is restored into a new cluster. Where that "
+                           "was interrupted, go on with --continue")};
 }
 
 /// A range passes its revisions on when it splits or merges, so every later range is raised too.
@@ -328,11 +419,14 @@ Status Restorer::call(std::string target, std::string body, std::string method) 
 
 // -- Keys.
 
-Status Restorer::load(const ArchiveFile& file) {
+Status Restorer::load(const ArchiveFile& file, const Span& keys) {
   const bool is_range = file.name.starts_with("range-");
   const GroupId group = is_range ? GroupId() : file.group;
   StateReader reader([&](const kv::Record& record) -> Status {
     if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
+    if (record.key < keys.start || (!keys.end.empty() && record.key >= keys.end)) {
+      return Status::ok();
+    }
     rows_.emplace_back(record.key, record.stored);
     row_bytes_ += record.key.size() + record.stored.size();
     const bool full = row_bytes_ >= kPieceBytes || rows_.size() == limits::kTransactionItemsMax;

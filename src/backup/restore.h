@@ -1,7 +1,9 @@
 #pragma once
-// Brings a backup into a new cluster, whose groups are still empty.
+// Brings a backup into a new cluster, or some of its groups and ranges into any cluster. What gets
+// the keys must still be empty.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -33,11 +35,6 @@ class Placer {
   std::vector<std::pair<size_t, NodeId>> load_;  ///< Replicas given to each node.
 };
 
-/// The revision above which a restored cluster continues. It rises with the clock faster than any
-/// group can be written to, so it is also above the revisions of every earlier restoration.
-/// `highest`: of the backup. `now_ms`: since 1970.
-kv::Revision revision_floor(kv::Revision highest, uint64_t now_ms);
-
 /// Every key comes back with its value, its revision and its time to live. Later revisions of a
 /// group are above all that the former cluster can have given out: a client that has seen an ETag
 /// there never meets it on another value here. Idempotency keys are not brought back.
@@ -45,11 +42,20 @@ kv::Revision revision_floor(kv::Revision highest, uint64_t now_ms);
 /// Blocks; one thread. After an error it may be repeated with `goes_on`.
 class Restorer {
  public:
+  /// The keys [start, end) of the sharded keyspace. An empty `end` is its end.
+  struct Span {
+    std::string start;
+    std::string end;
+  };
   struct Options {
     std::string directory;
     bool goes_on = false;          ///< Groups need not be empty.
     bool accepts_partial = false;  ///< Groups and ranges that the backup lacks stay empty.
     bool is_checked = false;       ///< The caller has run check_archive().
+    /// With either of these only a part is restored, and no rules or borders. Groups and ranges
+    /// have their numbers in the backup.
+    std::vector<GroupId> only_groups;
+    std::optional<Span> only_keys;
     Progress progress;
     Progress warn;  ///< For what cannot be brought back as it was.
   };
@@ -57,19 +63,33 @@ class Restorer {
   Restorer(client::Client& client, env::Environment& env, Options options);
 
   /// Changes nothing before backup and cluster have been checked. kConflict: the cluster has keys
-  /// already or is the one that was saved, or the backup is partial.
+  /// already, or is the one that was saved and gets all of the backup, or the backup is partial.
   Status run();
 
  private:
+  /// A file of a range, and those of its keys that are restored.
+  struct RangePart {
+    ArchiveFile file;
+    Span keys;
+  };
+
+  bool is_part() const { return !options_.only_groups.empty() || options_.only_keys; }
   Status check();
-  Status check_empty(const std::string& keyspace);
+  /// Reduces the archive to the chosen files and checks them.
+  Status choose_files();
+  Status restore_part(const registry::RegistryView& former);
+  Status restore_all(const registry::RegistryView& former);
+  Status load_with_placement_paused(const registry::RegistryView& former);
+  Status await_moves();
+  Status pause_placement(bool paused);
+  Status check_empty(const std::string& keyspace, const Span& keys = {});
   /// The explicit groups of the backup, also those that it lacks.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
   Status raise_ranges();
   Status set_rules(const std::vector<placement::Rule>& rules);
   Status divide_ranges(const registry::RegistryView& former);
-  Status load(const ArchiveFile& file);
+  Status load(const ArchiveFile& file, const Span& keys = {});
   /// Sends the rows that have gathered.
   Status send(GroupId group);
   /// Sends the rows from `first` on that belong to one group, at least one if there are any.
@@ -85,6 +105,7 @@ class Restorer {
   env::Environment& env_;
   const Options options_;
   Archive archive_;
+  std::vector<RangePart> range_parts_;  ///< If only a part is restored.
   kv::Revision floor_;
   std::vector<std::pair<std::string, std::string>> rows_;  ///< Keys and what is stored for them.
   size_t row_bytes_ = 0;

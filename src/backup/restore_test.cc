@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "kv/revision_floor.h"
+
 namespace multiraft::backup {
 namespace {
 
@@ -35,15 +37,15 @@ TEST(Placer, FewerNodes_HaveOneReplicaEach) {
 TEST(RevisionFloor, LaterRestoration_IsAboveWhatAnEarlierOneCanHaveGivenOut) {
   constexpr uint64_t kNowMs = 1'800'000'000'000;
   constexpr uint64_t kWritesPerSecond = 1'000'000;
-  const kv::Revision first = revision_floor(kv::Revision(900), kNowMs);
+  const kv::Revision first = kv::revision_floor(kv::Revision(900), kNowMs);
   EXPECT_LT(first.value, uint64_t{1} << 53);
   // Also from an older backup.
-  EXPECT_GT(revision_floor(kv::Revision(5), kNowMs + 1000), first + kWritesPerSecond);
+  EXPECT_GT(kv::revision_floor(kv::Revision(5), kNowMs + 1000), first + kWritesPerSecond);
   // The backup of a restored cluster, and a clock that was never set.
   for (const uint64_t now_ms : {kNowMs + 5000, uint64_t{5000}}) {
-    const kv::Revision second = revision_floor(first, now_ms);
+    const kv::Revision second = kv::revision_floor(first, now_ms);
     EXPECT_GE(second, first + (uint64_t{1} << 40));
-    EXPECT_GT(revision_floor(first, now_ms + 1000), second + kWritesPerSecond);
+    EXPECT_GT(kv::revision_floor(first, now_ms + 1000), second + kWritesPerSecond);
   }
 }
 

@@ -11,6 +11,7 @@
 #include "backup/restore.h"
 #include "backup/save.h"
 #include "backup/state_reader.h"
+#include "base/typed_text.h"
 #include "cli/session.h"
 #include "env/posix/posix_env.h"
 
@@ -116,16 +117,40 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   return exit == Exit::kOk && !archive->missing.empty() ? Exit::kUnhealthy : exit;
 }
 
+/// Reads --only, --start and --end. Returns what is wrong, or nothing.
+std::string read_part(const Arguments& arguments, backup::Restorer::Options& options) {
+  if (arguments.has("only")) {
+    for (const std::string_view item : typed_list(arguments.text("only"))) {
+      const std::optional<uint64_t> id = parse_number(item);
+      if (!id) return "--only takes numbers of groups and ranges, as in --only 7,8";
+      options.only_groups.emplace_back(*id);
+    }
+    if (options.only_groups.empty()) return "--only names no group or range";
+  }
+  if (!arguments.has("start") && !arguments.has("end")) return {};
+  options.only_keys = {arguments.text("start"), arguments.text("end")};
+  if (arguments.has("end") && options.only_keys->end <= options.only_keys->start) {
+    return "--end must be greater than --start";
+  }
+  return {};
+}
+
 Exit run_restore(Session& session, const Arguments& arguments) {
   const auto env = env::make_posix_environment();
   const std::string& directory = arguments.text("DIR");
   const auto archive = backup::read_archive(env->file_system(), directory);
   if (!archive) return explain(session, archive.status());
-  const std::string plan = "brings " + std::to_string(archive->files.size() - 1) +
-                           " groups and ranges of cluster " + to_string(archive->cluster) +
+  backup::Restorer::Options options;
+  if (const std::string wrong = read_part(arguments, options); !wrong.empty()) {
+    return session.refuse_usage(wrong);
+  }
+  const bool is_part = options.only_keys || !options.only_groups.empty();
+  const std::string what = is_part
+                               ? "the chosen part"
+                               : std::to_string(archive->files.size() - 1) + " groups and ranges";
+  const std::string plan = "brings " + what + " of cluster " + to_string(archive->cluster) +
                            " into the cluster at " + session.options().endpoints.front();
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
-  backup::Restorer::Options options;
   options.directory = directory;
   options.goes_on = arguments.has("continue");
   options.accepts_partial = arguments.has("partial");
@@ -154,9 +179,12 @@ std::vector<Command> backup_commands() {
        {},
        run_verify},
       {"backup restore",
-       "Brings a backup into a new cluster, whose groups are empty.",
+       "Brings a backup into a new cluster, or a part of it into any cluster.",
        {kDirectory},
        {{"continue", "", "the restoration was interrupted: groups may have keys"},
+        {"only", "GROUPS", "only these groups and ranges of the backup, as 7,8"},
+        {"start", "KEY", "only the keys of the sharded keyspace from this one on"},
+        {"end", "KEY", "only the keys of the sharded keyspace before this one"},
         {"partial", "", "accept a partial backup: what it lacks stays empty"},
         {"yes", "", "do not ask"}},
        run_restore},

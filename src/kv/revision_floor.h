@@ -1,0 +1,39 @@
+#pragma once
+// Where the revisions of a group go on when nobody knows the last one that was given out.
+
+#include <algorithm>
+#include <cstdint>
+
+#include "kv/types.h"
+
+namespace multiraft::kv {
+
+/// More than a group can have been written to since its last known revision.
+inline constexpr uint64_t kRevisionsSkipped = uint64_t{1} << 40;
+/// Faster than any group can be written to. At this rate revisions stay below 2^53, which every
+/// language can count to, until 2089.
+inline constexpr uint64_t kRevisionsPerMs = 4096;
+
+/// `now_ms`: since 1970; also below.
+inline Revision revision_by_clock(uint64_t now_ms) {
+  constexpr uint64_t kYear2020Ms = 1'577'836'800'000;
+  return Revision((now_ms - std::min(now_ms, kYear2020Ms)) * kRevisionsPerMs);
+}
+
+/// The revision above which a restored cluster continues. It rises with the clock, so it is also
+/// above the revisions of every earlier restoration. `highest`: of the backup.
+inline Revision revision_floor(Revision highest, uint64_t now_ms) {
+  const Revision by_clock = revision_by_clock(now_ms);
+  const Revision least = highest + kRevisionsSkipped;
+  // The saved cluster was itself restored in the last days, or the clock is behind.
+  if (by_clock < least) return least + now_ms * kRevisionsPerMs % kRevisionsSkipped;
+  return by_clock;
+}
+
+/// The same for a range that replaces a lost one, which a restoration may have put ahead of the
+/// clock. `other`: a revision of another range of the cluster; 0 if none is known.
+inline Revision replacement_floor(Revision other, uint64_t now_ms) {
+  return std::max(revision_by_clock(now_ms) + 2 * kRevisionsSkipped, revision_floor(other, now_ms));
+}
+
+}  // namespace multiraft::kv
