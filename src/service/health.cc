@@ -26,6 +26,17 @@ bool is_on_present_disk(const registry::RegistryView& view, const registry::Memb
   return node && member.confirmed && member.replica.serial() > node->serial_floor;
 }
 
+/// The number of places in the sharded keyspace that no range holds.
+size_t count_gaps(const registry::RangeMap& ranges) {
+  size_t gaps = 0;
+  std::string_view next;
+  ranges.for_each([&](const registry::RangeEntry& range) {
+    gaps += next < range.start ? 1 : 0;
+    next = range.end;
+  });
+  return gaps + (next.empty() ? 0 : 1);
+}
+
 }  // namespace
 
 Health assess_health(const HealthFacts& facts) {
@@ -112,6 +123,11 @@ Health assess_health(const HealthFacts& facts) {
     reason("groups without a known leader: " + without_leader.text() +
            ". An election takes only a moment; if this lasts longer, look at " +
            "GET /v1/groups/{group} on a member");
+  }
+  if (const size_t gaps = count_gaps(facts.view.ranges()); gaps > 0) {
+    reason("gaps in the keyspace, whose keys no range holds: " + std::to_string(gaps) +
+           ". multiraftctl unsafe recover names them and starts them empty; see \"A range or group "
+           "without a copy\" in docs/operate/disaster-recovery.md");
   }
   if (!health.reasons.empty()) health.status = "unavailable";
   if (undecided.count() > 0) {

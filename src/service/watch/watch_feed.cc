@@ -12,6 +12,8 @@ namespace {
 /// Watchers need these for the moment in which they go from one range to the other.
 constexpr size_t kAnnexesMax = 8;
 constexpr size_t kChildrenMax = 1'024;
+/// No batch has so many entries. A recovery skips more (host/worker/worker_takeovers.cc).
+constexpr uint64_t kBreakRevisions = uint64_t{1} << 31;
 
 }  // namespace
 
@@ -129,6 +131,12 @@ void WatchFeed::committed(GroupId group, kv::Revision after, kv::Revision throug
   if (history.written_through() != after) {
     MR_COVERAGE("service: changes that were not reported");
     history.restart(after);
+  }
+  // A merge skips revisions too, but loses no change.
+  if (through > after + kBreakRevisions && !feed->annex_after(after, {}, {})) {
+    MR_COVERAGE("service: a recovery ends the history");
+    // Watchers may have seen writes that the recovery has undone.
+    return replaced(group, through);
   }
   for (const kv::Change& change : changes) history.add(change);
   history.publish(through);
