@@ -112,6 +112,11 @@ Status Node::open(NodeId id, const std::string& state_dir, bool founds_cluster) 
 Status Node::start(NodeOptions options) {
   // Read it now: from attach() on the identity belongs to the controller.
   const ClusterId cluster = identity_->facts().cluster;
+  if (identity_->rearm_separation()) {
+    listener_.log(raft::LogLevel::kWarn,
+                  "-force_new_cluster is ignored: it has done its work at an earlier start. Remove "
+                  "it; after one start without it, it can be used again");
+  }
   make_gossip(options);
   start_controller(std::move(options.cluster));
   report_exchange_ = std::make_unique<ReportExchange>(

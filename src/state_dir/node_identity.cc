@@ -13,6 +13,8 @@ namespace {
 constexpr uint64_t kMagic = 0x45444f4e54464d52;  // "RMFTNODE"
 constexpr uint32_t kVersion = 3;
 constexpr size_t kChecksumBytes = 4;
+/// Has the id of the cluster in which the node was last started without -force_new_cluster.
+constexpr const char* kRearmedFile = "/rearmed";
 
 Status corrupt(const std::string& why) { return Status(StatusCode::kCorruption, why); }
 
@@ -184,8 +186,28 @@ Status NodeIdentity::load(NodeId node, const VersionRange& versions) {
   return Status::ok();
 }
 
+bool NodeIdentity::may_separate() const {
+  if (!facts_.former_cluster) return true;
+  const Result<std::string> rearmed = fs_.read_file(state_dir_ + kRearmedFile);
+  return rearmed && *rearmed == to_string(facts_.cluster) + "\n";
+}
+
+bool NodeIdentity::rearm_separation() {
+  if (separation_ == Separation::kNotWanted && facts_.phase == NodePhase::kMember &&
+      !may_separate()) {
+    // If this fails, the flag stays without effect and says so.
+    (void)fs_.write_file_atomically(state_dir_ + kRearmedFile, to_string(facts_.cluster) + "\n");
+  }
+  return separation_ == Separation::kIgnored;
+}
+
 Status NodeIdentity::separate(env::Environment& env) {
+  separation_ = Separation::kBegun;
   if (facts_.phase == NodePhase::kSeparating) return Status::ok();
+  if (!may_separate()) {
+    separation_ = Separation::kIgnored;
+    return Status::ok();
+  }
   if (facts_.phase != NodePhase::kMember) {
     return {StatusCode::kConflict,
             state_dir_ + ": -force_new_cluster: this node is not a member of a cluster"};

@@ -65,7 +65,11 @@ class NodeIdentity {
 
   /// Gives a member of a cluster the id of a new one, durably. From then on the nodes of the former
   /// cluster refuse it, and it refuses them. No effect if it was interrupted and begins again.
+  /// It acts once: until a start without it has called rearm_separation(), it does nothing.
   Status separate(env::Environment& env);
+  /// Call it at each start, after separate() if that is wanted. Returns true if separate() was
+  /// called and ignored.
+  bool rearm_separation();
 
   const SavedIdentity& facts() const { return facts_; }
   const std::string& state_dir() const { return state_dir_; }
@@ -78,6 +82,7 @@ class NodeIdentity {
         state_dir_(std::move(state_dir)),
         path_(state_dir_ + "/node"),
         lock_(std::move(lock)) {}
+  bool may_separate() const;
   Status load(NodeId node, const VersionRange& versions);
 
   env::FileSystem& fs_;
@@ -85,6 +90,8 @@ class NodeIdentity {
   const std::string path_;
   std::unique_ptr<env::FileLock> lock_;
   SavedIdentity facts_;
+  enum class Separation : uint8_t { kNotWanted, kBegun, kIgnored };
+  Separation separation_ = Separation::kNotWanted;
 };
 
 }  // namespace multiraft::state_dir
