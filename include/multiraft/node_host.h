@@ -200,11 +200,12 @@ class NodeHost {
   /// All nodes of the cluster, sorted.
   virtual std::vector<NodeStatus> nodes() = 0;
 
-  // -- After a disaster. Both need the registry: see Options::force_new_registry if it is lost.
+  // -- After a disaster.
 
-  /// Lets each group that has no majority without the `lost` nodes continue from its best survivor.
-  /// **Acknowledged writes can be lost.** kConflict: no group needs this, a lost node answers, or
-  /// another node does not. kUnavailable: the registry has no leader.
+  /// Lets the registry and each group that has no majority without the `lost` nodes continue from
+  /// its best survivor; ranges without one start empty. **Acknowledged writes can be lost.**
+  /// kConflict: no group needs this, a lost node answers, or another node does not. kUnavailable:
+  /// the registry has no leader for another reason.
   virtual Result<RecoveryReport> unsafe_recover(std::vector<NodeId> lost, RepairMode mode) = 0;
   /// Adds the groups that have replicas but are missing from the registry.
   virtual Result<RebuildReport> unsafe_rebuild_registry(RepairMode mode) = 0;

@@ -116,6 +116,9 @@ std::string parse_recovery_body(std::string_view text, service::RecoveryRequest&
     if (field.key() == "dry_run") {
       if (!field.value().is_bool()) return "\"dry_run\" is neither true nor false";
       request.dry_run = field.value().get_bool();
+    } else if (field.key() == "remove_lost") {
+      if (!field.value().is_bool()) return "\"remove_lost\" is neither true nor false";
+      request.remove_lost = field.value().get_bool();
     } else if (field.key() == "lost") {
       if (!field.value().is_array()) return "\"lost\" is no list of nodes";
       has_lost = true;

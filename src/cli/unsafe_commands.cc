@@ -9,6 +9,7 @@
 
 #include "base/typed_text.h"
 #include "cli/session.h"
+#include "client/problem.h"
 
 namespace multiraft::cli {
 namespace {
@@ -26,13 +27,79 @@ std::optional<json::array> parse_nodes(std::string_view text) {
   return nodes;
 }
 
-Answer recover(Session& session, const json::array& lost, bool dry_run) {
+/// Each request waits ten seconds for the recovery to end.
+constexpr int kRecoveryRequestsMax = 60;
+
+client::Request recovery_request(const json::array& lost, bool dry_run, bool removes) {
   client::Request request;
   request.method = "POST";
   request.target = "/v1/unsafe/recover?wait=10s";
   request.content_type = "application/json";
-  request.body = json::serialize(json::object{{"lost", lost}, {"dry_run", dry_run}});
-  return dry_run ? session.read(std::move(request)) : session.call(std::move(request));
+  json::object body{{"lost", lost}, {"dry_run", dry_run}};
+  if (removes) body["remove_lost"] = true;
+  request.body = json::serialize(body);
+  return request;
+}
+
+/// Empty also for an answer of an older node, which lacks the field.
+json::array list_in(const json::value& answer, const char* name) {
+  const json::value* list = answer.as_object().if_contains(name);
+  return list != nullptr && list->is_array() ? list->as_array() : json::array();
+}
+
+bool is_incomplete(const json::value& answer) {
+  const json::value* complete = answer.as_object().if_contains("complete");
+  return complete != nullptr && *complete == false;
+}
+
+/// Says what the table of the recovered groups does not.
+void explain_losses(Session& session, const json::value& answer, bool removes) {
+  const json::value* survivor = answer.as_object().if_contains("registry_survivor");
+  if (survivor != nullptr) {
+    session.complain("the registry continues from the copy of node " + json::serialize(*survivor));
+  }
+  if (const json::array gone = list_in(answer, "gone"); !gone.empty()) {
+    session.complain("no copy is left of the groups " + json::serialize(gone) +
+                     (removes ? ". Explicit groups among them are deleted"
+                              : ". Delete the explicit groups among them") +
+                     "; backup restore DIR --only GROUP brings one back");
+  }
+  if (const json::array emptied = list_in(answer, "emptied"); !emptied.empty()) {
+    session.complain("these keys start empty: " + json::serialize(emptied) +
+                     ". backup restore DIR --start KEY --end KEY brings them back");
+  }
+  if (const json::array removed = list_in(answer, "removed"); !removed.empty()) {
+    session.complain("the nodes " + json::serialize(removed) +
+                     " leave the cluster; they can join again with empty state directories");
+  }
+}
+
+/// Repeats the request until the recovery has ended, and adds what each one has done to `total`.
+Exit complete_recovery(Session& session, json::array lost, bool removes, json::value& total) {
+  // Nodes that have left the cluster count as lost without being named.
+  if (!list_in(total, "removed").empty()) lost.clear();
+  for (int requests = 1; is_incomplete(total); ++requests) {
+    if (requests == kRecoveryRequestsMax) {
+      session.complain("the recovery has not ended yet: look at health, and repeat the command");
+      return Exit::kUnavailable;
+    }
+    Result<client::Response> response =
+        session.client().call(recovery_request(lost, false, removes));
+    json::object& sum = total.as_object();
+    if (response && client::problem_code(*response) == "quorum_holds") {
+      sum["complete"] = true;
+      break;
+    }
+    const Answer answer = session.judge(std::move(response));
+    if (!answer) return answer.exit;
+    const json::value more = answer.json();
+    if (!more.is_object()) return Exit::kFailure;
+    for (const char* name : {"groups", "gone", "emptied"}) {
+      for (const json::value& item : list_in(more, name)) sum[name].as_array().push_back(item);
+    }
+    sum["complete"] = !is_incomplete(more);
+  }
+  return Exit::kOk;
 }
 
 const std::vector<Column>& group_columns() {
@@ -44,30 +111,39 @@ const std::vector<Column>& group_columns() {
 
 Exit run_recover(Session& session, const Arguments& arguments) {
   const auto lost = parse_nodes(arguments.text("lost"));
-  if (!lost || lost->empty()) return session.refuse_usage("as in: unsafe recover --lost 2,3");
-  const Answer planned = recover(session, *lost, true);
+  if (!lost || (lost->empty() && arguments.has("lost"))) {
+    return session.refuse_usage("as in: unsafe recover --lost 2,3");
+  }
+  // The plan is asked for without remove_lost, which older nodes would refuse.
+  const Answer planned = session.read(recovery_request(*lost, true, false));
   if (!planned) return planned.exit;
-  const json::value plan = planned.json();
-  const size_t groups = plan.at("groups").as_array().size();
-  if (const json::array& gone = plan.at("gone").as_array(); !gone.empty()) {
-    session.complain("nothing is left of " + std::to_string(gone.size()) + " groups: " +
-                     json::serialize(gone) + ". Delete them, or restore them from a backup");
-  }
-  if (groups == 0 || arguments.has("dry-run")) {
+  json::value plan = planned.json();
+  const bool removes = !arguments.has("keep-nodes") && plan.as_object().contains("removed");
+  if (removes) plan.as_object()["removed"] = *lost;
+  if (arguments.has("dry-run") || !arguments.has("yes")) {
+    explain_losses(session, plan, removes);
     session.show_rows(group_columns(), plan, "groups");
-    return Exit::kOk;
   }
+  if (arguments.has("dry-run")) return Exit::kOk;
   const std::string consequences =
-      std::to_string(groups) + " groups continue with the copies that are left. Writes that only " +
-      "nodes " + arguments.text("lost") +
-      " had are lost, also acknowledged ones. Never start these nodes again while the others "
-      "cannot be reached.";
-  if (!arguments.has("yes")) session.show_rows(group_columns(), plan, "groups");
+      std::to_string(list_in(plan, "groups").size()) +
+      " groups continue with the copies that are left. Writes that only the lost nodes had are "
+      "gone, also acknowledged ones. Never start these nodes again while the others cannot be "
+      "reached.";
   if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
-  const Answer recovered = recover(session, *lost, false);
+  const Answer recovered = session.call(recovery_request(*lost, false, removes));
   if (!recovered) return recovered.exit;
-  session.show_rows(group_columns(), recovered.json(), "groups");
-  return Exit::kOk;
+  json::value total = recovered.json();
+  if (!total.is_object()) return Exit::kFailure;
+  const Exit exit = complete_recovery(session, *lost, removes, total);
+  explain_losses(session, total, removes);
+  if (removes && !lost->empty() && list_in(total, "removed").empty()) {
+    session.complain(
+        "the cluster's version is too old to give up nodes and ranges: take the lost nodes out "
+        "with node remove NODE --no-wait");
+  }
+  session.show_rows(group_columns(), total, "groups");
+  return exit;
 }
 
 Answer rebuild(Session& session, bool dry_run) {
@@ -94,11 +170,12 @@ Exit run_rebuild(Session& session, const Arguments& arguments) {
   warn("overlaps", "two ranges claim these keys, and the newer one gets them");
   const size_t groups = plan.at("groups").as_array().size();
   session.show_rows(columns, plan, "groups");
-  if (groups == 0 || arguments.has("dry-run")) return Exit::kOk;
-  if (!session.is_confirmed(
-          arguments, std::to_string(groups) + " groups are entered in the registry as shown.")) {
-    return Exit::kUsage;
-  }
+  const bool fills = !list_in(plan, "holes").empty() && list_in(plan, "silent").empty();
+  if ((groups == 0 && !fills) || arguments.has("dry-run")) return Exit::kOk;
+  const std::string consequences = std::to_string(groups) +
+                                   " groups are entered in the registry as shown." +
+                                   (fills ? " Keys that no range holds start empty." : "");
+  if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
   return rebuild(session, false).exit;
 }
 
@@ -107,9 +184,10 @@ Exit run_rebuild(Session& session, const Arguments& arguments) {
 std::vector<Command> unsafe_commands() {
   return {
       {"unsafe recover",
-       "Recovers groups that have lost their majority for good, from the copies that are left.",
+       "Brings the cluster back after nodes are lost for good, from the copies that are left.",
        {},
        {{"lost", "NODES", "nodes that will never come back, as 2,3"},
+        {"keep-nodes", "", "the lost nodes stay members, and are filled again if they return"},
         {"dry-run", "", "only show what would be done"},
         {"yes", "", "do not ask"}},
        run_recover},

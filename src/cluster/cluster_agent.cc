@@ -16,6 +16,17 @@ constexpr int64_t kClaimsWithinNs = 60 * env::kSecond;
 /// Group 0 starts with a single replica, that of the founder.
 constexpr uint32_t kFounderSerial = 1;
 
+bool forces_registry(env::Environment& env, const state_dir::NodeIdentity& identity,
+                     const ControllerOptions& options) {
+  // A node that has given up its replicas starts again without the flag, although it is still in
+  // its configuration. That must not arm it.
+  if (!options.force_new_registry && identity.facts().phase != state_dir::NodePhase::kMember) {
+    return false;
+  }
+  return arm_force_new_registry(env.file_system(), identity.state_dir(),
+                                options.force_new_registry);
+}
+
 }  // namespace
 
 Controller::ClusterAgent::ClusterAgent(
@@ -26,7 +37,8 @@ Controller::ClusterAgent::ClusterAgent(
     : options_(options),
       listener_(listener),
       found_{host.recovered(), identity.state_dir(),
-             read_plan(env.file_system(), identity.state_dir())},
+             read_plan(env.file_system(), identity.state_dir()),
+             forces_registry(env, identity, options)},
       context_(
           host, env, registry, identity.facts().node, identity.facts().uuid,
           Timing{options.heartbeat_ns, options.election_ns},
@@ -36,6 +48,7 @@ Controller::ClusterAgent::ClusterAgent(
       addresses_(context_, files_),
       replicas_(context_, files_,
                 [this] {
+                  return_check_.on_replicas();
                   check_ready();
                   deletions_.look();
                 }),
@@ -50,7 +63,7 @@ Controller::ClusterAgent::ClusterAgent(
       leader_hints_(context_),
       operations_(context_, leader_hints_, options.operation_timeout_ns),
       changes_(context_, operations_),
-      recovery_(context_, operations_),
+      recovery_(context_, operations_, restore_now()),
       search_(context_, files_, addresses_, options.join,
               [this](const std::string& why) { other_cluster(why); }),
       registration_(context_, files_, options, listener),
@@ -60,9 +73,10 @@ Controller::ClusterAgent::ClusterAgent(
             replicas_.removed(group, replica, *context_.followed);
           },
           [this] { follow_new_registry(); }),
+      return_check_(context_, addresses_, replicas_, departure_, [this] { check_ready(); }),
       notices_(context_),
       requests_(context_, addresses_, search_, leader_hints_, departure_, range_stats, placement_,
-                flush_hints_, merger_, options.raft_address),
+                flush_hints_, merger_, restore_now(), options.raft_address),
       rollback_guard_(context_, addresses_, files_.facts().boot_count,
                       [this](const Status& why) { listener_.on_state_rollback(why); }) {
   for (const auto& [group, replica] : found_.replicas) {
@@ -81,7 +95,7 @@ Status Controller::ClusterAgent::check_start() const {
   }
   if (!found_.plan) return found_.plan.status();
   if (found_.plan->has_value()) return Status::ok();
-  if (options_.force_new_registry &&
+  if (found_.forces_registry &&
       (facts.phase != state_dir::NodePhase::kMember || !context_.registry_replica)) {
     return Status(
         StatusCode::kConflict,
@@ -110,9 +124,13 @@ void Controller::ClusterAgent::start() {
   }
   addresses_.start();
   replicas_.recovered(found_.replicas);
-  if (options_.force_new_registry || *found_.plan ||
-      facts.phase == state_dir::NodePhase::kSeparating) {
-    start_restore();
+  warn_of_spent_flags();
+  const bool separates = facts.phase == state_dir::NodePhase::kSeparating;
+  return_check_.start(!separates && !replicas_.hosted_groups().empty());
+  if (*found_.plan) {
+    restore().resume(**found_.plan, options_.force_new_registry);
+  } else if (found_.forces_registry || separates) {
+    restore().start();
   } else if (context_.registry_replica) {
     if (facts.phase != state_dir::NodePhase::kMember) registry_replica_created(Status::ok());
     search_.look();
@@ -130,7 +148,30 @@ void Controller::ClusterAgent::start() {
   registry_changed();
 }
 
-void Controller::ClusterAgent::start_restore() {
+void Controller::ClusterAgent::warn_of_spent_flags() {
+  if (options_.force_new_registry && !found_.forces_registry) {
+    context_.log(raft::LogLevel::kWarn,
+                 "-force_new_registry is ignored: it has done its work at an earlier start. Remove "
+                 "it; after one start without it, it can be used again");
+  }
+  if (options_.replaces_lost_disk && files_.facts().phase == state_dir::NodePhase::kMember) {
+    context_.log(raft::LogLevel::kWarn,
+                 "-replace_lost_disk is ignored: this node is a member already. Remove it, or a "
+                 "start without the disk mounted would replace the node again");
+  }
+}
+
+RestoreNow Controller::ClusterAgent::restore_now() {
+  return [this](const std::vector<NodeId>& lost, Callback<void(Status)> done) {
+    if (progress_.following) {
+      return done({StatusCode::kUnavailable, "another node has created it again already"});
+    }
+    restore().start_now(lost, std::move(done));
+  };
+}
+
+RegistryRestore& Controller::ClusterAgent::restore() {
+  if (restore_) return *restore_;
   RegistryRestore::Callbacks callbacks;
   callbacks.refused = [this](const Status& status) { listener_.on_force_refused(status); };
   callbacks.fatal = [this](const Status& status) { listener_.on_fatal(status); };
@@ -143,19 +184,16 @@ void Controller::ClusterAgent::start_restore() {
   restore_ = std::make_unique<RegistryRestore>(context_, addresses_, found_.state_dir,
                                                separates ? files_.facts().cluster : ClusterId(),
                                                std::move(callbacks));
-  if (*found_.plan) {
-    restore_->resume(**found_.plan);
-  } else {
-    restore_->start();
-  }
+  return *restore_;
 }
 
 /// Another node has created group 0 again: this node continues with the replica there that was
 /// assigned to it. Its old replica is useless. Replicas of other groups stay.
 void Controller::ClusterAgent::follow_new_registry() {
-  if (progress_.following || restore_) return;
+  if (progress_.following || is_restoring()) return;
   MR_COVERAGE("meta: node follows a group 0 that was made again");
   progress_.following = true;
+  return_check_.check();
   context_.log(raft::LogLevel::kWarn,
                "group 0 was created again on another node: this node follows that node now");
   // Saved as for a joining node, so that a restart in between continues with the join.
@@ -387,7 +425,7 @@ void Controller::ClusterAgent::other_cluster(const std::string& why) {
 }
 
 void Controller::ClusterAgent::check_ready() {
-  if (progress_.ready || (restore_ && !restore_->is_done())) return;
+  if (progress_.ready || is_restoring() || !return_check_.is_serving()) return;
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::NodeRecord* self = view->node(context_.self);
   if (!self || self->uuid != context_.uuid || !replicas_.up_to_date()) return;
@@ -397,6 +435,7 @@ void Controller::ClusterAgent::check_ready() {
 }
 
 void Controller::ClusterAgent::removed(MembershipStatus verdict) {
+  if (verdict == MembershipStatus::kGivenUp) return_check_.check();
   files_.change(
       [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kRemoved; },
       [this, verdict] {
@@ -425,13 +464,13 @@ void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& 
     context_.registry_state = state;
     keeper_.on_registry_leadership(state.role == raft::Role::kLeader);
     placement_.on_registry();
-    if (!restore_) {
+    if (!is_restoring()) {
       registration_.bootstrap();
     } else if (context_.leads_registry()) {
       restore_->on_leadership();
     }
     registration_.raise_version();
-    if (state.leader == raft::kNoReplica && !restore_) search_.on_leader_lost();
+    if (state.leader == raft::kNoReplica && !is_restoring()) search_.on_leader_lost();
   }
   if (state.role == raft::Role::kLeader) {
     keeper_.enqueue(group);

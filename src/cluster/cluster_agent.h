@@ -16,6 +16,7 @@
 #include "cluster/lifecycle/node_search.h"
 #include "cluster/lifecycle/registration.h"
 #include "cluster/lifecycle/removal_watcher.h"
+#include "cluster/lifecycle/return_check.h"
 #include "cluster/lifecycle/rollback_guard.h"
 #include "cluster/members/admin_operations.h"
 #include "cluster/members/change_requests.h"
@@ -88,7 +89,10 @@ class Controller::ClusterAgent {
   void called_by_other_cluster(NodeId caller, const std::string& from);
   void check_ready();
   void removed(MembershipStatus verdict);
-  void start_restore();
+  void warn_of_spent_flags();
+  RegistryRestore& restore();
+  RestoreNow restore_now();
+  bool is_restoring() const { return restore_ && restore_->is_active(); }
   void follow_new_registry();
 
   const ControllerOptions& options_;
@@ -98,6 +102,7 @@ class Controller::ClusterAgent {
     std::vector<std::pair<GroupId, ReplicaId>> replicas;
     std::string state_dir;
     Result<std::optional<RestorePlan>> plan;
+    bool forces_registry;  ///< -force_new_registry is given, and has not done its work yet.
   };
   const Found found_;
   NodeContext context_;
@@ -119,6 +124,7 @@ class Controller::ClusterAgent {
   NodeSearch search_;
   Registration registration_;
   RemovalWatcher departure_;
+  ReturnCheck return_check_;
   RemovalNotices notices_;
   RequestServer requests_;
   RollbackGuard rollback_guard_;

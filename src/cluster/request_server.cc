@@ -82,6 +82,10 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     merger_.get_ready(*merge, [respond = std::move(respond)](const Status& ready) mutable {
       respond(ready.code(), text_bytes(ready.message()));
     });
+  } else if (const auto* order = std::get_if<RestoreOrder>(&request)) {
+    restore_(order->lost, [respond = std::move(respond)](const Status& restored) mutable {
+      respond(restored.code(), text_bytes(restored.message()));
+    });
   } else if (std::get_if<IdentityProbe>(&request)) {
     respond(StatusCode::kOk, encode(context_.uuid));
   } else if (std::get_if<RegistryQuery>(&request)) {
@@ -96,6 +100,8 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
             position.last_term = status->last_term;
             position.last_index = status->last_index;
           }
+          // Between an old group 0 and its successor: nobody else may create one now.
+          if (context_.view()->empty() && !context_.followed->empty()) position.leader_known = true;
           respond(StatusCode::kOk, encode(position));
         }));
   } else if (const auto* replicas = std::get_if<ReplicasQuery>(&request)) {

@@ -12,6 +12,7 @@
 #include "cluster/placer/placement_agent.h"
 #include "cluster/ranges/flush_hints.h"
 #include "cluster/ranges/range_merger.h"
+#include "cluster/recovery/registry_restore.h"
 
 namespace multiraft::cluster {
 
@@ -24,7 +25,8 @@ class RequestServer {
   RequestServer(NodeContext& context, const AddressPublisher& addresses, const NodeSearch& search,
                 LeaderHints& leader_hints, RemovalWatcher& removal,
                 const RangeStatsTable& range_stats, PlacementAgent& placement,
-                FlushHints& flush_hints, RangeMerger& merger, std::string raft_address)
+                FlushHints& flush_hints, RangeMerger& merger, RestoreNow restore,
+                std::string raft_address)
       : context_(context),
         addresses_(addresses),
         search_(search),
@@ -34,6 +36,7 @@ class RequestServer {
         placement_(placement),
         flush_hints_(flush_hints),
         merger_(merger),
+        restore_(std::move(restore)),
         raft_address_(std::move(raft_address)),
         join_server_(context) {}
 
@@ -53,6 +56,7 @@ class RequestServer {
   PlacementAgent& placement_;
   FlushHints& flush_hints_;
   RangeMerger& merger_;
+  const RestoreNow restore_;
   const std::string raft_address_;
   JoinServer join_server_;
 };

@@ -8,6 +8,7 @@
 
 #include "base/coverage.h"
 #include "host/replica/reply.h"
+#include "host/request_gate.h"
 #include "host/worker/worker.h"
 #include "host/worker/worker_count.h"
 #include "raft/entry_checksum.h"
@@ -43,6 +44,12 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   void write(GroupId group, SharedBytes command, env::Executor& reply_on,
              Callback<void(WriteResult)> done) override;
   void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) override;
+  void inspect(GroupId group, Callback<void(ReadPermit)> done) override {
+    pass_read(group, ReadMode::kLocal, std::move(done));
+  }
+  void serve_until(env::MonotonicTime until, const std::vector<GroupId>& barred) override {
+    gate_->open_until(until, barred);
+  }
   void change_membership(GroupId group, Term term, raft::ConfChange change, env::Executor& reply_on,
                          Callback<void(Status)> done) override;
   void propose_admin(GroupId group, Term term, SharedBytes command, env::Executor& reply_on,
@@ -107,6 +114,9 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   /// Calls visit(worker, sum) on every worker's thread in turn, then done(sum) on `reply_on`.
   template <class Sum, class Visit>
   void gather(env::Executor& reply_on, Visit visit, Callback<void(Sum)> done);
+  void pass_write(GroupId group, SharedBytes command, env::Executor& reply_on,
+                  Callback<void(WriteResult)> done);
+  void pass_read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done);
   Status open_workers();
   std::optional<int64_t> longest_stall_ns(std::optional<env::MonotonicTime> (Worker::*since)()
                                               const) const;
@@ -119,6 +129,7 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
 
   std::vector<std::unique_ptr<env::Executor>> executors_;
   std::unique_ptr<env::Executor> snapshot_executor_;
+  std::unique_ptr<RequestGate> gate_;
   std::unique_ptr<SnapshotStore> snapshots_;
   std::unique_ptr<DiskGuard> disk_;
   bool disk_is_ok_ = true;  ///< The last state that disk_changed() saw; the guard's thread.
@@ -143,6 +154,7 @@ Status NodeHostImpl::open() {
   for (uint32_t i = 0; i < options_.workers; ++i) {
     executors_.push_back(env_.start_executor("worker-" + std::to_string(i)));
   }
+  gate_ = std::make_unique<RequestGate>(env_.clock(), *executors_[0], options_.request_timeout_ns);
   pool_ = std::make_unique<env::BlockingPool>(env_, "pool", kPoolThreads);
   remover_ = std::make_unique<StateRemover>(*pool_);
   make_snapshot_store();
@@ -275,6 +287,7 @@ Status NodeHostImpl::start_transport() {
 void NodeHostImpl::stop() {
   if (stopped_) return;
   stopped_ = true;
+  if (gate_) gate_->stop();
   if (disk_) disk_->stop();
   for (auto& worker : workers_) {
     worker->executor().run_and_wait([&] { worker->close(); });
@@ -335,6 +348,21 @@ void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& repl
   }
   // The command stays in memory for long, so it must not keep a large receive buffer alive.
   command = std::move(command).trimmed();
+  if (gate_->passes(group)) return pass_write(group, std::move(command), reply_on, std::move(done));
+  const size_t bytes = command.size();
+  gate_->wait(group, bytes,
+              [this, group, command = std::move(command), &reply_on,
+               done = std::move(done)](const Status& admitted) mutable {
+                if (admitted)
+                  return pass_write(group, std::move(command), reply_on, std::move(done));
+                WriteResult result;
+                result.status = admitted;
+                env::posted_to(reply_on, std::move(done))(std::move(result));
+              });
+}
+
+void NodeHostImpl::pass_write(GroupId group, SharedBytes command, env::Executor& reply_on,
+                              Callback<void(WriteResult)> done) {
   const uint32_t checksum =
       raft::payload_checksum(raft::group_checksum_seed(group), command.view());
   Worker& worker = owner(group);
@@ -352,6 +380,17 @@ void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& repl
 }
 
 void NodeHostImpl::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
+  if (gate_->passes(group)) return pass_read(group, mode, std::move(done));
+  gate_->wait(group, 0,
+              [this, group, mode, done = std::move(done)](const Status& admitted) mutable {
+                if (admitted) return pass_read(group, mode, std::move(done));
+                ReadPermit permit;
+                permit.status = admitted;
+                env::posted_to(owner(group).executor(), std::move(done))(std::move(permit));
+              });
+}
+
+void NodeHostImpl::pass_read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
   on_owner(group, [group, mode, done = std::move(done)](Worker& worker) mutable {
     worker.read(group, mode, std::move(done));
   });
@@ -502,6 +541,7 @@ uint64_t NodeHostImpl::replicas_to_upgrade() const {
 
 void NodeHostImpl::drain(int64_t timeout_ns, env::Executor& reply_on, Callback<void()> done) {
   draining_.store(true);
+  gate_->stop();
   const env::MonotonicTime deadline = env_.clock().now() + timeout_ns;
   auto wrapped = std::make_shared<Callback<void()>>(
       [&reply_on, done = std::move(done)]() mutable { reply(reply_on, std::move(done)); });

@@ -81,6 +81,14 @@ class NodeHost {
   /// Finds the read index as `mode` says and waits until it is applied. Then calls `done` on the
   /// thread of the GROUP'S worker, where the state machine may be read.
   virtual void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) = 0;
+  /// Like a read with ReadMode::kLocal, for the node's own housekeeping: see serve_until().
+  virtual void inspect(GroupId group, Callback<void(ReadPermit)> done) {
+    read(group, ReadMode::kLocal, std::move(done));
+  }
+  /// From `until` on, write() and read() of all groups but group 0 wait for the next call of this,
+  /// at most for the request timeout. Those of the `barred` groups (ascending) get kUnavailable.
+  /// Before the first call there is no limit.
+  virtual void serve_until(env::MonotonicTime /*until*/, const std::vector<GroupId>& /*barred*/) {}
 
   // -- Membership and leadership.
   /// Proposes the change if this replica leads in `term`; ok once it is applied here. kNotLeader;

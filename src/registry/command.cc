@@ -172,6 +172,18 @@ struct CommandFields {
     io(c.group);
     io(c.node);
   }
+  void operator()(GiveUpNodes& c) {
+    io(c.nodes);
+    io(c.successors);
+  }
+  void operator()(FillGap& c) {
+    io(c.start);
+    io(c.end);
+    io(c.lost);
+    io(c.lost_version);
+    io(c.heir);
+    io(c.nodes);
+  }
 };
 
 /// For each command, by its number minus 1.
@@ -213,7 +225,9 @@ constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNee
     2,
     2,
     kComparisonsVersion,
-    kComparisonsVersion};
+    kComparisonsVersion,
+    kGivingUpVersion,
+    kGivingUpVersion};
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>

@@ -385,6 +385,31 @@ RecordComparison comparison_of(const GroupRecord& group);
 /// True if neither the members nor the borders of the group are changing.
 bool is_at_rest(const GroupRecord& group);
 
+/// From this cluster version on, a recovery can remove nodes and replace ranges.
+inline constexpr uint32_t kGivingUpVersion = 3;
+
+/// Removes nodes that are lost for good from the cluster, at once and without asking their groups.
+/// Their members become leaving ones. In each explicit group one of `successors` takes the place,
+/// if possible. The nodes need not be registered any more.
+struct GiveUpNodes {
+  std::vector<NodeId> nodes;
+  std::vector<NodeId> successors;  ///< Nodes that are alive, in any order.
+  friend bool operator==(const GiveUpNodes&, const GiveUpNodes&) = default;
+};
+
+/// Gives the keys [start, end), of which no copy is left, to a new, empty range. Or to `heir`, the
+/// range before them, if its replicas still hold them. kStaleDecision if a range other than `lost`
+/// has one of the keys.
+struct FillGap {
+  std::string start;
+  std::string end;            ///< Empty: the end of the keyspace.
+  GroupId lost = {};          ///< A range without a copy, which is erased; or 0.
+  uint64_t lost_version = 0;  ///< Of its borders.
+  GroupId heir = {};
+  std::vector<NodeId> nodes = {};  ///< Nodes that are alive, for the replicas of a new range.
+  friend bool operator==(const FillGap&, const FillGap&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using RegistryCommand =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -393,7 +418,7 @@ using RegistryCommand =
                  ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
-                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy>;
+                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap>;
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {

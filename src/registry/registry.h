@@ -84,8 +84,11 @@ class Registry {
   /// too small to move them. `changed`: the only group to look at; nullopt: all.
   void shrink_ranges(std::optional<GroupId> changed);
   // registry_recovery.cc
+  RegistryOutcome run(const GiveUpNodes& command);
   RegistryOutcome run(const RecoverGroups& command);
   RegistryOutcome run(const LearnGroups& command);
+  RegistryOutcome run(const FillGap& command);
+  void erase_lost_range(GroupId range);
   void recover(GroupId group, ReplicaId survivor);
   void become_cluster(const RestoreRegistry& command);
   void replace_lost_members(GroupRecord& range);

@@ -1,7 +1,6 @@
 // Commands that start long-running operations, and how these operations end.
 
 #include <algorithm>
-#include <map>
 #include <tuple>
 #include <utility>
 
@@ -9,6 +8,7 @@
 #include "base/limits.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
+#include "registry/successors.h"
 
 namespace multiraft::registry {
 namespace {
@@ -27,34 +27,6 @@ bool by_place(const OperationTarget& a, const OperationTarget& b) {
 RegistryOutcome last_voter(GroupId group) {
   return conflict("that would take the last voter from " + group_text(group));
 }
-
-/// Chooses new nodes for replicas that lose their node: always the one with the fewest replicas.
-class Successors {
- public:
-  Successors(const RegistryView& view, const RemoveNode& command) {
-    for (const NodeId id : command.successors) {
-      const NodeRecord* node = view.node(id);
-      if (!node || id == command.node) continue;
-      if (node->state == NodeState::kLeaving || node->draining) continue;
-      loads_.emplace(id, view.group_count_of(id) + view.range_count_of(id));
-    }
-  }
-
-  /// Returns 0 if there is none.
-  NodeId take(const GroupRecord& group) {
-    if (group.members.size() >= limits::kGroupMembersMax) return {};
-    NodeId best;
-    for (const auto& [node, load] : loads_) {
-      if (has_replica_on(group, node)) continue;
-      if (!best || std::pair(load, node) < std::pair(loads_[best], best)) best = node;
-    }
-    if (best) ++loads_[best];
-    return best;
-  }
-
- private:
-  std::map<NodeId, size_t> loads_;
-};
 
 /// True if undoing the operation would take the last voter from this group: a newcomer whose
 /// predecessor is gone already.

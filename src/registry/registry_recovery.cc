@@ -1,14 +1,44 @@
-// Groups that lost their majority for good, and a node that becomes a cluster of its own.
+// Groups that lost their majority for good, keys that lost their range, and a node that becomes a
+// cluster of its own.
 
 #include <algorithm>
 #include <utility>
 
+#include "base/limits.h"
 #include "base/range_groups.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
+#include "registry/successors.h"
 
 namespace multiraft::registry {
 namespace {
+
+/// More than the splits and merges that a lost range can have made without reporting them.
+constexpr uint64_t kVersionsSkipped = 4;
+constexpr size_t kGapVotersMax = 3;
+
+/// The nodes with the fewest ranges. Placement moves the range if its rule wants others.
+std::vector<NodeId> gap_voters(const RegistryView& view, const std::vector<NodeId>& alive) {
+  std::vector<std::pair<size_t, NodeId>> loads;
+  for (const NodeRecord& node : view.nodes()) {
+    if (node.state != NodeState::kMember) continue;
+    if (std::find(alive.begin(), alive.end(), node.id) == alive.end()) continue;
+    loads.emplace_back(view.range_count_of(node.id), node.id);
+  }
+  std::sort(loads.begin(), loads.end());
+  loads.resize(std::min(loads.size(), kGapVotersMax));
+  std::vector<NodeId> nodes;
+  for (const auto& load : loads) nodes.push_back(load.second);
+  return nodes;
+}
+
+bool is_gap_without(const RangeMap& ranges, const FillGap& gap) {
+  const RangeEntry* next = ranges.find_from(gap.start);
+  if (next && next->group == gap.lost) {
+    next = next->end.empty() ? nullptr : ranges.find_from(next->end);
+  }
+  return !next || (!gap.end.empty() && next->start >= gap.end);
+}
 
 /// The ranges with lower versions that begin within `wide`. A range keeps its first key for as long
 /// as it exists, so these were merged into others.
@@ -22,7 +52,56 @@ std::vector<GroupId> swallowed_by(const RangeRecord& wide, const RangeMap& range
   return swallowed;
 }
 
+/// Makes the members on a lost node leave. If they were to take over, their predecessors stay.
+void dismiss_members(const RegistryView& view, GroupRecord& group, NodeId lost) {
+  bool has_voter = false;
+  for (MemberRecord& member : group.members) {
+    // The id may be registered again before the group has removed the member.
+    if (member.replica.node() == lost) member.leaving = member.node_stays = true;
+    has_voter |= member.voter && !member.leaving;
+  }
+  if (has_voter) return;
+  for (MemberRecord& member : group.members) {
+    if (!member.voter || !member.confirmed || member.differs) continue;
+    if (!has_its_disk(view, member.replica) || group.member_on(member.replica.node())) continue;
+    member.leaving = member.node_stays = false;
+  }
+}
+
 }  // namespace
+
+RegistryOutcome Registry::run(const GiveUpNodes& c) {
+  const auto is_lost = [&](const NodeRecord& node) {
+    return std::find(c.nodes.begin(), c.nodes.end(), node.id) != c.nodes.end();
+  };
+  if (std::all_of(view_->nodes().begin(), view_->nodes().end(), is_lost)) {
+    return conflict("no node would be left in the cluster");
+  }
+  size_t replicas = 0;
+  for (const NodeId node : c.nodes) replicas += view_->group_count_of(node);
+  if (!serials_left(replicas)) return serials_used_up();
+  for (const NodeId node : c.nodes) {
+    take_over_targets(node);
+    edit().erase_node(node);
+    edit().erase_remaining([node](const RemainingReplica& r) { return r.replica.node() == node; });
+  }
+  for (const NodeId node : c.nodes) {
+    Successors successors(*view_, RemoveNode{node, c.successors});
+    std::vector<GroupId> groups = view_->groups_of(node);
+    groups.push_back(kRegistryGroup);
+    for (const GroupId id : groups) {
+      GroupRecord group = *view_->group(id);
+      const Place place = place_of(group, node);
+      // Placement finds the successors in ranges.
+      const bool is_replaced = place != Place::kNone && id != kRegistryGroup && !group.range;
+      const NodeId successor = is_replaced ? successors.take(group) : NodeId();
+      dismiss_members(*view_, group, node);
+      if (successor) add_member(group, take_serial(successor), place == Place::kVoter);
+      edit().put_group(std::move(group));
+    }
+  }
+  return done();
+}
 
 RegistryOutcome Registry::run(const RecoverGroups& c) {
   if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
@@ -133,6 +212,75 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
     edit().put_group(std::move(range));
   }
   return c.groups.empty() ? nothing_to_do() : done();
+}
+
+RegistryOutcome Registry::run(const FillGap& c) {
+  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (c.start.size() > limits::kKeyBytesMax || c.end.size() > limits::kKeyBytesMax ||
+      (!c.end.empty() && c.end <= c.start)) {
+    return invalid("these are not the borders of a range");
+  }
+  const auto live_range = [&](GroupId id) -> const RangeRecord* {
+    const GroupRecord* group = view_->group(id);
+    return group && group->range && !group->is_reserved() ? &*group->range : nullptr;
+  };
+  const RangeRecord* lost = live_range(c.lost);
+  const RangeRecord* heir = live_range(c.heir);
+  const bool is_as_named =
+      (!c.lost || (lost && lost->version == c.lost_version && lost->start == c.start)) &&
+      (!c.heir || (heir && !c.start.empty() && heir->end == c.start));
+  if (!is_as_named || !is_gap_without(view_->ranges(), c)) {
+    return refuse(RegistryCode::kStaleDecision, "the borders of the ranges have changed");
+  }
+  // Whoever remembers an owner of these keys must take the new one for newer.
+  uint64_t version = std::max(lost ? lost->version : 0, heir ? heir->version : 0);
+  if (!lost) {
+    view_->ranges().for_each([&](const RangeEntry& r) { version = std::max(version, r.version); });
+  }
+  version += kVersionsSkipped;
+  const std::vector<NodeId> nodes = gap_voters(*view_, c.nodes);
+  const GroupId id = heir ? c.heir : GroupId(kFirstRangeGroup.value + view_->next_serial());
+  if (!heir) {
+    if (nodes.empty()) return conflict("no node can take a new range");
+    if (view_->group(id)) return conflict(group_text(id) + " exists already");
+    if (!lost && view_->group_count() >= limits::kGroupsMax) {
+      return exhausted("the cluster has " + std::to_string(limits::kGroupsMax) +
+                       " groups, its limit");
+    }
+    if (!serials_left(nodes.size())) return serials_used_up();
+  }
+  RangeRecord borders{heir ? heir->start : c.start, c.end, version};
+  if (heir || lost) borders.sticky_until_ms = (heir ? heir : lost)->sticky_until_ms;
+
+  if (c.lost) erase_lost_range(c.lost);
+  GroupRecord range;
+  if (c.heir) {
+    range = *view_->group(id);
+    if (range.range->offspring) edit().erase_group(range.range->offspring);
+  } else {
+    std::vector<ReplicaId> founders;
+    for (const NodeId node : nodes) founders.push_back(take_serial(node));
+    range = founded(id, std::move(founders));
+  }
+  range.range = std::move(borders);
+  edit().put_group(std::move(range));
+  drop_broken_merges();
+  return done();
+}
+
+void Registry::erase_lost_range(GroupId id) {
+  const GroupRecord lost = *view_->group(id);
+  if (lost.range->is_locked() && lost.range->merge->left == id) {
+    // Its neighbour may be frozen for it. That one thaws when it finds this version.
+    GroupRecord right = *view_->group(lost.range->merge->right);
+    right.range->version = thawed_version(right.range->version);
+    edit().put_group(std::move(right));
+  }
+  if (lost.range->offspring) edit().erase_group(lost.range->offspring);
+  edit().erase_group(id);
+  for (const MemberRecord& member : lost.members) {
+    if (is_leaving(member.replica.node())) finish_departure(member.replica.node());
+  }
 }
 
 void Registry::become_cluster(const RestoreRegistry& c) {

@@ -140,5 +140,40 @@ TEST_F(RegistryRecoveryTest, NewCluster_KeepsWhatTheSurvivorHas) {
   EXPECT_EQ(next.group(0).members.size(), 1u);
 }
 
+TEST_F(RegistryRecoveryTest, NodesAreGivenUp_TheyAreMembersOfNothing_AndMayJoinAgainAtOnce) {
+  const RegistryCommand command = GiveUpNodes{{NodeId(2), NodeId(3)}, {NodeId(1)}};
+  EXPECT_EQ(*decode_command(encode_command(command).view()), command);
+  ASSERT_TRUE(apply_(command).changed);
+  EXPECT_EQ(apply_.view().nodes().size(), 1u);
+  EXPECT_THAT(apply_.voters(2), ElementsAre(1));
+  EXPECT_EQ(apply_(GiveUpNodes{{NodeId(1)}, {}}).code, RegistryCode::kConflict);
+  ASSERT_EQ(apply_(join(2, 1, 2)).code, RegistryCode::kOk);
+  apply_.confirm_all();
+  ASSERT_NE(apply_.view().node(NodeId(2)), nullptr);
+  EXPECT_EQ(apply_.view().node(NodeId(2))->state, NodeState::kMember);
+  EXPECT_EQ(apply_.group(0).members.size(), 2u);
+  EXPECT_EQ(apply_.group(2).members.size(), 1u);
+}
+
+TEST_F(RegistryRecoveryTest, GapIsFilled_ByANewerRange_AndNeverOverALiveOne) {
+  ASSERT_TRUE(apply_(EnableRanges{{NodeId(3)}}).changed);
+  const std::vector<NodeId> alive = {NodeId(1), NodeId(2)};
+  EXPECT_EQ(apply_(FillGap{"", "m", {}, 0, {}, alive}).code, RegistryCode::kStaleDecision);
+  EXPECT_EQ(apply_(FillGap{"", "m", kFirstRangeGroup, 2, {}, alive}).code,
+            RegistryCode::kStaleDecision);
+  const RegistryCommand command = FillGap{"", "m", kFirstRangeGroup, 1, {}, alive};
+  EXPECT_EQ(*decode_command(encode_command(command).view()), command);
+  ASSERT_TRUE(apply_(command).changed);
+  EXPECT_EQ(apply_(command).code, RegistryCode::kStaleDecision) << "the second time";
+  const RangeEntry first = *apply_.view().ranges().find("a");
+  EXPECT_GT(first.group, kFirstRangeGroup);
+  EXPECT_GT(first.version, 1u);
+  EXPECT_THAT(apply_.voters(first.group.value), ElementsAre(1, 2));
+  EXPECT_EQ(apply_.view().ranges().find("m"), nullptr);
+  ASSERT_TRUE(apply_(FillGap{"m", "", {}, 0, first.group, {}}).changed);
+  EXPECT_EQ(apply_.view().ranges().find("m")->group, first.group);
+  EXPECT_GT(apply_.view().ranges().find("m")->version, first.version);
+}
+
 }  // namespace
 }  // namespace multiraft::registry

@@ -135,28 +135,6 @@ std::string new_groups_text(const std::vector<service::NewGroupResult>& groups) 
   return json::serialize(list) + "\n";
 }
 
-std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
-  json::array groups;
-  for (const service::RecoveryPlan::Group& group : answer.plan.groups) {
-    json::array lost;
-    for (const NodeId node : group.lost) lost.emplace_back(node.value);
-    json::object row{{"id", to_string(group.group)},
-                     {"survivor", group.survivor.node().value},
-                     {"last_term", to_string(group.last_term)},
-                     {"last_index", to_string(group.last_index)},
-                     {"lost", std::move(lost)}};
-    if (!dry_run) {
-      row["has_leader"] = std::binary_search(answer.led.begin(), answer.led.end(), group.group);
-    }
-    groups.push_back(std::move(row));
-  }
-  json::array gone;
-  for (const GroupId group : answer.plan.gone) gone.emplace_back(to_string(group));
-  return json::serialize(json::object{
-             {"dry_run", dry_run}, {"groups", std::move(groups)}, {"gone", std::move(gone)}}) +
-         "\n";
-}
-
 namespace {
 
 /// Borders may be any bytes.
@@ -177,6 +155,40 @@ std::string spans_text(const std::vector<cluster::KeySpan>& spans) {
 }
 
 }  // namespace
+
+std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
+  json::array groups;
+  for (const service::RecoveryPlan::Group& group : answer.plan.groups) {
+    json::array lost;
+    for (const NodeId node : group.lost) lost.emplace_back(node.value);
+    json::object row{{"id", to_string(group.group)},
+                     {"survivor", group.survivor.node().value},
+                     {"last_term", to_string(group.last_term)},
+                     {"last_index", to_string(group.last_index)},
+                     {"lost", std::move(lost)}};
+    if (!dry_run) {
+      row["has_leader"] = std::binary_search(answer.led.begin(), answer.led.end(), group.group);
+    }
+    groups.push_back(std::move(row));
+  }
+  json::array gone;
+  for (const GroupId group : answer.plan.gone) gone.emplace_back(to_string(group));
+  json::array removed;
+  for (const NodeId node : answer.plan.removed) removed.emplace_back(node.value);
+  std::vector<cluster::KeySpan> emptied;
+  for (const registry::FillGap& gap : answer.plan.gaps) {
+    if (!gap.heir) emptied.push_back({gap.start, gap.end});
+  }
+  json::object out{{"dry_run", dry_run},
+                   {"complete", answer.plan.is_complete},
+                   {"groups", std::move(groups)},
+                   {"gone", std::move(gone)},
+                   {"removed", std::move(removed)}};
+  if (const NodeId node = answer.plan.registry_survivor) out["registry_survivor"] = node.value;
+  std::string text = json::serialize(out);
+  text.pop_back();
+  return text + ",\"emptied\":" + spans_text(emptied) + "}\n";
+}
 
 std::string rebuild_text(const service::RebuildAnswer& answer, bool dry_run) {
   std::string text = dry_run ? "{\"dry_run\":true,\"groups\":[" : "{\"dry_run\":false,\"groups\":[";

@@ -100,7 +100,7 @@ def test_Recovery_ThatIsNotCalledFor_IsRefused(new_cluster):
     cluster[5].kill()
     recovery_says(one, [5], 409, "node_is_silent")
     cluster[3].kill()
-    recovery_says(one, [3, 4, 5], 503, "registry_lost")
+    recovery_says(one, [4, 5], 503, "registry_lost")
 
 
 def test_FailedRequests_AreLoggedWithIdGroupAndTerm_ButNotAllOfThem(new_cluster):

@@ -47,12 +47,8 @@ def test_TwoOfThreeNodesAreLost_GroupsAndRangesGoOn_AndTheLostDoNoHarm(new_clust
     for node in (cluster[2], cluster[3]):
         node.kill()
     eventually(lambda: not has_registry_leader(one), "the registry has lost its leader")
-    assert "-force_new_registry" in ctl(one, "unsafe", "recover", "--lost", "2,3", status=5)
-    one.stop()
-    one.start(["-force_new_registry"])
-    eventually(lambda: one.is_alive() and reachable(one) and has_registry_leader(one), "registry")
     ctl(one, "unsafe", "recover", "--lost", "2,3", status=2)  # Nobody has agreed.
-    shown = ctl(one, "unsafe", "recover", "--lost", "2,3", "--yes")
+    shown = ctl(one, "unsafe", "recover", "--lost", "2,3", "--yes", "--keep-nodes")
     assert shown.count("yes") == 3, shown
     one.wait_ready()
     assert value(one, "/v1/groups/1/kv/k") == b"old"
@@ -93,7 +89,7 @@ def test_MajorityOfAGroupIsLost_TheRegistryWorks_LostNodesAreReplaced(new_cluste
     for node in (cluster[4], cluster[5]):
         node.kill()
     eventually(lambda: one.put(1, "k", "v").status == 204, "group 1 and the registry go on")
-    ctl(one, "unsafe", "recover", "--lost", "4,5", "--yes")
+    ctl(one, "unsafe", "recover", "--lost", "4,5", "--yes", "--keep-nodes")
     assert value(one, "/v1/groups/7/kv/k") == b"v"
     for lost in ("4", "5"):
         ctl(one, "node", "remove", lost, "--yes", "--no-wait")

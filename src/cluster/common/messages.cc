@@ -96,6 +96,7 @@ struct AdminFields {
     io(m.right_version);
   }
   void operator()(ForceOrder&) {}
+  void operator()(RestoreOrder& m) { io(m.lost); }
 };
 
 template <size_t I = 0>
@@ -194,7 +195,7 @@ SharedBytes encode(MembershipStatus verdict) {
 
 Result<MembershipStatus> decode_verdict(std::string_view bytes) {
   if (bytes.size() != 1 || bytes[0] < 0 ||
-      bytes[0] > static_cast<char>(MembershipStatus::kSuperseded)) {
+      bytes[0] > static_cast<char>(MembershipStatus::kGivenUp)) {
     return malformed("verdict");
   }
   return static_cast<MembershipStatus>(bytes[0]);

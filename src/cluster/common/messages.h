@@ -120,10 +120,17 @@ struct MergeReadyQuery {
   uint64_t right_version = 0;
   friend bool operator==(const MergeReadyQuery&, const MergeReadyQuery&) = default;
 };
-using AdminRequest = std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe,
-                                  MembersQuery, LeaderHint, RegistryQuery, ReplicasQuery,
-                                  RangeStatsQuery, LoadQuery, TransferOrder, BorderOrder,
-                                  PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder>;
+/// -> nothing once it is done, or why not. "An operator has given up these nodes, and you have the
+/// newest copy of group 0: create it again." From registry::kGivingUpVersion on.
+struct RestoreOrder {
+  std::vector<NodeId> lost;
+  friend bool operator==(const RestoreOrder&, const RestoreOrder&) = default;
+};
+using AdminRequest =
+    std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
+                 LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
+                 TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
+                 RestoreOrder>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,
@@ -132,6 +139,8 @@ enum class MembershipStatus : uint8_t {
   kReplaced = 3,  ///< Removed, because another state directory now has the node's id.
   /// Group 0 was created again after it lost its majority. The node has a new replica there.
   kSuperseded = 4,
+  /// Removed, and of a group 0 that has been created again since. From cluster version 3 on.
+  kGivenUp = 5,
 };
 
 /// What a node knows about the members of the cluster.

@@ -37,6 +37,7 @@ std::vector<AdminRequest> admin_requests() {
           PlacementQuery{GroupId(5)},
           FlushHint{},
           ForceOrder{},
+          RestoreOrder{{NodeId(2), NodeId(3)}},
           ReplicasQuery{GroupId(5)}};
 }
 
@@ -61,7 +62,7 @@ TEST(Messages, Admin_ComesBackEqual) {
   }
   for (MembershipStatus verdict :
        {MembershipStatus::kUnknown, MembershipStatus::kMember, MembershipStatus::kRemoved,
-        MembershipStatus::kReplaced, MembershipStatus::kSuperseded}) {
+        MembershipStatus::kReplaced, MembershipStatus::kSuperseded, MembershipStatus::kGivenUp}) {
     EXPECT_EQ(*decode_verdict(encode(verdict)), verdict);
   }
   const Members members{LogIndex(4), NodeId(2), answer().nodes};
@@ -72,7 +73,7 @@ TEST(Messages, Admin_ComesBackEqual) {
   EXPECT_EQ(*decode_leader_hint(encode_leader_hint(NodeId(3))), NodeId(3));
   expect_exact(encode_leader_hint(NodeId(3)), decode_leader_hint);
   EXPECT_EQ(*decode_uuid(encode(StateDirId{1, 2})), (StateDirId{1, 2}));
-  for (const char* bad : {"", "\5", "\1\1", "\xff"}) {
+  for (const char* bad : {"", "\6", "\1\1", "\xff"}) {
     EXPECT_FALSE(decode_verdict(bad));
     EXPECT_FALSE(decode_leader_known(bad));
     EXPECT_FALSE(decode_uuid(bad));

@@ -29,6 +29,10 @@ MembershipStatus verdict_on(const registry::RegistryView& view, GroupId group, R
         view.group(registry::kRegistryGroup)->member_on(node->id)) {
       return MembershipStatus::kSuperseded;
     }
+    if (group == registry::kRegistryGroup && view.precedes_restoration(replica) &&
+        view.cluster_version() >= registry::kGivingUpVersion) {
+      return MembershipStatus::kGivenUp;
+    }
     return node && replica.serial() <= node->serial_floor ? MembershipStatus::kReplaced
                                                           : MembershipStatus::kRemoved;
   }
@@ -132,7 +136,14 @@ void RemovalWatcher::answered(std::shared_ptr<Inquiry> inquiry,
     // One such answer is enough: only an operator can have group 0 created again, and nodes that
     // have not heard of it can only repeat the old state.
     asking_.erase(inquiry->replica.value);
-    if (inquiry->group == registry::kRegistryGroup) superseded_();
+    if (inquiry->group == registry::kRegistryGroup && inquiry->replica == context_.registry_replica)
+      superseded_();
+    return;
+  }
+  if (verdict && *verdict == MembershipStatus::kGivenUp) {
+    // Likewise: the nodes that were given up with this one would contradict for ever.
+    asking_.erase(inquiry->replica.value);
+    if (inquiry->replica == context_.registry_replica) gone(*verdict);
     return;
   }
   if (verdict && *verdict >= MembershipStatus::kRemoved) {
@@ -168,7 +179,11 @@ void RemovalWatcher::end(const Inquiry& inquiry) {
 
 void RemovalWatcher::gone(MembershipStatus verdict) {
   if (std::exchange(gone_, true)) return;
-  if (verdict != MembershipStatus::kReplaced) {
+  if (verdict == MembershipStatus::kGivenUp) {
+    context_.log(raft::LogLevel::kWarn,
+                 "the cluster was recovered without this node. To join it again, start the node "
+                 "with -join and an empty state directory");
+  } else if (verdict != MembershipStatus::kReplaced) {
     context_.log(raft::LogLevel::kInfo, "this node was removed from the cluster");
   }
   removed_(verdict);

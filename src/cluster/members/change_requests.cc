@@ -103,7 +103,8 @@ void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMe
 
 void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNode& removal) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
-  const std::string why = lost_quorum_without(*view, removal.node, removal.successors);
+  std::string why = stuck_without(*view, removal.node, removal.successors);
+  if (why.empty()) why = lost_quorum_without(*view, removal.node, removal.successors);
   if (why.empty()) return propose(request);
   refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
 }

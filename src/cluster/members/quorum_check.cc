@@ -65,4 +65,32 @@ std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
   return {};
 }
 
+std::string stuck_without(const registry::RegistryView& view, NodeId node,
+                          const std::vector<NodeId>& answered) {
+  if (contains(answered, node)) return {};
+  for (const GroupId id : view.groups_of(node)) {
+    const registry::GroupRecord& group = *view.group(id);
+    if (group.takeover || group.is_reserved()) continue;
+    size_t live = 0;
+    std::vector<NodeId> dead;
+    for (const registry::MemberRecord& member : group.members) {
+      if (!member.voter || !member.confirmed) continue;
+      if (contains(answered, member.replica.node())) {
+        ++live;
+      } else {
+        insert_id(dead, member.replica.node());
+      }
+    }
+    if (live > dead.size() || !contains(dead, node)) continue;
+    std::string lost;
+    for (const NodeId each : dead) lost += (lost.empty() ? "" : ",") + to_string(each);
+    const bool is_only = group.members.size() == 1;
+    return "node " + to_string(node) + " does not answer, and " +
+           (is_only ? "has the only copy of group " + to_string(id)
+                    : "group " + to_string(id) + " has no majority without it") +
+           ". Start it again. If it is lost for good: multiraftctl unsafe recover --lost " + lost;
+  }
+  return {};
+}
+
 }  // namespace multiraft::cluster

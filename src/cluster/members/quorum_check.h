@@ -26,4 +26,9 @@ std::string lost_quorum(GroupId group, const std::vector<NodeId>& voters,
 std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
                                 const std::vector<NodeId>& answered);
 
+/// Explains why the removal of a dead node could never end: one of its groups has no majority now,
+/// so it can change nothing. Empty otherwise.
+std::string stuck_without(const registry::RegistryView& view, NodeId node,
+                          const std::vector<NodeId>& answered);
+
 }  // namespace multiraft::cluster

@@ -36,20 +36,38 @@ constexpr size_t kReplicasParallelMax = 64;
 
 void ReplicaReconciler::recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas) {
   for (const auto& [group, replica] : replicas) {
-    if (group != registry::kRegistryGroup) local_[group].hosted = replica;
-    if (is_range_group(group)) unlisted_.insert(group);
+    if (group == registry::kRegistryGroup) continue;
+    local_[group].hosted = replica;
+    unlisted_.insert(group);
   }
 }
 
 void ReplicaReconciler::update_unlisted(const registry::RegistryView& view) {
-  for (const GroupId range : std::exchange(unlisted_, {})) {
-    if (!view.group(range)) update(range, view);
+  for (const GroupId group : std::exchange(unlisted_, {})) {
+    if (!view.group(group)) update(group, view);
   }
 }
 
 ReplicaId ReplicaReconciler::hosted(GroupId group) const {
   const auto found = local_.find(group);
   return found == local_.end() ? ReplicaId{} : found->second.hosted;
+}
+
+std::vector<GroupId> ReplicaReconciler::hosted_groups() const {
+  std::vector<GroupId> groups;
+  for (const auto& [group, local] : local_) {
+    if (local.hosted) groups.push_back(group);
+  }
+  std::sort(groups.begin(), groups.end());
+  return groups;
+}
+
+bool ReplicaReconciler::is_outdated(GroupId group, const registry::RegistryView& view) const {
+  const ReplicaId replica = hosted(group);
+  if (!replica) return false;
+  const registry::GroupRecord* record = view.group(group);
+  if (record && record->takeover) return !record->member(replica);
+  return view.is_removed(group, replica);
 }
 
 bool ReplicaReconciler::holds(GroupId group, ReplicaId replica) const {
@@ -146,7 +164,7 @@ void ReplicaReconciler::update(GroupId group, const registry::RegistryView& view
     }
   }
   set_wanted(group, local, wanted);
-  if (local.hosted && !record && is_range_group(group)) unlisted_.insert(group);
+  if (local.hosted && !record) unlisted_.insert(group);
   if (!local.doomed && is_removed(group, local, view)) {
     if (!is_range_group(group)) {
       doom(group, local);

@@ -33,8 +33,8 @@ class ReplicaReconciler {
   void recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas);
   /// The registry has changed this group.
   void update(GroupId group, const registry::RegistryView& view);
-  /// Call this with each change of the registry. A range can be split off and merged again between
-  /// two states that this node sees, so no change names it.
+  /// Call this with each change of the registry. A group can come and go between two states that
+  /// this node sees, so no change names it: after a restart, or by a split and a merge.
   void update_unlisted(const registry::RegistryView& view);
   /// Call this after the updates of one change of the registry.
   void advance();
@@ -45,6 +45,10 @@ class ReplicaReconciler {
 
   /// This node's replica of the group; 0 if there is none.
   ReplicaId hosted(GroupId group) const;
+  /// The groups with a replica on this node, ascending.
+  std::vector<GroupId> hosted_groups() const;
+  /// True if the replica here was removed from its group, or a recovery is replacing it.
+  bool is_outdated(GroupId group, const registry::RegistryView& view) const;
   /// True if that replica exists here, or one of its group is being created or destroyed.
   bool holds(GroupId group, ReplicaId replica) const;
   /// True if that replica exists here and nothing has begun to destroy it.
@@ -90,7 +94,7 @@ class ReplicaReconciler {
   absl::flat_hash_map<GroupId, Local> local_;
   std::map<uint32_t, GroupId> wanted_;  ///< By serial number.
   std::map<uint32_t, GroupId> doomed_;
-  std::set<GroupId> unlisted_;  ///< Ranges with a replica here that the registry did not have.
+  std::set<GroupId> unlisted_;  ///< Groups with a replica here that the registry did not have.
   bool retry_scheduled_ = false;
 };
 

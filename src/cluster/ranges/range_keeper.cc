@@ -6,7 +6,9 @@
 #include <vector>
 
 #include "base/range_groups.h"
+#include "cluster/common/local_range.h"
 #include "kv/command.h"
+#include "kv/revision_floor.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -23,6 +25,16 @@ std::vector<NodeId> live_nodes(const raft::RaftStatus& registry) {
   }
   std::sort(nodes.begin(), nodes.end());
   return nodes;
+}
+
+/// The oldest other range with a replica on the node; 0 if there is none.
+GroupId oldest_range_on(const registry::RegistryView& view, NodeId node, GroupId except) {
+  GroupId oldest;
+  view.ranges().for_each([&](const registry::RangeEntry& range) {
+    if (range.group == except || (oldest && oldest < range.group)) return;
+    if (view.group(range.group)->member_on(node)) oldest = range.group;
+  });
+  return oldest;
 }
 
 }  // namespace
@@ -71,18 +83,44 @@ void RangeKeeper::look_again() {
 void RangeKeeper::claim(GroupId group) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::GroupRecord* record = view->group(group);
-  if (record && (!record->range || record->range->version != 1)) return;
-  const auto later = [this, group] {
-    context_.after(context_.timing.heartbeat_ns, [this, group] { claim(group); });
+  // Only ranges with founders claim keys, and those are created from the registry.
+  if (!record && view->ranges().size() > 0) return;
+  if (!record) return claim_later(group);  // The registry here is outdated.
+  if (!record->range || record->founders.empty()) return;
+  const SharedBytes command = kv::encode_claim(record->range->start, record->range->end);
+  // The first range of a cluster has no predecessor.
+  if (record->range->version == 1 && view->restorations() == 0) return write(group, command, [] {});
+  read_local_range(context_, group, [this, group, command](const Result<LocalRange>& local) {
+    if (local && local->descriptor.version == 0) return raise_and_claim(group, command);
+    if (!local && local.status().code() != StatusCode::kNotFound) claim_later(group);
+  });
+}
+
+/// The keys belonged to a lost range, whose ETags must never come again. The range serves nobody
+/// before its claim, so its revisions are raised first.
+void RangeKeeper::raise_and_claim(GroupId group, const SharedBytes& command) {
+  const auto raise = [this, group, command](const Result<LocalRange>& other) {
+    const kv::Revision known(other ? other->descriptor.base : 0);
+    const kv::Revision floor = kv::replacement_floor(known, context_.unix_ms());
+    write(group, kv::encode_load({std::min(floor, kv::kLoadFloorMax)}),
+          [this, group, command] { write(group, command, [] {}); });
   };
-  if (!record && view->ranges().size() > 0) return;  // Only the first range claims keys.
-  if (!record) return later();                       // The registry here is outdated.
-  context_.host.write(group, kv::encode_claim(record->range->start, record->range->end),
-                      context_.executor,
-                      context_.guard_posted([later](const host::WriteResult& result) {
-                        const StatusCode code = result.status.code();
-                        if (!result.status && code != StatusCode::kNotFound) later();
+  const GroupId other = oldest_range_on(*context_.view(), context_.self, group);
+  if (!other) return raise(Status(StatusCode::kNotFound, "no other range"));
+  read_local_range(context_, other, raise);
+}
+
+void RangeKeeper::write(GroupId group, SharedBytes command, Task next) {
+  context_.host.write(group, std::move(command), context_.executor,
+                      context_.guard_posted([this, group, next = std::move(next)](
+                                                const host::WriteResult& result) mutable {
+                        if (result.status) return next();
+                        if (result.status.code() != StatusCode::kNotFound) claim_later(group);
                       }));
+}
+
+void RangeKeeper::claim_later(GroupId group) {
+  context_.after(context_.timing.heartbeat_ns, [this, group] { claim(group); });
 }
 
 }  // namespace multiraft::cluster

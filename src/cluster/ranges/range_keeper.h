@@ -1,9 +1,9 @@
 #pragma once
-// Creates the first range of the sharded keyspace.
+// Creates the first range of the sharded keyspace, and gives ranges their keys that no split made.
 //
 //   leader of group 0        creates the first range when the cluster's version allows it
-//   leader of the            claims all keys, by an entry in the log of that range. Before that the
-//   first range              range owns no key and serves nobody.
+//   leader of such a range   claims its keys, by an entry in the log of that range. Before that the
+//                            range owns no key and serves nobody.
 
 #include <cstdint>
 #include <vector>
@@ -28,6 +28,10 @@ class RangeKeeper {
   void create(const std::vector<NodeId>& live);
   void look_again();
   void claim(GroupId group);
+  void raise_and_claim(GroupId group, const SharedBytes& command);
+  /// Calls `next` once the command is applied; after a failure the claim begins again.
+  void write(GroupId group, SharedBytes command, Task next);
+  void claim_later(GroupId group);
 
   NodeContext& context_;
   const bool has_keyspace_;

@@ -1,10 +1,11 @@
 #pragma once
-// Recovers groups that have lost their majority for good, because an operator asks for it
-// (docs/adr/0025-unsafe-recovery.md).
+// Brings back a cluster that has lost nodes for good, because an operator asks for it
+// (docs/adr/0025-unsafe-recovery.md, docs/adr/0037-one-recovery.md).
 
 #include <cstdint>
-#include <memory>
+#include <functional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cluster/common/node_context.h"
@@ -17,13 +18,16 @@ namespace multiraft::cluster {
 struct RecoveryRequest {
   std::vector<NodeId> lost;  ///< In any order. They will never come back, says the operator.
   bool dry_run = false;      ///< Only the plan.
-  int64_t wait_ns = 0;       ///< For the leaders of the recovered groups.
+  int64_t wait_ns = 0;       ///< For the end of the recovery.
+  /// The lost nodes leave the cluster, and explicit groups without a copy are deleted. Otherwise
+  /// the nodes keep their places, and are filled again if they return.
+  bool remove_lost = false;
 };
 
 struct RecoveryResult {
   /// kConflict with a reason: "quorum_holds" if no group needs it, "node_is_live" and
   /// "node_is_silent" if a node contradicts the operator. kUnavailable with "registry_lost": group
-  /// 0 has no leader, and has to be recovered first.
+  /// 0 has no leader, and the loss of the named nodes does not explain that.
   Status status;
   std::string_view reason = {};
   RecoveryPlan plan;
@@ -39,37 +43,22 @@ struct RebuildResult {
 /// On the controller's executor; answers are posted to the executor given with the request.
 class GroupRecovery {
  public:
+  /// Creates group 0 again on this node; see RegistryRestore::start_now().
+  using Restore = std::function<void(const std::vector<NodeId>& lost, Callback<void(Status)>)>;
+
   /// `leaders` waits for those of the recovered groups.
-  GroupRecovery(NodeContext& context, AdminOperations& leaders)
-      : context_(context), leaders_(leaders) {}
+  GroupRecovery(NodeContext& context, AdminOperations& leaders, Restore restore)
+      : context_(context), leaders_(leaders), restore_(std::move(restore)) {}
 
   void begin(RecoveryRequest request, env::Executor& reply_on, Callback<void(RecoveryResult)> done);
-  /// Enters in the registry what the replicas of all nodes know and it lacks.
+  /// Enters in the registry what the replicas of all nodes know and it lacks. If all nodes answer,
+  /// keys that none of them has get empty ranges.
   void rebuild_registry(bool dry_run, env::Executor& reply_on, Callback<void(RebuildResult)> done);
 
  private:
-  struct Recovery {
-    RecoveryRequest request;
-    env::MonotonicTime deadline;
-    env::Executor* reply_on = nullptr;
-    Callback<void(RecoveryResult)> done;
-    RecoveryResult result;
-    size_t next = 0;  ///< Group of the plan.
-    bool is_registry_checked = false;
-
-    void finish();
-    void refuse(Status status, std::string_view reason);
-  };
-  using RecoveryPtr = std::shared_ptr<Recovery>;
-
-  void ask(const RecoveryPtr& recovery);
-  void judge(const RecoveryPtr& recovery, const std::vector<NodeId>& answered,
-             const std::vector<ReplicaReport>& reports);
-  void propose(const RecoveryPtr& recovery);
-  void await_leaders(const RecoveryPtr& recovery);
-
   NodeContext& context_;
   AdminOperations& leaders_;
+  const Restore restore_;
 };
 
 }  // namespace multiraft::cluster

@@ -111,7 +111,8 @@ RebuildPlan plan_rebuild(const registry::RegistryView& view,
   const auto change = [&](GroupId group) -> registry::KnownGroup& {
     registry::KnownGroup& known = changes[group];
     known.group = group;
-    if (const auto found = evidence.find(group); found != evidence.end()) {
+    if (const auto found = evidence.find(group);
+        found != evidence.end() && found->second.newest_log) {
       known.voters = found->second.newest_log->voters;
       known.learners = found->second.newest_log->learners;
     } else {

@@ -5,6 +5,7 @@
 
 #include "cluster/recovery/replica_reports.h"
 #include "multiraft/types.h"
+#include "registry/command.h"
 #include "registry/view.h"
 
 namespace multiraft::cluster {
@@ -23,11 +24,18 @@ struct RecoveryPlan {
   /// Nodes that are neither lost nor answer, and may have a replica of one of these groups: nothing
   /// can be decided without them.
   std::vector<NodeId> silent;
+  /// Who gets the keys of the ranges that are gone, and those that no range has. In the order of
+  /// the keys, in which they have to be proposed.
+  std::vector<registry::FillGap> gaps = {};
+  // -- Not set by plan_recovery():
+  NodeId registry_survivor = {};     ///< Group 0 is created again from this node's copy; or 0.
+  std::vector<NodeId> removed = {};  ///< Lost nodes that leave the cluster.
+  bool is_complete = true;  ///< False: the time ran out, and the request has to be repeated.
   friend bool operator==(const RecoveryPlan&, const RecoveryPlan&) = default;
 };
 
 /// `lost`: by an operator's word. `answered`: nodes whose replicas are in `reports`. Both ascend.
-/// A node that is not registered counts as lost.
+/// A node that is not registered counts as lost, as does a replica on a disk that was replaced.
 ///
 /// A group is recovered only if the nodes that are not lost have no majority of it, in either half
 /// of a joint configuration. Its replica with the highest (term, index) at the end of its log has
@@ -35,5 +43,9 @@ struct RecoveryPlan {
 RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector<NodeId>& lost,
                            const std::vector<NodeId>& answered,
                            const std::vector<ReplicaReport>& reports);
+
+/// True while the registry expects something that changes the plan: a survivor on one of the
+/// `live` nodes is taking over, or a range has yet to say whether it has split.
+bool is_recovery_under_way(const registry::RegistryView& view, const std::vector<NodeId>& live);
 
 }  // namespace multiraft::cluster

@@ -104,6 +104,21 @@ TEST_F(RecoveryPlanTest, NoCopyLeft_IsSaid) {
   EXPECT_THAT(found.gone, ElementsAre(GroupId(7)));
 }
 
+TEST_F(RecoveryPlanTest, NoCopyLeft_IsSaidAlsoWhileANewMemberWaits) {
+  make_group(1);
+  apply_(registry::AddMember{GroupId(7), NodeId(2)});
+  report(2, 0, 0);
+  reports_[0].voters.clear();
+  EXPECT_THAT(plan({1}, {2, 3, 4, 5}).gone, ElementsAre(GroupId(7)));
+}
+
+TEST_F(RecoveryPlanTest, ReplicaOnAReplacedDisk_IsLostWithoutBeingNamed) {
+  make_group(2);
+  report(1, 2, 10);
+  apply_(registry::testing::join(2, 1, 2, registry::testing::uuid_of(2)));
+  EXPECT_EQ(plan({}, {1, 2, 3, 4, 5}).groups.size(), 1u);
+}
+
 TEST_F(RecoveryPlanTest, ReplicaWithoutItsState_IsNoCopy) {
   make_group(3);
   report(1, 0, 0);

@@ -19,6 +19,9 @@ constexpr uint32_t kSeedVersion = 1;
 
 std::string plan_path(const std::string& state_dir) { return state_dir + "/new_registry"; }
 
+/// This file exists while -force_new_registry has done its work and is still given.
+std::string spent_flag_path(const std::string& state_dir) { return state_dir + "/forced_registry"; }
+
 std::string encoded_state(const std::shared_ptr<const registry::RegistryView>& view) {
   registry::RegistryWriter writer(view);
   std::string all;
@@ -90,6 +93,13 @@ Result<std::optional<RestorePlan>> read_plan(env::FileSystem& fs, const std::str
   return std::optional<RestorePlan>(std::move(*plan));
 }
 
+bool arm_force_new_registry(env::FileSystem& fs, const std::string& state_dir, bool is_given) {
+  const Result<bool> is_spent = fs.exists(spent_flag_path(state_dir));
+  if (is_spent && !*is_spent) return is_given;
+  if (!is_given) (void)fs.remove(spent_flag_path(state_dir));
+  return false;
+}
+
 Status judge_restore(NodeId self, const RegistryPosition& own,
                      const std::vector<std::vector<NodeId>>& voters,
                      const std::vector<std::pair<NodeId, RegistryPosition>>& answers) {
@@ -143,7 +153,7 @@ RegistryRestore::RegistryRestore(NodeContext& context, const AddressPublisher& a
                                  std::string state_dir, ClusterId new_cluster, Callbacks callbacks)
     : context_(context),
       addresses_(addresses),
-      path_(plan_path(state_dir)),
+      state_dir_(std::move(state_dir)),
       new_cluster_(new_cluster),
       callbacks_(std::move(callbacks)),
       thread_(context.env.start_blocking_executor("new-registry")) {}
@@ -153,31 +163,62 @@ RegistryRestore::~RegistryRestore() { close(); }
 void RegistryRestore::close() { thread_->stop(); }
 
 void RegistryRestore::start() {
-  if (!new_cluster_) {
+  is_active_ = true;
+  is_forced_ = !new_cluster_;
+  if (is_forced_) {
     context_.log(raft::LogLevel::kWarn,
                  "-force_new_registry: asking the other nodes whether group 0 is really lost");
   }
   // By then this node has heard of an existing leader, and has applied what is committed.
-  context_.after(2 * context_.timing.election_ns, [this] {
-    context_.host.status(registry::kRegistryGroup, context_.executor,
-                         context_.guard_posted([this](const Result<host::ReplicaStatus>& status) {
-                           if (!status) return refuse(status.status().message());
-                           new_cluster_ ? begin_new_cluster(*status) : ask(*status);
-                         }));
-  });
+  context_.after(2 * context_.timing.election_ns, [this] { look(); });
 }
 
-void RegistryRestore::refuse(const std::string& why) const {
-  const char* flag = new_cluster_ ? "-force_new_cluster: " : "-force_new_registry: ";
-  callbacks_.refused({StatusCode::kConflict, flag + why});
+void RegistryRestore::start_now(const std::vector<NodeId>& lost, Callback<void(Status)> done) {
+  if (std::exchange(is_active_, true)) {
+    return done({StatusCode::kUnavailable, "it is being created again already"});
+  }
+  lost_ = lost;
+  ordered_ = std::move(done);
+  look();
+}
+
+void RegistryRestore::look() {
+  context_.host.status(registry::kRegistryGroup, context_.executor,
+                       context_.guard_posted([this](const Result<host::ReplicaStatus>& status) {
+                         if (!status) return refuse(status.status().message());
+                         new_cluster_ ? begin_new_cluster(*status) : ask(*status);
+                       }));
+}
+
+void RegistryRestore::refuse(const std::string& why) {
+  refuse(new_cluster_ ? Status(StatusCode::kConflict, "-force_new_cluster: " + why)
+                      : restore_refusal(why));
+}
+
+void RegistryRestore::refuse(const Status& status) {
+  if (!ordered_) return callbacks_.refused(status);
+  is_active_ = false;
+  // What stands around the cause is advice about the flag.
+  std::string_view cause = status.message();
+  cause.remove_prefix(cause.find(": ") + 2);
+  cause = cause.substr(0, std::min(cause.find(": start without"), cause.find(": use the flag")));
+  std::exchange(ordered_, nullptr)({StatusCode::kUnavailable, std::string(cause)});
+}
+
+void RegistryRestore::end() {
+  plan_.reset();
+  new_cluster_ = {};
+  survivors_.clear();
+  is_active_ = is_forced_ = created_ = false;
+  callbacks_.done();
+  if (ordered_) std::exchange(ordered_, nullptr)(Status::ok());
 }
 
 /// Every group continues with what this node has of it. Those without a replica here are left out.
 void RegistryRestore::begin_new_cluster(const host::ReplicaStatus& status) {
   if (context_.view()->cluster() == new_cluster_) {
     MR_COVERAGE("meta: a new cluster was complete before the restart");
-    is_done_ = true;
-    return callbacks_.done();
+    return end();
   }
   if (!status.stopped.empty()) return refuse(status.stopped);
   if (context_.view()->empty()) return refuse("this node has no copy of the registry");
@@ -210,7 +251,9 @@ void RegistryRestore::ask(const host::ReplicaStatus& status) {
     return refuse("this node has no copy of the registry: use the flag on another node");
   }
   std::vector<NodeId> others;
-  for (const auto& [node, address] : addresses_.others()) others.push_back(node);
+  for (const auto& [node, address] : addresses_.others()) {
+    if (std::find(lost_.begin(), lost_.end(), node) == lost_.end()) others.push_back(node);
+  }
   using Position = Result<RegistryPosition>;
   const auto ask_one = [this](NodeId node, Callback<void(Position)> answer) {
     addresses_.ask(node, RegistryQuery{}, 4 * context_.timing.election_ns, std::move(answer));
@@ -227,7 +270,7 @@ void RegistryRestore::judge(const Inquiry& inquiry) {
   const Status may = judge_restore(context_.self, inquiry.own, inquiry.voters, inquiry.answers);
   if (!may) {
     MR_COVERAGE("meta: a new registry is refused");
-    return callbacks_.refused(may);
+    return refuse(may);
   }
   read_tail();
 }
@@ -264,7 +307,8 @@ void RegistryRestore::read_tail() {
 }
 
 void RegistryRestore::write_plan() {
-  thread_->post([&fs = context_.env.file_system(), path = path_, bytes = encode_plan(*plan_),
+  thread_->post([&fs = context_.env.file_system(), path = plan_path(state_dir_),
+                 bytes = encode_plan(*plan_),
                  done = context_.guard_posted([this](const Status& status) {
                    if (!status) return failed(status, &RegistryRestore::write_plan);
                    replace_replica();
@@ -284,7 +328,9 @@ void RegistryRestore::failed(const Status& status, void (RegistryRestore::*step)
   context_.after(context_.timing.election_ns, [this, step] { (this->*step)(); });
 }
 
-void RegistryRestore::resume(RestorePlan plan) {
+void RegistryRestore::resume(RestorePlan plan, bool is_forced) {
+  is_active_ = true;
+  is_forced_ = is_forced;
   MR_COVERAGE("meta: a new registry is completed after a restart");
   plan_ = std::move(plan);
   created_ = context_.registry_replica == plan_->replica;
@@ -346,15 +392,17 @@ void RegistryRestore::propose() {
 
 void RegistryRestore::finish() {
   if (!plan_) return;
-  plan_.reset();
-  is_done_ = true;
   context_.log(raft::LogLevel::kWarn,
                new_cluster_
                    ? "the new cluster works, with this node as its only member; others can join it"
                    : "group 0 works again, with this node as its only voter until the other nodes "
                      "have joined it by themselves");
-  thread_->post([&fs = context_.env.file_system(), path = path_] { (void)fs.remove(path); });
-  callbacks_.done();
+  // In this order: a start in between finds the plan, and does not begin another one.
+  thread_->post([&fs = context_.env.file_system(), directory = state_dir_, is_forced = is_forced_] {
+    if (is_forced) (void)fs.write_file_atomically(spent_flag_path(directory), "");
+    (void)fs.remove(plan_path(directory));
+  });
+  end();
 }
 
 }  // namespace multiraft::cluster

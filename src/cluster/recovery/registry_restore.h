@@ -39,7 +39,14 @@ Status judge_restore(NodeId self, const RegistryPosition& own,
                      const std::vector<std::vector<NodeId>>& voters,
                      const std::vector<std::pair<NodeId, RegistryPosition>>& answers);
 
-/// On the controller's executor.
+/// Decides whether -force_new_registry acts at this start. It does so once; a start without the
+/// flag arms it again. Blocks.
+bool arm_force_new_registry(env::FileSystem& fs, const std::string& state_dir, bool is_given);
+
+/// See RegistryRestore::start_now().
+using RestoreNow = std::function<void(const std::vector<NodeId>& lost, Callback<void(Status)>)>;
+
+/// On the controller's executor. It can be used again after each restoration.
 class RegistryRestore {
  public:
   struct Callbacks {
@@ -58,23 +65,29 @@ class RegistryRestore {
 
   /// Asks the other nodes, and begins if there is no objection.
   void start();
-  /// Continues what an earlier process has begun.
-  void resume(RestorePlan plan);
+  /// The same on a running node, for an operator who has given up the `lost` nodes. A refusal goes
+  /// to `done` alone.
+  void start_now(const std::vector<NodeId>& lost, Callback<void(Status)> done);
+  /// Continues what an earlier process has begun. `is_forced`: -force_new_registry is given.
+  void resume(RestorePlan plan, bool is_forced);
   /// This node leads group 0: either the old one or the new one.
   void on_leadership();
   /// True while the new group 0 is being created: nothing else may propose to it yet.
-  bool under_way() const { return plan_.has_value() || (new_cluster_ && !is_done_); }
-  /// Until this is true the node is not ready: the restoration may still be refused.
-  bool is_done() const { return is_done_; }
+  bool under_way() const { return plan_.has_value() || (new_cluster_ && is_active_); }
+  /// True from the first question to the end. The restoration may still be refused.
+  bool is_active() const { return is_active_; }
 
  private:
   struct Inquiry;
 
+  void look();
   void ask(const host::ReplicaStatus& status);
   void judge(const Inquiry& inquiry);
   void begin_new_cluster(const host::ReplicaStatus& status);
   void read_tail();
-  void refuse(const std::string& why) const;
+  void refuse(const std::string& why);
+  void refuse(const Status& status);
+  void end();
   void write_plan();
   void failed(const Status& status, void (RegistryRestore::*step)());
   void replace_replica();
@@ -83,15 +96,18 @@ class RegistryRestore {
 
   NodeContext& context_;
   const AddressPublisher& addresses_;
-  const std::string path_;
-  const ClusterId new_cluster_;
+  const std::string state_dir_;
+  ClusterId new_cluster_;
   const Callbacks callbacks_;
   std::unique_ptr<env::Executor> thread_;  ///< Writes the file.
   std::optional<RestorePlan> plan_;
   std::vector<registry::RemainingReplica> survivors_;
   bool created_ = false;
   bool proposing_ = false;
-  bool is_done_ = false;
+  bool is_active_ = false;
+  bool is_forced_ = false;          ///< By -force_new_registry.
+  std::vector<NodeId> lost_;        ///< They are not asked.
+  Callback<void(Status)> ordered_;  ///< Of start_now().
 };
 
 }  // namespace multiraft::cluster

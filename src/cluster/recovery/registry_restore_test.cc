@@ -80,13 +80,13 @@ TEST(RegistryRestored, ReplicaThatTheLostOnesMade_IsNotTakenForRemoved) {
   EXPECT_GT(apply.replica(9, 2).serial(), lost.replica(9, 2).serial());
 }
 
-TEST(RegistryRestored, NodeWhoseDiskIsReplacedAfterwards_IsReplaced) {
+TEST(RegistryRestored, NodeWhoseDiskIsReplacedAfterwards_IsGivenUp) {
   Applied former = cluster_of(3);
   const ReplicaId other = former.replica(0, 2);
   Applied apply;
   apply(restore(former, 3));
   ASSERT_EQ(apply(join(2, 1, 2, uuid_of(2))).code, registry::RegistryCode::kOk);
-  EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, other), MembershipStatus::kReplaced);
+  EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, other), MembershipStatus::kGivenUp);
 }
 
 TEST(RegistryRestored, SecondTime_Works) {

@@ -1,0 +1,185 @@
+#include "cluster/recovery/registry_recovery.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "base/sorted_ids.h"
+#include "cluster/common/ask.h"
+
+namespace multiraft::cluster {
+namespace {
+
+// Times in election timeouts.
+/// A read waits longer for a leader than an operator should for this answer.
+constexpr int64_t kLeaderSearchElections = 3;
+constexpr int64_t kRestorationElections = 20;
+
+class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
+ public:
+  RegistryRecovery(NodeContext& context, const RestoreNow& restore_here, std::vector<NodeId> lost,
+                   std::vector<NodeId> live, bool dry_run,
+                   Callback<void(RegistryRecoveryResult)> done)
+      : context_(context),
+        restore_here_(restore_here),
+        lost_(std::move(lost)),
+        live_(std::move(live)),
+        dry_run_(dry_run),
+        restorations_(context.view()->restorations()),
+        done_(std::move(done)) {}
+
+  void start() {
+    context_.host.status(
+        registry::kRegistryGroup, context_.executor,
+        context_.guard_posted([self = shared_from_this()](const Result<host::ReplicaStatus>& own) {
+          if (!own) return self->fail("this node is joining it");
+          self->look_for_leader(*own);
+        }));
+  }
+
+ private:
+  bool keeps_majority(const std::vector<ReplicaId>& voters) const {
+    const auto view = context_.view();
+    const auto left = std::count_if(voters.begin(), voters.end(), [&](ReplicaId voter) {
+      return !contains(lost_, voter.node()) && view->node(voter.node());
+    });
+    return voters.empty() || static_cast<size_t>(left) > voters.size() / 2;
+  }
+
+  void look_for_leader(const host::ReplicaStatus& own) {
+    const raft::ConfState& conf = own.raft.conf_state;
+    const bool is_lost = !keeps_majority(conf.voters) || !keeps_majority(conf.voters_outgoing);
+    own_.last_term = own.last_term;
+    own_.last_index = own.last_index;
+    if (is_lost && own.raft.soft_state.leader == raft::kNoReplica) return survey();
+    const auto decide = [self = shared_from_this(), is_lost](const Status& fresh) {
+      if (std::exchange(self->is_decided_, true)) return;
+      if (fresh) return self->done_({});
+      if (is_lost) return self->survey();
+      self->fail(
+          "the nodes named as lost are no majority of its voters. Start the others, or name "
+          "them too");
+    };
+    context_.read_barrier(decide);
+    context_.after(kLeaderSearchElections * context_.timing.election_ns, [decide] {
+      decide({StatusCode::kUnavailable, "no leader"});
+    });
+  }
+
+  /// Every node has a copy of group 0, so all have to answer.
+  void survey() {
+    std::vector<NodeId> others;
+    const auto view = context_.view();
+    for (const registry::NodeRecord& node : view->nodes()) {
+      if (node.id != context_.self && !contains(lost_, node.id)) others.push_back(node.id);
+    }
+    using Position = Result<RegistryPosition>;
+    const auto ask_one = [this](NodeId node, Callback<void(Position)> answer) {
+      if (!contains(live_, node)) return answer(Status(StatusCode::kUnavailable, "silent"));
+      ask_node(context_, node, RegistryQuery{}, context_.timing.election_ns, std::move(answer));
+    };
+    ask_all<Position>(others, ask_one, [self = shared_from_this()](const Answers<Position>& all) {
+      self->choose(all);
+    });
+  }
+
+  void choose(const Answers<Result<RegistryPosition>>& positions) {
+    NodeId survivor = context_.self;
+    RegistryPosition best = own_;
+    std::vector<NodeId> silent;
+    for (const auto& [node, position] : positions) {
+      if (!position) {
+        insert_id(silent, node);
+      } else if (position->restorations > restorations_) {
+        return follow(node);  // An earlier request has got this far.
+      } else if (std::tie(best.last_term, best.last_index, node) <
+                 std::tie(position->last_term, position->last_index, survivor)) {
+        // Of equal copies the lowest node's, so that requests to different nodes choose the same.
+        survivor = node;
+        best = *position;
+      }
+    }
+    if (!silent.empty()) return done_({silence_of(silent), "node_is_silent"});
+    if (dry_run_) return done_({{}, {}, survivor});
+    order(survivor);
+  }
+
+  void order(NodeId survivor) {
+    const auto restored = [self = shared_from_this(), survivor](const Status& status) {
+      if (status) return self->follow(survivor);
+      self->fail("node " + to_string(survivor) + " has not created it again: " + status.message() +
+                 ". Repeat this in a moment");
+    };
+    if (survivor == context_.self) return restore_here_(lost_, restored);
+    if (context_.view()->cluster_version() < registry::kGivingUpVersion) {
+      return fail("node " + to_string(survivor) +
+                  " has its newest copy. Send this request there, or restart that node with "
+                  "-force_new_registry");
+    }
+    ask_node(context_, survivor, RestoreOrder{lost_},
+             kRestorationElections * context_.timing.election_ns,
+             [restored](const AnswerTo<RestoreOrder>& answer) { restored(answer.status()); });
+  }
+
+  void follow(NodeId survivor) {
+    await_view(survivor, context_.now() + kRestorationElections * context_.timing.election_ns);
+  }
+
+  /// A node without a leader of group 0 finds the new one by itself.
+  void await_view(NodeId survivor, env::MonotonicTime deadline) {
+    if (context_.now() >= deadline) {
+      return fail("node " + to_string(survivor) +
+                  " has created it again, but this node has not joined it yet. Repeat this");
+    }
+    const auto later = [self = shared_from_this(), survivor, deadline] {
+      self->context_.after(self->context_.timing.heartbeat_ns / 2,
+                           [self, survivor, deadline] { self->await_view(survivor, deadline); });
+    };
+    if (context_.followed->restorations() <= restorations_) return later();
+    context_.read_barrier([self = shared_from_this(), survivor, later](const Status& fresh) {
+      fresh ? self->done_({{}, {}, survivor}) : later();
+    });
+  }
+
+  void fail(const std::string& why) {
+    done_({Status(StatusCode::kUnavailable, "group 0, the registry, has no leader: " + why),
+           "registry_lost"});
+  }
+
+  NodeContext& context_;
+  const RestoreNow& restore_here_;
+  const std::vector<NodeId> lost_;
+  const std::vector<NodeId> live_;
+  const bool dry_run_;
+  const size_t restorations_;  ///< Before this recovery.
+  Callback<void(RegistryRecoveryResult)> done_;
+  RegistryPosition own_;
+  bool is_decided_ = false;
+};
+
+}  // namespace
+
+void recover_registry(NodeContext& context, const RestoreNow& restore_here,
+                      std::vector<NodeId> lost, std::vector<NodeId> live, bool dry_run,
+                      Callback<void(RegistryRecoveryResult)> done) {
+  std::make_shared<RegistryRecovery>(context, restore_here, std::move(lost), std::move(live),
+                                     dry_run, std::move(done))
+      ->start();
+}
+
+std::string nodes_text(const std::vector<NodeId>& nodes) {
+  std::string text = nodes.size() == 1 ? "node " : "nodes ";
+  for (const NodeId node : nodes) text += (node == nodes.front() ? "" : ", ") + to_string(node);
+  return text;
+}
+
+Status silence_of(const std::vector<NodeId>& nodes) {
+  return {StatusCode::kConflict,
+          nodes_text(nodes) +
+              " gave no answer and may have newer copies: start what is there, and name as lost "
+              "what is not"};
+}
+
+}  // namespace multiraft::cluster

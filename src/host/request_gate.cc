@@ -1,0 +1,92 @@
+#include "host/request_gate.h"
+
+#include <utility>
+
+#include "base/limits.h"
+#include "base/sorted_ids.h"
+
+namespace multiraft::host {
+namespace {
+
+constexpr size_t kGateRequestsMax = 16'384;
+constexpr size_t kGateBytesMax = 16 * limits::kMiB;
+
+Status gate_is_closed() {
+  return {StatusCode::kUnavailable,
+          "this node has been away, and is finding out whether its replicas are still valid: ask "
+          "another node, or try again in a moment"};
+}
+
+Status verdict_at_gate(const std::vector<GroupId>& barred, GroupId group) {
+  if (!contains(barred, group)) return Status::ok();
+  return {StatusCode::kUnavailable,
+          "this node's replica was removed or replaced while the node was away: ask another node, "
+          "or try again in a moment"};
+}
+
+}  // namespace
+
+bool RequestGate::passes(GroupId group) const {
+  return !group || clock_.now().ns < passes_until_ns_.load(std::memory_order_acquire);
+}
+
+void RequestGate::wait(GroupId group, size_t bytes, Waiter waiter) {
+  Status verdict = gate_is_closed();
+  {
+    const MutexLock lock(mutex_);
+    if (clock_.now() < until_) {
+      verdict = verdict_at_gate(barred_, group);
+    } else if (!stopped_ && waiting_.size() < kGateRequestsMax && waiting_bytes_ < kGateBytesMax) {
+      waiting_.push_back({group, std::move(waiter)});
+      waiting_bytes_ += bytes;
+      if (std::exchange(has_timer_, true)) return;
+      timers_.post(
+          [this] { timers_.run_at(clock_.now() + patience_ns_, [this] { refuse_waiting(); }); });
+      return;
+    }
+  }
+  waiter(verdict);
+}
+
+void RequestGate::open_until(env::MonotonicTime until, std::vector<GroupId> barred) {
+  // Those that come meanwhile go on waiting, so that they do not overtake earlier ones.
+  for (;;) {
+    std::vector<Waiting> admitted;
+    {
+      const MutexLock lock(mutex_);
+      if (waiting_.empty() || until <= clock_.now()) {
+        until_ = until;
+        barred_ = std::move(barred);
+        passes_until_ns_.store(barred_.empty() ? until.ns : INT64_MIN, std::memory_order_release);
+        return;
+      }
+      admitted = take_waiting();
+    }
+    for (Waiting& each : admitted) each.waiter(verdict_at_gate(barred, each.group));
+  }
+}
+
+void RequestGate::stop() {
+  {
+    const MutexLock lock(mutex_);
+    stopped_ = true;
+  }
+  refuse_waiting();
+}
+
+std::vector<RequestGate::Waiting> RequestGate::take_waiting() {
+  waiting_bytes_ = 0;
+  return std::exchange(waiting_, {});
+}
+
+void RequestGate::refuse_waiting() {
+  std::vector<Waiting> refused;
+  {
+    const MutexLock lock(mutex_);
+    has_timer_ = false;
+    refused = take_waiting();
+  }
+  for (Waiting& each : refused) each.waiter(gate_is_closed());
+}
+
+}  // namespace multiraft::host

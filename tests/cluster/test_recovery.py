@@ -1,0 +1,323 @@
+"""One `unsafe recover`, and what must be true afterwards: docs/operate/disaster-recovery.md."""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+import urllib.parse
+
+from contents import bytes_field, bytes_of, etag_of, get_json, read_groups, read_items, read_ranges
+from events import Events
+from harness import BIN, NOT_YET, eventually
+
+FLAGS = ("-log_segment_mb=13", "-election_ms=500", "-heartbeat_ms=50", "-workers=1")
+KEYS = ("/v1/kv/a", "/v1/kv/z", "/v1/groups/1/kv/k")
+
+
+def ctl(node, *arguments, status=0):
+    command = [BIN / "multiraftctl", "--endpoints", node.url, *arguments]
+    done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)
+    assert done.returncode == status, (arguments, done)
+    return done
+
+
+def recover(node, *arguments):
+    return json.loads(ctl(node, "-o", "json", "unsafe", "recover", "--yes", *arguments).stdout)
+
+
+def put(node, path, value):
+    answer = node.ask("PUT", path, value, again=NOT_YET)
+    assert answer.status == 204, answer
+    return etag_of(answer)
+
+
+def value(node, path):
+    answer = node.ask("GET", path, again=NOT_YET)
+    return answer.body if answer.status == 200 else answer.status
+
+
+def has_registry_leader(node):
+    return node.request("GET", "/v1/cluster").json().get("registry_leader")
+
+
+def is_settled(node, ids):
+    """All groups and ranges have exactly these voters, and nothing is changing."""
+    groups = [get_json(node, f"/v1/groups/{s.id}") for s in read_groups(node) + read_ranges(node)]
+    wanted = [(n, "voter") for n in ids]
+    return all([(m["id"], m["type"]) for m in g["members"]] == wanted for g in groups)
+
+
+def start_with_two_ranges(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    assert cluster[1].ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
+    for path in KEYS:
+        put(cluster[1], path, b"old")
+    for node in cluster:
+        eventually(lambda node=node: len(read_ranges(node)) == 2, "two ranges")
+        wait_copied(node, b"old")
+    return cluster
+
+
+def wait_copied(node, expected):
+    for path in KEYS:
+        local = f"{path}?consistency=local"
+        eventually(lambda local=local: node.request("GET", local).body == expected, "its copy")
+
+
+def assert_serves_nothing(nodes):
+    """Until they have ended by themselves."""
+
+    def have_ended():
+        for node in nodes:
+            for path in KEYS:
+                for method, query in (("PUT", ""), ("GET", ""), ("GET", "?consistency=local")):
+                    try:
+                        body = b"undone" if method == "PUT" else None
+                        answer = node.request(method, path + query, body)
+                    except OSError:
+                        continue
+                    assert answer.status >= 400 or answer.body == b"new", (method, path, answer)
+        return not any(node.is_alive() for node in nodes)
+
+    eventually(have_ended, "the lost nodes have left")
+    assert [node.wait_exit() for node in nodes] == [0] * len(nodes)
+
+
+def position_of_watch(node, group, path):
+    with Events(node, "?prefix=", group=group) as watch:
+        put(node, path, b"old")
+        return watch.take()[0].id
+
+
+def test_TwoOfThreeAreLost_OneCommandBringsAllBack_AlsoTheSecondTime(new_cluster):
+    cluster = start_with_two_ranges(new_cluster)
+    one = cluster[1]
+    positions = {
+        group: position_of_watch(one, group, path)
+        for group, path in ((None, KEYS[0]), (1, KEYS[2]))
+    }
+    lost = [cluster[2], cluster[3]]
+    for node in lost:
+        node.kill()
+    assert "unsafe recover --lost 2,3" in ctl(one, "node", "remove", "2", "--yes", status=1).stderr
+    done = recover(one, "--lost", "2,3")
+    assert (done["registry_survivor"], done["removed"], done["emptied"]) == (1, [2, 3], []), done
+    assert [group["has_leader"] for group in done["groups"]] == [True] * 3
+    assert [node["id"] for node in get_json(one, "/v1/nodes")["nodes"]] == [1]
+    assert [member["id"] for member in get_json(one, "/v1/groups/0")["members"]] == [1]
+    assert is_settled(one, [1])
+    for group, position in positions.items():
+        with Events(one, "?prefix=", group=group, last_event_id=position) as watch:
+            assert watch.status == 410, group
+    for path in KEYS:
+        assert value(one, path) == b"old"
+        put(one, path, b"new")
+
+    # Together they are a majority of every former group, the registry included.
+    for node in lost:
+        node.start()
+    assert_serves_nothing(lost)
+
+    for node in lost:
+        shutil.rmtree(node.state_dir)
+        node.start()
+    cluster.wait_ready()
+    cluster.wait_registry(3)
+    eventually(lambda: is_settled(one, [1, 2, 3]), "three replicas of everything")
+    for path in KEYS:
+        put(one, path, b"old")
+    wait_copied(one, b"old")
+    # This time they are only suspended, and continue with the leaders that they had.
+    for node in lost:
+        node.signal(signal.SIGSTOP)
+    assert recover(one, "--lost", "2,3")["removed"] == [2, 3]
+    for path in KEYS:
+        put(one, path, b"new")
+    for node in lost:
+        node.signal(signal.SIGCONT)
+    assert_serves_nothing(lost)
+    assert [value(one, path) for path in KEYS] == [b"new"] * 3
+
+
+def test_RegistryOfAnotherSurvivorIsNewer_ThatOneIsUsed(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(5)
+    put(cluster[1], KEYS[2], b"old")
+    cluster[1].kill()
+    made = cluster[2].ask("POST", "/v1/groups", {"id": 7, "members": [2, 3, 4]})
+    assert made.status in (200, 201), made
+    put(cluster[2], "/v1/groups/7/kv/k", b"seven")
+    local = "/v1/groups/7/kv/k?consistency=local"
+    eventually(lambda: cluster[2].request("GET", local).status == 200, "node 2 has it")
+    for lost in (3, 4, 5):
+        cluster[lost].kill()
+    eventually(lambda: not has_registry_leader(cluster[2]), "nobody can fill node 1's registry")
+    one = cluster[1].start()
+    eventually(one.is_listening, "node 1 answers")
+    assert recover(one, "--lost", "3,4,5")["registry_survivor"] == 2
+    eventually(lambda: is_settled(one, [1, 2]), "the survivors take the lost nodes' places")
+    assert (value(one, KEYS[2]), value(one, "/v1/groups/7/kv/k")) == (b"old", b"seven")
+
+
+def test_SurvivorHasMissedASplit_ItsRangeKeepsAllKeys(new_cluster):
+    """The registry knows the split, and the only copy of the range does not."""
+    cluster = new_cluster(flags=FLAGS).start(5)
+    one, five = cluster[1], cluster[5]
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    members = f"/v1/groups/{read_ranges(one)[0].id}/members"
+    assert one.ask("PUT", members, [3, 4, 5], again=(202, 409, 503)).status == 200
+    for path in KEYS:
+        put(one, path, b"old")
+    wait_copied(five, b"old")
+    five.kill()
+    assert one.ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
+    eventually(lambda: len(read_ranges(one)) == 2, "the registry knows the split")
+    cluster[3].kill()
+    cluster[4].kill()
+    eventually(five.start().is_listening, "node 5 answers")
+    eventually(lambda: has_registry_leader(five), "the registry has a majority")
+    assert recover(one, "--lost", "3,4")["emptied"] == []
+    assert [value(one, path) for path in KEYS] == [b"old"] * 3
+    assert one.ask("POST", "/v1/ranges/split", {"keys": ["n"]}).status == 200
+    assert list(read_items(one, "/v1")) == [b"a", b"z"]
+
+
+def test_OnlyCopyIsLost_RangeStartsEmpty_AndIsRestoredAlone(new_cluster):
+    cluster = start_with_two_ranges(new_cluster)
+    one, three = cluster[1], cluster[3]
+    backup = cluster.folder / "backup"
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    assert one.ask("POST", "/v1/groups", {"id": 7, "members": [3]}).status in (200, 201)
+    put(three, "/v1/groups/7/kv/k", b"seven")
+    former = read_ranges(one)[1].id
+    members = f"/v1/groups/{former}/members"
+    assert one.ask("PUT", members, [3], again=(202, 409, 503)).status == 200
+    ctl(one, "backup", "save", backup)
+    last_etag = put(one, "/v1/kv/y", b"after the backup")
+    position = position_of_watch(one, None, "/v1/kv/z")
+    three.kill()
+    refused = ctl(one, "node", "remove", "3", "--yes", status=1).stderr
+    assert "only copy" in refused and "unsafe recover --lost 3" in refused
+    # A new, empty member must not hide the loss.
+    ctl(one, "node", "remove", "3", "--yes", "--force", "--no-wait")
+    done = recover(one, "--lost", "3")
+    assert done["gone"] == ["7", str(former)] and done["emptied"] == [{"start": "m", "end": ""}]
+    eventually(lambda: get_json(one, "/v1/health")["status"] == "ok", "health")
+    assert (value(one, "/v1/kv/z"), value(one, "/v1/groups/7/kv/k")) == (404, 404)
+    with Events(one, "?prefix=", group=None, last_event_id=position) as watch:
+        assert watch.status == 410
+    assert put(one, "/v1/kv/y", b"new") > last_etag + 1
+    put(one, "/v1/kv/a", b"new")
+
+    restore = ("backup", "restore", backup, "--yes")
+    assert "--only" in ctl(one, *restore, status=4).stderr
+    assert "--continue" in ctl(one, *restore, "--only", str(former), status=4).stderr
+    ctl(one, *restore, "--only", "8", status=3)
+    ctl(one, *restore, "--start", "z", "--end", "y", status=2)
+    ctl(one, *restore, "--only", "7", "--start", "z")
+    keys = {key: item.value for key, item in read_items(one, "/v1").items()}
+    assert keys == {b"a": b"new", b"y": b"new", b"z": b"old"}
+    assert value(one, "/v1/groups/7/kv/k") == b"seven"
+    assert one.ask("POST", "/v1/ranges/split", {"keys": ["x"]}).status == 200
+    ctl(one, "backup", "save", cluster.folder / "again")
+
+
+def test_GroupIsDeletedWhileItsOnlyVoterIsDown_ItTakesNoWrite(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one, three = cluster[1], cluster[3]
+    assert one.ask("POST", "/v1/groups", {"id": 7, "members": [3]}).status in (200, 201)
+    put(three, "/v1/groups/7/kv/k", b"seven")
+    three.kill()
+    assert one.ask("DELETE", "/v1/groups/7?wait=0s").status in (200, 202)
+    # Until node 2 continues, nobody can tell node 3.
+    cluster[2].signal(signal.SIGSTOP)
+    one.signal(signal.SIGSTOP)
+    eventually(three.start().is_listening, "node 3 answers")
+    try:
+        early = three.request("PUT", "/v1/groups/7/kv/k", b"undone", timeout=0.2).status
+    except TimeoutError:
+        early = None
+    cluster[2].signal(signal.SIGCONT)
+    one.signal(signal.SIGCONT)
+    assert early != 204
+    assert three.ask("PUT", "/v1/groups/7/kv/k", b"undone").status == 404
+
+
+def test_ForceNewCluster_ActsOnce_AndHealthShowsTheGap(new_cluster):
+    cluster = start_with_two_ranges(new_cluster)
+    one = cluster[1]
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    members = f"/v1/groups/{read_ranges(one)[1].id}/members"
+    assert one.ask("PUT", members, [2, 3], again=(202, 409, 503)).status == 200
+    last_etag = put(one, "/v1/kv/z", b"lost")
+    eventually(lambda: one.metric("multiraft_groups") == 3, "node 1 has destroyed its copy")
+    cluster.kill_all()
+
+    def cluster_after_start(*flags):
+        one.kill()
+        return get_json(one.start(flags).wait_ready(), "/v1/cluster")["id"]
+
+    first = cluster_after_start("-force_new_cluster")
+    health = one.request("GET", "/v1/health").json()
+    assert health["status"] == "unavailable" and "gaps in the keyspace" in str(health), health
+    assert recover(one)["emptied"] == [{"start": "m", "end": ""}]
+    assert put(one, "/v1/kv/z", b"new") > last_etag
+    assert cluster_after_start("-force_new_cluster") == first
+    one.wait_logged("-force_new_cluster is ignored")
+    assert cluster_after_start() == first
+    assert cluster_after_start("-force_new_cluster") != first
+    assert [value(one, path) for path in KEYS] == [b"old", b"new", b"old"]
+
+
+def test_ForceNewRegistry_ActsOnce(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one = cluster[1]
+    cluster.kill_all()
+    one.start(["-force_new_registry"]).wait_logged("group 0 works again")
+    one.stop()
+    one.start(["-force_new_registry"]).wait_logged("-force_new_registry is ignored")
+    assert recover(one, "--lost", "2,3")["removed"] == [2, 3]
+    one.stop()
+    one.start().wait_ready().stop()
+    one.start(["-force_new_registry"])
+    assert one.wait_exit() == 3, "it is armed again, and group 0 has a leader"
+
+
+def test_Backup_WithoutRedirects_KeepsStickyBordersAndThePause(new_cluster):
+    cluster = new_cluster(flags=[*FLAGS, "-redirect=false"]).start(2)
+    one = cluster[1]
+    assert one.ask("POST", "/v1/groups", {"id": 7, "members": [2]}).status in (200, 201)
+    put(cluster[2], "/v1/groups/7/kv/k", b"seven")
+    split = {"keys": ["m"], "sticky_seconds": 3600}
+    assert one.ask("POST", "/v1/ranges/split", split).status == 200
+    for paused in (False, True):
+        assert one.ask("PUT", "/v1/placement", {"paused": paused}).status == 200
+        backup = cluster.folder / f"backup-{paused}"
+        ctl(one, "backup", "save", backup)
+        target = new_cluster(flags=[*FLAGS, "-merge"]).start(1)[1]
+        ctl(target, "backup", "restore", backup, "--yes")
+        assert value(target, "/v1/groups/7/kv/k") == b"seven"
+        assert get_json(target, "/v1/placement")["paused"] == paused
+        assert target.ask("PUT", "/v1/placement", {"paused": False}).status == 200
+        why = f"/v1/ranges/{read_ranges(target)[0].id}"
+        eventually(lambda t=target, why=why: "was requested" in str(get_json(t, why)), "sticky")
+
+
+def test_LongBinaryPrefix_HasASecondPage(cluster):
+    node = cluster[1]
+    prefix = b"\xfe" * 4090
+    keys = [prefix + b"%04d" % n for n in range(1001)]
+    quoted = urllib.parse.quote_from_bytes
+    for first in range(0, len(keys), 100):
+        puts = [{"put": {**bytes_field("key", key), "value": ""}} for key in keys[first:][:100]]
+        assert node.ask("POST", "/v1/groups/1/txn", {"then": puts}).status == 200
+    for order, expected in (("asc", keys[1]), ("desc", keys[-2])):
+        first = f"/v1/groups/1/kv?prefix={quoted(prefix)}&limit=1&order={order}"
+        token = get_json(node, first)["next_page_token"]
+        second = get_json(node, f"{first}&page_token={token}")
+        assert bytes_of(second["items"][0], "key") == expected
+    start, end = os.fsdecode(prefix), os.fsdecode(prefix + b"9")
+    for bounds in ([start], ["--start", start, "--end", end]):
+        listed = ctl(node, "-g", "1", "scan", "--keys-only", *bounds).stdout
+        assert len(listed.splitlines()) == len(keys)
+    assert node.ask("DELETE", f"/v1/groups/1/kv?prefix={quoted(prefix)}").status in (200, 204)
