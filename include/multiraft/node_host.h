@@ -8,8 +8,8 @@
 //   (*host)->propose(multiraft::GroupId(1), "add 5");
 //
 // All methods are thread-safe, except stop(). Methods without a callback block: never call them
-// from callbacks or listeners. After the errors kUnavailable, kOverloaded and kNotLeader nothing
-// has happened, and the call can be repeated.
+// from callbacks or listeners; that aborts. After the errors kUnavailable, kOverloaded and
+// kNotLeader nothing has happened, and the call can be repeated.
 
 #include <absl/functional/any_invocable.h>
 
@@ -113,12 +113,14 @@ class NodeHost {
  public:
   /// Starts a node and recovers its replicas. `listener` must outlive the node; it can be null.
   /// Errors: kInvalidArgument: invalid options. kConflict, kCorruption: the state directory cannot
-  /// be used. kUnavailable: the address cannot be used.
+  /// be used, or the engine has data that does not belong to it; nothing is erased. kUnavailable:
+  /// the address cannot be used.
   static Result<std::unique_ptr<NodeHost>> start(Options options, Listener* listener = nullptr);
   /// Calls stop().
   virtual ~NodeHost() = default;
   /// Transfers leaderships to other nodes, finishes pending requests and ends all threads. Takes at
-  /// most 10 seconds. No other method can be called afterwards.
+  /// most 10 seconds. No other method can be called afterwards. Callbacks that are still owed
+  /// come from this thread, with kCancelled or kUnknownOutcome: do not repeat their requests.
   virtual void stop() = 0;
 
   /// Waits until the node has joined its cluster and its replicas exist, and with Options::keyspace
@@ -132,7 +134,8 @@ class NodeHost {
 
   using OnProposed = absl::AnyInvocable<void(ProposalResult)>;
   /// Replicates a command (1 byte to 12 MiB), which all replicas then execute. Calls `done` once,
-  /// from a thread of the node.
+  /// from a thread of the node or in stop(). A result may have 12 MiB: a larger one may not get
+  /// from the leader to this node, and the outcome is then unknown.
   virtual void propose_async(GroupId group, SharedBytes command, OnProposed done) = 0;
   ProposalResult propose(GroupId group, std::string_view command);
 

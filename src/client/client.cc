@@ -2,6 +2,7 @@
 
 #include "multiraft/client.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -28,9 +29,12 @@ class BlockingClient final : public Client {
   BlockingClient(env::Environment& env, std::unique_ptr<env::Environment> own_env, Access access,
                  const Options& options)
       : own_env_(std::move(own_env)), thread_(env.start_executor("client")) {
-    const Caller::Times times{options.connect_timeout_ms * env::kMillisecond,
-                              options.timeout_ms * env::kMillisecond,
-                              options.silence_timeout_ms * env::kMillisecond};
+    // At most a year: longer waits would overflow the clock.
+    const auto ns = [](int64_t ms) {
+      return std::min<int64_t>(ms, 31'536'000'000) * env::kMillisecond;
+    };
+    const Caller::Times times{ns(options.connect_timeout_ms), ns(options.timeout_ms),
+                              ns(options.silence_timeout_ms)};
     thread_->run_and_wait([&] {
       caller_ = std::make_unique<Caller>(env, *thread_, std::move(access.endpoints), times,
                                          std::move(access.credentials));

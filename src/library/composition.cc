@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
+#include "library/engine_binding.h"
 #include "nodes/gossip/packet.h"
 #include "placement/labels.h"
 
@@ -17,8 +18,7 @@ namespace {
 constexpr int64_t kFoundingWaitNs = 750 * env::kMillisecond;
 /// A port can be free for TCP but not for UDP.
 constexpr int kPortTriesMax = 20;
-/// A year.
-constexpr int64_t kDeadAfterMsMax = int64_t{365} * 24 * 3'600 * 1'000;
+constexpr int64_t kYearMs = int64_t{365} * 24 * 3'600 * 1'000;
 constexpr uint64_t kMoveBytesPerSecond = 64 * limits::kMiB;
 
 Status wrong(std::string text) {
@@ -37,7 +37,7 @@ cluster::ControllerOptions controller_options(const Options& options,
   controller.force_new_registry = options.force_new_registry;
   controller.heartbeat_ns = options.heartbeat_ms * env::kMillisecond;
   controller.election_ns = options.election_ms * env::kMillisecond;
-  controller.operation_timeout_ns = options.change_timeout_ms * env::kMillisecond;
+  controller.operation_timeout_ns = wait_ns(options.change_timeout_ms);
   return controller;
 }
 
@@ -49,14 +49,14 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   host.workers = options.workers;
   host.heartbeat_ns = options.heartbeat_ms * env::kMillisecond;
   host.election_ns = options.election_ms * env::kMillisecond;
-  host.request_timeout_ns = options.request_timeout_ms * env::kMillisecond;
+  host.request_timeout_ns = wait_ns(options.request_timeout_ms);
   host.leases = options.leases;
   host.hibernate = options.hibernate;
   host.log_segment_bytes = options.log_segment_bytes;
   host.compaction.tail_entries = options.log_keep_entries;
   host.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
   if (options.keyspace) return host;
-  StateMachineEngine& engine = *options.state_machines;
+  StateMachineEngine& engine = engine_of(options);
   host.engine = [&engine](GroupId) -> StateMachineEngine& { return engine; };
   host.engines = {&engine};
   // Commands of other state machines are opaque: any of them can increase the state.
@@ -74,13 +74,17 @@ Status check_keyspace(const KeyspaceOptions& keyspace) {
   if (const auto labels = placement::Labels::parse(keyspace.labels); !labels) {
     return wrong("keyspace.labels: " + labels.status().message());
   }
-  if (keyspace.dead_after_ms <= 0 || keyspace.dead_after_ms > kDeadAfterMsMax) {
+  if (keyspace.dead_after_ms <= 0 || keyspace.dead_after_ms > kYearMs) {
     return wrong("keyspace.dead_after_ms is positive, and a year at most");
   }
   return Status::ok();
 }
 
 }  // namespace
+
+int64_t wait_ns(int64_t wait_ms) {
+  return std::clamp<int64_t>(wait_ms, 0, kYearMs) * env::kMillisecond;
+}
 
 Status check(const Options& options) {
   if (!options.id || options.id.value > limits::kNodeIdMax) return wrong("id is 1 to 4294967294");
@@ -95,7 +99,8 @@ Status check(const Options& options) {
   if (options.keyspace) MR_RETURN_IF_ERROR(check_keyspace(*options.keyspace));
   if (!options.initial_group) return wrong("initial_group is 1 or more");
   if (options.workers == 0) return wrong("workers is 1 or more");
-  if (options.heartbeat_ms <= 0 || options.election_ms < 5 * options.heartbeat_ms ||
+  if (options.election_ms > kYearMs) return wrong("election_ms is a year at most");
+  if (options.heartbeat_ms <= 0 || options.election_ms / 5 < options.heartbeat_ms ||
       options.election_ms % options.heartbeat_ms != 0) {
     return wrong("election_ms is a multiple of heartbeat_ms, of 5 at least");
   }

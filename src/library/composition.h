@@ -12,6 +12,9 @@
 
 namespace multiraft::library {
 
+/// A wait in nanoseconds. One of more than a year is cut to that, or it could overflow the clock.
+int64_t wait_ns(int64_t wait_ms);
+
 /// kInvalidArgument names the first invalid option.
 Status check(const Options& options);
 

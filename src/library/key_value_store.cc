@@ -5,6 +5,7 @@
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "kv/outcome.h"
+#include "library/engine_binding.h"
 #include "library/key_calls.h"
 
 namespace multiraft {
@@ -53,7 +54,8 @@ Result<std::unique_ptr<StateMachineEngine>> key_value_engine(const KeyValueEngin
   rocks.block_cache_bytes = options.cache_bytes;
   auto engine = kv::make_rocksdb_engine(rocks);
   if (!engine) return engine.status();
-  return std::unique_ptr<StateMachineEngine>(std::move(*engine));
+  return std::unique_ptr<StateMachineEngine>(
+      std::make_unique<library::EngineOnDisk>(std::move(*engine), options.directory));
 }
 
 Result<uint64_t> KeyValueStore::put(std::string_view key, std::string_view value) {

@@ -1,6 +1,5 @@
 #include "library/key_watch.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -8,13 +7,12 @@
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "keyspace/watch/watches.h"
+#include "library/composition.h"
 
 namespace multiraft::library {
 namespace {
 
 constexpr size_t kDeliveryBytes = 256 * limits::kKiB;
-/// A year; longer waits would overflow the clock.
-constexpr int64_t kWaitMsMax = int64_t{365} * 24 * 3'600 * 1'000;
 
 /// What one call of KeyWatch::next() gets from the worker.
 struct Delivery {
@@ -104,10 +102,9 @@ class BlockingWatch final : public KeyWatch {
 
   Result<std::vector<KeyChange>> next(int64_t timeout_ms) override {
     if (!end_) return end_;
-    const int64_t wait_ns = std::clamp<int64_t>(timeout_ms, 0, kWaitMsMax) * env::kMillisecond;
     std::vector<KeyChange> changes = take([&](node::KvNode& node, uint32_t worker, Deliver done) {
       keyspace::Router& router = node.router(worker);
-      reader_->next(router.executor(), router.clock().now() + wait_ns, std::move(done));
+      reader_->next(router.executor(), router.clock().now() + wait_ns(timeout_ms), std::move(done));
     });
     if (changes.empty() && !end_) return end_;
     return changes;

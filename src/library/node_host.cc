@@ -1,6 +1,7 @@
 #include "multiraft/node_host.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "base/assert.h"
@@ -9,8 +10,10 @@
 #include "env/memory/memory_environment.h"
 #include "env/posix/posix_env.h"
 #include "library/composition.h"
+#include "library/engine_binding.h"
 #include "library/key_calls.h"
 #include "library/keyspace_gate.h"
+#include "library/late_calls.h"
 #include "library/reports.h"
 #include "library/waiting.h"
 #include "service/leader_transfer.h"
@@ -20,12 +23,22 @@ namespace multiraft {
 namespace library {
 namespace {
 
-constexpr int64_t kRangesLookNs = 5 * env::kMillisecond;
+constexpr int64_t kReadyLookNs = 5 * env::kMillisecond;
 constexpr int64_t kSnapshotNs = 30 * env::kSecond;
 /// A node that was silent for longer counts as disconnected.
 constexpr int64_t kSilentNs = 3 * env::kSecond;
 
 Status cancelled() { return {StatusCode::kCancelled, "the node was stopped"}; }
+
+Status group_zero() { return {StatusCode::kInvalidArgument, "group 0 is the cluster's own"}; }
+
+void refuse_proposal(NodeHost::OnProposed& done) {
+  done({Outcome::kNotApplied, cancelled(), {}, {}});
+}
+void abandon_proposal(NodeHost::OnProposed& done) {
+  done({Outcome::kUnknown, Status(StatusCode::kUnknownOutcome, "the node was stopped"), {}, {}});
+}
+void abandon_read(NodeHost::OnReadable& done) { done(cancelled(), nullptr); }
 
 Outcome outcome_of(const Status& status) {
   if (status) return Outcome::kApplied;
@@ -116,6 +129,8 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   Status wait_ready(int64_t timeout_ms) override;
   std::string address() const override { return address_; }
   std::shared_ptr<KeyspaceGate> keyspace_gate() override { return gate_; }
+  /// Aborts on a worker, which would wait for itself. False if the node is being stopped.
+  bool may_wait();
 
   void propose_async(GroupId group, SharedBytes command, OnProposed done) override;
   void read_async(GroupId group, Consistency consistency, OnReadable done) override;
@@ -146,7 +161,9 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   Status visit(GroupId group, Consistency consistency,
                absl::AnyInvocable<void(const StateMachine&)> look) override;
   Status start_with_keyspace(node::NodeOptions options);
-  void await_ranges(env::MonotonicTime deadline, std::shared_ptr<SlotFiller<Status>> done);
+  void await_replicas(env::MonotonicTime deadline, std::shared_ptr<SlotFiller<Status>> done);
+  bool is_member_of(GroupId group);
+  Status explained(GroupId group, Status status);
   Status change(registry::RegistryCommand command, Force force = Force::kNo);
   env::Executor& executor_of(GroupId group) {
     return node_.host().executor(node_.host().worker_of(group));
@@ -154,14 +171,12 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   /// Waits for a callback that the node calls from one of its threads.
   template <class T, class Begin>
   std::optional<T> await(Begin&& begin) {
-    for (uint32_t i = 0; i < node_.host().workers(); ++i) {
-      MR_ASSERT_MSG(!node_.host().executor(i).in_executor(),
-                    "a thread of the node waits for the node: use the calls with a callback");
-    }
+    if (!may_wait()) return std::nullopt;
     return wait_for<T>(std::forward<Begin>(begin));
   }
 
   Options options_;
+  LateCalls late_calls_;
   Listener nobody_;
   Reports reports_;
   const std::unique_ptr<env::Environment> system_;
@@ -173,13 +188,15 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   node::Node& node_;
   std::shared_ptr<KeyspaceGate> gate_;
   std::string address_;
-  bool stopped_ = false;
+  std::atomic<bool> stopping_{false};
+  std::atomic<bool> stopped_{false};  ///< Host and controller are gone.
 };
 
 Status EmbeddedNode::start() {
   MR_RETURN_IF_ERROR(check(options_));
   MR_RETURN_IF_ERROR(security_->start());
   if (options_.log_in_memory) options_.state_dir = "(memory)";  // Messages name it.
+  MR_RETURN_IF_ERROR(check_engine(env_->file_system(), options_));
   MR_RETURN_IF_ERROR(node_.open(options_.id, options_.state_dir, options_.join.empty()));
   if (node_.facts().phase == state_dir::NodePhase::kRemoved) {
     return {StatusCode::kConflict, options_.state_dir +
@@ -196,6 +213,7 @@ Status EmbeddedNode::start() {
     node->gossip.current_keys = [this] { return security_->gossip_keys(); };
     node->gossip.has_former_nodes = options_.security_permissive;
   }
+  MR_RETURN_IF_ERROR(bind_engine(*env_, options_));
   // This cannot be undone, so it comes after all checks of the options.
   if (options_.force_new_cluster) MR_RETURN_IF_ERROR(node_.separate());
   return kv_node_ ? start_with_keyspace(std::move(*node)) : node_.start(std::move(*node));
@@ -214,23 +232,39 @@ Status EmbeddedNode::start_with_keyspace(node::NodeOptions options) {
 }
 
 void EmbeddedNode::stop() {
-  if (std::exchange(stopped_, true)) return;
+  (void)may_wait();
+  if (stopping_.exchange(true)) return;
   kv_node_ ? kv_node_->drain() : node_.drain();
   reports_.close();
-  if (gate_) return gate_->close();
-  if (kv_node_) return kv_node_->close();
-  node_.stop();
-  node_.abandon();
+  if (gate_) {
+    gate_->close();
+  } else if (kv_node_) {
+    kv_node_->close();
+  } else {
+    node_.stop();
+    node_.abandon();
+  }
+  stopped_ = true;
+  late_calls_.run(env_->clock());
+}
+
+bool EmbeddedNode::may_wait() {
+  if (stopping_ || !node_.started()) return false;
+  for (uint32_t i = 0; i < node_.host().workers(); ++i) {
+    MR_ASSERT_MSG(!node_.host().executor(i).in_executor(),
+                  "a thread of the node waits for the node: use the calls with a callback");
+  }
+  return true;
 }
 
 Status EmbeddedNode::wait_ready(int64_t timeout_ms) {
-  env::Executor& executor = node_.host().executor(0);
-  const env::MonotonicTime deadline = env_->clock().now() + timeout_ms * env::kMillisecond;
+  const env::MonotonicTime deadline = env_->clock().now() + wait_ns(timeout_ms);
   return await<Status>([&](SlotFiller<Status> filler) {
+           env::Executor& executor = node_.host().executor(0);
            const auto first = std::make_shared<SlotFiller<Status>>(std::move(filler));
            reports_.when_ready([this, &executor, deadline, first](Status status) {
-             if (!status || !kv_node_) return (*first)(std::move(status));
-             executor.post([this, deadline, first] { await_ranges(deadline, first); });
+             if (!status) return (*first)(std::move(status));
+             executor.post([this, deadline, first] { await_replicas(deadline, first); });
            });
            executor.post([&executor, deadline, first] {
              executor.run_at(deadline, [first] {
@@ -241,49 +275,81 @@ Status EmbeddedNode::wait_ready(int64_t timeout_ms) {
       .value_or(cancelled());
 }
 
-/// The leader of group 0 makes the first range only after a new cluster is ready.
-void EmbeddedNode::await_ranges(env::MonotonicTime deadline,
-                                std::shared_ptr<SlotFiller<Status>> done) {
-  if (node_.controller().view()->ranges().size() > 0) return (*done)(Status::ok());
-  const env::MonotonicTime now = env_->clock().now();
-  if (now >= deadline) return;
-  node_.host().executor(0).run_at(now + kRangesLookNs, [this, deadline, done = std::move(done)] {
-    await_ranges(deadline, done);
-  });
+/// A node is ready once it has the registry. Its replica of the initial group, and the first range
+/// of a new cluster, come a moment later.
+void EmbeddedNode::await_replicas(env::MonotonicTime deadline,
+                                  std::shared_ptr<SlotFiller<Status>> done) {
+  env::Executor& executor = node_.host().executor(0);
+  node_.host().status(options_.initial_group, executor,
+                      [this, &executor, deadline, done = std::move(done)](const auto& replica) {
+                        const bool has_ranges =
+                            !kv_node_ || node_.controller().view()->ranges().size() > 0;
+                        if (has_ranges && (replica || !is_member_of(options_.initial_group))) {
+                          return (*done)(Status::ok());
+                        }
+                        const env::MonotonicTime now = env_->clock().now();
+                        if (now >= deadline || stopping_) return;
+                        executor.run_at(now + kReadyLookNs, [this, deadline, done] {
+                          if (!stopping_) await_replicas(deadline, done);
+                        });
+                      });
+}
+
+bool EmbeddedNode::is_member_of(GroupId group) {
+  const auto view = node_.controller().view();
+  const registry::GroupRecord* record = view->group(group);
+  return record != nullptr && record->member_on(options_.id) != nullptr;
 }
 
 // -- Data.
 
+/// A replica that is about to be created is a reason to try again.
+Status EmbeddedNode::explained(GroupId group, Status status) {
+  if (status.code() != StatusCode::kNotFound || !is_member_of(group)) return status;
+  return {StatusCode::kUnavailable,
+          "the replica of group " + to_string(group) + " on this node is being set up"};
+}
+
 void EmbeddedNode::propose_async(GroupId group, SharedBytes command, OnProposed done) {
+  if (stopping_) {
+    return late_calls_.add([done = std::move(done)]() mutable { refuse_proposal(done); });
+  }
   Status refused;
-  if (!group) refused = {StatusCode::kInvalidArgument, "group 0 is the cluster's own"};
+  if (!group) refused = group_zero();
   if (command.empty()) refused = {StatusCode::kInvalidArgument, "a command has one byte at least"};
   if (command.size() > limits::kProposalBytesMax) refused = {StatusCode::kTooLarge, "a command"};
+  OwedCall owed(late_calls_, std::move(done), refused ? &abandon_proposal : &refuse_proposal);
   env::Executor& executor = executor_of(group);
   if (!refused) {
-    executor.post([done = std::move(done), refused = std::move(refused)]() mutable {
-      done({Outcome::kNotApplied, std::move(refused), {}, {}});
+    executor.post([owed = std::move(owed), refused = std::move(refused)]() mutable {
+      owed.take()({Outcome::kNotApplied, std::move(refused), {}, {}});
     });
     return;
   }
-  node_.host().write(
-      group, std::move(command), executor,
-      [done = std::move(done)](host::WriteResult result) mutable {
-        const Outcome outcome = outcome_of(result.status);
-        done({outcome, std::move(result.status), std::move(result.result), result.index});
-      });
+  node_.host().write(group, std::move(command), executor,
+                     [this, group, owed = std::move(owed)](host::WriteResult result) mutable {
+                       const Outcome outcome = outcome_of(result.status);
+                       owed.take()({outcome, explained(group, std::move(result.status)),
+                                    std::move(result.result), result.index});
+                     });
 }
 
 void EmbeddedNode::read_async(GroupId group, Consistency consistency, OnReadable done) {
+  OwedCall owed(late_calls_, std::move(done), &abandon_read);
+  if (stopping_) return;
+  if (!group) {
+    return executor_of(group).post(
+        [owed = std::move(owed)]() mutable { owed.take()(group_zero(), nullptr); });
+  }
   node_.host().read(group, read_mode(consistency),
-                    [done = std::move(done)](const host::ReadPermit& permit) mutable {
-                      done(permit.status, permit.status ? permit.state_machine : nullptr);
+                    [this, group, owed = std::move(owed)](const host::ReadPermit& permit) mutable {
+                      owed.take()(explained(group, permit.status),
+                                  permit.status ? permit.state_machine : nullptr);
                     });
 }
 
 Status EmbeddedNode::visit(GroupId group, Consistency consistency,
                            absl::AnyInvocable<void(const StateMachine&)> look) {
-  if (!group) return {StatusCode::kInvalidArgument, "group 0 is the cluster's own"};
   return await<Status>([&](SlotFiller<Status> filler) {
            read_async(group, consistency,
                       [&look, filler = std::move(filler)](const Status& status,
@@ -306,8 +372,7 @@ Status EmbeddedNode::create_group(GroupId group, std::vector<NodeId> voters) {
 }
 
 Status EmbeddedNode::change(registry::RegistryCommand command, Force force) {
-  const cluster::ChangeOptions how{options_.change_timeout_ms * env::kMillisecond,
-                                   force == Force::kYes};
+  const cluster::ChangeOptions how{wait_ns(options_.change_timeout_ms), force == Force::kYes};
   const auto result = await<cluster::ChangeResult>([&](SlotFiller<cluster::ChangeResult> filler) {
     node_.controller().change(std::move(command), how, node_.host().executor(0), std::move(filler));
   });
@@ -350,6 +415,7 @@ Status EmbeddedNode::remove_node(NodeId node, Force force) {
 
 std::vector<OperationStatus> EmbeddedNode::operations() {
   std::vector<OperationStatus> list;
+  if (stopped_) return list;
   const auto view = node_.controller().view();
   for (const auto& record : view->operations().all()) {
     list.push_back({record->id.value, kind_of(record->kind), state_of(record->state), record->group,
@@ -398,6 +464,7 @@ Result<GroupStatus> EmbeddedNode::group_status(GroupId group) {
 }
 
 std::vector<GroupId> EmbeddedNode::groups() {
+  if (stopped_) return {};
   std::vector<GroupId> groups = node_.controller().view()->groups_of(options_.id);
   std::erase(groups, registry::kRegistryGroup);
   return groups;
@@ -405,6 +472,7 @@ std::vector<GroupId> EmbeddedNode::groups() {
 
 std::vector<NodeStatus> EmbeddedNode::nodes() {
   std::vector<NodeStatus> nodes;
+  if (stopped_) return nodes;
   const env::MonotonicTime now = env_->clock().now();
   const auto view = node_.controller().view();
   for (const registry::NodeRecord& node : view->nodes()) {
@@ -420,7 +488,7 @@ std::vector<NodeStatus> EmbeddedNode::nodes() {
 Result<RecoveryReport> EmbeddedNode::unsafe_recover(std::vector<NodeId> lost, RepairMode mode) {
   if (lost.empty()) return Status(StatusCode::kInvalidArgument, "name at least one lost node");
   cluster::RecoveryRequest request{std::move(lost), mode == RepairMode::kDryRun,
-                                   options_.change_timeout_ms * env::kMillisecond};
+                                   wait_ns(options_.change_timeout_ms)};
   const auto result =
       await<cluster::RecoveryResult>([&](SlotFiller<cluster::RecoveryResult> filler) {
         node_.controller().recover_groups(std::move(request), node_.host().executor(0),
@@ -461,6 +529,10 @@ Result<std::unique_ptr<NodeHost>> NodeHost::start(Options options, Listener* lis
 }
 
 ProposalResult NodeHost::propose(GroupId group, std::string_view command) {
+  auto* const embedded = dynamic_cast<library::EmbeddedNode*>(this);
+  if (embedded != nullptr && !embedded->may_wait()) {
+    return {Outcome::kNotApplied, library::cancelled(), {}, {}};
+  }
   auto result = library::wait_for<ProposalResult>([&](library::SlotFiller<ProposalResult> filler) {
     propose_async(group, SharedBytes::copy_of(command), std::move(filler));
   });

@@ -126,6 +126,13 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
   auto answer = [this, watch = lifetime_.watch(), from,
                  request_id = request.id](WriteResult result) {
     if (watch.ended()) return;
+    if (result.result.data.size() >= limits::kFrameBytesMax - limits::kMiB) {
+      // The answer would be dropped, and the other node would wait for it in vain.
+      result.status = {StatusCode::kUnknownOutcome,
+                       "the command was applied, but its result of " +
+                           std::to_string(result.result.data.size()) +
+                           " bytes is too large to be sent to another node"};
+    }
     const StatusCode code = result.status.code();
     respond(from, request_id, code, encode_write_result(result));
   };
