@@ -47,4 +47,6 @@ bool accepts_json(std::string_view accept) {
   return weight > 0 && weight >= weight_of(accept, "application/octet-stream");
 }
 
+bool accepts_events(std::string_view accept) { return weight_of(accept, "text/event-stream") > 0; }
+
 }  // namespace multiraft::rest

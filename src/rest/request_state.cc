@@ -14,6 +14,16 @@ constexpr uint64_t kRetryAfterSeconds = 1;
 /// Status codes that ask the client to come back later (RFC 9110 10.2.3).
 bool has_retry_after(uint16_t status) { return status == 429 || status == 503; }
 
+/// An EventSource gives up for good after any status but 200, and comes back after a stream that
+/// ends. So it gets a passing problem as the only event of one.
+void turn_into_event(http::Response& response) {
+  response.status = 200;
+  response.content_type = "text/event-stream; charset=utf-8";
+  response.headers.append("Cache-Control: no-store\r\n");
+  std::erase(response.text, '\n');
+  response.text = "event: unavailable\ndata: " + response.text + "\n\n";
+}
+
 }  // namespace
 
 void RequestState::clear() {
@@ -25,6 +35,7 @@ void RequestState::clear() {
   clear_for_reuse(if_match, http::kReusedTextBytesMax);
   clear_for_reuse(if_none_match, http::kReusedTextBytesMax);
   wants_json = false;
+  is_event_source = false;
   clear_for_reuse(key, http::kReusedTextBytesMax);
   scan = {};
   forward.reset();
@@ -55,6 +66,9 @@ void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
   const RequestState& state = state_of(exchange);
   if (problem.status >= 500 && state.failures != nullptr && !exchange.is_abandoned()) {
     state.failures->write(exchange, state, problem);
+  }
+  if (state.is_event_source && (has_retry_after(problem.status) || problem.status == 504)) {
+    turn_into_event(response);
   }
 }
 

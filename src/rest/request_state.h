@@ -28,7 +28,8 @@ struct RequestState final : http::HandlerState {
   std::string if_match;
   std::string if_none_match;
   bool wants_json = false;
-  std::string key;  ///< Only with `wants_json`.
+  std::string key;               ///< Only with `wants_json`.
+  bool is_event_source = false;  ///< A watch by a client that asks for server-sent events by name.
   struct Scan {
     bool reverse = false;
     bool keys_only = false;

@@ -5,6 +5,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "http/uri.h"
+#include "rest/accept.h"
 #include "rest/listing.h"
 #include "rest/redirect.h"
 #include "rest/safeguards.h"
@@ -141,6 +142,8 @@ bool RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
       return false;
   }
   state_of(exchange).route = path.route;
+  state_of(exchange).is_event_source =
+      path.route->path.ends_with("/watch") && accepts_events(head.accept);
   if (is_range_group(path.group) && family.subject == Subject::kGroupKeys) {
     fill_problem(exchange, api::range_is_no_group(path.group));
     return false;

@@ -9,6 +9,7 @@ mr_module(service
           node_service.cc node_watches.cc range_hints.cc read_slices.cc redirect_order.cc
           registry_ranges.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
+          watch/contact_probe.cc
   DEPS mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test

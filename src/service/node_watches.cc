@@ -7,6 +7,7 @@
 #include "kv/reader_of.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/watch/contact_probe.h"
 
 namespace multiraft::service {
 namespace {
@@ -93,6 +94,14 @@ void NodeService::find_watch(GroupId group, WatchRequest request, Task wake, Wat
 
 void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, WatchRequest request,
                               Task wake, WatchDone done) {
+  // A parent only hands out what it has, and ends. Without the registry, a missing history would
+  // be taken for that of all members.
+  if (!request.split_at &&
+      (!is_in_contact(*context_.host, permit) || context_.controller->view()->empty())) {
+    return on(executor_, [group, done = std::move(done)]() mutable {
+      done(failure<WatchAnswer>(out_of_contact(group)));
+    });
+  }
   std::shared_ptr<const kv::KvReader> reader;
   if (group) reader = kv::reader_of(*permit.state_machine);
   const kv::RangeDescriptor range = reader ? reader->descriptor() : kv::RangeDescriptor();
@@ -124,11 +133,16 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
     };
   }
   const Position position{permit.term, LogIndex(revision.value), permit.leader.node()};
-  on(executor_, [this, position, request = std::move(request), feed = std::move(feed),
+  on(executor_, [this, group, position, request = std::move(request), feed = std::move(feed),
                  wake = std::move(wake), done = std::move(done)]() mutable {
     if (!feed) return done({WatchAnswer(), position});
+    const auto probe = std::make_shared<ContactProbe>(*context_.host, group, executor_,
+                                                      *context_.clock, std::move(wake));
+    request.is_whole = [probe, has_its_keys = std::move(request.is_whole)] {
+      return probe->is_in_contact() && (!has_its_keys || has_its_keys());
+    };
     WatchAnswer started{Watch::start(std::move(feed), std::move(request), executor_,
-                                     *context_.clock, std::move(wake))};
+                                     *context_.clock, [probe] { probe->wake(); })};
     done({std::move(started), position});
   });
 }

@@ -58,9 +58,14 @@ void LocalParts::make_ready(PartId id, Part& part) {
   if (part.watch && !std::exchange(part.is_ready, true)) ready_.push_back(id);
 }
 
+void LocalParts::report_positions() {
+  must_report_ = true;
+  for (auto& [id, part] : parts_) make_ready(id, part);
+}
+
 bool LocalParts::next(size_t bytes_max, News& news) {
   news.parts = std::exchange(verdicts_, {});
-  bool is_worth_sending = !news.parts.empty();
+  bool is_worth_sending = std::exchange(must_report_, false) || !news.parts.empty();
   bytes_max = std::min(bytes_max, kNewsBytesMax);
   size_t bytes = 0;
   for (size_t turns = ready_.size(); turns > 0 && bytes < bytes_max; --turns) {

@@ -26,6 +26,7 @@ class LocalParts final : public PartSource {
   void add(PartRequest part) override;
   void remove(PartId id) override { parts_.erase(id); }
   bool next(size_t bytes_max, News& news) override;
+  void report_positions() override;
 
  private:
   struct Part {
@@ -49,6 +50,7 @@ class LocalParts final : public PartSource {
   std::map<PartId, Part> parts_;
   std::deque<PartId> ready_;  ///< Parts take turns, so that a busy one cannot starve the others.
   std::vector<PartNews> verdicts_;  ///< Whether parts were opened.
+  bool must_report_ = false;
   Lifetime lifetime_;
 };
 

@@ -229,6 +229,11 @@ WatchPosition MergedWatch::position() const {
   return position;
 }
 
+void MergedWatch::report_position() {
+  for (const auto& [node, source] : sources_) source.parts->report_positions();
+  next_report_ = hub_->clock.now();
+}
+
 void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
   size_t bytes = 0;
   const auto is_full = [&] { return error_ || (bytes_max > 0 && bytes >= bytes_max); };

@@ -32,6 +32,7 @@ class MergedWatch final : public ChangeStream {
   void start(WatchSpec spec);
   std::optional<service::Error> next(size_t bytes_max, ChangeBatch& batch) override;
   WatchPosition position() const override;
+  void report_position() override;
 
   // -- For the hub.
   uint64_t number() const { return number_; }

@@ -62,6 +62,8 @@ class PartSource {
   /// Fills empty news, and stops soon after `bytes_max`; with 0 it returns no changes. False: the
   /// source is broken, and all of its parts have ended.
   virtual bool next(size_t bytes_max, News& news) = 0;
+  /// Lets the following next() say how far each part is, if that needs no waiting.
+  virtual void report_positions() {}
 };
 
 class PartSources {

@@ -33,6 +33,15 @@ class PollServer::Session {
     look_soon();
   }
 
+  /// The other node continues on members that may have restarted, and lack older history.
+  void report_positions() {
+    if (!waiting_) return;
+    News news;
+    parts_.report_positions();
+    parts_.next(bytes_max_, news);
+    if (!news.parts.empty()) std::exchange(waiting_, nullptr)(encode_news(news.parts));
+  }
+
   void end() {
     if (waiting_) waiting_(Status(StatusCode::kUnavailable, "the session of the watch has ended"));
   }
@@ -96,7 +105,10 @@ void PollServer::serve(const SharedBytes& request, Done done) {
 }
 
 void PollServer::stop() {
-  for (const auto& [id, session] : std::exchange(sessions_, {})) session->end();
+  for (const auto& [id, session] : std::exchange(sessions_, {})) {
+    session->report_positions();
+    session->end();
+  }
 }
 
 }  // namespace multiraft::keyspace

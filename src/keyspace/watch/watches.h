@@ -70,6 +70,9 @@ class ChangeStream {
   /// position of the last progress.
   virtual std::optional<service::Error> next(size_t bytes_max, ChangeBatch& batch) = 0;
   virtual WatchPosition position() const = 0;
+  /// Lets the next batch say how far the replicas on this node are, also if none of the watched
+  /// keys has changed. For the end of a stream: members that have restarted lack older history.
+  virtual void report_position() {}
 };
 
 class Watches {

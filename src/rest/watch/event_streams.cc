@@ -81,11 +81,15 @@ const http::BodyPiece* LastEvent::find_or_make(const service::Watch::Batch& batc
 
 http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
                                           std::vector<http::BodyPiece>& pieces) {
-  // Other members have the same history, so the client can continue there.
-  if (closing) return State::kEnd;
   service::Watch::Batch batch;
   service::Watch::State state = watch_->next(bytes_max, batch);
-  if (batch.changes.size() == 1 && !batch.progress && state == service::Watch::State::kOpen) {
+  // The client continues on another member. If that has restarted, it lacks older history.
+  if (closing && batch.reached) {
+    batch.progress = true;
+    batch.through = batch.reached;
+  }
+  const bool goes_on = !closing && state == service::Watch::State::kOpen;
+  if (batch.changes.size() == 1 && !batch.progress && goes_on) {
     if (const http::BodyPiece* event = last_->find_or_make(batch, budget_)) {
       pieces.push_back(*event);
       return State::kOpen;
@@ -107,7 +111,7 @@ http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
   if (state == service::Watch::State::kLagging) {
     pieces.push_back({SharedBytes::copy_of(kLaggingEvent), nullptr});
   }
-  return state == service::Watch::State::kOpen ? State::kOpen : State::kEnd;
+  return goes_on && state == service::Watch::State::kOpen ? State::kOpen : State::kEnd;
 }
 
 void MergedStream::write_batch(TextWriter& out) {
@@ -131,12 +135,19 @@ void MergedStream::write_batch(TextWriter& out) {
 
 http::BodyStream::State MergedStream::next(size_t bytes_max, bool closing,
                                            std::vector<http::BodyPiece>& pieces) {
-  if (closing) return State::kEnd;
-  if (is_pausing_) return State::kOpen;
+  if (is_pausing_) return closing ? State::kEnd : State::kOpen;
+  if (std::exchange(is_new_, false)) {
+    // After a break a client without a position would begin again, and miss what lies between.
+    const keyspace::WatchPosition position = changes_->position();
+    std::string text;
+    append_id(text, is_one_range_ ? to_string(position.begin()->second) : position_text(position));
+    pieces.push_back({SharedBytes::copy_of(text.append(kProgressEvent)), nullptr});
+  }
+  if (closing) changes_->report_position();
   if (!batch_) is_last_batch_ = changes_->next(bytes_max, batch_.emplace()).has_value();
   std::optional<http::BodyPiece> events =
       make_charged_text(exchange_.budget(), [this](TextWriter& out) { write_batch(out); });
-  if (!events && ++pauses_ <= kMemoryPausesMax) {
+  if (!events && !closing && ++pauses_ <= kMemoryPausesMax) {
     MR_COVERAGE("watch waits for memory");
     is_pausing_ = true;
     timer_.after(kMemoryPauseNs, if_alive(lifetime_, [this] {
@@ -150,7 +161,7 @@ http::BodyStream::State MergedStream::next(size_t bytes_max, bool closing,
   pauses_ = 0;
   if (events && !events->bytes.empty()) pieces.push_back(std::move(*events));
   if (is_last_batch_) pieces.push_back({SharedBytes::copy_of(kLaggingEvent), nullptr});
-  return is_last_batch_ ? State::kEnd : State::kOpen;
+  return is_last_batch_ || closing ? State::kEnd : State::kOpen;
 }
 
 }  // namespace multiraft::rest

@@ -59,11 +59,13 @@ class WatchStream final : public http::BodyStream {
 class MergedStream final : public http::BodyStream {
  public:
   /// `is_one_range`: the events look like those of a WatchStream. Otherwise only `progress` has an
-  /// id, which is the position. `exchange` owns the stream.
-  MergedStream(std::unique_ptr<keyspace::ChangeStream> changes, bool is_one_range,
+  /// id, which is the position. `exchange` owns the stream. `is_new`: the client has no position
+  /// yet, and gets one before anything else.
+  MergedStream(std::unique_ptr<keyspace::ChangeStream> changes, bool is_one_range, bool is_new,
                http::Exchange& exchange, Forwarder& timer)
       : changes_(std::move(changes)),
         is_one_range_(is_one_range),
+        is_new_(is_new),
         exchange_(exchange),
         timer_(timer) {}
 
@@ -74,6 +76,7 @@ class MergedStream final : public http::BodyStream {
 
   const std::unique_ptr<keyspace::ChangeStream> changes_;
   const bool is_one_range_;
+  bool is_new_;
   http::Exchange& exchange_;
   Forwarder& timer_;
   std::optional<keyspace::ChangeBatch> batch_;  ///< It waits for memory.

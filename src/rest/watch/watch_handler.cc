@@ -125,11 +125,13 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
       [this, asks_others, redirects, caller = call.caller, spec = std::move(spec),
        exchange = std::move(call.exchange)](service::Reply<service::WatchAnswer> reply) mutable {
         if (exchange->is_abandoned()) return;
-        // A replica that has just moved here has no history yet, but the other members have.
+        // A replica that has just moved here has no history yet, and one that is cut off gets no
+        // changes. The other members may be better off.
         const bool is_elsewhere =
             reply.is_ok() ? !reply.value().watch
                           : (reply.error().code == StatusCode::kWrongNode && !redirects) ||
-                                reply.error().reason == service::kRangeMoved;
+                                reply.error().reason == service::kRangeMoved ||
+                                reply.error().code == StatusCode::kUnavailable;
         if (is_elsewhere && asks_others) {
           return watch_anywhere(std::move(exchange), caller, std::move(spec));
         }
@@ -150,9 +152,10 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
 void WatchHandler::watch_anywhere(http::ExchangePtr exchange, const Caller& caller,
                                   keyspace::WatchSpec spec) {
   const bool is_one_range = spec.ranges_max == 1;
+  const bool is_new = spec.from.empty();
   Task wake = resumer_of(*exchange);
   watches_.open(caller, std::move(spec), std::move(wake),
-                [this, is_one_range, exchange = std::move(exchange)](
+                [this, is_one_range, is_new, exchange = std::move(exchange)](
                     service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply) mutable {
                   if (exchange->is_abandoned()) return;
                   if (!reply.is_ok())
@@ -160,9 +163,9 @@ void WatchHandler::watch_anywhere(http::ExchangePtr exchange, const Caller& call
                   if (position_text(reply.value()->position()).size() > kPositionBytesMax) {
                     return refuse_watch(*exchange, position_too_long());
                   }
-                  send_events(exchange->response,
-                              std::make_unique<MergedStream>(std::get<0>(std::move(reply.result)),
-                                                             is_one_range, *exchange, forwarder_));
+                  send_events(exchange->response, std::make_unique<MergedStream>(
+                                                      std::get<0>(std::move(reply.result)),
+                                                      is_one_range, is_new, *exchange, forwarder_));
                   exchange->finish();
                 });
 }

@@ -80,7 +80,7 @@ bool Watch::fell_behind(ChangeHistory::Offset end) const {
 Watch::State Watch::next(size_t bytes_max, Batch& batch) {
   const State state = read_next(bytes_max, batch);
   if (!request_.is_whole || request_.is_whole()) return state;
-  // After the split both halves continue from the same revision, independently. Nothing later may
+  // After a split both halves continue from the same revision, independently. Nothing later may
   // be sent: a client that continues after an event of one half would miss changes of the other.
   MR_COVERAGE("service: watch ends because its range has divided");
   batch = {};

@@ -19,7 +19,7 @@ struct WatchRequest {
   bool prefix = false;  ///< With an empty `key`: all keys.
   /// Start after this index; nullopt: after the currently applied one.
   std::optional<kv::Revision> from;
-  /// For ranges: returns false when the range has lost some of its keys. Null: always true.
+  /// Returns false when the replica no longer gets all changes of the keys. Null: always true.
   std::function<bool()> is_whole = nullptr;
   /// If set, the keys are those in [key, end). Empty: the end of the keyspace.
   std::optional<std::string> end = {};
