@@ -77,7 +77,10 @@ json::object member_json(const service::MemberInfo& member) {
   if (member.next) out["next"] = std::to_string(*member.next);
   if (member.lag) out["lag"] = *member.lag;
   if (member.active) out["active"] = *member.active;
-  if (!member.progress.empty()) out["state"] = member.progress;
+  if (!member.progress.empty()) {
+    out["state"] = member.progress;
+    out["progress"] = member.progress;
+  }
   return out;
 }
 
