@@ -71,7 +71,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT((*machine)->apply(commands, LogIndex(index), Term(1), results).is_ok());
     auto outcome = registry::decode_outcome(results[0]);
     MR_ASSERT(outcome.is_ok());
-    MR_ASSERT(command || outcome->code == registry::RegistryCode::kInvalid);
+    MR_ASSERT(command || bytes.starts_with(registry::kImportedChange) ||
+              outcome->code == registry::RegistryCode::kInvalid);
   }
 
   const std::string snapshot = snapshot_of(**machine, 64);

@@ -8,6 +8,7 @@
 #include "api/group_id.h"
 #include "kv/command.h"
 #include "raft/conf_change.h"
+#include "registry/codec.h"
 #include "registry/command.h"
 
 namespace multiraft::inspect {
@@ -72,6 +73,7 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCom
 static_assert(!kRegistryCommands.back().empty());
 
 object registry_command(std::string_view data) {
+  if (data.starts_with(registry::kImportedChange)) return {{"registry", "ImportedChange"}};
   auto command = registry::decode_command(data);
   if (!command) return {{"error", command.status().message()}};
   return {{"registry", std::string(kRegistryCommands[command->index()])}};

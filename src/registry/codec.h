@@ -37,12 +37,19 @@ class RegistryWriter {
   bool placement_written_ = false;
 };
 
+/// Begins an entry of group 0 that is no command, but has the records that a command of an old
+/// release has changed. Only src/legacy writes it.
+inline constexpr std::string_view kImportedChange{"\0\1", 2};
+
 /// Decodes the output of a RegistryWriter. Checks everything that later code relies on, because the
 /// bytes may come from anywhere.
 class RegistryReader {
  public:
   /// kCorruption says what is wrong.
   static Result<RegistryView> read(std::string_view bytes);
+  /// The state after an entry that begins with kImportedChange. kCorruption: it is malformed, or
+  /// cannot follow `before`.
+  static Result<RegistryView> read_change(const RegistryView& before, std::string_view entry);
 
  private:
   static bool read_operations(ByteReader& in, RegistryView& view);

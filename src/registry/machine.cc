@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "registry/applied_state.h"
 #include "registry/codec.h"
+#include "registry/rules.h"
 
 namespace multiraft::registry {
 namespace {
@@ -132,6 +133,7 @@ RegistryStateMachine::RegistryStateMachine(RegistryEngine& engine) : engine_(eng
 RegistryStateMachine::~RegistryStateMachine() { engine_.open_ = nullptr; }
 
 Status RegistryStateMachine::check(std::string_view command) const {
+  if (command.starts_with(kImportedChange)) return Status::ok();
   Status decoded = decode_command(command).status();
   return decoded.code() == StatusCode::kUnsupported ? decoded : Status::ok();
 }
@@ -140,6 +142,13 @@ Status RegistryStateMachine::apply(std::span<const Command> commands, LogIndex l
                                    Term last_term, std::span<ApplyResult> results) {
   MR_ASSERT(commands.size() == results.size());
   for (size_t i = 0; i < commands.size(); ++i) {
+    if (commands[i].data.starts_with(kImportedChange)) {
+      Result<RegistryView> after = RegistryReader::read_change(state(), commands[i].data);
+      if (after) registry_ = Registry(std::move(*after));
+      unpublished_ |= after.is_ok();
+      results[i] = encode_outcome(after ? done() : invalid(after.status().message()));
+      continue;
+    }
     Result<RegistryCommand> command = decode_command(commands[i].data);
     if (!command) {
       // A malformed command is refused by every replica in the same way.

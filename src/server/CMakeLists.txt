@@ -4,7 +4,7 @@ mr_module(server
           node_options.cc node_reporter.cc options.cc process_watch.cc restore_job.cc server.cc
           config_file.cc security_plan.cc
   DEPS mr_node mr_security mr_rest mr_service mr_upkeep mr_cluster mr_kv mr_host mr_env_posix mr_base
-  PRIVATE_DEPS mr_api mr_backup mr_client mr_registry mr_state_dir absl::flags absl::flags_reflection spdlog::spdlog
+  PRIVATE_DEPS mr_api mr_backup mr_client mr_legacy mr_registry mr_state_dir absl::flags absl::flags_reflection spdlog::spdlog
                prometheus-cpp::core)
 target_link_libraries(mr_server PRIVATE mr_commit)
 target_compile_definitions(mr_server PRIVATE MULTIRAFT_VERSION="${PROJECT_VERSION}")

@@ -9,6 +9,7 @@
 #include "env/posix/process.h"
 #include "host/node_host.h"
 #include "kv/kv_engine.h"
+#include "legacy/migration.h"
 #include "node/kv_node.h"
 #include "rest/rest_server.h"
 #include "server/address_wait.h"
@@ -184,6 +185,8 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
 }
 
 Status ServerImpl::open_state() {
+  MR_RETURN_IF_ERROR(legacy::migrate(
+      env_, {options_.state_dir, options_.state_dir + "/kv", options_.id, options_.memory_engine}));
   if (!options_.restore.empty()) {
     MR_RETURN_IF_ERROR(RestoreJob::check(env_.file_system(), options_.state_dir, options_.restore));
   }

@@ -87,6 +87,12 @@ Result<SavedIdentity> decode_facts(std::string_view bytes) {
     const bool intact = bytes.size() > kChecksumBytes &&
                         ByteReader(bytes.substr(bytes.size() - kChecksumBytes)).u32() ==
                             crc32c(bytes.substr(0, bytes.size() - kChecksumBytes));
+    // Version 2, or the same while it is being converted (src/legacy).
+    if (intact && static_cast<uint16_t>(version) == 2) {
+      return Status(StatusCode::kConflict,
+                    "it has the format of an earlier release. Start the server `multiraft` on this "
+                    "directory, which converts it");
+    }
     const bool newer = intact && version > kVersion;
     return Status(newer ? StatusCode::kUnsupported : StatusCode::kCorruption,
                   "offset 8: version " + std::to_string(version) +
@@ -166,6 +172,9 @@ Status NodeIdentity::load(NodeId node, const VersionRange& versions) {
   if (facts.status().code() == StatusCode::kUnsupported) {
     return Status(StatusCode::kUnsupported,
                   path_ + ": " + facts.status().message() + ". Start the node with that version");
+  }
+  if (facts.status().code() == StatusCode::kConflict) {
+    return Status(StatusCode::kConflict, path_ + ": " + facts.status().message());
   }
   if (!facts) {
     return corrupt(path_ + ": " + facts.status().message() +

@@ -15,6 +15,9 @@ Result<SavedIdentity> read_facts(env::FileSystem& fs, const std::string& path) {
   if (!bytes) return bytes.status();
   auto facts = decode_facts(*bytes);
   if (facts) return facts;
+  if (facts.status().code() != StatusCode::kCorruption) {
+    return Status(facts.status().code(), path + ": " + facts.status().message());
+  }
   return Status(facts.status().code(), path + ": " + facts.status().message() +
                                            ". Without it the node does not know its identity: put "
                                            "the whole directory aside and start " +

@@ -19,7 +19,7 @@ from expected import Expected, layout_of
 from harness import BIN, eventually
 from writer import YEAR_S, Writer
 
-RELEASES = sorted((pathlib.Path(__file__).parent / "testdata").iterdir())
+RELEASES = sorted(path.parent for path in pathlib.Path(__file__).parent.glob("testdata/*/backup.*"))
 FLAGS = ["-election_ms=2000"]
 
 pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)

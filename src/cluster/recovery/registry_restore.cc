@@ -285,6 +285,11 @@ void RegistryRestore::read_tail() {
         registry::Registry registry(*context_.view());
         for (const raft::Entry& entry : *tail) {
           if (entry.type != raft::EntryType::kNormal || entry.data.empty()) continue;
+          if (entry.data.view().starts_with(registry::kImportedChange)) {
+            auto after = registry::RegistryReader::read_change(registry.state(), entry.data.view());
+            if (after) registry = registry::Registry(std::move(*after));
+            continue;
+          }
           const Result<registry::RegistryCommand> command =
               registry::decode_command(entry.data.view());
           if (command.status().code() == StatusCode::kUnsupported) {

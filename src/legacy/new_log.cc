@@ -1,0 +1,70 @@
+#include "legacy/new_log.h"
+
+#include <utility>
+
+#include "raft/entry_checksum.h"
+
+namespace multiraft::legacy {
+namespace {
+
+/// So many segments' worth of entries are in memory at once.
+constexpr uint64_t kStagedSegmentsMax = 2;
+/// About what an entry takes in a batch, besides its data.
+constexpr uint64_t kStagedEntryBytes = 64;
+
+}  // namespace
+
+NewLog::NewLog(env::Environment& env, env::Executor& owner, std::string directory,
+               uint64_t segment_bytes)
+    : env_(env), owner_(owner) {
+  options_.directory = std::move(directory);
+  options_.segment_bytes = segment_bytes;
+  options_.full_scan_bytes = segment_bytes;
+  options_.writer = log::WriterKind::kPwrite;
+}
+
+Status NewLog::create(GroupId id, const OldGroup& group) {
+  MR_RETURN_IF_ERROR(log_->create_group(id, group.replica, *group.log_start).status());
+  log::GroupAppend record;
+  record.group = id;
+  record.hard_state = group.hard_state;
+  log_->stage(record, nullptr);
+  if (group.announced) log_->announce_install(id, *group.announced, nullptr);
+  return Status::ok();
+}
+
+Status NewLog::append(GroupId id, raft::Entry entry) {
+  raft::seal(raft::group_checksum_seed(id), entry);
+  log::GroupAppend record;
+  record.group = id;
+  record.entries = {&entry, 1};
+  log_->stage(record, nullptr);
+  staged_bytes_ += kStagedEntryBytes + entry.data.size();
+  return staged_bytes_ < kStagedSegmentsMax * options_.segment_bytes ? Status::ok() : sync();
+}
+
+NewLog::Extent NewLog::extent_of(const log::GroupLog& group) {
+  return {group.last_index(), group.initial_state().hard_state,
+          group.announced_install() != nullptr};
+}
+
+Status NewLog::sync() {
+  const auto extents = [this] {
+    std::map<GroupId, Extent> all;
+    if (!log_) return all;
+    for (const GroupId id : log_->groups()) all[id] = extent_of(*log_->group(id));
+    return all;
+  };
+  const std::map<GroupId, Extent> staged = extents();
+  log_.reset();
+  staged_bytes_ = 0;
+  // Whatever an open() finds, it makes durable.
+  auto opened = log::Log::open(options_, env_, owner_, nullptr);
+  if (!opened) return opened.status();
+  log_ = std::move(*opened);
+  if (extents() == staged) return Status::ok();
+  return {StatusCode::kIoError,
+          options_.directory + " could not be written: the disk is full, or it fails"};
+}
+
+}  // namespace multiraft::legacy
