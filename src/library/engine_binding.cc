@@ -82,7 +82,7 @@ Status check_engine(env::FileSystem& fs, const Options& options) {
               " that does not belong to " + options.state_dir +
               ". No data is lost: correct Options::state_dir, or mount its volume. If that "
               "directory is lost and other nodes have the data, set join and replace_lost_disk; to "
-              "begin anew, empty the engine"};
+              "start without the data, empty the engine"};
 }
 
 Status bind_engine(env::Environment& env, const Options& options) {

@@ -1,6 +1,5 @@
 #include "multiraft/node_host.h"
 
-#include <algorithm>
 #include <atomic>
 #include <utility>
 
@@ -14,6 +13,7 @@
 #include "library/key_calls.h"
 #include "library/keyspace_gate.h"
 #include "library/late_calls.h"
+#include "library/public_types.h"
 #include "library/reports.h"
 #include "library/waiting.h"
 #include "service/leader_transfer.h"
@@ -39,69 +39,6 @@ void abandon_proposal(NodeHost::OnProposed& done) {
   done({Outcome::kUnknown, Status(StatusCode::kUnknownOutcome, "the node was stopped"), {}, {}});
 }
 void abandon_read(NodeHost::OnReadable& done) { done(cancelled(), nullptr); }
-
-Outcome outcome_of(const Status& status) {
-  if (status) return Outcome::kApplied;
-  return status.code() == StatusCode::kUnknownOutcome ? Outcome::kUnknown : Outcome::kNotApplied;
-}
-
-Role role_of(const raft::RaftStatus& raft) {
-  switch (raft.soft_state.role) {
-    case raft::Role::kLeader:
-      return Role::kLeader;
-    case raft::Role::kCandidate:
-    case raft::Role::kPreCandidate:
-      return Role::kCandidate;
-    case raft::Role::kFollower:
-      break;
-  }
-  const std::vector<ReplicaId>& learners = raft.conf_state.learners;
-  return std::find(learners.begin(), learners.end(), raft.id) != learners.end() ? Role::kLearner
-                                                                                : Role::kFollower;
-}
-
-Status status_of(const cluster::ChangeResult& result) {
-  if (!result.status) return result.status;
-  switch (result.state) {
-    case registry::OperationState::kDone:
-      return Status::ok();
-    case registry::OperationState::kRunning:
-      return {StatusCode::kUnknownOutcome,
-              "the change continues as operation " + to_string(result.operation)};
-    case registry::OperationState::kFailed:
-      return {StatusCode::kConflict, "the change has failed"};
-    case registry::OperationState::kCancelled:
-      return {StatusCode::kConflict, "the change was cancelled"};
-  }
-  return Status::ok();
-}
-
-registry::MemberPlace place_of(const GroupMember& member) {
-  return {member.node, member.voter ? registry::Place::kVoter : registry::Place::kLearner};
-}
-
-OperationStatus::Kind kind_of(registry::OperationKind kind) {
-  using Kind = OperationStatus::Kind;
-  if (kind == registry::OperationKind::kChangeMembers) return Kind::kChangeMembers;
-  if (kind == registry::OperationKind::kDeleteGroup) return Kind::kDeleteGroup;
-  if (kind == registry::OperationKind::kRemoveNode) return Kind::kRemoveNode;
-  if (kind == registry::OperationKind::kDrainNode) return Kind::kDrainNode;
-  return Kind::kOther;  // The library cannot start it.
-}
-
-OperationStatus::State state_of(registry::OperationState state) {
-  switch (state) {
-    case registry::OperationState::kRunning:
-      return OperationStatus::State::kRunning;
-    case registry::OperationState::kDone:
-      return OperationStatus::State::kDone;
-    case registry::OperationState::kFailed:
-      return OperationStatus::State::kFailed;
-    case registry::OperationState::kCancelled:
-      return OperationStatus::State::kCancelled;
-  }
-  MR_UNREACHABLE("an operation state that does not exist");
-}
 
 std::unique_ptr<env::Environment> environment_for(const Options& options,
                                                   security::NodeSecurity& security) {
@@ -328,7 +265,7 @@ void EmbeddedNode::propose_async(GroupId group, SharedBytes command, OnProposed 
   }
   node_.host().write(group, std::move(command), executor,
                      [this, group, owed = std::move(owed)](host::WriteResult result) mutable {
-                       const Outcome outcome = outcome_of(result.status);
+                       const Outcome outcome = proposal_outcome(result.status);
                        owed.take()({outcome, explained(group, std::move(result.status)),
                                     std::move(result.result), result.index});
                      });
