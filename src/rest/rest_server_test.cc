@@ -421,7 +421,7 @@ TEST_P(RestServerTest, ListOfGroups_IsAskedForInSlices) {
 
 TEST_P(RestServerTest, ListQuery_ThatIsWrong_IsRefused) {
   for (const char* query : {"limit=0", "limit=10001", "limit=x", "limit", "page_token=x",
-                            "page_token=", "colour=blue"}) {
+                            "page_token=0", "colour=blue"}) {
     problem_of(s_.request("GET", "/v1/groups?" + std::string(query)), 400, "bad_request");
     problem_of(s_.request("GET", "/v1/nodes?" + std::string(query)), 400, "bad_request");
   }
