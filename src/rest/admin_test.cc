@@ -61,7 +61,8 @@ TEST_F(AdminTest, Changes_ReachTheClusterAsTheyAreMeant) {
 TEST_F(AdminTest, Recovery_ShowsItsPlan) {
   const Answer answer = s_.request("POST", "/v1/unsafe/recover", R"({"lost":[2],"dry_run":true})");
   EXPECT_EQ(json::parse(answer.body), json::parse(R"({"dry_run":true,"gone":["9"],"groups":[
-      {"id":"7","survivor":1,"last_term":"3","last_index":"20","lost":[2]}]})"));
+      {"id":"7","survivor":1,"last_term":"3","last_index":"20","lost":[2]}],
+      "complete":true,"removed":[],"emptied":[]})"));
   EXPECT_EQ(call(), "plan recovery without 2");
   for (const char* body :
        {"{}", R"({"lost":2})", R"({"lost":[0]})", R"({"lost":[2],"dry":true})"}) {
