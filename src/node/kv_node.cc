@@ -45,6 +45,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
   engine_ = std::move(engine);
   connect_engine(options);
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
+  context_.stored_cluster = node_.facts().cluster;  // The controller owns the facts afterwards.
   MR_RETURN_IF_ERROR(node_.start(std::move(options)));
   start_upkeep();
   start_services();

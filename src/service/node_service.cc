@@ -299,7 +299,8 @@ void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
       [this, done = std::move(done)](const Result<host::ReplicaStatus>& status) mutable {
         const auto view = context_.controller->view();
         ClusterInfo info;
-        info.id = view->cluster();
+        // After a restart the view may be empty until group 0 has a leader again.
+        info.id = view->empty() ? context_.stored_cluster : view->cluster();
         info.node = context_.node;
         info.version = context_.program_version;
         info.versions = kSupportedVersions;

@@ -30,6 +30,8 @@ namespace multiraft::service {
 struct NodeServiceContext {
   const nodes::ReportTable no_reports;
   NodeId node;
+  /// What the state directory said at the start; 0 if the node had not joined a cluster then.
+  ClusterId stored_cluster;
   host::NodeHost* host = nullptr;
   cluster::Controller* controller = nullptr;
   env::Clock* clock = nullptr;
