@@ -16,7 +16,7 @@ using JsonView = boost::json::string_view;
 constexpr size_t kQuotedBytesMax = 40;
 
 /// Text from a client, for use in a message: printable ASCII, of limited length.
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
   std::string out = "\"";
   for (const char c : text.substr(0, kQuotedBytesMax)) {
     out.push_back(c >= ' ' && c < 0x7f && c != '"' && c != '\\' ? c : '?');
@@ -78,7 +78,7 @@ class ObjectHandler {
       fields_.note_unknown(key);
       return true;
     }
-    if (field_->seen) return fail("the field " + quoted(key) + " appears twice", error);
+    if (field_->seen) return fail("the field " + in_quotes(key) + " appears twice", error);
     field_->seen = true;
     return true;
   }
@@ -120,7 +120,7 @@ class ObjectHandler {
     return field_ == nullptr ? true : wrong_type(error);
   }
   bool wrong_type(Error& error) {
-    return fail("the field " + quoted(field_->name) + " is not " + std::string(field_->type),
+    return fail("the field " + in_quotes(field_->name) + " is not " + std::string(field_->type),
                 error);
   }
   bool fail(std::string why, Error& error) {
@@ -172,8 +172,8 @@ struct FieldList {
   std::string missing() const {
     for (const Field& field : fields) {
       if (!field.required || field.seen) continue;
-      std::string why = "the field " + quoted(field.name) + " is missing";
-      if (!near_miss.empty()) why += " (the body has " + quoted(near_miss) + "; case matters)";
+      std::string why = "the field " + in_quotes(field.name) + " is missing";
+      if (!near_miss.empty()) why += " (the body has " + in_quotes(near_miss) + "; case matters)";
       return why;
     }
     return {};
@@ -273,7 +273,7 @@ std::string parse_member_body(std::string_view text, MemberBody& out) {
   fields.fields[1] = {"type", "\"voter\" or \"learner\"", &type, false};
   std::string wrong = parse_object(text, fields);
   if (!wrong.empty()) return wrong;
-  if (fields.unknown) return "the field " + quoted(*fields.unknown) + " is not known";
+  if (fields.unknown) return "the field " + in_quotes(*fields.unknown) + " is not known";
   if (fields.node == 0 || fields.node > limits::kNodeIdMax) {
     return "the field \"id\" is not from 1 to " + std::to_string(limits::kNodeIdMax);
   }
@@ -294,7 +294,7 @@ std::string parse_leader_body(std::string_view text, NodeId& node) {
   fields.fields[1] = {"", "", nullptr, false};
   std::string wrong = parse_object(text, fields);
   if (!wrong.empty()) return wrong;
-  if (fields.unknown) return "the field " + quoted(*fields.unknown) + " is not known";
+  if (fields.unknown) return "the field " + in_quotes(*fields.unknown) + " is not known";
   if (fields.fields[0].seen && (fields.node == 0 || fields.node > limits::kNodeIdMax)) {
     return "the field \"id\" is not from 1 to " + std::to_string(limits::kNodeIdMax);
   }
