@@ -68,7 +68,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCom
         "DropReservation",  "RecoverGroups",     "LearnGroups",     "PutRule",
         "DeleteRule",       "PausePlacement",    "PlaceReplicas",   "MergeRanges",
         "MergeDecided",     "RangeThawed",       "ResumeMerge",     "KeepBorders",
-        "RecordComparison", "RecordCopy",        "GiveUpNodes",     "FillGap"};
+        "RecordComparison", "RecordCopy",        "GiveUpNodes",     "FillGap",
+        "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

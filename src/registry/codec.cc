@@ -18,12 +18,14 @@ constexpr uint32_t kOldestVersion = 3;
 /// From cluster version 2 on: adds ranges, draining nodes, operations, rests of deleted groups,
 /// placement.
 constexpr uint32_t kRangesSnapshotVersion = 4;
-/// From cluster version 3 on: adds the results of comparisons.
+/// From cluster version 3 on: adds the results of comparisons, and users.
 constexpr uint32_t kSnapshotVersion = 5;
 
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
-  if (purpose == RegistryWriter::Purpose::kBackup) return kRangesSnapshotVersion;
+  if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty()) {
+    return kRangesSnapshotVersion;
+  }
   return view.cluster_version() < kComparisonsVersion ? kRangesSnapshotVersion : kSnapshotVersion;
 }
 constexpr uint8_t kVoterFlag = 1;
@@ -243,9 +245,29 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   while (operations_written_ < operations.size() && piece.size() < bytes_target) {
     fields(io, *operations[operations_written_++]);
   }
-  if (operations_written_ < operations.size() || std::exchange(placement_written_, true)) return;
-  io(view_->placement_paused());
-  io(view_->rules());
+  if (operations_written_ < operations.size()) return;
+  const auth::UserTable::Users& users = view_->users()->users();
+  if (!std::exchange(placement_written_, true)) {
+    io(view_->placement_paused());
+    io(view_->rules());
+    if (version_ >= 5) out.u32(static_cast<uint32_t>(users.size()));
+  }
+  while (users_written_ < users.size() && piece.size() < bytes_target) {
+    fields(io, *users[users_written_++]);
+  }
+}
+
+bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
+  FieldDecoder io{in};
+  auth::UserTable users;
+  for (uint32_t left = decode_count(in, auth::User::kEncodedBytesMin); left > 0; --left) {
+    auth::User user;
+    fields(io, user);
+    const bool ascends = users.users().empty() || users.users().back()->name < user.name;
+    if (in.failed() || !ascends || !users.put(std::move(user))) return false;
+  }
+  view.users_ = std::make_shared<const auth::UserTable>(std::move(users));
+  return !in.failed();
 }
 
 bool RegistryReader::read_placement(ByteReader& in, RegistryView& view) {
@@ -334,6 +356,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   }
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
+  if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
       version != version_to_write(view, RegistryWriter::Purpose::kBackup)) {

@@ -14,8 +14,8 @@ namespace multiraft::registry {
 /// Encodes a state piece by piece. The size of the pieces does not change the bytes.
 class RegistryWriter {
  public:
-  /// A backup leaves out the results of comparisons. They say nothing about a restored cluster, and
-  /// without them the programs of cluster version 2 can read it.
+  /// The backup of a cluster without users has the format of cluster version 2, so that older
+  /// programs can read it. What that leaves out says nothing about a restored cluster.
   enum class Purpose : uint8_t { kSnapshot, kBackup };
 
   explicit RegistryWriter(std::shared_ptr<const RegistryView> view,
@@ -32,6 +32,7 @@ class RegistryWriter {
   size_t nodes_written_ = 0;
   size_t groups_written_ = 0;
   size_t operations_written_ = 0;
+  size_t users_written_ = 0;
   bool header_written_ = false;
   bool remaining_written_ = false;
   bool placement_written_ = false;
@@ -54,6 +55,7 @@ class RegistryReader {
  private:
   static bool read_operations(ByteReader& in, RegistryView& view);
   static bool read_placement(ByteReader& in, RegistryView& view);
+  static bool read_users(ByteReader& in, RegistryView& view);
 };
 
 /// Equal states have equal hashes.

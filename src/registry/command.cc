@@ -184,6 +184,19 @@ struct CommandFields {
     io(c.heir);
     io(c.nodes);
   }
+  void operator()(PutUser& c) {
+    io(c.name);
+    io(c.grants);
+  }
+  void operator()(DeleteUser& c) { io(c.name); }
+  void operator()(AddToken& c) {
+    io(c.user);
+    fields(io, c.token);
+  }
+  void operator()(RevokeToken& c) {
+    io(c.user);
+    io(c.id);
+  }
 };
 
 /// For each command, by its number minus 1.
@@ -227,7 +240,11 @@ constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNee
     kComparisonsVersion,
     kComparisonsVersion,
     kGivingUpVersion,
-    kGivingUpVersion};
+    kGivingUpVersion,
+    kUsersVersion,
+    kUsersVersion,
+    kUsersVersion,
+    kUsersVersion};
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>

@@ -1,5 +1,5 @@
 #pragma once
-// Commands that change the registry, and their encoding in group 0's log (docs/formats/meta.md).
+// The registry's commands (docs/formats/meta.md). This file is long because it has all of them.
 
 #include <cstdint>
 #include <string>
@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "auth/user_table.h"
 #include "multiraft/bytes.h"
 #include "multiraft/state_machine.h"
 #include "multiraft/status.h"
@@ -410,6 +411,36 @@ struct FillGap {
   friend bool operator==(const FillGap&, const FillGap&) = default;
 };
 
+/// The cluster version from which the registry has users.
+inline constexpr uint32_t kUsersVersion = 3;
+
+/// Adds a user, or replaces the grants of one. Its tokens stay.
+struct PutUser {
+  std::string name;
+  std::vector<auth::Grant> grants;
+  friend bool operator==(const PutUser&, const PutUser&) = default;
+};
+
+/// Removes a user with all its tokens.
+struct DeleteUser {
+  std::string name;
+  friend bool operator==(const DeleteUser&, const DeleteUser&) = default;
+};
+
+/// Also removes the user's tokens that had expired when this one was created; and those of all
+/// users, if the cluster has as many tokens as it may.
+struct AddToken {
+  std::string user;
+  auth::Token token;
+  friend bool operator==(const AddToken&, const AddToken&) = default;
+};
+
+struct RevokeToken {
+  std::string user;
+  uint64_t id = 0;
+  friend bool operator==(const RevokeToken&, const RevokeToken&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using RegistryCommand =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -418,7 +449,8 @@ using RegistryCommand =
                  ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
-                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap>;
+                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
+                 PutUser, DeleteUser, AddToken, RevokeToken>;
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {

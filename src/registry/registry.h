@@ -97,6 +97,13 @@ class Registry {
   RegistryOutcome run(const RecordCopy& command);
   void replace_differing(GroupRecord& group, const std::vector<ReplicaId>& differing);
   void distrust_all_groups();
+  // -- registry_users.cc
+  RegistryOutcome run(const PutUser& command);
+  RegistryOutcome run(const DeleteUser& command);
+  RegistryOutcome run(const AddToken& command);
+  RegistryOutcome run(const RevokeToken& command);
+  /// Makes `users` the table of the registry, if `user` can be put into it.
+  RegistryOutcome store_user(auth::UserTable users, auth::User user);
 
   NewGroupOutcome create(const NewGroup& group);
   /// `hands_over`: new voters may take over from all present ones.

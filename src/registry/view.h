@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "auth/user_table.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
 #include "registry/operation.h"
@@ -63,6 +64,9 @@ class RegistryView {
   /// The same with the default rule, for finding the rule of some keys.
   const placement::RuleSet& rule_set() const { return rules_->set; }
   bool placement_paused() const { return placement_paused_; }
+
+  /// Never null.
+  const std::shared_ptr<const auth::UserTable>& users() const { return users_; }
 
   const OperationTable& operations() const { return operations_; }
   /// Replicas of deleted groups whose nodes have not confirmed their removal yet, by group.
@@ -139,6 +143,7 @@ class RegistryView {
   };
   std::shared_ptr<const Rules> rules_;
   bool placement_paused_ = false;
+  std::shared_ptr<const auth::UserTable> users_ = std::make_shared<const auth::UserTable>();
 
   OperationTable operations_;
   std::shared_ptr<const std::vector<RemainingReplica>> remaining_ =

@@ -1,0 +1,77 @@
+// Commands for users and their tokens.
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "registry/registry.h"
+#include "registry/rules.h"
+
+namespace multiraft::registry {
+namespace {
+
+RegistryOutcome no_such_user() { return not_found("there is no user with this name"); }
+
+auth::User without_expired(auth::User user, uint64_t now_ms) {
+  std::erase_if(user.tokens, [=](const auth::Token& token) { return token.has_expired(now_ms); });
+  return user;
+}
+
+}  // namespace
+
+RegistryOutcome Registry::store_user(auth::UserTable users, auth::User user) {
+  if (const Status status = users.put(std::move(user)); !status) {
+    const bool is_invalid = status.code() == StatusCode::kInvalidArgument;
+    return is_invalid ? invalid(status.message()) : conflict(status.message());
+  }
+  edit().users_ = std::make_shared<const auth::UserTable>(std::move(users));
+  return done();
+}
+
+RegistryOutcome Registry::run(const PutUser& c) {
+  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  auth::User user{c.name, c.grants};
+  if (const auto former = view_->users()->find(c.name)) {
+    if (former->grants == c.grants) return nothing_to_do();
+    user.tokens = former->tokens;
+  }
+  return store_user(*view_->users(), std::move(user));
+}
+
+RegistryOutcome Registry::run(const DeleteUser& c) {
+  auth::UserTable users = *view_->users();
+  if (!users.erase(c.name)) return no_such_user();
+  edit().users_ = std::make_shared<const auth::UserTable>(std::move(users));
+  return done();
+}
+
+RegistryOutcome Registry::run(const AddToken& c) {
+  const auto former = view_->users()->find(c.user);
+  if (!former) return no_such_user();
+  if (std::count(former->tokens.begin(), former->tokens.end(), c.token) > 0) return nothing_to_do();
+  const uint64_t now_ms = c.token.created_ms;
+  auth::UserTable users = *view_->users();
+  if (users.token_count() >= auth::kTokensMax) {
+    for (const auto& other : view_->users()->users()) {
+      auth::User rest = without_expired(*other, now_ms);
+      // A user that only loses tokens always fits.
+      if (rest.tokens.size() < other->tokens.size()) (void)users.put(std::move(rest));
+    }
+  }
+  auth::User user = without_expired(*former, now_ms);
+  user.tokens.push_back(c.token);
+  return store_user(std::move(users), std::move(user));
+}
+
+RegistryOutcome Registry::run(const RevokeToken& c) {
+  const auto former = view_->users()->find(c.user);
+  if (!former) return no_such_user();
+  auth::User user = *former;
+  const auto is_meant = [&c](const auth::Token& token) { return auth::id_of(token.hash) == c.id; };
+  if (std::erase_if(user.tokens, is_meant) == 0) {
+    return not_found("user " + c.user + " has no token with this id");
+  }
+  return store_user(*view_->users(), std::move(user));
+}
+
+}  // namespace multiraft::registry
