@@ -1,2 +1,3 @@
 mr_fuzz(api_body body_fuzz.cc mr_api)
 mr_fuzz(api_path path_fuzz.cc mr_api mr_rest)
+mr_fuzz(api_users users_fuzz.cc mr_api)

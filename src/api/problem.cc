@@ -49,7 +49,21 @@ Problem method_not_allowed(std::string_view allowed) {
 Problem cross_site() {
   return make(403, "cross_site", "The request comes from a page of another site",
               "requests that change something are refused when a web page of another site sends "
-              "them, as the Origin or Sec-Fetch-Site field of this one says");
+              "them, as the Origin or Sec-Fetch-Site field of this one says; if the page is "
+              "behind a proxy of yours, add the proxy's host name to -allowed_hosts");
+}
+
+Problem unknown_host() {
+  return make(421, "unknown_host", "The node does not answer to this host name",
+              "use an IP address, or add the name in the Host field to -allowed_hosts");
+}
+
+Problem unauthenticated(std::string detail) {
+  return make(401, "unauthenticated", "The request has no valid credentials", std::move(detail));
+}
+
+Problem forbidden(std::string detail) {
+  return make(403, "forbidden", "The user may not do this", std::move(detail));
 }
 
 Problem unsupported_encoding() {
@@ -146,6 +160,7 @@ Problem protocol_problem(http::ProtocolError error, std::string_view detail) {
 Problem status_problem(const service::Error& error, NodeId leader, bool retry_is_safe) {
   if (error.reason == "no_owner") return no_owner();
   if (error.reason == "cross_range") return cross_range(error.detail);
+  if (error.reason == service::kForbidden) return forbidden(error.detail);
   Problem problem;
   switch (error.code) {
     case StatusCode::kInvalidArgument:
@@ -159,6 +174,8 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
                      error.reason == "no_such_node"        ? "There is no such node"
                      : error.reason == "no_such_operation" ? "There is no such operation"
                      : error.reason == "no_such_rule"      ? "There is no such rule"
+                     : error.reason == "no_such_user"      ? "There is no such user"
+                     : error.reason == "no_such_token"     ? "There is no such token"
                                                            : "There is no such member",
                      error.detail);
       break;

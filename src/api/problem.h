@@ -33,6 +33,10 @@ Problem method_not_allowed(std::string_view allowed);
 Problem cross_site();
 /// The body is compressed, or has another Content-Encoding.
 Problem unsupported_encoding();
+/// The Host field has a name that -allowed_hosts does not list.
+Problem unknown_host();
+Problem unauthenticated(std::string detail);
+Problem forbidden(std::string detail);
 Problem no_such_key();
 Problem empty_key();
 Problem key_too_large();

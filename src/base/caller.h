@@ -1,13 +1,23 @@
 #pragma once
 // Who has sent a request.
 
-namespace multiraft {
+#include <memory>
 
-/// Goes with every request through the layers below the protocols, and to the node that the
-/// request is forwarded to. All callers are anonymous.
+namespace multiraft {
+namespace auth {
+struct User;
+}
+
+/// Goes with every request through the layers below the protocols, which check what its user may
+/// do (service/authorization.h).
 struct Caller {
   /// Another node has forwarded the request, so it is not forwarded again.
   bool forwarded = false;
+  /// The request as a whole was allowed, so the calls that carry it out are not checked again.
+  bool is_authorized = false;
+  /// Null: everything is allowed. That is a node, the program that embeds one, or a client of a
+  /// cluster that asks for no credentials.
+  std::shared_ptr<const auth::User> user = nullptr;
 };
 
 }  // namespace multiraft

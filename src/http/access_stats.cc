@@ -8,8 +8,8 @@ namespace {
 
 /// The status codes that are sent. Any other is counted in the last slot.
 constexpr std::array<uint16_t, AccessStats::kStatusSlots - 1> kStatuses = {
-    200, 204, 304, 307, 400, 403, 404, 405, 408, 409, 412, 413, 414, 415, 417,
-    421, 429, 431, 500, 503, 504, 507, 100, 501, 505, 201, 202, 410, 422, 302};
+    200, 204, 304, 307, 400, 403, 404, 405, 408, 409, 412, 413, 414, 415, 417, 421,
+    429, 431, 500, 503, 504, 507, 100, 501, 505, 201, 202, 410, 422, 302, 401};
 
 size_t slot_of(uint16_t status) {
   return static_cast<size_t>(std::find(kStatuses.begin(), kStatuses.end(), status) -

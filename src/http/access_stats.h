@@ -21,7 +21,7 @@ class AccessStats {
   explicit AccessStats(std::span<const std::string_view> route_names)
       : route_names_(route_names), routes_(route_names.size()) {}
 
-  static constexpr size_t kStatusSlots = 31;
+  static constexpr size_t kStatusSlots = 32;
 
   void record(size_t route, uint16_t status, int64_t duration_ns);
 

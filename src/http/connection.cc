@@ -248,6 +248,15 @@ bool Connection::head_incomplete() {
   return input_closed_ ? false : need_more(true);
 }
 
+bool Connection::wants_body() {
+  const RequestHead& head = request_.head;
+  Handler& handler = set_.handler();
+  if (head.expects_continue && !handler.wants_body(head)) return false;
+  // A refusal closes the connection, which costs more than reading a small body.
+  const bool is_small = !head.chunked && head.content_length.value_or(0) < kChargedBytesMin;
+  return (is_small && !head.expects_continue) || handler.admits_sender(head, peer_);
+}
+
 bool Connection::begin_body() {
   state_ = State::kBody;
   request_.body_bytes = 0;
@@ -263,7 +272,7 @@ bool Connection::begin_body() {
     state_ = State::kComplete;
     return true;
   }
-  if (request_.head.expects_continue && !set_.handler().wants_body(request_.head)) {
+  if (!wants_body()) {
     MR_COVERAGE("request refused before its body");
     refuse(ProtocolError::kMalformed,
            "the request would be refused whatever its body, so the body was not read");
@@ -290,7 +299,7 @@ bool Connection::begin_chunks() {
   state_ = State::kChunks;
   request_.body_is_inline = false;
   request_.chunks = ChunkDecoder();
-  if (request_.head.expects_continue && !set_.handler().wants_body(request_.head)) {
+  if (!wants_body()) {
     refuse(ProtocolError::kMalformed,
            "the request would be refused whatever its body, so the body was not read");
     return false;

@@ -150,6 +150,8 @@ class Connection {
   bool step_head();
   bool head_incomplete();
   bool refuse_large_head(bool target);
+  /// False if the request will be refused whatever its body is.
+  bool wants_body();
   bool begin_body();
   bool step_body();
   bool begin_chunks();

@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "base/task.h"
 #include "env/env.h"
+#include "env/peer.h"
 #include "http/access_stats.h"
 #include "http/body_buffer.h"
 #include "http/connection.h"
@@ -31,6 +32,9 @@ class Handler {
   virtual bool is_probe(const RequestHead& head) = 0;
   /// False if the request will be refused whatever its body is; refuse() then explains why.
   virtual bool wants_body(const RequestHead& head) = 0;
+  /// The same for who has sent it. Also asked if the client does not wait for the answer before it
+  /// sends a large body, so that strangers cannot use up the memory for bodies.
+  virtual bool admits_sender(const RequestHead&, const env::Peer&) { return true; }
   /// Must call exchange->finish(), now or later. `head` and `body` are valid during the call. Of
   /// one connection, only safe requests run at the same time; any other runs alone (RFC 9112
   /// 9.3.2).

@@ -79,6 +79,8 @@ std::string_view reason_phrase(uint16_t status) {
       return "Temporary Redirect";
     case 400:
       return "Bad Request";
+    case 401:
+      return "Unauthorized";
     case 403:
       return "Forbidden";
     case 404:

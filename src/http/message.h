@@ -45,6 +45,10 @@ struct RequestHead {
   bool has_content_coding = false;  ///< Content-Encoding names one, such as gzip.
   std::string_view origin;          ///< The page that caused the request; or empty.
   std::string_view sec_fetch_site;  ///< "cross-site" and so on, set by browsers.
+  std::string_view authorization;
+  // -- Set by a node that forwards the request.
+  std::string_view on_behalf_of;   ///< Multiraft-User
+  std::string_view forwarded_for;  ///< Multiraft-Forwarded-For
 };
 
 /// Why a request does not reach its handler. The connection is closed after the answer.

@@ -161,6 +161,10 @@ class Parser final : public http::basic_parser<true> {
         return take_coding(value, error);
       case http::field::expect:
         return take_expectation(value, error);
+      case http::field::authorization:
+        if (!head_.authorization.empty()) return refuse("more than one Authorization field", error);
+        head_.authorization = view(value);
+        return;
       case http::field::origin:
         head_.origin = view(value);
         return;
@@ -195,6 +199,8 @@ class Parser final : public http::basic_parser<true> {
   void take_other(BeastView name, std::string_view value, BeastError& error) {
     if (boost::beast::iequals(name, "X-Request-Id")) head_.request_id = value;
     if (boost::beast::iequals(name, "Last-Event-ID")) head_.last_event_id = value;
+    if (boost::beast::iequals(name, "Multiraft-User")) head_.on_behalf_of = value;
+    if (boost::beast::iequals(name, "Multiraft-Forwarded-For")) head_.forwarded_for = value;
     if (boost::beast::iequals(name, "Idempotency-Key")) {
       if (head_.idempotency_key) return refuse("more than one Idempotency-Key field", error);
       head_.idempotency_key = value;

@@ -6,15 +6,27 @@
 #include "keyspace/range_codec.h"
 #include "keyspace/several_ranges.h"
 #include "keyspace/watch/watches.h"
+#include "service/authorization.h"
 
 namespace multiraft::keyspace {
 namespace {
+
+using auth::Interval;
+using auth::Role;
+
+/// Answers a request that was refused, and returns true for it.
+template <class T>
+bool is_refused(service::Refusal refusal, Router::Done<T>& done) {
+  if (!refusal) return false;
+  done({{std::move(*refusal), {}}, {}});
+  return true;
+}
 
 template <class T>
 void call_range(RangeCaller& ranges, const Caller& caller, RangeRequest&& request,
                 Router::Done<T> done) {
   ranges.call(
-      caller, std::move(request), RangeCaller::repeat_for(caller),
+      service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
       [done = std::move(done)](RangeReply reply) mutable { done(reply_as<T>(std::move(reply))); });
 }
 
@@ -31,6 +43,8 @@ Router::~Router() = default;
 
 void Router::write(const Caller& caller, std::string key, SharedBytes command,
                    Done<service::WriteAnswer> done) {
+  if (is_refused(service::judge(caller, kFirstRangeGroup, Interval::key(Role::kWriter, key)), done))
+    return;
   RangeRequest request;
   request.kind = RangeRequest::Kind::kWrite;
   request.key = std::move(key);
@@ -40,6 +54,8 @@ void Router::write(const Caller& caller, std::string key, SharedBytes command,
 
 void Router::read(const Caller& caller, std::string key, const service::ReadOptions& options,
                   Done<service::ReadAnswer> done) {
+  if (is_refused(service::judge(caller, kFirstRangeGroup, Interval::key(Role::kReader, key)), done))
+    return;
   RangeRequest request;
   request.kind = RangeRequest::Kind::kRead;
   request.key = std::move(key);
@@ -49,6 +65,7 @@ void Router::read(const Caller& caller, std::string key, const service::ReadOpti
 
 void Router::transact(const Caller& caller, const kv::Transaction& transaction,
                       Done<service::WriteAnswer> done) {
+  if (is_refused(service::judge(caller, kFirstRangeGroup, transaction), done)) return;
   call_range(*ranges_, caller,
              transaction_request(transaction, kv::encode_transaction(transaction)),
              std::move(done));
@@ -57,25 +74,37 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
 void Router::scan(const Caller& caller, service::ScanQuery query,
                   const service::ReadOptions& options, Done<service::ScanAnswer> done,
                   IsAbandoned is_abandoned) {
-  scan_ranges({*ranges_, caller, std::move(is_abandoned)}, std::move(query), options,
-              std::move(done));
+  if (is_refused(
+          service::judge(caller, kFirstRangeGroup, Interval{Role::kReader, query.start, query.end}),
+          done))
+    return;
+  scan_ranges({*ranges_, service::authorized(caller), std::move(is_abandoned)}, std::move(query),
+              options, std::move(done));
 }
 
 void Router::erase(const Caller& caller, std::string start, std::string end, std::string token,
                    Done<EraseAnswer> done, IsAbandoned is_abandoned) {
-  erase_ranges({*ranges_, caller, std::move(is_abandoned)}, std::move(start), std::move(end),
-               std::move(token), std::move(done));
+  if (is_refused(service::judge(caller, kFirstRangeGroup, Interval{Role::kWriter, start, end}),
+                 done))
+    return;
+  erase_ranges({*ranges_, service::authorized(caller), std::move(is_abandoned)}, std::move(start),
+               std::move(end), std::move(token), std::move(done));
 }
 
 void Router::batch(const Caller& caller, std::vector<kv::Operation> operations,
                    Callback<void(BatchAnswer)> done, IsAbandoned is_abandoned) {
-  run_batch({*ranges_, caller, std::move(is_abandoned)}, std::move(operations), std::move(done));
+  if (service::Refusal refusal = service::judge(caller, kFirstRangeGroup, operations)) {
+    return done({std::move(refusal), {}, {}});
+  }
+  run_batch({*ranges_, service::authorized(caller), std::move(is_abandoned)}, std::move(operations),
+            std::move(done));
 }
 
 void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
                    Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned) {
-  split_ranges({*ranges_, caller, std::move(is_abandoned)}, std::move(keys), sticky_seconds,
-               std::move(done));
+  if (is_refused(service::judge(caller, Role::kOperator), done)) return;
+  split_ranges({*ranges_, service::authorized(caller), std::move(is_abandoned)}, std::move(keys),
+               sticky_seconds, std::move(done));
 }
 
 void Router::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {

@@ -10,12 +10,16 @@
 // A write that may have been applied is repeated only if it has an idempotency key. Once it was in
 // doubt, it ends with its result or with kUnknownOutcome.
 //
+// A request is refused whole, with service::kForbidden, unless its user may touch all its keys.
+// Other nodes trust the parts that they get.
+//
 // If Caller::forwarded is set, no other node is asked: a range that is not here gives kWrongNode
 // with its members, and one that has moved gives service::kRangeMoved at once.
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -59,6 +63,8 @@ struct EraseAnswer {
 };
 
 struct BatchAnswer {
+  /// The caller may not run all operations, so none was run and there are no results.
+  std::optional<service::Error> refusal;
   std::vector<std::variant<kv::OperationResult, service::Error>> results;  ///< One per operation.
   std::vector<std::shared_ptr<const MemoryCharge>> charges;                ///< Count the values.
 };

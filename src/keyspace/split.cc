@@ -65,7 +65,7 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
 
   void keep_borders() {
     scope_.ranges.service.administration().change(
-        service::KeepBorders{keys_, std::exchange(sticky_seconds_, 0)}, {},
+        scope_.caller, service::KeepBorders{keys_, std::exchange(sticky_seconds_, 0)}, {},
         [self = shared_from_this()](const service::Reply<service::ChangeAnswer>& reply) {
           if (reply.is_ok()) return self->await_index();
           self->fail({StatusCode::kUnknownOutcome,

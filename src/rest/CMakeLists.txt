@@ -9,8 +9,10 @@ mr_module(rest
           watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc routes/schema.cc
           console_handler.cc traffic_history.cc traffic_handler.cc
           charged_text.cc safeguards.cc
+          access/audit_log.cc access/authenticator.cc access/gate.cc access/hosts.cc
+          access/user_handler.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base
-  PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json)
+  PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json absl::strings)
 foreach(name answers fields operations requests)
   mr_embed(mr_rest openapi_${name} ../api/openapi/${name}.json)
 endforeach()

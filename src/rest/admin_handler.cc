@@ -67,7 +67,8 @@ void AdminHandler::change(http::ExchangePtr exchange, const api::Query& query,
   if (std::string wrong = take_options(query, options); !wrong.empty()) {
     return refuse(*exchange, std::move(wrong));
   }
-  admin_.change(std::move(change), options,
+  const Caller caller = state_of(*exchange).caller;
+  admin_.change(caller, std::move(change), options,
                 [this, exchange = std::move(exchange),
                  then = std::move(then)](service::Reply<service::ChangeAnswer> reply) mutable {
                   if (exchange->is_abandoned()) return;
@@ -187,13 +188,16 @@ void AdminHandler::change_place(http::ExchangePtr exchange, const api::Query& qu
 }
 
 void AdminHandler::take_snapshot(Call& call) {
-  admin_.take_snapshot(call.path.group, [this, exchange = std::move(call.exchange)](
-                                            service::Reply<service::SnapshotAnswer> reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok()) return fail(*exchange, reply.error());
-    fill_text(*exchange, kJsonType, "{\"index\":\"" + to_string(reply.value().index) + "\"}\n");
-    exchange->finish();
-  });
+  admin_.take_snapshot(
+      call.caller, call.path.group,
+      [this,
+       exchange = std::move(call.exchange)](service::Reply<service::SnapshotAnswer> reply) mutable {
+        if (exchange->is_abandoned()) return;
+        if (!reply.is_ok() && forward_if_elsewhere(exchange, reply.error())) return;
+        if (!reply.is_ok()) return fail(*exchange, reply.error());
+        fill_text(*exchange, kJsonType, "{\"index\":\"" + to_string(reply.value().index) + "\"}\n");
+        exchange->finish();
+      });
 }
 
 // -- Nodes.

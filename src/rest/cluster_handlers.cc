@@ -299,6 +299,7 @@ void RestHandler::metrics(Call& call) {
     if (exchange->is_abandoned()) return;
     text += http::AccessStats::render(config_.all_stats);
     text += forwarding_metrics(config_.all_routers, config_.all_forwarders);
+    text += insecure_requests_metric(config_.all_insecure);
     fill_text(*exchange, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
     exchange->finish();
   });

@@ -30,7 +30,7 @@ constexpr int64_t kWaitNs = 5 * env::kSecond;
 constexpr size_t kWaitingPerServerMax = 4'096;
 
 /// The header fields of an answer that are returned to the client.
-constexpr std::array<std::string_view, 14> kPassedOn = {"Allow",
+constexpr std::array<std::string_view, 15> kPassedOn = {"Allow",
                                                         "Cache-Control",
                                                         "Content-Security-Policy",
                                                         "ETag",
@@ -43,7 +43,8 @@ constexpr std::array<std::string_view, 14> kPassedOn = {"Allow",
                                                         "Retry-After",
                                                         "X-Content-Type-Options",
                                                         "Multiraft-Expires-In",
-                                                        "Idempotency-Replayed"};
+                                                        "Idempotency-Replayed",
+                                                        "WWW-Authenticate"};
 
 /// Response needs static text, so look up the content type among those that nodes use.
 std::string_view known_type(std::string_view type) {

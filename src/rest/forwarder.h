@@ -1,6 +1,6 @@
 #pragma once
-// Sends HTTP requests to other nodes: those for an explicit group with "?forward=1", and those of
-// the router in a cluster whose nodes know no other way (remote/http_ranges.h).
+// Sends HTTP requests to other nodes: those for an explicit group that are not redirected, and
+// those of the router in a cluster whose nodes know no other way (remote/http_ranges.h).
 
 #include <cstdint>
 #include <deque>

@@ -114,6 +114,7 @@ void RestHandler::batch(Call& call) {
   auto done = [body = std::move(body),
                exchange = std::move(call.exchange)](const keyspace::BatchAnswer& answer) {
     if (exchange->is_abandoned()) return;
+    if (answer.refusal) return refuse_with(*exchange, api::forbidden(answer.refusal->detail));
     fill_charged_json(
         *exchange, [&](TextWriter& out) { write_batch(out, answer); },
         /*only_read=*/!body->transaction.writes());

@@ -38,7 +38,7 @@ void AdminHandler::placement_status(Call& call) {
     if (!reply.is_ok()) return fail(*exchange, reply.error());
     answer_json(*exchange, api::placement_text(reply.value()));
   };
-  if (wanted.force.has_value()) return admin_.force_placement(std::move(answer));
+  if (wanted.force.has_value()) return admin_.force_placement(call.caller, std::move(answer));
   admin_.explain_placement({}, std::move(answer));
 }
 

@@ -63,7 +63,7 @@ void RecoveryHandler::fail(http::Exchange& exchange, const service::Error& error
 void RecoveryHandler::backup(Call& call) {
   // The exchange owns the stream that owns the backup, so it is there whenever that wakes it.
   Task wake = [stream = &*call.exchange] { stream->resume(); };
-  admin_.backup(call.path.group, std::move(wake),
+  admin_.backup(call.caller, call.path.group, std::move(wake),
                 [this, group = call.path.group, exchange = std::move(call.exchange)](
                     service::Reply<service::BackupAnswer> reply) mutable {
                   if (exchange->is_abandoned()) return;
@@ -106,6 +106,7 @@ void RecoveryHandler::load(Call& call) {
                      exchange->response.status = 204;
                      return exchange->finish();
                    }
+                   if (forward_if_elsewhere(exchange, reply.error())) return;
                    service::Error error = reply.error();
                    // To come again would not help: the keys are in another range now.
                    if (error.reason == service::kRangeMoved) {
@@ -125,7 +126,7 @@ void RecoveryHandler::recover(Call& call) {
     return call.exchange->finish();
   }
   const bool dry_run = request.dry_run;
-  admin_.recover(std::move(request),
+  admin_.recover(call.caller, std::move(request),
                  [this, dry_run, exchange = std::move(call.exchange)](
                      const service::Reply<service::RecoveryAnswer>& reply) mutable {
                    if (exchange->is_abandoned()) return;
@@ -141,7 +142,7 @@ void RecoveryHandler::rebuild_registry(Call& call) {
     fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
     return call.exchange->finish();
   }
-  admin_.rebuild_registry(dry_run,
+  admin_.rebuild_registry(call.caller, dry_run,
                           [this, dry_run, exchange = std::move(call.exchange)](
                               const service::Reply<service::RebuildAnswer>& reply) mutable {
                             if (exchange->is_abandoned()) return;

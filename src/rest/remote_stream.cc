@@ -29,7 +29,7 @@ void RemoteStream::connect() {
     if (!stream) return end(Status(StatusCode::kUnavailable, stream.status().message()));
     connection_ = std::make_unique<client::Connection>(env_, executor_, std::move(*stream),
                                                        where->address.to_string());
-    client::Request request;
+    client::Request& request = options_.request;
     request.target = where->target;
     connection_->exchange(
         request,

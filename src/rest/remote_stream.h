@@ -18,6 +18,7 @@ class RemoteStream final : public http::BodyStream {
  public:
   struct Options {
     std::string url;
+    client::Request request;  ///< Its target is taken from `url`.
     /// Called once: with the head of a 200 when its body begins, or with whatever came instead.
     /// Only in the second case it may destroy the stream.
     Callback<void(const Result<client::Response>&)> opened;

@@ -2,6 +2,7 @@
 
 #include "base/coverage.h"
 #include "base/reuse.h"
+#include "rest/access/audit_log.h"
 #include "rest/failure_log.h"
 
 #include <utility>
@@ -39,11 +40,23 @@ void RequestState::clear() {
   clear_for_reuse(key, http::kReusedTextBytesMax);
   scan = {};
   forward.reset();
+  send_on = nullptr;
+  audit = nullptr;
+  is_admitted = false;
+  forwarded_for.clear();
+  stream_check.reset();
 }
 
 RequestState& state_of(http::Exchange& exchange) {
   if (!exchange.state) exchange.state = std::make_unique<RequestState>();
   return static_cast<RequestState&>(*exchange.state);
+}
+
+bool forward_if_elsewhere(http::ExchangePtr& exchange, const service::Error& error) {
+  const SendOn* send_on = state_of(*exchange).send_on;
+  if (error.code != StatusCode::kWrongNode || send_on == nullptr) return false;
+  (*send_on)(std::move(exchange), error);
+  return true;
 }
 
 void add_position(http::Exchange& exchange, const service::Position& position) {
@@ -67,6 +80,7 @@ void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
   if (problem.status >= 500 && state.failures != nullptr && !exchange.is_abandoned()) {
     state.failures->write(exchange, state, problem);
   }
+  if (state.audit != nullptr && !exchange.is_abandoned()) state.audit->failed(exchange, problem);
   if (state.is_event_source && (has_retry_after(problem.status) || problem.status == 504)) {
     turn_into_event(response);
   }

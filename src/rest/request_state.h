@@ -1,6 +1,7 @@
 #pragma once
 // What the handlers remember about a request until its answer is written.
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,8 +16,12 @@
 
 namespace multiraft::rest {
 
+class AuditLog;
 class FailureLog;
 struct Route;
+
+/// Sends a request to one of the members that the error names, and passes the answer on.
+using SendOn = std::function<void(http::ExchangePtr, const service::Error&)>;
 
 struct RequestState final : http::HandlerState {
   const Route* route = nullptr;  ///< Null: the request has none.
@@ -39,6 +44,12 @@ struct RequestState final : http::HandlerState {
   Scan scan;
   /// A copy of a request for a group, for sending it to a member. Null: the client is redirected.
   std::shared_ptr<client::Request> forward;
+  const SendOn* send_on = nullptr;  ///< Set with `forward`; valid like `failures`.
+  // -- On a secure node (access/gate.h).
+  AuditLog* audit = nullptr;  ///< Valid like `failures`.
+  bool is_admitted = false;   ///< Its handler has got it.
+  std::string forwarded_for;  ///< The client's address, if another node has forwarded the request.
+  std::shared_ptr<void> stream_check;  ///< The gate checks the credentials while this exists.
 
   void clear() override;
 };
@@ -46,6 +57,10 @@ struct RequestState final : http::HandlerState {
 /// The state of this request, created at the first call. Every exchange in this module has either a
 /// RequestState or none.
 RequestState& state_of(http::Exchange& exchange);
+
+/// If the error names other nodes and the request is to be forwarded, does that and takes the
+/// exchange. Otherwise returns false.
+bool forward_if_elsewhere(http::ExchangePtr& exchange, const service::Error& error);
 
 /// Adds the Multiraft-* fields that are known.
 void add_position(http::Exchange& exchange, const service::Position& position);

@@ -23,18 +23,24 @@ size_t bytes_max_of(Body body) {
   return body == Body::kJsonList ? 4 * limits::kMiB : kSmallBodyBytesMax;
 }
 
-/// Removes "forward=1" or "redirect=1", which ask for the opposite of the default behaviour. Then
-/// the query of `path` points into `rest`, the target without it. False if there is none.
-bool take_wish(std::string_view target, RouteMatch& path, std::string& rest) {
+/// What a client asks for in case that the keys are on another node.
+enum class Wish : uint8_t { kNone, kForward, kRedirect };
+
+/// Removes "forward=1" or "redirect=1" where the route accepts it. Then the query of `path` points
+/// into `rest`, the target without it.
+Wish take_wish(std::string_view target, bool is_secure, RouteMatch& path, std::string& rest) {
+  if (path.query.empty()) return Wish::kNone;
   const bool is_keyspace = path.family().subject == Subject::kKeyspace;
-  if (path.query.empty() ||
-      !take_parameter(target, is_keyspace ? "redirect=1" : "forward=1", rest)) {
-    return false;
+  Wish wish = Wish::kForward;
+  if (is_keyspace || !take_parameter(target, "forward=1", rest)) {
+    const bool forwards_unasked = is_keyspace || is_secure;
+    if (!forwards_unasked || !take_parameter(target, "redirect=1", rest)) return Wish::kNone;
+    wish = Wish::kRedirect;
   }
   const size_t question = rest.find('?');
   path.query =
       std::string_view(rest).substr(question == std::string::npos ? rest.size() : question + 1);
-  return true;
+  return wish;
 }
 
 /// What a request keeps of its head while it waits: the target, its keys, and the conditions.
@@ -47,34 +53,6 @@ size_t copied_bytes_of(const http::RequestHead& head) {
 
 bool is_for_keyspace(http::Exchange& exchange) {
   return state_of(exchange).route->family.subject == Subject::kKeyspace;
-}
-
-/// True for a host name that nobody outside of this network can point to this node: an IP address,
-/// "localhost", a name without a domain, or the one that the operator has given.
-bool is_own_name(std::string_view host, std::string_view advertised) {
-  host = http::host_without_port(host);
-  return host == advertised || host.starts_with('[') || host.ends_with(".localhost") ||
-         host.find('.') == std::string_view::npos ||
-         host.find_first_not_of("0123456789.") == std::string_view::npos;
-}
-
-/// True if a browser reports that a page of another origin has caused this request, which may
-/// change something. Otherwise any page could write to a node in the reader's network; also one
-/// whose own host name resolves to the node's address by now. Programs other than browsers do not
-/// send these fields.
-bool is_cross_site(const http::RequestHead& head, std::string_view advertised_host) {
-  if (is_safe(head.method)) return false;
-  if (head.sec_fetch_site.empty() && head.origin.empty()) return false;
-  if (!head.sec_fetch_site.empty()) {
-    if (head.sec_fetch_site == "none") return false;
-    if (head.sec_fetch_site != "same-origin") return true;
-  } else {
-    const size_t scheme = head.origin.find("://");
-    if (scheme == std::string_view::npos || head.origin.substr(scheme + 3) != head.host) {
-      return true;
-    }
-  }
-  return !is_own_name(head.host, advertised_host);
 }
 
 }  // namespace
@@ -97,34 +75,63 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
   RequestState& state = state_of(*exchange);
   // The 503 of a node that is not ready is an answer to the probe, not a failure.
   if (path.family().counted_as != RouteClass::kProbe) state.failures = &failures_;
-  // Clients need not know where a key of the sharded keyspace is; groups have known members.
-  const bool is_keyspace = path.family().subject == Subject::kKeyspace;
   std::string target;
-  const bool asked = take_wish(head.target, path, target);
-  state.caller.forwarded = is_keyspace && asked;
-  if (asked && !is_keyspace && path.is_found()) {
+  const Wish wish = take_wish(head.target, gate_.has_value(), path, target);
+  const bool is_keyspace = path.family().subject == Subject::kKeyspace;
+  state.caller.forwarded = is_keyspace && wish == Wish::kRedirect;
+  if (wish == Wish::kForward) exchange->target = target;
+  if (!admit(*exchange, path, head)) return exchange->finish();
+  if (!gate_) return dispatch(std::move(exchange), path, head, body, wish == Wish::kForward);
+
+  gate_->pass(*exchange, head, body);
+  // Clients drop their credentials when they follow a redirect to another node.
+  const bool forwards = wish == Wish::kForward ||
+                        (wish == Wish::kNone && path.has_group && head.forwarded_for.empty());
+  // A node that forwards a request has replaced the key already.
+  if (!state.caller.user || !state.forwarded_for.empty() ||
+      !is_idempotency_key(head.idempotency_key.value_or(""))) {
+    return dispatch(std::move(exchange), path, head, body, forwards);
+  }
+  const std::string key = auth::key_of_user(state.caller.user->name, *head.idempotency_key);
+  http::RequestHead with_own_key = head;
+  with_own_key.idempotency_key = key;
+  dispatch(std::move(exchange), path, with_own_key, body, forwards);
+}
+
+void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
+                           const http::RequestHead& head, std::string_view body, bool forwards) {
+  RequestState& state = state_of(*exchange);
+  if (forwards) {
     // The copy counts as memory until the group here, or another node, has taken the request.
     if (!exchange->hold(body.size())) {
-      fill_problem(*exchange, api::overloaded("too many bytes of requests are waiting"));
-      return exchange->finish();
+      return refuse_with(*exchange, api::overloaded("too many bytes of requests are waiting"));
     }
-    state.forward = request_to_forward(head, target, body, exchange->request_id);
+    state.forward = request_to_forward(head, exchange->target, body, exchange->request_id);
+    state.send_on = &send_on_;
   }
-  if (asked && !is_keyspace) exchange->target = target;
-  if (!admit(*exchange, path, head)) return exchange->finish();
   Call call{std::move(exchange), head, body, path, query_, state.caller};
   path.route->handler(*this, call);
 }
 
 bool RestHandler::wants_body(const http::RequestHead& head) {
-  return match_route(head.method, head.target).is_found() &&
-         !is_cross_site(head, config_.advertised_host);
+  return match_route(head.method, head.target).is_found() && hosts_.allows(head.host) &&
+         !hosts_.is_cross_site(head, /*is_tls=*/gate_.has_value());
+}
+
+bool RestHandler::admits_sender(const http::RequestHead& head, const env::Peer& peer) {
+  if (!gate_) return true;
+  const RouteMatch path = match_route(head.method, head.target);
+  return path.is_found() && !gate_->judge(path, head, peer).problem;
 }
 
 bool RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
                         const http::RequestHead& head) {
   const Family family = path.family();
   exchange.route = static_cast<size_t>(family.counted_as);
+  if (!hosts_.allows(head.host)) {
+    fill_problem(exchange, api::unknown_host());
+    return false;
+  }
   if (path.has_group) state_of(exchange).group = path.group;
   if (path.has_group) exchange.response.add_header("Multiraft-Group", path.group.value);
   switch (path.result) {
@@ -144,11 +151,12 @@ bool RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
   state_of(exchange).route = path.route;
   state_of(exchange).is_event_source =
       path.route->path.ends_with("/watch") && accepts_events(head.accept);
+  if (gate_ && !gate_->admit(exchange, path, head)) return false;
   if (is_range_group(path.group) && family.subject == Subject::kGroupKeys) {
     fill_problem(exchange, api::range_is_no_group(path.group));
     return false;
   }
-  if (is_cross_site(head, config_.advertised_host)) {
+  if (hosts_.is_cross_site(head, exchange.peer().is_tls)) {
     MR_COVERAGE("write of another site's page refused");
     fill_problem(exchange, api::cross_site());
     return false;
@@ -180,7 +188,7 @@ void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head
   if (head != nullptr) {
     RouteMatch path = match_route(head->method, head->target);
     std::string target;
-    take_wish(head->target, path, target);
+    take_wish(head->target, gate_.has_value(), path, target);
     // If the request is wrong in other ways, report that instead.
     if (!admit(exchange, path, *head)) return;
     if (error == http::ProtocolError::kBodyTooLarge && path.route->takes == Body::kValue) {
@@ -204,16 +212,30 @@ void RestHandler::forward(http::ExchangePtr exchange, const service::Error& erro
   std::vector<service::MemberAddress> members = error.members;
   std::stable_partition(members.begin(), members.end(),
                         [this](const auto& each) { return !router_.peers().is_silent(each.node); });
-  std::vector<std::string> servers =
-      redirect_locations(members, exchange->target, exchange->host, exchange->local_address());
+  std::vector<std::string> servers;
+  for (const service::MemberAddress& member : members) {
+    // The client of a secure node has not asked for this, and its Host may be that of a proxy.
+    const std::string host = gate_ ? router_.peers().host_of(member.node) : exchange->host;
+    std::string url =
+        redirect_location({member}, exchange->target, host, exchange->local_address());
+    if (!url.empty()) servers.push_back(std::move(url));
+  }
   const std::shared_ptr<client::Request> request = state_of(*exchange).forward;
+  if (gate_) name_sender(*exchange, *request);
   forwarder_.forwards.add();
-  forwarder_.ask(router_.budget(), std::move(servers), request,
-                 [exchange = std::move(exchange)](const Result<client::Response>& response) {
-                   if (exchange->is_abandoned()) return;
-                   pass_on(*exchange, response);
-                   exchange->finish();
-                 });
+  auto done = [is_secure = gate_.has_value(),
+               exchange = std::move(exchange)](const Result<client::Response>& response) {
+    if (exchange->is_abandoned()) return;
+    if (is_secure && response && response->status == 307) {
+      // The client would follow without its credentials.
+      pass_on(*exchange,
+              Status(StatusCode::kUnavailable, "it no longer leads or has the group; try again"));
+    } else {
+      pass_on(*exchange, response);
+    }
+    exchange->finish();
+  };
+  forwarder_.ask(router_.budget(), std::move(servers), request, std::move(done));
 }
 
 void RestHandler::redirect(http::Exchange& exchange, const service::Error& error, NodeId leader) {

@@ -14,6 +14,9 @@
 #include "http/connection_set.h"
 #include "keyspace/router.h"
 #include "kv/command.h"
+#include "rest/access/gate.h"
+#include "rest/access/hosts.h"
+#include "rest/access/user_handler.h"
 #include "rest/admin_handler.h"
 #include "rest/failure_log.h"
 #include "rest/forwarder.h"
@@ -37,19 +40,22 @@ class RestHandler final : public http::Handler {
     bool redirect = true;         ///< True: 307 to a member; false: 421.
     std::string version;          ///< The program's version.
     std::string advertised_host;  ///< Of this node, for browsers.
+    std::vector<std::string> allowed_hosts;
+    const security::Policy* security = nullptr;  ///< Null: requests need no credentials.
+    std::span<const Counter> all_insecure;       ///< One per worker, for /metrics.
     service::Consistency reads =
         service::Consistency::kLinearizable;          ///< Unless the request says otherwise.
     std::vector<const http::AccessStats*> all_stats;  ///< One per worker, for /metrics.
     std::vector<const Forwarder*> all_forwarders;     ///< Likewise.
     std::vector<const keyspace::Router*> all_routers;
-    const security::Policy* security = nullptr;  ///< Null: off.
     ReportHandler::Problems process_problems;
     const TrafficHistory* traffic = nullptr;
     bool console = true;
   };
 
-  /// `env`, `router` and `forwarder` must outlive it.
-  RestHandler(Config config, env::Environment& env, keyspace::Router& router, Forwarder& forwarder)
+  /// The references must outlive it. `insecure` is this worker's part of Config::all_insecure.
+  RestHandler(Config config, env::Environment& env, keyspace::Router& router, Forwarder& forwarder,
+              Counter& insecure)
       : config_(std::move(config)),
         router_(router),
         service_(router.service()),
@@ -58,7 +64,12 @@ class RestHandler final : public http::Handler {
         admin_(service_, failer()),
         recovery_(service_, forwarder, failer()),
         watches_(service_, router.watches(), forwarder, failer()),
-        reports_(service_.administration(), config_.process_problems) {}
+        reports_(service_.administration(), config_.process_problems),
+        users_(service_.administration(), env, config_.security, failer()),
+        hosts_(config_.advertised_host, config_.allowed_hosts) {
+    if (config_.security == nullptr) return;
+    gate_.emplace(*config_.security, service_.administration(), env, forwarder, insecure);
+  }
 
   /// From now on /readyz fails.
   void begin_drain() { draining_ = true; }
@@ -66,6 +77,7 @@ class RestHandler final : public http::Handler {
   size_t body_bytes_max(const http::RequestHead& head) override;
   bool is_probe(const http::RequestHead& head) override;
   bool wants_body(const http::RequestHead& head) override;
+  bool admits_sender(const http::RequestHead& head, const env::Peer& peer) override;
   void handle(http::ExchangePtr exchange, const http::RequestHead& head,
               std::string_view body) override;
   void refuse(http::Exchange& exchange, const http::RequestHead* head, http::ProtocolError error,
@@ -76,6 +88,10 @@ class RestHandler final : public http::Handler {
 
   /// Checks whether the route accepts the request. If not, fills the response and returns false.
   bool admit(http::Exchange& exchange, const RouteMatch& path, const http::RequestHead& head);
+  /// Calls the handler of the route, for a request that was admitted. `forwards`: if its group is
+  /// not here, the request is sent to a member.
+  void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
+                std::string_view body, bool forwards);
   /// Sends a command to its group, where it may wait for a leader. Its memory is counted meanwhile.
   template <auto on_value>
   void write(http::ExchangePtr exchange, GroupId group, SharedBytes command) {
@@ -106,6 +122,7 @@ class RestHandler final : public http::Handler {
   /// `others`: see listed_write.h.
   void write_listed(Call& call, std::string_view key, SharedBytes command,
                     std::vector<kv::Revision> others);
+  static bool is_idempotency_key(std::string_view text);
   static std::string take_write_options(const http::RequestHead& head, kv::WriteOptions& options);
   std::string take_read_options(service::ReadOptions& options) const;
   void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer);
@@ -173,10 +190,7 @@ class RestHandler final : public http::Handler {
     // Captures two pointers, so it fits into the Callback without an allocation.
     return [this, exchange = std::move(exchange)](service::Reply<T> reply) mutable {
       if (exchange->is_abandoned()) return;
-      if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
-          state_of(*exchange).forward) {
-        return forward(std::move(exchange), reply.error());
-      }
+      if (!reply.is_ok() && forward_if_elsewhere(exchange, reply.error())) return;
       send_reply<on_value>(*exchange, reply);
     };
   }
@@ -219,6 +233,10 @@ class RestHandler final : public http::Handler {
   RecoveryHandler recovery_;
   WatchHandler watches_;
   ReportHandler reports_;
+  UserHandler users_;
+  const HostNames hosts_;
+  std::optional<Gate> gate_;  ///< Only on a secure node.
+  const SendOn send_on_ = std::bind_front(&RestHandler::forward, this);
   bool draining_ = false;
   size_t listings_ = 0;  ///< Number of lists in progress.
   // -- Members only so that their memory is reused.

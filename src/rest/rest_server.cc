@@ -29,14 +29,16 @@ class RestServerImpl final : public RestServer {
  public:
   RestServerImpl(const RestOptions& options, env::Environment& env,
                  std::vector<keyspace::Router*> routers)
-      : grace_ns_(options.stop_grace_ns), routers_(std::move(routers)) {
+      : grace_ns_(options.stop_grace_ns), routers_(std::move(routers)), insecure_(routers_.size()) {
     RestHandler::Config config;
     config.redirect = options.redirect;
     config.reads = options.reads;
     config.version = options.version;
-    config.security = options.security;
     config.process_problems = options.process_problems;
     config.advertised_host = options.advertised_host;
+    config.allowed_hosts = options.allowed_hosts;
+    config.security = options.security;
+    config.all_insecure = insecure_;
     for (size_t i = 0; i < routers_.size(); ++i) {
       stats_.push_back(std::make_unique<http::AccessStats>(kRouteClassNames));
       config.all_stats.push_back(stats_.back().get());
@@ -61,7 +63,7 @@ class RestServerImpl final : public RestServer {
     }
     for (size_t i = 0; i < routers_.size(); ++i) {
       handlers_.push_back(
-          std::make_unique<RestHandler>(config, env, *routers_[i], *forwarders_[i]));
+          std::make_unique<RestHandler>(config, env, *routers_[i], *forwarders_[i], insecure_[i]));
     }
   }
 
@@ -129,6 +131,7 @@ class RestServerImpl final : public RestServer {
 
   const int64_t grace_ns_;
   const std::vector<keyspace::Router*> routers_;
+  std::vector<Counter> insecure_;
   std::vector<std::unique_ptr<http::AccessStats>> stats_;
   std::unique_ptr<TrafficHistory> traffic_;
   std::vector<std::unique_ptr<Forwarder>> forwarders_;

@@ -24,6 +24,8 @@ struct RestOptions {
   /// The host name under which browsers reach this node, if it has a domain.
   std::string advertised_host;
   bool console = true;  ///< Serves /console/.
+  /// More such names, as of a proxy. If there are any, requests for other names are refused.
+  std::vector<std::string> allowed_hosts;
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
   const security::Policy* security = nullptr;  ///< Null: off. Must outlive the server.

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "rest/access/gate.h"
 #include "rest/redirect.h"
 #include "rest/request_state.h"
 
@@ -21,6 +22,7 @@ class StreamRelay : public std::enable_shared_from_this<StreamRelay> {
     if (asked_ == urls_.size()) return answer(last);
     RemoteStream::Options options;
     options.url = urls_[asked_++];
+    if (state_of(*exchange_).audit != nullptr) name_sender(*exchange_, options.request);
     // Later, because an answer to the client may destroy the stream that is calling.
     options.opened = [this](const Result<client::Response>& head) {
       forwarder_.after(0, if_alive(weak_from_this(), [this, head] { opened(head); }));

@@ -18,12 +18,15 @@ bool is_visible_ascii(std::string_view text) {
 
 }  // namespace
 
+bool RestHandler::is_idempotency_key(std::string_view text) {
+  return !text.empty() && kv::valid_token(text) && is_visible_ascii(text);
+}
+
 std::string RestHandler::take_write_options(const http::RequestHead& head,
                                             kv::WriteOptions& options) {
   if (head.idempotency_key) {
     options.token = *head.idempotency_key;
-    if (options.token.empty() || !kv::valid_token(options.token) ||
-        !is_visible_ascii(options.token)) {
+    if (!is_idempotency_key(options.token)) {
       return "Idempotency-Key must have 1 to " + std::to_string(limits::kIdempotencyKeyBytesMax) +
              " visible ASCII characters";
     }

@@ -16,6 +16,7 @@
 #include "base/commit.h"
 #include "base/limits.h"
 #include "base/typed_text.h"
+#include "http/uri.h"
 #include "placement/labels.h"
 #include "rest/openapi.h"
 #include "security/node_security.h"
@@ -74,6 +75,9 @@ ABSL_FLAG(std::string, labels, "", "labels that describe this node, such as zone
 ABSL_FLAG(bool, console, true, "serve the console, a web page, at /console/");
 ABSL_FLAG(bool, redirect, true,
           "redirect requests for groups of other nodes (307); false: refuse them (421)");
+ABSL_FLAG(std::string, allowed_hosts, "",
+          "host names of this node and its proxies, such as kv.example.com; if given, requests for "
+          "other names are refused (421)");
 ABSL_FLAG(uint32_t, workers, 0,
           "worker threads; 0: one per core, as far as memory and disk allow. Fixed once the state "
           "directory exists");
@@ -156,6 +160,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "initial_group_id",
                                    "redirect",
                                    "console",
+                                   "allowed_hosts",
                                    "workers",
                                    "engine",
                                    "engine_files",
@@ -287,6 +292,17 @@ std::vector<std::string> unknown_variables() {
   }
   std::sort(unknown.begin(), unknown.end());
   return unknown;
+}
+
+Status read_allowed_hosts(const std::string& list, std::vector<std::string>& hosts) {
+  for (const std::string_view host : typed_list(list)) {
+    if (host.empty() || !http::is_valid_host(host) || http::host_without_port(host) != host) {
+      return usage("-allowed_hosts: \"" + std::string(host) +
+                   "\" is not a host name; leave out scheme, port and wildcards");
+    }
+    hosts.emplace_back(host.ends_with('.') ? host.substr(0, host.size() - 1) : host);
+  }
+  return Status::ok();
 }
 
 constexpr std::array<std::string_view, 4> kPathFlags = {"state_dir", "restore", "gossip_keys",
@@ -529,6 +545,7 @@ Status check(ServerOptions& o) {
   if (o.workers > 64) return usage("-workers must be from 0 to 64");
   o.redirect = absl::GetFlag(FLAGS_redirect);
   o.console = absl::GetFlag(FLAGS_console);
+  MR_RETURN_IF_ERROR(read_allowed_hosts(absl::GetFlag(FLAGS_allowed_hosts), o.allowed_hosts));
   const std::string engine = absl::GetFlag(FLAGS_engine);
   MR_RETURN_IF_ERROR(one_of("engine", engine, {"rocksdb", "memory"}));
   o.memory_engine = engine == "memory";

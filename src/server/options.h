@@ -41,6 +41,7 @@ struct ServerOptions {
   std::string labels;
   bool redirect = true;
   bool console = true;
+  std::vector<std::string> allowed_hosts;
   uint32_t workers = 0;              ///< 0: one per core.
   uint32_t engine_files = 0;         ///< 0: depends on the limit of open files.
   uint32_t engine_jobs = 0;          ///< 0: depends on the number of cores.

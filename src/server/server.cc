@@ -315,6 +315,9 @@ Status ServerImpl::start_rest() {
   options.version = MULTIRAFT_VERSION;
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = http_connections_max_;
+  options.allowed_hosts = options_.allowed_hosts;
+  // Other nodes use this name if the API is advertised without one.
+  if (!options.allowed_hosts.empty()) options.allowed_hosts.push_back(options_.advertise_raft.host);
   options.limits.probe_connections_max = plan.http_probes_max;
   options.limits.backlog_bytes_per_worker_max = memory_.http_backlog_bytes / routers.size();
   options.limits.pending_per_worker_max = std::min<uint64_t>(memory_.http_requests / routers.size(),

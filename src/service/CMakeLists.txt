@@ -1,5 +1,5 @@
 mr_module(service
-  PUBLIC administration.h cold_reads.h event_watch.h group_backup.h group_finder.h health.h
+  PUBLIC administration.h authorization.h cold_reads.h event_watch.h group_backup.h group_finder.h health.h
          leader_gauge.h leader_transfer.h
          node_administration.h node_service.h range_directory.h range_hints.h read_slices.h
          registry_ranges.h
@@ -9,8 +9,8 @@ mr_module(service
           node_service.cc node_watches.cc range_hints.cc read_slices.cc redirect_order.cc
           registry_ranges.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
-          watch/contact_probe.cc
-  DEPS mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
+          watch/contact_probe.cc authorization.cc
+  DEPS mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test
   SOURCES cold_reads_test.cc health_test.cc node_service_cluster_test.cc node_service_reads_test.cc

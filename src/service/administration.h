@@ -3,6 +3,7 @@
 // resulting operations, and snapshots.
 //
 // One per worker, like Service: all calls are made and all callbacks come on that worker's thread.
+// Calls that name their Caller fail with the reason kForbidden if its user may not make them.
 
 #include <cstdint>
 #include <memory>
@@ -27,11 +28,13 @@ using cluster::NewGroupResult;
 using cluster::PlacementStatus;
 using cluster::RecoveryPlan;
 using cluster::RecoveryRequest;
+using registry::AddToken;
 using registry::CancelOperation;
 using registry::ChangeMembers;
 using registry::CreateGroups;
 using registry::DeleteGroup;
 using registry::DeleteRule;
+using registry::DeleteUser;
 using registry::DrainNode;
 using registry::KeepBorders;
 using registry::MemberPlace;
@@ -44,13 +47,17 @@ using registry::OperationState;
 using registry::PausePlacement;
 using registry::Place;
 using registry::PutRule;
+using registry::PutUser;
 using registry::RegistryCode;
 using registry::RemoveNode;
+using registry::RevokeToken;
 using registry::status_of;
 
-using Change =
-    std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
-                 PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>;
+using Change = std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode,
+                            CancelOperation, PutRule, DeleteRule, PausePlacement, MoveReplica,
+                            MergeRanges, KeepBorders, PutUser, DeleteUser, AddToken, RevokeToken>;
+
+using Users = std::shared_ptr<const auth::UserTable>;
 
 struct ChangeAnswer {
   OperationId operation;  ///< 0: there was nothing to do.
@@ -92,7 +99,7 @@ class Administration {
 
   /// Starts a change and waits for its end as long as the options say. If the `reason` of an error
   /// is "change_in_progress", it also names the operation that prevents the change.
-  virtual void change(Change change, const ChangeOptions& options,
+  virtual void change(const Caller& caller, Change change, const ChangeOptions& options,
                       Callback<void(Reply<ChangeAnswer>)> done) = 0;
 
   /// Operations with ids from `from` on. If group 0 has a leader, the list includes every operation
@@ -106,9 +113,19 @@ class Administration {
   /// What placement does and why, also with `range` unless that is 0.
   virtual void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) = 0;
   /// Lets placement repair although more than a third of the nodes are silent.
-  virtual void force_placement(Callback<void(Reply<PlacementStatus>)> done) = 0;
+  virtual void force_placement(const Caller& caller,
+                               Callback<void(Reply<PlacementStatus>)> done) = 0;
   /// All placement rules in order of precedence; as up to date as list_operations().
   virtual void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) = 0;
+
+  /// The users in this node's copy of the registry. Null while that does not list this node.
+  virtual Users known_users() const = 0;
+  /// False while the node starts: its copy may lack what was added while it was down.
+  virtual bool has_caught_up() const = 0;
+  /// The time by which tokens expire, in milliseconds since 1970.
+  virtual uint64_t unix_ms() const = 0;
+  /// The users, as up to date as list_operations().
+  virtual void list_users(const Caller& caller, Callback<void(Reply<Users>)> done) = 0;
 
   virtual void health(Callback<void(const Health&)> done) = 0;
   /// Events of this node with ids above `after`.
@@ -118,14 +135,18 @@ class Administration {
   virtual void group_metrics(Callback<void(std::string)> done) = 0;
 
   /// Makes the state of this node's replica durable, and compacts its log up to there.
-  virtual void take_snapshot(GroupId group, Callback<void(Reply<SnapshotAnswer>)> done) = 0;
+  virtual void take_snapshot(const Caller& caller, GroupId group,
+                             Callback<void(Reply<SnapshotAnswer>)> done) = 0;
   /// From this node's replica, also of group 0. `wake`: of the GroupBackup. kOverloaded while this
   /// worker sends as many as it may.
-  virtual void backup(GroupId group, Task wake, Callback<void(Reply<BackupAnswer>)> done) = 0;
+  virtual void backup(const Caller& caller, GroupId group, Task wake,
+                      Callback<void(Reply<BackupAnswer>)> done) = 0;
   /// Recovers the groups that have lost their majority for good, or plans it.
-  virtual void recover(RecoveryRequest request, Callback<void(Reply<RecoveryAnswer>)> done) = 0;
+  virtual void recover(const Caller& caller, RecoveryRequest request,
+                       Callback<void(Reply<RecoveryAnswer>)> done) = 0;
   /// Adds to the registry what it lacks and the replicas know, or says what that is.
-  virtual void rebuild_registry(bool dry_run, Callback<void(Reply<RebuildAnswer>)> done) = 0;
+  virtual void rebuild_registry(const Caller& caller, bool dry_run,
+                                Callback<void(Reply<RebuildAnswer>)> done) = 0;
 };
 
 }  // namespace multiraft::service

@@ -7,6 +7,7 @@
 
 #include "cluster/placer/removal_check.h"
 #include "kv/reader_of.h"
+#include "service/authorization.h"
 #include "service/group_metrics.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"
@@ -61,7 +62,22 @@ Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
   return permit.state_machine->snapshot();
 }
 
+template <class... Kinds>
+bool is_one_of(const Change& change) {
+  return (std::holds_alternative<Kinds>(change) || ...);
+}
+
+/// A new kind of change needs an admin until it is listed here.
+auth::Role role_for(const Change& change) {
+  const bool is_for_operators =
+      is_one_of<CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation, PutRule,
+                DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
+  return is_for_operators ? auth::Role::kOperator : auth::Role::kAdmin;
+}
+
 std::string_view not_found_reason(const Change& change) {
+  if (is_one_of<DeleteUser, AddToken>(change)) return "no_such_user";
+  if (is_one_of<RevokeToken>(change)) return "no_such_token";
   if (std::holds_alternative<CancelOperation>(change)) return "no_such_operation";
   if (std::holds_alternative<DeleteRule>(change)) return "no_such_rule";
   const bool of_node =
@@ -89,8 +105,9 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
   return error;
 }
 
-void NodeAdministration::change(Change change, const ChangeOptions& options,
+void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
+  if (Refusal refused = judge(caller, role_for(change))) return done({std::move(*refused), {}});
   const GroupId group = group_of(change);
   const std::string_view not_found = not_found_reason(change);
   const bool is_merge = std::holds_alternative<MergeRanges>(change);
@@ -197,8 +214,31 @@ void NodeAdministration::explain_placement(GroupId range,
   context_.controller->explain_placement(range, executor_, replying_to(std::move(done)));
 }
 
-void NodeAdministration::force_placement(Callback<void(Reply<PlacementStatus>)> done) {
+void NodeAdministration::force_placement(const Caller& caller,
+                                         Callback<void(Reply<PlacementStatus>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
+    return done({std::move(*refused), {}});
+  }
   context_.controller->force_placement(executor_, replying_to(std::move(done)));
+}
+
+Users NodeAdministration::known_users() const {
+  const auto view = context_.controller->view();
+  // A node that joins replays the history of the registry, with tokens that were revoked long ago.
+  return view->node(context_.node) == nullptr ? nullptr : view->users();
+}
+
+bool NodeAdministration::has_caught_up() const { return context_.ready; }
+
+uint64_t NodeAdministration::unix_ms() const {
+  return static_cast<uint64_t>(context_.clock->wall_ns() / env::kMillisecond);
+}
+
+void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Users>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
+  refresh_registry([this, done = std::move(done)]() mutable {
+    done({context_.controller->view()->users(), {}});
+  });
 }
 
 void NodeAdministration::list_rules(Callback<void(const std::vector<placement::Rule>&)> done) {
@@ -267,7 +307,11 @@ void NodeAdministration::group_metrics(Callback<void(std::string)> done) {
   });
 }
 
-void NodeAdministration::take_snapshot(GroupId group, Callback<void(Reply<SnapshotAnswer>)> done) {
+void NodeAdministration::take_snapshot(const Caller& caller, GroupId group,
+                                       Callback<void(Reply<SnapshotAnswer>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
+    return done({std::move(*refused), {}});
+  }
   context_.host->compact(
       group, kSnapshotTimeoutNs, executor_,
       [this, group, done = std::move(done)](const Result<LogIndex>& index) mutable {
@@ -281,8 +325,9 @@ void NodeAdministration::take_snapshot(GroupId group, Callback<void(Reply<Snapsh
       });
 }
 
-void NodeAdministration::recover(RecoveryRequest request,
+void NodeAdministration::recover(const Caller& caller, RecoveryRequest request,
                                  Callback<void(Reply<RecoveryAnswer>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
   context_.controller->recover_groups(
       std::move(request), executor_,
       [done = std::move(done)](cluster::RecoveryResult result) mutable {
@@ -295,7 +340,9 @@ void NodeAdministration::recover(RecoveryRequest request,
       });
 }
 
-void NodeAdministration::rebuild_registry(bool dry_run, Callback<void(Reply<RebuildAnswer>)> done) {
+void NodeAdministration::rebuild_registry(const Caller& caller, bool dry_run,
+                                          Callback<void(Reply<RebuildAnswer>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
   context_.controller->rebuild_registry(
       dry_run, executor_, [done = std::move(done)](cluster::RebuildResult result) mutable {
         if (!result.status) {
@@ -305,8 +352,9 @@ void NodeAdministration::rebuild_registry(bool dry_run, Callback<void(Reply<Rebu
       });
 }
 
-void NodeAdministration::backup(GroupId group, Task wake,
+void NodeAdministration::backup(const Caller& caller, GroupId group, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
   if (backups_.use_count() > kBackupsMax) {
     return done(failure<BackupAnswer>(
         {StatusCode::kOverloaded,

@@ -14,23 +14,31 @@ class NodeAdministration final : public Administration {
                      GroupFinder& finder)
       : context_(context), executor_(executor), finder_(finder) {}
 
-  void change(Change change, const ChangeOptions& options,
+  void change(const Caller& caller, Change change, const ChangeOptions& options,
               Callback<void(Reply<ChangeAnswer>)> done) override;
   void list_operations(OperationId from, size_t limit,
                        Callback<void(Reply<OperationPage>)> done) override;
   void operation(OperationId id, int64_t wait_ns,
                  Callback<void(Reply<OperationPage>)> done) override;
   void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
-  void force_placement(Callback<void(Reply<PlacementStatus>)> done) override;
+  void force_placement(const Caller& caller, Callback<void(Reply<PlacementStatus>)> done) override;
   void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override;
+  Users known_users() const override;
+  bool has_caught_up() const override;
+  uint64_t unix_ms() const override;
+  void list_users(const Caller& caller, Callback<void(Reply<Users>)> done) override;
   void health(Callback<void(const Health&)> done) override;
   std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const override;
   std::unique_ptr<EventWatch> watch_events(uint64_t after, Task wake) override;
   void group_metrics(Callback<void(std::string)> done) override;
-  void take_snapshot(GroupId group, Callback<void(Reply<SnapshotAnswer>)> done) override;
-  void backup(GroupId group, Task wake, Callback<void(Reply<BackupAnswer>)> done) override;
-  void recover(RecoveryRequest request, Callback<void(Reply<RecoveryAnswer>)> done) override;
-  void rebuild_registry(bool dry_run, Callback<void(Reply<RebuildAnswer>)> done) override;
+  void take_snapshot(const Caller& caller, GroupId group,
+                     Callback<void(Reply<SnapshotAnswer>)> done) override;
+  void backup(const Caller& caller, GroupId group, Task wake,
+              Callback<void(Reply<BackupAnswer>)> done) override;
+  void recover(const Caller& caller, RecoveryRequest request,
+               Callback<void(Reply<RecoveryAnswer>)> done) override;
+  void rebuild_registry(const Caller& caller, bool dry_run,
+                        Callback<void(Reply<RebuildAnswer>)> done) override;
 
  private:
   using Started = Callback<void(cluster::ChangeResult)>;

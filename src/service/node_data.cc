@@ -8,6 +8,7 @@
 #include "base/range_groups.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
+#include "service/authorization.h"
 #include "service/index_wait.h"
 #include "service/node_service.h"
 #include "service/replies.h"
@@ -100,8 +101,11 @@ void NodeService::learn_borders(GroupId range, int more, Error error, Callback<v
 
 // -- Writes.
 
-void NodeService::write(const Caller&, GroupId group, SharedBytes command,
+void NodeService::write(const Caller& caller, GroupId group, SharedBytes command,
                         Callback<void(Reply<WriteAnswer>)> done) {
+  if (Refusal refused = judge_command(caller, group, command)) {
+    return done({std::move(*refused), {}});
+  }
   // Commands that every supported version has need no check of the registry.
   if (const uint32_t needed = kv::version_needed(command.view()); needed > kSupportedVersions.min) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
@@ -226,8 +230,11 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
 
 // -- One key.
 
-void NodeService::read(const Caller&, GroupId group, std::string key, const ReadOptions& options,
-                       Callback<void(Reply<ReadAnswer>)> done) {
+void NodeService::read(const Caller& caller, GroupId group, std::string key,
+                       const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) {
+  if (Refusal refused = judge(caller, group, auth::Interval::key(auth::Role::kReader, key))) {
+    return done({std::move(*refused), {}});
+  }
   permit(group, options,
          [this, group, options, key = std::move(key),
           done = std::move(done)](const host::ReadPermit& permit) mutable {
@@ -374,8 +381,11 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
          });
 }
 
-void NodeService::scan(const Caller&, GroupId group, ScanQuery query, const ReadOptions& options,
-                       Callback<void(Reply<ScanAnswer>)> done) {
+void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
+                       const ReadOptions& options, Callback<void(Reply<ScanAnswer>)> done) {
+  if (Refusal refused = judge(caller, group, {auth::Role::kReader, query.start, query.end})) {
+    return done({std::move(*refused), {}});
+  }
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
   Fetch<ScanAnswer> fetch = [this, group, budget = budget_, query = std::move(query)](
                                 const kv::KvReader& reader,
@@ -404,8 +414,11 @@ void NodeService::scan(const Caller&, GroupId group, ScanQuery query, const Read
   read_state(group, options, cheap, std::move(fetch), std::move(done));
 }
 
-void NodeService::read_transaction(const Caller&, GroupId group, SharedBytes command,
+void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBytes command,
                                    Callback<void(Reply<WriteAnswer>)> done) {
+  if (Refusal refused = judge_command(caller, group, command)) {
+    return done({std::move(*refused), {}});
+  }
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.
   const auto charge = std::make_shared<std::shared_ptr<const MemoryCharge>>();

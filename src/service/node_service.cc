@@ -6,6 +6,7 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/range_stats_query.h"
+#include "service/authorization.h"
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"
@@ -324,8 +325,11 @@ Error NodeService::to_error(GroupId group, const Status& status) const {
   return error;
 }
 
-void NodeService::create_group(const Caller&, GroupId group, std::vector<NodeId> nodes,
+void NodeService::create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                                Callback<void(Reply<Done>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
+    return done({std::move(*refused), {}});
+  }
   context_.controller->create_group(group, std::move(nodes), executor_,
                                     [done = std::move(done)](Status status) mutable {
                                       if (status) {
@@ -336,8 +340,11 @@ void NodeService::create_group(const Caller&, GroupId group, std::vector<NodeId>
                                     });
 }
 
-void NodeService::split_range(const Caller&, GroupId range, std::string key,
+void NodeService::split_range(const Caller& caller, GroupId range, std::string key,
                               Callback<void(Reply<Done>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
+    return done({std::move(*refused), {}});
+  }
   context_.controller->split_range(
       range, std::move(key), executor_,
       [this, range, done = std::move(done)](Status status) mutable {
@@ -369,8 +376,11 @@ void NodeService::split_range(const Caller&, GroupId range, std::string key,
       });
 }
 
-void NodeService::transfer_leadership(const Caller&, GroupId group, NodeId to,
+void NodeService::transfer_leadership(const Caller& caller, GroupId group, NodeId to,
                                       Callback<void(Reply<GroupInfo>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
+    return done({std::move(*refused), {}});
+  }
   service::transfer_leadership(
       *context_.host, executor_, *context_.clock, context_.controller->view(), group, to,
       [this, group, done = std::move(done)](const TransferResult& result) mutable {
@@ -391,8 +401,11 @@ void NodeService::transfer_leadership(const Caller&, GroupId group, NodeId to,
       });
 }
 
-void NodeService::remove_member(const Caller&, GroupId group, NodeId node,
+void NodeService::remove_member(const Caller& caller, GroupId group, NodeId node,
                                 Callback<void(Reply<Done>)> done) {
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
+    return done({std::move(*refused), {}});
+  }
   if (context_.controller->view()->cluster_version() < 2) {
     // Some nodes do not support operations yet.
     context_.controller->remove_member(
@@ -407,7 +420,7 @@ void NodeService::remove_member(const Caller&, GroupId group, NodeId node,
   change.node_stays = false;
   change.members = {{node, Place::kNone}};
   administration_.change(
-      std::move(change), {kRemovalWaitNs, false},
+      caller, std::move(change), {kRemovalWaitNs, false},
       [done = std::move(done)](Reply<ChangeAnswer> reply) mutable {
         if (!reply.is_ok()) return done(failure<Done>(reply.error()));
         if (!reply.value().goes_on) return done({Done{}, {}});

@@ -5,6 +5,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "kv/reader_of.h"
+#include "service/authorization.h"
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/watch/contact_probe.h"
@@ -65,8 +66,12 @@ std::vector<MemberAddress> NodeService::members_of(GroupId group) const {
   return members;
 }
 
-void NodeService::watch(const Caller&, GroupId group, WatchRequest request, Task wake,
+void NodeService::watch(const Caller& caller, GroupId group, WatchRequest request, Task wake,
                         WatchDone done) {
+  if (Refusal refused =
+          judge(caller, group, {auth::Role::kReader, request.key, request.keys_end()})) {
+    return done({std::move(*refused), {}});
+  }
   find_watch(group, std::move(request), std::move(wake), std::move(done));
 }
 

@@ -4,7 +4,8 @@
 //
 // There is one Service per worker. All calls are made on that worker's thread. Every callback comes
 // there exactly once, possibly before the call returns. The service handles all timeouts.
-// Calls that touch keys or change a group name their Caller, which is valid during the call.
+// Calls that touch keys or change a group name their Caller, which is valid during the call. They
+// fail with the reason kForbidden if its user may not make them.
 
 #include <cstddef>
 #include <cstdint>
@@ -53,6 +54,9 @@ struct Error {
 /// Value of Error::reason if a range does not contain the requested key. Nothing was applied.
 /// Another range has the key; Service::ranges() may not know it yet.
 inline constexpr std::string_view kRangeMoved = "range_moved";
+/// Value of Error::reason if the grants of the caller do not allow the request. Nothing was
+/// applied.
+inline constexpr std::string_view kForbidden = "forbidden";
 
 /// Where an answer comes from, for the Multiraft-* headers. Unknown fields are zero.
 struct Position {

@@ -9,6 +9,7 @@
 #include "keyspace/watch/poll_server.h"
 #include "keyspace/watch/polled_parts.h"
 #include "keyspace/watch/watch_hub.h"
+#include "service/authorization.h"
 
 namespace multiraft::keyspace {
 
@@ -59,7 +60,12 @@ Watches::~Watches() {
 }
 
 void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
-  auto watch = std::make_unique<MergedWatch>(hub_, caller, std::move(wake), std::move(done));
+  const auth::Interval keys{auth::Role::kReader, spec.start, spec.end};
+  if (auto refused = service::judge(caller, spec.group ? spec.group : kFirstRangeGroup, keys)) {
+    return done({std::move(*refused), {}});
+  }
+  auto watch = std::make_unique<MergedWatch>(hub_, service::authorized(caller), std::move(wake),
+                                             std::move(done));
   watch->start(std::move(spec));
   const uint64_t number = watch->number();
   hub_->opening[number] = std::move(watch);

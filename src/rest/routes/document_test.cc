@@ -93,6 +93,8 @@ TEST(Operations, ThatMayChangeSomething_NeedARoleThatMay) {
               route.family.counted_as == RouteClass::kProbe || route.returns == Body::kWebPage)
         << route.path;
     if (http::is_safe(route.method) || route.path == "/v1/ranges/lookup") continue;
+    // Each of their operations needs its own role.
+    if (route.path.ends_with("/txn") || route.path == "/v1/batch") continue;
     EXPECT_THAT(route.access, testing::AnyOf(Access::kWriter, Access::kOperator, Access::kAdmin))
         << route.path;
   }

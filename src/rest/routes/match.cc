@@ -87,26 +87,27 @@ const PathNode& path_tree() {
 
 /// The node at which `path` ends, or null. Only a successful descent sets the parameters.
 const PathNode* descend(const PathNode& node, std::string_view path, std::string_view& group,
-                        std::string_view& name) {
+                        RouteMatch& match) {
   if (path.empty()) return node.routes.empty() ? nullptr : &node;
   std::string_view after = path;
   const std::string_view segment = take_segment(after);
   for (const auto& [literal, child] : node.literals) {
     if (literal != segment) continue;
-    if (const PathNode* found = descend(*child, after, group, name)) return found;
+    if (const PathNode* found = descend(*child, after, group, match)) return found;
   }
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   if (node.group && !segment.empty() && std::ranges::all_of(segment, is_digit)) {
-    if (const PathNode* found = descend(*node.group, after, group, name)) {
+    if (const PathNode* found = descend(*node.group, after, group, match)) {
       group = segment;
       return found;
     }
   }
-  if (const PathNode* found = node.segment ? descend(*node.segment, after, group, name) : nullptr) {
-    name = segment;
+  if (const PathNode* found =
+          node.segment ? descend(*node.segment, after, group, match) : nullptr) {
+    match.item = std::exchange(match.name, segment);
     return found;
   }
-  if (node.rest) name = path.substr(1);
+  if (node.rest) match.name = path.substr(1);
   return node.rest.get();
 }
 
@@ -130,7 +131,7 @@ RouteMatch match_route(http::Method method, std::string_view target) {
   }
   match.query = parts->query;
   std::string_view group;
-  const PathNode* node = descend(path_tree(), parts->path, group, match.name);
+  const PathNode* node = descend(path_tree(), parts->path, group, match);
   // ".../kv?key_base64=" is about one key, like ".../kv/{key}".
   if (node != nullptr && node->rest && parts->path.ends_with("/kv") &&
       has_key_parameter(match.query)) {

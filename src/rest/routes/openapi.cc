@@ -142,6 +142,7 @@ class OpenApiWriter {
       add("redirect", "query");
     } else if (path.find("{group}") != std::string_view::npos) {
       add("forward", "query");
+      add("redirect", "query");
     }
     if (route.takes_conditions()) {
       add("If-Match", "header");

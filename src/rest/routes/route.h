@@ -19,9 +19,11 @@ namespace multiraft::rest {
 class RestHandler;
 struct Call;
 
-/// The role that a request needs. Nothing enforces it, because all callers are anonymous.
+/// The role that a request needs on a secure node (access/gate.h). For a reader or writer, the
+/// service or the router then checks each key.
 enum class Access : uint8_t {
-  kAnyone,
+  kAnyone,    ///< Credentials are not looked at.
+  kUser,      ///< Any valid credentials.
   kReader,    ///< Reads and watches keys.
   kWriter,    ///< May change keys.
   kMonitor,   ///< Sees the state of the cluster, but no values.
@@ -63,7 +65,7 @@ inline constexpr std::array<std::string_view, 8> kRouteClassNames = {
 /// What a request is about, which decides how it finds its node.
 enum class Subject : uint8_t {
   kCluster,    ///< This node, the cluster, or a group as a whole.
-  kGroupKeys,  ///< Keys of the explicit group in the path. Redirected, unless ?forward=1.
+  kGroupKeys,  ///< Keys of the explicit group in the path. Redirected by an open node.
   kKeyspace,   ///< Keys of the sharded keyspace. Forwarded, unless ?redirect=1.
 };
 
@@ -125,6 +127,7 @@ struct RouteMatch {
   GroupId group;
   bool has_group = false;
   std::string_view name;   ///< The parameter that is not a group: a key or an id, not decoded.
+  std::string_view item;   ///< A second such parameter, after that one.
   std::string_view query;  ///< Not decoded.
 
   bool is_found() const { return result == Result::kFound; }

@@ -11,7 +11,8 @@ namespace multiraft::rest {
 struct RouteTable {
   template <class Part>
   static void run_on(RestHandler& rest, void (Part::*handler)(Call&), Call& call) {
-    (std::get<Part&>(std::tie(rest, rest.admin_, rest.recovery_, rest.reports_, rest.watches_)).*
+    (std::get<Part&>(
+         std::tie(rest, rest.admin_, rest.recovery_, rest.reports_, rest.watches_, rest.users_)).*
      handler)(call);
   }
   /// Calls a method of RestHandler, or of one of the handlers that it contains.
@@ -82,7 +83,7 @@ std::span<const Route> RouteTable::rows() {
       {kDelete, "/v1/groups/{group}/kv", kWriter, kGroupKeys, Body::kNone, kRangeQuery, Body::kNone,
        "204 422", "Removes all keys with a prefix or between two bounds",
        run<&RestHandler::v1_keys>, Guard::kIdempotencyKey},
-      {kPost, "/v1/groups/{group}/txn", kWriter, kGroupKeys, Body::kJsonValues, "", Body::kJson,
+      {kPost, "/v1/groups/{group}/txn", kReader, kGroupKeys, Body::kJsonValues, "", Body::kJson,
        "200 422", "Runs a transaction: compares keys, then reads and writes",
        run<&RestHandler::transaction>, Guard::kIdempotencyKey},
       {kGet, "/v1/groups/{group}/watch", kReader, kGroupWatch, Body::kNone,
@@ -102,10 +103,10 @@ std::span<const Route> RouteTable::rows() {
        "Lists keys and values of the sharded keyspace, page by page", run<&RestHandler::v1_keys>},
       {kDelete, "/v1/kv", kWriter, kKeyspace, Body::kNone, kRangeQuery, Body::kNone, "204",
        "Removes keys of the sharded keyspace", run<&RestHandler::v1_keys>, Guard::kIdempotencyKey},
-      {kPost, "/v1/txn", kWriter, kKeyspace, Body::kJsonValues, "", Body::kJson, "200 409 422",
+      {kPost, "/v1/txn", kReader, kKeyspace, Body::kJsonValues, "", Body::kJson, "200 409 422",
        "Runs a transaction on keys of one range", run<&RestHandler::transaction>,
        Guard::kIdempotencyKey},
-      {kPost, "/v1/batch", kWriter, kKeyspace, Body::kJsonValues, "", Body::kJson, "200",
+      {kPost, "/v1/batch", kReader, kKeyspace, Body::kJsonValues, "", Body::kJson, "200",
        "Runs several operations, atomically per range", run<&RestHandler::batch>},
       {kGet, "/v1/watch", kReader, kKeyspaceWatch, Body::kNone,
        "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm",
@@ -205,6 +206,26 @@ std::span<const Route> RouteTable::rows() {
        "Lists what has happened on this node", run<&ReportHandler::events>},
       {kGet, "/v1/traffic", kMonitor, kLists, Body::kNone, "node limit", Body::kJson, "200 404",
        "Requests, errors and latency of any node over 15 minutes", run<&RestHandler::traffic>},
+
+      {kGet, "/v1/auth/whoami", kUser, kLists, Body::kNone, "", Body::kJson, "200",
+       "The user of these credentials, and its grants", run<&UserHandler::whoami>},
+      {kGet, "/v1/auth/users", kAdmin, kLists, Body::kNone, "", Body::kJson, "200",
+       "Lists the users", run<&UserHandler::list_users>},
+      {kGet, "/v1/auth/users/{name}", kAdmin, kManagement, Body::kNone, "", Body::kJson, "200 404",
+       "One user", run<&UserHandler::show_user>},
+      {kPut, "/v1/auth/users/{name}", kAdmin, kManagement, Body::kJsonList, "", Body::kJson,
+       "200 409", "Adds a user, or replaces its grants", run<&UserHandler::put_user>},
+      {kDelete, "/v1/auth/users/{name}", kAdmin, kManagement, Body::kNone, "", Body::kNone,
+       "204 404", "Removes a user and its tokens", run<&UserHandler::delete_user>},
+      {kGet, "/v1/auth/users/{name}/tokens", kAdmin, kManagement, Body::kNone, "", Body::kJson,
+       "200 404", "Lists the ids of a user's tokens", run<&UserHandler::list_tokens>},
+      {kPost, "/v1/auth/users/{name}/tokens", kAdmin, kManagement, Body::kJson, "", Body::kJson,
+       "201 404 409", "Creates a token, which is shown only once", run<&UserHandler::create_token>},
+      {kPut, "/v1/auth/users/{name}/tokens/{id}", kAdmin, kManagement, Body::kJson, "", Body::kNone,
+       "204 404 409", "Brings back a token of a backup, given by its hash",
+       run<&UserHandler::restore_token>},
+      {kDelete, "/v1/auth/users/{name}/tokens/{id}", kAdmin, kManagement, Body::kNone, "",
+       Body::kNone, "204 404", "Revokes a token", run<&UserHandler::revoke_token>},
 
       {kPost, "/v1/unsafe/recover", kAdmin, kManagement, Body::kJson, "wait", Body::kJson,
        "200 404 409", "Recovers groups whose majority is lost for good, from what is left",

@@ -44,6 +44,10 @@ std::string text_of(const service::MergeRanges& c) { return "merge " + to_string
 std::string text_of(const service::KeepBorders& c) {
   return "keep " + std::to_string(c.keys.size()) + " borders for " + std::to_string(c.seconds);
 }
+std::string text_of(const service::PutUser& c) { return "put user " + c.name; }
+std::string text_of(const service::DeleteUser& c) { return "delete user " + c.name; }
+std::string text_of(const service::AddToken& c) { return "add token of " + c.user; }
+std::string text_of(const service::RevokeToken& c) { return "revoke token of " + c.user; }
 std::string text_of(const service::MoveReplica& c) {
   return "move " + to_string(c.group) + " " + to_string(c.from) + ">" + to_string(c.to);
 }
@@ -61,7 +65,8 @@ void FakeAdministration::answer(std::string call, Callback<void(service::Reply<T
                });
 }
 
-void FakeAdministration::change(service::Change change, const service::ChangeOptions& options,
+void FakeAdministration::change(const Caller&, service::Change change,
+                                const service::ChangeOptions& options,
                                 Callback<void(service::Reply<service::ChangeAnswer>)> done) {
   std::string call = std::visit([](const auto& c) { return text_of(c); }, change);
   call += " wait " + std::to_string(options.wait_ns / env::kSecond);
@@ -110,11 +115,11 @@ std::unique_ptr<service::EventWatch> FakeAdministration::watch_events(uint64_t a
 }
 
 void FakeAdministration::take_snapshot(
-    GroupId group, Callback<void(service::Reply<service::SnapshotAnswer>)> done) {
+    const Caller&, GroupId group, Callback<void(service::Reply<service::SnapshotAnswer>)> done) {
   answer("snapshot " + to_string(group), std::move(done), service::SnapshotAnswer{LogIndex(77)});
 }
 
-void FakeAdministration::recover(service::RecoveryRequest request,
+void FakeAdministration::recover(const Caller&, service::RecoveryRequest request,
                                  Callback<void(service::Reply<service::RecoveryAnswer>)> done) {
   std::string call = request.dry_run ? "plan recovery without" : "recover without";
   for (const NodeId node : request.lost) call += " " + to_string(node);
@@ -127,7 +132,7 @@ void FakeAdministration::recover(service::RecoveryRequest request,
 }
 
 void FakeAdministration::rebuild_registry(
-    bool dry_run, Callback<void(service::Reply<service::RebuildAnswer>)> done) {
+    const Caller&, bool dry_run, Callback<void(service::Reply<service::RebuildAnswer>)> done) {
   service::RebuildAnswer found;
   found.plan.groups = {
       {GroupId(kFirstRangeGroup), {ReplicaId::make(NodeId(1), 4)}, {}, 2, "a", ""}};
@@ -136,7 +141,7 @@ void FakeAdministration::rebuild_registry(
   answer(dry_run ? "plan registry" : "rebuild registry", std::move(done), std::move(found));
 }
 
-void FakeAdministration::backup(GroupId group, Task,
+void FakeAdministration::backup(const Caller&, GroupId group, Task,
                                 Callback<void(service::Reply<service::BackupAnswer>)> done) {
   cluster_.run(executor_, "backup " + to_string(group), [done = std::move(done)]() mutable {
     done({service::Error{StatusCode::kOverloaded, "too many at once", {}}, {}});

@@ -15,7 +15,7 @@ class FakeAdministration final : public service::Administration {
                      env::Executor* executor)
       : cluster_(cluster), env_(env), worker_(worker), executor_(executor) {}
 
-  void change(service::Change change, const service::ChangeOptions& options,
+  void change(const Caller& caller, service::Change change, const service::ChangeOptions& options,
               Callback<void(service::Reply<service::ChangeAnswer>)> done) override;
   void list_operations(service::OperationId from, size_t limit,
                        Callback<void(service::Reply<service::OperationPage>)> done) override;
@@ -25,23 +25,30 @@ class FakeAdministration final : public service::Administration {
                          Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     done({service::PlacementStatus(), {}});
   }
-  void force_placement(Callback<void(service::Reply<service::PlacementStatus>)> done) override {
+  void force_placement(const Caller&,
+                       Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     explain_placement({}, std::move(done));
   }
   void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override {
     done(placement::RuleSet().all());
   }
+  service::Users known_users() const override { return std::make_shared<auth::UserTable>(); }
+  bool has_caught_up() const override { return true; }
+  uint64_t unix_ms() const override { return 1; }
+  void list_users(const Caller&, Callback<void(service::Reply<service::Users>)> done) override {
+    done({known_users(), {}});
+  }
   void health(Callback<void(const service::Health&)> done) override;
   std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const override;
   std::unique_ptr<service::EventWatch> watch_events(uint64_t after, Task wake) override;
   void group_metrics(Callback<void(std::string)> done) override { done("fake_group 1\n"); }
-  void take_snapshot(GroupId group,
+  void take_snapshot(const Caller& caller, GroupId group,
                      Callback<void(service::Reply<service::SnapshotAnswer>)> done) override;
-  void recover(service::RecoveryRequest request,
+  void recover(const Caller& caller, service::RecoveryRequest request,
                Callback<void(service::Reply<service::RecoveryAnswer>)> done) override;
-  void rebuild_registry(bool dry_run,
+  void rebuild_registry(const Caller& caller, bool dry_run,
                         Callback<void(service::Reply<service::RebuildAnswer>)> done) override;
-  void backup(GroupId group, Task wake,
+  void backup(const Caller& caller, GroupId group, Task wake,
               Callback<void(service::Reply<service::BackupAnswer>)> done) override;
 
  private:

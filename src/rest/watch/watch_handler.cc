@@ -8,6 +8,7 @@
 #include "rest/key_bounds.h"
 #include "rest/request_state.h"
 #include "rest/watch/position_text.h"
+#include "service/authorization.h"
 
 namespace multiraft::rest {
 namespace {
@@ -90,6 +91,11 @@ void WatchHandler::keys(Call& call) {
     return refuse_watch(exchange, api::bad_request(std::move(wrong)));
   }
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, kPositionRangesMax, {}};
+  // Before the lookup below, whose result shows in the answer.
+  const auth::Interval watched{auth::Role::kReader, spec.start, spec.end};
+  if (const service::Refusal refusal = service::judge(call.caller, kFirstRangeGroup, watched)) {
+    return refuse_watch(exchange, api::forbidden(refusal->detail));
+  }
   if (!call.head.last_event_id.empty()) {
     auto last = parse_position(call.head.last_event_id, spec.start, spec.end);
     if (!last) return refuse_watch(exchange, not_an_event_id());

@@ -168,7 +168,7 @@ void Operators::change(const std::string& what, service::Change change, bool for
   const service::ChangeOptions options{5 * settings_.election_ns(), force};
   ask(force ? what + " by force" : what,
       [change = std::move(change), options](service::Service& service, Done done) {
-        service.administration().change(change, options,
+        service.administration().change({}, change, options,
                                         as_status<service::ChangeAnswer>(std::move(done)));
       });
 }

@@ -1,0 +1,75 @@
+#include "rest/access/authenticator.h"
+
+#include <utility>
+
+#include "api/credentials.h"
+
+namespace multiraft::rest {
+namespace {
+
+Identity unknown_sender(std::string detail) {
+  return {nullptr, api::unauthenticated(std::move(detail))};
+}
+
+/// Not 401, because clients would take that for the end of their token.
+Identity users_not_known() {
+  const service::Error error{
+      StatusCode::kUnavailable,
+      "this node has not caught up with the users of the cluster yet: try again",
+      {}};
+  return {nullptr, api::status_problem(error, NodeId(), true)};
+}
+
+}  // namespace
+
+Identity Authenticator::identify(const Claim& claim) const {
+  const env::Peer& peer = claim.peer;
+  if (claim.authorization.empty() && peer.is_node) {
+    return claim.on_behalf_of.empty() ? Identity() : by_name(claim.on_behalf_of);
+  }
+  if (claim.authorization.empty() && peer.user.empty()) {
+    if (policy_.mode() == security::Mode::kPermissive) return {};
+    return unknown_sender(
+        "this request needs credentials: a token in \"Authorization: Bearer TOKEN\", or a client "
+        "certificate");
+  }
+  Identity identity =
+      claim.authorization.empty() ? by_name(peer.user) : by_token(claim.authorization);
+  if (!identity.problem && !claim.on_behalf_of.empty()) {
+    identity.problem = api::forbidden("only a node may send the field Multiraft-User");
+  }
+  return identity;
+}
+
+Identity Authenticator::by_token(std::string_view authorization) const {
+  const std::optional<api::Credentials> credentials = api::parse_authorization(authorization);
+  if (!credentials) {
+    return unknown_sender(
+        "the Authorization field must be \"Bearer TOKEN\", or Basic with the name of a user and a "
+        "token as the password");
+  }
+  std::shared_ptr<const auth::User> user = admin_;
+  if (!policy_.is_admin_token(credentials->token)) {
+    const service::Users users = administration_.known_users();
+    if (!users) return users_not_known();
+    user = users->owner_of(auth::hash_of(credentials->token), administration_.unix_ms());
+  }
+  if (user && (!credentials->user || *credentials->user == user->name)) return {std::move(user)};
+  if (!user && !administration_.has_caught_up()) return users_not_known();
+  return unknown_sender(
+      "the token is unknown, revoked, expired or that of another user; an admin can create one "
+      "with multiraftctl token create");
+}
+
+Identity Authenticator::by_name(std::string_view name) const {
+  if (name == auth::kAdminName) return {admin_};
+  const service::Users users = administration_.known_users();
+  if (!users) return users_not_known();
+  if (std::shared_ptr<const auth::User> user = users->find(name)) return {std::move(user)};
+  if (!administration_.has_caught_up()) return users_not_known();
+  return unknown_sender(
+      "the user that the credentials name does not exist; an admin can add it with multiraftctl "
+      "user set");
+}
+
+}  // namespace multiraft::rest

@@ -1,0 +1,160 @@
+#include "rest/access/gate.h"
+
+#include <utility>
+
+#include "http/uri.h"
+#include "rest/request_state.h"
+#include "service/authorization.h"
+
+namespace multiraft::rest {
+namespace {
+
+constexpr int64_t kStreamCheckNs = 500 * env::kMillisecond;
+
+/// The checks that /readyz lists on request describe the cluster.
+Access access_of(const RouteMatch& path) {
+  if (path.route->family.counted_as != RouteClass::kProbe) return path.route->access;
+  http::QueryParameter parameter;
+  for (std::string_view query = path.query; http::next_parameter(query, parameter);) {
+    if (parameter.name == "verbose" && path.route->query == "verbose") return Access::kMonitor;
+  }
+  return path.route->access;
+}
+
+std::optional<auth::Role> role_for(Access access) {
+  switch (access) {
+    case Access::kAnyone:
+    case Access::kUser:
+      return std::nullopt;
+    case Access::kReader:
+      return auth::Role::kReader;
+    case Access::kWriter:
+      return auth::Role::kWriter;
+    case Access::kMonitor:
+      return auth::Role::kMonitor;
+    case Access::kOperator:
+      return auth::Role::kOperator;
+    case Access::kAdmin:
+      break;
+  }
+  return auth::Role::kAdmin;
+}
+
+bool may_be_stream(Body body) {
+  return body == Body::kEvents || body == Body::kJsonOrEvents || body == Body::kBackup;
+}
+
+/// Takes the place of a stream that its client may no longer read.
+class RevokedStream final : public http::BodyStream {
+ public:
+  explicit RevokedStream(State end) : end_(end) {}
+  State next(size_t, bool, std::vector<http::BodyPiece>&) override { return end_; }
+
+ private:
+  const State end_;
+};
+
+}  // namespace
+
+struct Gate::Stream {
+  http::Exchange& exchange;
+  env::Peer peer;
+  std::string authorization;
+  std::string on_behalf_of;
+  std::shared_ptr<const auth::User> user;  ///< As of the last check.
+};
+
+Identity Gate::judge(const RouteMatch& path, const http::RequestHead& head,
+                     const env::Peer& peer) const {
+  const Access access = access_of(path);
+  if (access == Access::kAnyone) return {};
+  Identity identity = authenticator_.identify({peer, head.authorization, head.on_behalf_of});
+  const std::optional<auth::Role> role = role_for(access);
+  if (identity.problem || !role) return identity;
+  const auth::Demand demand{*role, path.has_group ? path.group : kFirstRangeGroup};
+  if (service::Refusal refusal = service::judge(Caller{.user = identity.user}, demand)) {
+    identity.problem = api::forbidden(std::move(refusal->detail));
+  }
+  return identity;
+}
+
+bool Gate::admit(http::Exchange& exchange, const RouteMatch& path, const http::RequestHead& head) {
+  const env::Peer& peer = exchange.peer();
+  Identity identity = judge(path, head, peer);
+  RequestState& state = state_of(exchange);
+  state.caller.user = std::move(identity.user);
+  state.audit = &audit_;
+  if (peer.is_node) state.forwarded_for = head.forwarded_for;
+  if (!identity.problem) {
+    const bool is_secure = peer.is_node || (peer.is_tls && state.caller.user);
+    if (!is_secure && access_of(path) != Access::kAnyone) insecure_.add();
+    return true;
+  }
+  if (identity.problem->status == 401) {
+    exchange.response.add_header("WWW-Authenticate", "Bearer realm=\"multiraft\"");
+    // A browser would ask for a password, and then send it for any page that links here.
+    if (head.sec_fetch_site.empty()) {
+      exchange.response.add_header("WWW-Authenticate", "Basic realm=\"multiraft\"");
+    }
+  }
+  fill_problem(exchange, *identity.problem);
+  return false;
+}
+
+void Gate::pass(http::Exchange& exchange, const http::RequestHead& head, std::string_view body) {
+  RequestState& state = state_of(exchange);
+  state.is_admitted = true;
+  audit_.begin(exchange, body);
+  if (!state.caller.user || !may_be_stream(state.route->returns)) return;
+  auto stream =
+      std::make_shared<Stream>(Stream{exchange, exchange.peer(), std::string(head.authorization),
+                                      std::string(head.on_behalf_of), state.caller.user});
+  if (streams_.empty()) timer_.after(kStreamCheckNs, [this] { check_streams(); });
+  streams_.push_back(stream);
+  state.stream_check = std::move(stream);
+}
+
+void Gate::check_streams() {
+  std::erase_if(streams_, [this](const std::weak_ptr<Stream>& each) {
+    const std::shared_ptr<Stream> stream = each.lock();
+    return !stream || stream->exchange.is_abandoned() || end_if_revoked(*stream);
+  });
+  if (!streams_.empty()) timer_.after(kStreamCheckNs, [this] { check_streams(); });
+}
+
+bool Gate::end_if_revoked(Stream& stream) const {
+  http::Exchange& exchange = stream.exchange;
+  if (!exchange.response.stream) return false;  // It is still being opened.
+  const Identity now =
+      authenticator_.identify({stream.peer, stream.authorization, stream.on_behalf_of});
+  if (now.user == stream.user) return false;
+  if (now.user && auth::includes(now.user->grants, stream.user->grants)) {
+    stream.user = now.user;
+    return false;
+  }
+  // The client of a watch connects again, and so learns whether its grants are still enough.
+  const bool is_backup = state_of(exchange).route->returns == Body::kBackup;
+  exchange.response.stream = std::make_unique<RevokedStream>(
+      is_backup ? http::BodyStream::State::kBroken : http::BodyStream::State::kEnd);
+  exchange.resume();
+  return true;
+}
+
+void name_sender(http::Exchange& exchange, client::Request& forwarded) {
+  forwarded.fields.push_back({"Multiraft-Forwarded-For", exchange.remote_address()});
+  if (const auto& user = state_of(exchange).caller.user) {
+    forwarded.fields.push_back({"Multiraft-User", user->name});
+  }
+}
+
+std::string insecure_requests_metric(std::span<const Counter> counters) {
+  uint64_t count = 0;
+  for (const Counter& each : counters) count += each.value();
+  const std::string name = "multiraft_insecure_requests_total";
+  return "# HELP " + name +
+         " Requests without TLS or without credentials that the permissive mode has let in\n"
+         "# TYPE " +
+         name + " counter\n" + name + " " + std::to_string(count) + "\n";
+}
+
+}  // namespace multiraft::rest

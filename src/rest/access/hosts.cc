@@ -1,0 +1,50 @@
+#include "rest/access/hosts.h"
+
+#include <absl/strings/match.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "http/uri.h"
+
+namespace multiraft::rest {
+
+HostNames::HostNames(std::string advertised, std::vector<std::string> allowed)
+    : refuses_others_(!allowed.empty()), names_(std::move(allowed)) {
+  names_.push_back(std::move(advertised));
+  names_.emplace_back("localhost");
+}
+
+bool HostNames::is_own(std::string_view name) const {
+  if (name.starts_with('[') || name.ends_with(".localhost") ||
+      name.find_first_not_of("0123456789.") == std::string_view::npos) {
+    return true;
+  }
+  if (name.ends_with('.')) name.remove_suffix(1);
+  return std::any_of(names_.begin(), names_.end(), [name](const std::string& own) {
+    return absl::EqualsIgnoreCase(own, {name.data(), name.size()});
+  });
+}
+
+bool HostNames::allows(std::string_view host) const {
+  return !refuses_others_ || is_own(http::host_without_port(host));
+}
+
+bool HostNames::is_cross_site(const http::RequestHead& head, bool is_tls) const {
+  if (is_safe(head.method)) return false;
+  if (head.sec_fetch_site.empty() && head.origin.empty()) return false;
+  if (!head.sec_fetch_site.empty()) {
+    if (head.sec_fetch_site == "none") return false;
+    if (head.sec_fetch_site != "same-origin") return true;
+  } else {
+    const size_t scheme = head.origin.find("://");
+    if (scheme == std::string_view::npos || head.origin.substr(scheme + 3) != head.host) {
+      return true;
+    }
+  }
+  // Nobody outside of this network can point a name without a domain to this node.
+  const std::string_view name = http::host_without_port(head.host);
+  return !is_tls && name.find('.') != std::string_view::npos && !is_own(name);
+}
+
+}  // namespace multiraft::rest

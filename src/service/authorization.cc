@@ -1,0 +1,91 @@
+#include "service/authorization.h"
+
+#include <string>
+#include <vector>
+
+#include "auth/user_table.h"
+
+namespace multiraft::service {
+namespace {
+
+bool is_restricted(const Caller& caller) {
+  return caller.user && !caller.is_authorized &&
+         auth::missing_role(caller.user->grants, {auth::Role::kAdmin});
+}
+
+void add_intervals(std::span<const kv::Operation> operations, std::vector<auth::Interval>& out) {
+  for (const kv::Operation& operation : operations) {
+    const bool reads = operation.kind == kv::Operation::Kind::kGet;
+    out.push_back(
+        auth::Interval::key(reads ? auth::Role::kReader : auth::Role::kWriter, operation.key));
+  }
+}
+
+}  // namespace
+
+Refusal judge(const Caller& caller, const auth::Demand& demand) {
+  if (!is_restricted(caller)) return std::nullopt;
+  const std::optional<auth::Role> missing = auth::missing_role(caller.user->grants, demand);
+  if (!missing) return std::nullopt;
+  std::string detail =
+      "user " + caller.user->name + " needs the role " + std::string(auth::name_of(*missing));
+  if (auth::is_for_keys(*missing)) {
+    detail += " for all keys of this request in ";
+    detail +=
+        is_range_group(demand.group) ? "the sharded keyspace" : "group " + to_string(demand.group);
+  }
+  detail += "; GET /v1/auth/whoami shows the user's grants";
+  return Error{StatusCode::kInvalidArgument, std::move(detail), {}, kForbidden};
+}
+
+Refusal judge(const Caller& caller, auth::Role role) { return judge(caller, auth::Demand{role}); }
+
+Refusal judge(const Caller& caller, GroupId group, const auth::Interval& keys) {
+  return judge(caller, auth::Demand{keys.role, group, {&keys, 1}});
+}
+
+Refusal judge(const Caller& caller, GroupId group, std::span<const kv::Operation> operations) {
+  if (!is_restricted(caller)) return std::nullopt;
+  std::vector<auth::Interval> intervals;
+  add_intervals(operations, intervals);
+  return judge(caller, auth::Demand{auth::Role::kReader, group, intervals});
+}
+
+Refusal judge(const Caller& caller, GroupId group, const kv::Transaction& transaction) {
+  if (!is_restricted(caller)) return std::nullopt;
+  std::vector<auth::Interval> intervals;
+  for (const kv::Compare& compare : transaction.compares) {
+    intervals.push_back(auth::Interval::key(auth::Role::kReader, compare.key));
+  }
+  add_intervals(transaction.then, intervals);
+  add_intervals(transaction.otherwise, intervals);
+  return judge(caller, auth::Demand{auth::Role::kReader, group, intervals});
+}
+
+Refusal judge_command(const Caller& caller, GroupId group, std::string_view command) {
+  if (!is_restricted(caller)) return std::nullopt;
+  // The decoder reads log entries, to which the leader has appended its time.
+  SharedBytes entry;
+  if (kv::takes_time(command)) {
+    entry = kv::with_time(command, kv::WallTime(1));
+    command = entry.view();
+  }
+  kv::CommandView view;
+  if (kv::decode_command(command, view) == kv::ResultCode::kApplied) {
+    if (view.kind == kv::CommandKind::kPut || view.kind == kv::CommandKind::kDelete) {
+      return judge(caller, group, auth::Interval::key(auth::Role::kWriter, view.key));
+    }
+    if (view.kind == kv::CommandKind::kDeleteRange) {
+      return judge(caller, group, auth::Interval{auth::Role::kWriter, view.key, view.end});
+    }
+    if (view.kind == kv::CommandKind::kTransaction) return judge(caller, group, view.transaction);
+  }
+  return judge(caller, auth::Role::kAdmin);
+}
+
+Caller authorized(Caller caller) {
+  caller.is_authorized = true;
+  return caller;
+}
+
+}  // namespace multiraft::service
