@@ -2,9 +2,9 @@
 mr_module(backup
   PUBLIC answers.h archive.h patient_client.h restore.h save.h state_reader.h stream_format.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
-          patient_client.cc
-  DEPS mr_kv mr_registry mr_env mr_base
-  PRIVATE_DEPS mr_client Boost::headers Boost::json absl::strings)
+          patient_client.cc restore_users.cc
+  DEPS mr_auth mr_kv mr_registry mr_env mr_base
+  PRIVATE_DEPS mr_client Boost::headers Boost::json absl::strings absl::time)
 
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc

@@ -171,6 +171,8 @@ Status Restorer::load_with_placement_paused(const registry::RegistryView& former
   if (former.placement_paused()) {
     options_.warn("placement is paused, as it was when the backup was taken");
   }
+  // After the keys, so that no client with a former token sees or changes a part of them.
+  MR_RETURN_IF_ERROR(set_users(*former.users()));
   return pauses && !stays_paused ? pause_placement(false) : Status::ok();
 }
 

@@ -88,6 +88,7 @@ class Restorer {
   Status create_groups(const registry::RegistryView& former);
   Status raise_ranges();
   Status set_rules(const std::vector<placement::Rule>& rules);
+  Status set_users(const auth::UserTable& users);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
   Status load(const ArchiveFile& file, const Span& keys = {});
   /// Sends the rows that have gathered.

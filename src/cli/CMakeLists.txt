@@ -4,7 +4,7 @@ mr_module(cli
   SOURCES backup_commands.cc bench.cc change_commands.cc cluster_commands.cc command_line.cc
           event_stream.cc group_commands.cc input.cc key_commands.cc manual.cc node_metrics.cc output.cc
           range_commands.cc session.cc tool_commands.cc unsafe_commands.cc watch_commands.cc
-          placement_commands.cc credentials.cc security_commands.cc
+          placement_commands.cc credentials.cc security_commands.cc user_commands.cc
   DEPS mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings)
 target_link_libraries(mr_cli PRIVATE mr_commit)

@@ -72,6 +72,7 @@ std::vector<Command> cluster_commands();
 std::vector<Command> group_commands();
 std::vector<Command> range_commands();
 std::vector<Command> placement_commands();
+std::vector<Command> user_commands();
 std::vector<Command> backup_commands();
 std::vector<Command> unsafe_commands();
 std::vector<Command> change_commands();

@@ -147,7 +147,7 @@ const std::vector<Command>& commands() {
     std::vector<Command> list;
     for (auto part : {key_commands(), cluster_commands(), group_commands(), change_commands(),
                       range_commands(), placement_commands(), watch_commands(), backup_commands(),
-                      unsafe_commands(), security_commands(), tool_commands()}) {
+                      user_commands(), unsafe_commands(), security_commands(), tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;

@@ -1,0 +1,198 @@
+// The commands user, token and whoami.
+
+#include <absl/strings/escaping.h>
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
+#include <string>
+#include <utility>
+
+#include "base/typed_text.h"
+#include "cli/session.h"
+
+namespace multiraft::cli {
+namespace {
+
+namespace json = boost::json;
+
+std::string user_target(const Arguments& arguments) {
+  return "/v1/auth/users/" + client::percent_encode(arguments.text("USER"));
+}
+
+Answer change_user(Session& session, std::string method, std::string target,
+                   const json::object& body = {}) {
+  client::Request request;
+  request.method = std::move(method);
+  request.target = std::move(target);
+  if (!body.empty()) {
+    request.content_type = "application/json";
+    request.body = json::serialize(body);
+  }
+  return session.call(std::move(request));
+}
+
+/// From ROLE[:GROUP[:PREFIX]]. The server checks role and group.
+Result<json::object> typed_grant(std::string_view text) {
+  json::object grant;
+  for (const char* field : {"role", "group"}) {
+    const size_t colon = text.find(':');
+    grant[field] = std::string(text.substr(0, colon));
+    if (colon == std::string_view::npos) return grant;
+    text.remove_prefix(colon + 1);
+  }
+  // An unset variable in a script would otherwise grant all keys.
+  if (text.empty()) {
+    return Status(StatusCode::kInvalidArgument,
+                  "the prefix of a grant is empty: for all keys, leave out its colon");
+  }
+  std::string prefix;
+  if (!absl::CUnescape(std::string(text), &prefix)) {
+    return Status(StatusCode::kInvalidArgument,
+                  "a backslash in a prefix must begin an escape, such as \\x2c for a comma");
+  }
+  grant["prefix_base64"] = absl::Base64Escape(prefix);
+  return grant;
+}
+
+/// The opposite of typed_grant().
+std::string grant_as_typed(const json::object& grant) {
+  std::string text;
+  for (const char* field : {"role", "group", "prefix", "prefix_base64"}) {
+    const json::value* value = grant.if_contains(field);
+    if (value == nullptr || !value->is_string()) continue;
+    std::string part(value->get_string().data(), value->get_string().size());
+    if (std::string_view(field) == "prefix_base64") absl::Base64Unescape(std::string(part), &part);
+    text.append(text.empty() ? "" : ":").append(part);
+  }
+  return text;
+}
+
+/// For a table, replaces the grants of a user by the short form in which they are typed.
+void shorten_grants(const Session& session, json::value& user) {
+  json::value* grants = user.is_object() ? user.get_object().if_contains("grants") : nullptr;
+  if (session.options().format != Format::kTable || grants == nullptr || !grants->is_array())
+    return;
+  std::string list;
+  for (const json::value& grant : grants->get_array()) {
+    if (grant.is_object()) list += (list.empty() ? "" : ",") + grant_as_typed(grant.get_object());
+  }
+  *grants = list;
+}
+
+Exit show_with_grants(Session& session, const Answer& answer, const std::vector<Column>& columns) {
+  if (!answer) return answer.exit;
+  json::value user = answer.json();
+  shorten_grants(session, user);
+  session.show_card(columns, user);
+  return Exit::kOk;
+}
+
+Exit run_whoami(Session& session, const Arguments&) {
+  return show_with_grants(session, session.get("/v1/auth/whoami"),
+                          {{"user", "user"}, {"grants", "grants"}, {"security", "security"}});
+}
+
+Exit run_user_show(Session& session, const Arguments& arguments) {
+  return show_with_grants(session, session.get(user_target(arguments)),
+                          {{"user", "name"}, {"grants", "grants"}, {"tokens", "tokens"}});
+}
+
+Exit run_user_list(Session& session, const Arguments&) {
+  const Answer answer = session.get("/v1/auth/users");
+  if (!answer) return answer.exit;
+  json::value list = answer.json();
+  json::value* users = list.is_object() ? list.get_object().if_contains("users") : nullptr;
+  if (users != nullptr && users->is_array()) {
+    for (json::value& user : users->get_array()) shorten_grants(session, user);
+  }
+  session.show_rows({{"USER", "name"}, {"TOKENS", "tokens"}, {"GRANTS", "grants"}}, list, "users");
+  return Exit::kOk;
+}
+
+Exit run_user_set(Session& session, const Arguments& arguments) {
+  json::array grants;
+  for (const std::string_view item : typed_list(arguments.text("GRANTS"))) {
+    Result<json::object> grant = typed_grant(item);
+    if (!grant) return session.refuse_usage(grant.status().message());
+    grants.push_back(std::move(*grant));
+  }
+  const json::object body{{"grants", std::move(grants)}};
+  return change_user(session, "PUT", user_target(arguments), body).exit;
+}
+
+Exit run_user_remove(Session& session, const Arguments& arguments) {
+  return change_user(session, "DELETE", user_target(arguments)).exit;
+}
+
+Exit run_token_create(Session& session, const Arguments& arguments) {
+  json::object body;
+  if (arguments.has("ttl")) {
+    const auto seconds = parse_number(arguments.text("ttl"));
+    if (!seconds) return session.refuse_usage("--ttl must be a number of seconds");
+    body["ttl"] = *seconds;
+  }
+  const Answer answer = change_user(session, "POST", user_target(arguments) + "/tokens", body);
+  if (!answer) return answer.exit;
+  const json::value made = answer.json();
+  const json::value* token = made.is_object() ? made.get_object().if_contains("token") : nullptr;
+  if (token == nullptr || !token->is_string()) {
+    session.complain("the answer has no token: is the endpoint a multiraft node?");
+    return Exit::kFailure;
+  }
+  if (session.options().format == Format::kTable) {
+    session.write(printable(std::string_view(token->get_string())) + "\n");
+  } else {
+    session.show_card({}, made);
+  }
+  return Exit::kOk;
+}
+
+Exit run_token_list(Session& session, const Arguments& arguments) {
+  const Answer answer = session.get(user_target(arguments) + "/tokens");
+  if (!answer) return answer.exit;
+  session.show_rows({{"ID", "id"}, {"CREATED", "created_at"}, {"EXPIRES", "expires_at"}},
+                    answer.json(), "tokens");
+  return Exit::kOk;
+}
+
+Exit run_token_revoke(Session& session, const Arguments& arguments) {
+  const std::string& id = arguments.text("ID");
+  // A token that is given by mistake must not get into a URL.
+  if (id.size() != 16) return session.refuse_usage("ID has 16 digits; `token list` shows them");
+  const std::string target = user_target(arguments) + "/tokens/" + client::percent_encode(id);
+  return change_user(session, "DELETE", target).exit;
+}
+
+}  // namespace
+
+std::vector<Command> user_commands() {
+  const ArgumentSpec user = {"USER", "the name of the user"};
+  return {
+      {"user list", "Lists the users and their grants.", {}, {}, run_user_list},
+      {"user show", "Shows one user.", {user}, {}, run_user_show},
+      {"user set",
+       "Adds a user, or replaces all grants of one.",
+       {user,
+        {"GRANTS",
+         "separated by commas: monitor, operator, admin, reader:GROUP[:PREFIX] or "
+         "writer:GROUP[:PREFIX], where GROUP is a number, sharded or *"}},
+       {},
+       run_user_set},
+      {"user remove", "Removes a user and its tokens.", {user}, {}, run_user_remove},
+      {"token create",
+       "Creates a token and prints it. It cannot be shown again.",
+       {user},
+       {{"ttl", "SECONDS", "the token expires after this time"}},
+       run_token_create},
+      {"token list", "Lists the ids of a user's tokens.", {user}, {}, run_token_list},
+      {"token revoke",
+       "Revokes a token, and ends the watches that use it.",
+       {user, {"ID", "the id of the token"}},
+       {},
+       run_token_revoke},
+      {"whoami", "Shows the user of these credentials, and its grants.", {}, {}, run_whoami},
+  };
+}
+
+}  // namespace multiraft::cli
