@@ -87,7 +87,7 @@ if(NOT MULTIRAFT_PROGRAMS)
 endif()
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(TARGETS multiraft multiraftctl multiraft-log COMPONENT programs)
-install(DIRECTORY ${packaging}/grafana ${packaging}/prometheus
+install(DIRECTORY ${packaging}/container ${packaging}/grafana ${packaging}/prometheus
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft USE_SOURCE_PERMISSIONS COMPONENT programs)
 install(FILES ${packaging}/multiraft.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft
         COMPONENT programs)

@@ -43,6 +43,7 @@ def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
         *(f"share/man/man1/{program}.1.gz" for program in PROGRAMS),
         "lib/sysusers.d/multiraft.conf",
         "share/bash-completion/completions/multiraftctl",
+        "share/multiraft/container/start-node",
         "share/multiraft/grafana/multiraft.json",
         "share/doc/multiraft/CHANGELOG.md",
         "share/doc/multiraft/openapi.json",
@@ -107,11 +108,14 @@ def test_Archive_HasTheNoticesOfItsLibraries(unpacked):
     assert all((notices / source).stat().st_size > 0 for source in sources)
 
 
-def test_SampleConfiguration_IsValid_AndSurvivesUpgrades(unpacked, tmp_path):
+def test_SampleConfiguration_IsSecure_AndSurvivesUpgrades(unpacked, tmp_path):
     programs = unpacked / "programs"
     assert (programs / "DEBIAN/conffiles").read_text() == "/etc/multiraft/multiraft.conf\n"
+    sample = (programs / "etc/multiraft/multiraft.conf").read_text()
+    assert "\nsecurity_dir = /etc/multiraft/security\n" in sample
+    run(programs / "usr/bin/multiraftctl", "security", "init", tmp_path / "security")
     run(programs / "usr/bin/multiraft", "-config", programs / "etc/multiraft/multiraft.conf",
-        "-state_dir", tmp_path, "-check_config")
+        "-state_dir", tmp_path, "-security_dir", tmp_path / "security", "-check_config")
 
 
 def test_Library_HasAllHeaders_AndDependsOnWhatItLinks(unpacked):
