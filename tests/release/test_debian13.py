@@ -1,0 +1,52 @@
+"""One build on Debian 13, with its compiler, Boost and RocksDB, as a part of another project."""
+
+import re
+
+from roots import CHECKOUT, Root, Sandbox, first_program, run
+
+PROJECT = """
+cmake_minimum_required(VERSION 3.25)
+project(auction CXX)
+include(FetchContent)
+FetchContent_Declare(multiraft GIT_REPOSITORY file:///project/multiraft.git GIT_TAG {commit})
+FetchContent_MakeAvailable(multiraft)
+add_library(auction SHARED auction.cc)
+target_link_libraries(auction PRIVATE multiraft::multiraft)
+target_link_options(auction PRIVATE LINKER:--no-undefined)
+"""
+# Not optimised, which takes a third of the time. The root keeps the cache of ccache.
+BUILD = """
+cd /project
+export CCACHE_DIR=/var/cache/ccache CCACHE_SLOPPINESS=pch_defines,time_macros
+cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0 \
+  -DCMAKE_CXX_COMPILER_LAUNCHER=ccache -DMULTIRAFT_PROGRAMS=ON
+cmake --build build -j "$(nproc)" -- -k 0 || echo "error: the build failed"
+"""
+USE = """
+cd /project
+c++ -Lbuild -lauction -Wl,-rpath,/project/build -o auction
+./auction auction_state
+export PATH=$PWD/build/_deps/multiraft-build/bin:$PATH
+multiraft -version
+multiraft -id 1 -state_dir state -workers 1 2>log &
+export MULTIRAFTCTL_ENDPOINTS=127.0.0.1:9090
+until multiraftctl cluster status; do kill -0 $!; sleep 0.1; done
+multiraftctl put colour blue
+multiraftctl get colour
+"""
+
+
+def test_Sources_FromAGitUrl_BuildWithoutWarnings_AndRun(folder):
+    root = Root.cached("trixie", "trixie-build")
+    root.shell("/scripts/deps build", Sandbox(mounts={"/scripts:ro": CHECKOUT / "scripts"},
+                                              network="host"))
+    commit = run("git", "-C", CHECKOUT, "rev-parse", "HEAD").strip()
+    run("git", "clone", "--bare", "--depth=1", f"file://{CHECKOUT}", folder / "multiraft.git")
+    (folder / "CMakeLists.txt").write_text(PROJECT.format(commit=commit))
+    (folder / "auction.cc").write_text(first_program())
+    sandbox = Sandbox(mounts={"/project": folder})
+    log = root.shell(BUILD, sandbox)
+    print(log)
+    assert re.findall(r"(?im)^.*\b(?:warning|error)\b:? .*", log) == []
+    used = root.shell(USE, sandbox)
+    assert "highest: 10" in used and f"(commit {commit[:12]})" in used and "blue" in used
