@@ -1,0 +1,113 @@
+// Requests to the node that has served this page.
+
+import type { components } from "../../generated/openapi";
+import { Store } from "./store";
+
+export type Api = components["schemas"];
+
+const TOKEN = "multiraft-token";
+const READ_TIMEOUT_MS = 12_000;
+
+/** Since when the node has not answered; null while it does. */
+export const silentSince = new Store<number | null>(null);
+/** Counts the times that the node has refused the credentials. */
+export const refusals = new Store(0);
+
+export class Failure extends Error {
+  /** Without a problem, the node has not answered. */
+  constructor(message: string, readonly problem?: Api["Problem"]) {
+    super(message);
+  }
+}
+
+export function failureOf(error: unknown): Failure {
+  return error instanceof Failure ? error : new Failure(String(error));
+}
+
+/** The token is kept for this tab alone, and is gone when the tab is closed. */
+export const token = {
+  get: () => sessionStorage.getItem(TOKEN),
+  set: (text: string) => sessionStorage.setItem(TOKEN, text),
+  clear: () => sessionStorage.removeItem(TOKEN),
+};
+
+export type Query = Record<string, string | number | boolean | undefined>;
+
+export interface Options {
+  query?: Query;
+  json?: unknown;
+  body?: BodyInit;
+  headers?: Record<string, string>;
+  signal?: AbortSignal;
+}
+
+function urlOf(path: string, query: Query = {}): URL {
+  // Relative to the page, which a proxy may serve below a path of its own.
+  const url = new URL(`..${path}`, location.href);
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined) url.searchParams.set(name, String(value));
+  }
+  // A page cannot follow a redirect to another node.
+  if (path.startsWith("/v1/groups/")) url.searchParams.set("forward", "1");
+  return url;
+}
+
+function unanswered(method: string): Failure {
+  silentSince.set(silentSince.value ?? Date.now());
+  const doubt = method === "GET" ? "" : " The request may have been applied.";
+  return new Failure(`The node does not answer.${doubt}`);
+}
+
+/** Returns a successful response, and throws a Failure for any other. */
+export async function send(method: string, path: string, options: Options = {}) {
+  const headers = new Headers(options.headers);
+  if (token.get()) headers.set("Authorization", `Bearer ${token.get()}`);
+  if (options.json !== undefined) headers.set("Content-Type", "application/json");
+  const body = options.json === undefined ? options.body : JSON.stringify(options.json);
+  const signal = options.signal ?? (method === "GET" ? AbortSignal.timeout(READ_TIMEOUT_MS) : null);
+  let response: Response;
+  try {
+    response = await fetch(urlOf(path, options.query), {
+      method, headers, body, signal, cache: "no-store", redirect: "manual",
+    });
+  } catch (error) {
+    throw options.signal?.aborted ? error : unanswered(method);
+  }
+  if (response.type === "opaqueredirect") {
+    throw new Failure("Another node must be asked: open the console of the group's leader.");
+  }
+  const isProblem = response.headers.get("Content-Type")?.includes("problem+json");
+  // Anything else is the error page of a proxy.
+  if (!response.ok && !isProblem) throw unanswered(method);
+  silentSince.set(null);
+  if (response.ok) return response;
+  const problem = (await response.json()) as Api["Problem"];
+  if (problem.status === 401) refusals.set(refusals.value + 1);
+  const doubt = problem.outcome === "unknown" ? " The request may have been applied." : "";
+  throw new Failure(`${problem.title}: ${problem.detail}.${doubt}`, problem);
+}
+
+export async function get<T>(path: string, query?: Query): Promise<T> {
+  return (await send("GET", path, { query })).json() as Promise<T>;
+}
+
+/** All pages of a list. */
+export async function getAll<Page extends { next_page_token?: string }>(path: string) {
+  const pages: Page[] = [];
+  do {
+    pages.push(await get<Page>(path, { limit: 10_000, page_token: pages.at(-1)?.next_page_token }));
+  } while (pages.at(-1)?.next_page_token);
+  return pages;
+}
+
+export async function getNodes(): Promise<Api["Node"][]> {
+  return (await getAll<Api["Nodes"]>("/v1/nodes")).flatMap((page) => page.nodes);
+}
+
+/** Starts a change that may take long. Returns what to tell the user if it is not over yet. */
+export async function change(method: string, path: string, json?: unknown) {
+  const response = await send(method, path, { json, query: { wait: "3s" } });
+  if (response.status !== 202) return undefined;
+  const { operation } = (await response.json()) as Api["OperationReference"];
+  return operation ? `This goes on as operation ${operation}.` : "This goes on.";
+}

@@ -1,0 +1,119 @@
+// Every change goes through one dialog: it shows the plan, asks for what is needed, and shows the
+// server's answer if the change is refused.
+
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { changes } from "../lib/poll";
+import { Store, useStore } from "../lib/store";
+import { Notice } from "./basics";
+
+export interface Field {
+  name: string;
+  label: string;
+  value?: string;
+  hint?: string;
+  options?: string[];
+  lines?: number;
+}
+
+export type Values = Record<string, string | undefined>;
+
+export interface Action {
+  title: string;
+  plan?: string[];
+  fields?: Field[];
+  /** For a dangerous action: the name that the user has to type. */
+  confirm?: string;
+  /** The word on the button; by default the first word of the title. */
+  verb?: string;
+  /** May return a message for the user, or the dialog that follows. */
+  run?: (values: Values) => Promise<Action | string | undefined | void>;
+}
+
+const current = new Store<Action | null>(null);
+const message = new Store("");
+
+export function ActionButton(
+  props: { label: string; action: () => Action; tone?: "primary" | "danger"; about?: string },
+) {
+  return <button class={props.tone} onClick={() => current.set(props.action())}
+    aria-label={props.about && `${props.label} ${props.about}`}>{props.label}</button>;
+}
+
+function Input({ field, readOnly }: { field: Field; readOnly: boolean }) {
+  const { name, value, options, lines } = field;
+  const shared = { name, id: `field-${name}`, "aria-describedby": field.hint && `hint-${name}` };
+  const text = { ...shared, readOnly, defaultValue: value, spellcheck: false, autocomplete: "off" };
+  return <div class="field">
+    <label for={shared.id}>{field.label}</label>
+    {options
+      ? <select {...shared}>
+        {options.map((each) => <option selected={each === value}>{each}</option>)}
+      </select>
+      : lines ? <textarea {...text} rows={lines} /> : <input {...text} />}
+    {field.hint && <small id={`hint-${name}`}>{field.hint}</small>}
+  </div>;
+}
+
+function Dialog({ action }: { action: Action }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [failure, setFailure] = useState("");
+  const [isBusy, setBusy] = useState(false);
+  const [typed, setTyped] = useState("");
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+
+  async function submit(form: HTMLFormElement) {
+    // FormData would change the line ends of a text.
+    const values = Object.fromEntries((action.fields ?? []).map(({ name }) =>
+      [name, (form.elements.namedItem(name) as HTMLInputElement).value]));
+    setBusy(true);
+    try {
+      const result = await action.run?.(values);
+      dialog.current?.close();
+      if (typeof result === "object") current.set(result);
+      else message.set(result ?? `${action.title}: done.`);
+    } catch (error) {
+      setFailure((error as Error).message);
+      // The user may have closed the dialog while it waited.
+      if (!dialog.current?.open) message.set((error as Error).message);
+    }
+    setBusy(false);
+    changes.set(changes.value + 1);
+  }
+
+  const isDangerous = action.confirm !== undefined;
+  return <dialog ref={dialog} aria-labelledby="dialog-title"
+    onClose={() => current.value === action && current.set(null)}>
+    <form onSubmit={(event) => { event.preventDefault(); void submit(event.currentTarget); }}>
+      <h2 id="dialog-title">{action.title}</h2>
+      {action.plan && <ul>{action.plan.map((step) => <li>{step}</li>)}</ul>}
+      {action.fields?.map((field) => <Input field={field} readOnly={!action.run} />)}
+      {isDangerous && <div class="field">
+        <label for="confirm">Type <code>{action.confirm}</code> to confirm</label>
+        <input id="confirm" autocomplete="off"
+          onInput={(event) => setTyped(event.currentTarget.value)} />
+      </div>}
+      {failure && <Notice tone="bad">{failure}</Notice>}
+      <div class="buttons">
+        <button type="button" onClick={() => dialog.current?.close()}>Close</button>
+        {action.run && <button class={isDangerous ? "danger filled" : "primary"}
+          disabled={isBusy || (isDangerous && typed.trim() !== action.confirm?.trim())}>
+          {isBusy ? "Working…" : action.verb ?? action.title.split(" ")[0]}
+        </button>}
+      </div>
+    </form>
+  </dialog>;
+}
+
+/** The one place of the page where dialogs and their results appear. */
+export function Actions() {
+  const action = useStore(current);
+  const text = useStore(message);
+  useEffect(() => {
+    const timer = setTimeout(() => message.set(""), 6_000);
+    return () => clearTimeout(timer);
+  }, [text]);
+  return <>
+    {action && <Dialog key={action} action={action} />}
+    <div role="status">{text && <div class="toast">{text}</div>}</div>
+  </>;
+}

@@ -1,0 +1,35 @@
+// What the page says on every screen when the node or the cluster is in trouble.
+
+import { getNodes, silentSince } from "../lib/api";
+import { duration } from "../lib/format";
+import { useNow, usePoll } from "../lib/poll";
+import { useStore } from "../lib/store";
+import { Notice } from "./basics";
+
+function Silence({ since }: { since: number }) {
+  return <span aria-live="off">{duration(useNow() - since)}</span>;
+}
+
+export function OfflineBanner() {
+  const since = useStore(silentSince);
+  if (since === null) return null;
+  return <Notice tone="bad">
+    <strong>This node has not answered for <Silence since={since} />.</strong> You see what it said
+    last, and the page reconnects by itself. Every other node serves the console too.
+  </Notice>;
+}
+
+export function NoQuorumBanner() {
+  const silent = usePoll(getNodes, 3_000).data?.filter(({ self, last_heard_ms: ms }) =>
+    !self && (ms === null || ms > 2_000)) ?? [];
+  const ages = silent.flatMap(({ last_heard_ms: ms }) => ms ?? []);
+  const ids = silent.map(({ id }) => id);
+  return <Notice tone="warn">
+    <strong>This node has no contact with a majority.</strong> You see what it knew{" "}
+    {ages.length > 0 ? `${duration(Math.min(...ages))} ago` : "last"}, and the cluster cannot be
+    changed. {ids.length > 0 && <>
+      Start or reconnect the silent nodes: {ids.join(", ")}. If they are lost for good, see{" "}
+      <code>multiraftctl unsafe recover --help</code>.
+    </>}
+  </Notice>;
+}

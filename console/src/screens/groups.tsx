@@ -1,0 +1,94 @@
+// The list of explicit groups. Only the rows in view exist, so ten thousand scroll smoothly.
+
+import { useMemo, useRef, useState } from "preact/hooks";
+import { type Api, change, getAll, getNodes } from "../lib/api";
+import { count, listOf, plural, wholeNumber, words } from "../lib/format";
+import { href } from "../lib/location";
+import { usePoll } from "../lib/poll";
+import { useUser } from "../lib/user";
+import { type Action, ActionButton } from "../parts/action";
+import { Badge, Card, Empty, Filter, Loaded, Screen, Titles } from "../parts/basics";
+
+type Group = Api["Group"];
+
+/** As in style.css. */
+const ROW_HEIGHT = 40;
+const ROWS_BEYOND_VIEW = 10;
+
+const create = (nodes: Api["Node"][]): Action => ({
+  title: "Create a group",
+  plan: ["An explicit group has its own keys, is never split, and stays on the nodes you name."],
+  fields: [
+    { name: "id", label: "Number", hint: "Leave it empty to let the cluster choose." },
+    { name: "members", label: "Nodes", hint: "Their numbers, separated by commas.",
+      value: nodes.filter((n) => n.state === "live").slice(0, 3).map((n) => n.id).join(", ") },
+  ],
+  run: ({ id, members }) => change("POST", "/v1/groups", {
+    id: id?.trim() ? wholeNumber(id, "The number") : undefined,
+    members: listOf(members).map((member) => wholeNumber(member, "A node")),
+  } satisfies Api["NewGroup"]),
+});
+
+function matches(group: Group, filter: string): boolean {
+  const node = /^node (\d+)$/.exec(filter)?.[1];
+  if (node !== undefined) return group.members.some(({ id }) => id === Number(node));
+  return String(group.id).startsWith(filter) || words(group.state).includes(filter);
+}
+
+function Row({ group, index }: { group: Group; index: number }) {
+  return <tr aria-rowindex={index + 2}>
+    <td>
+      <a href={href("groups", { id: String(group.id) })}>Group {group.id}</a>{" "}
+      {group.id === 0 && <span class="muted">registry</span>}
+    </td>
+    <td><Badge state={group.state} /></td>
+    <td>{group.leader === null ? "–" : `Node ${group.leader}`}</td>
+    <td>{group.members.map(({ id, type }) =>
+      <span class="label">{id}{type === "learner" && " (learner)"}</span>)}
+    </td>
+  </tr>;
+}
+
+function List({ groups }: { groups: Group[] }) {
+  const box = useRef<HTMLDivElement>(null);
+  const [filter, setFilter] = useState("");
+  const [top, setTop] = useState(0);
+  const shown = useMemo(
+    () => groups.filter((group) => matches(group, filter.trim().toLowerCase())), [groups, filter]);
+  const first = Math.min(Math.max(0, Math.floor(top / ROW_HEIGHT) - ROWS_BEYOND_VIEW), shown.length);
+  const end = Math.min(
+    first + Math.ceil(innerHeight / ROW_HEIGHT) + 2 * ROWS_BEYOND_VIEW, shown.length);
+  const gap = (rows: number) =>
+    rows > 0 && <tr aria-hidden style={{ height: `${rows * ROW_HEIGHT}px` }} />;
+  const all = plural(groups.length, "group");
+  return <Card title={filter ? `${count(shown.length)} of ${all}` : all} actions={
+    <Filter label="Number, state or “node 2”" value={filter} onChange={(text) => {
+      setFilter(text);
+      setTop(0);
+      box.current?.scrollTo(0, 0);
+    }} />}>
+    <div class="table long" ref={box} role="region" aria-label="Table of groups" tabIndex={0}
+      onScroll={(event) => setTop(event.currentTarget.scrollTop)}>
+      <table aria-rowcount={shown.length + 1}>
+        <Titles titles={["Group", "State", "Leader", "Members"]} />
+        <tbody>
+          {gap(first)}
+          {shown.slice(first, end).map((group, i) =>
+            <Row key={group.id} group={group} index={first + i} />)}
+          {gap(shown.length - end)}
+        </tbody>
+      </table>
+    </div>
+    {shown.length === 0 && <Empty>No group matches. Clear the filter to see all.</Empty>}
+  </Card>;
+}
+
+export function Groups() {
+  const groups = usePoll(
+    async () => (await getAll<Api["Groups"]>("/v1/groups")).flatMap((page) => page.groups), 3_000);
+  const nodes = usePoll(getNodes, 30_000).data;
+  return <Screen title="Groups" actions={useUser().is("operator") && nodes &&
+    <ActionButton label="Create a group" tone="primary" action={() => create(nodes)} />}>
+    <Loaded from={groups}>{(all) => <List groups={all} />}</Loaded>
+  </Screen>;
+}

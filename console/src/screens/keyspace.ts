@@ -1,0 +1,88 @@
+// Reads and writes the keys of the sharded keyspace, or of one group.
+
+import { type Api, Failure, get, send } from "../lib/api";
+import { type Bytes, afterPrefix, arrayOf, fromJson, percentEncode, toBase64 } from "../lib/bytes";
+
+export const SHARDED = "sharded";
+
+export const baseOf = (group: string) =>
+  group === SHARDED ? "/v1" : `/v1/groups/${encodeURIComponent(group)}`;
+
+export interface Entry {
+  /** The key, or for a folder the prefix that ends with its slash. */
+  key: Bytes;
+  isFolder: boolean;
+}
+
+export interface Listing {
+  entries: Entry[];
+  /** Where the next entries begin. */
+  next?: Bytes;
+}
+
+/** Lists what lies directly below a prefix, and jumps over the contents of folders. */
+export async function list(group: string, prefix: Bytes, from: Bytes, max: number) {
+  const listing: Listing = { entries: [] };
+  const end = afterPrefix(prefix);
+  let start: Bytes | undefined = from > prefix ? from : prefix;
+  let page_token: string | undefined;
+  while (start !== undefined && (end === undefined || start < end)) {
+    const page: Api["Page"] = await get(`${baseOf(group)}/kv`, {
+      start_base64: start ? toBase64(start) : undefined, end_base64: end && toBase64(end),
+      keys_only: true, limit: max + 1, page_token,
+    });
+    for (const item of page.items ?? []) {
+      const whole = fromJson(item.key, item.key_base64);
+      const slash = whole.indexOf("/", prefix.length);
+      const key = slash < 0 ? whole : whole.slice(0, slash + 1);
+      if (key === listing.entries.at(-1)?.key) continue;
+      if (listing.entries.length === max) return { ...listing, next: key };
+      listing.entries.push({ key, isFolder: slash >= 0 });
+    }
+    page_token = page.next_page_token;
+    if (page_token === undefined) break;
+    const last = listing.entries.at(-1);
+    if (last?.isFolder && page.items?.length) {
+      start = afterPrefix(last.key);
+      page_token = undefined;
+    }
+  }
+  return listing;
+}
+
+export interface Value {
+  bytes: Bytes;
+  etag: string;
+  expiresAt?: string;
+}
+
+/** Null if there is no such key. As a list, because browsers report every 404 as an error. */
+export async function read(group: string, key: Bytes): Promise<Value | null> {
+  const query = { prefix_base64: toBase64(key), limit: 1 };
+  // The key itself would be the first with this prefix, and in the first range.
+  const item = (await get<Api["Page"]>(`${baseOf(group)}/kv`, query)).items?.[0];
+  if (!item || fromJson(item.key, item.key_base64) !== key) return null;
+  const bytes = fromJson(item.value, item.value_base64);
+  return { bytes, etag: item.etag, expiresAt: item.expires_at };
+}
+
+/** Writes the key, or deletes it without `bytes`, unless it has changed since `before`. */
+export async function write(
+  group: string, key: Bytes, before: Value | null, bytes?: Bytes, ttl?: string,
+): Promise<void> {
+  // A browser would remove these two from a path.
+  const isDots = key === "." || key === "..";
+  const path = `${baseOf(group)}/kv/${isDots ? "" : percentEncode(key)}`;
+  try {
+    await send(bytes === undefined ? "DELETE" : "PUT", path, {
+      query: { ttl, key_base64: isDots ? toBase64(key) : undefined },
+      headers: before ? { "If-Match": `"${before.etag}"` } : { "If-None-Match": "*" },
+      body: bytes === undefined ? undefined : arrayOf(bytes),
+    });
+  } catch (error) {
+    if (!(error instanceof Failure) || error.problem?.status !== 412) throw error;
+    const cause = before ? "Somebody has changed this key since you opened it" : "This key exists";
+    throw new Failure(`${cause}, so nothing was changed. Close this dialog to see its value. ` +
+      `(${error.problem.detail})`, error.problem);
+  }
+}

@@ -1,0 +1,88 @@
+// The nodes of the cluster.
+
+import { type Api, change, getNodes } from "../lib/api";
+import { count, duration, plural, size } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { useUser } from "../lib/user";
+import { type Action, ActionButton } from "../parts/action";
+import { Badge, Bar, Card, Loaded, Screen, Table } from "../parts/basics";
+
+type Node = Api["Node"];
+
+const drain = (node: Node): Action => ({
+  title: `Drain node ${node.id}`,
+  plan: [
+    `It hands over the ${plural(node.leaders, "group")} that it leads, and leads none until ` +
+    "the drain is ended.",
+    "It keeps its data, and still answers requests.",
+  ],
+  run: () => change("POST", `/v1/nodes/${node.id}/drain`),
+});
+
+const undrain = (node: Node): Action => ({
+  title: `Undrain node ${node.id}`,
+  plan: ["It may lead groups again."],
+  run: () => change("DELETE", `/v1/nodes/${node.id}/drain`),
+});
+
+const remove = (node: Node): Action => ({
+  title: `Remove node ${node.id}`,
+  plan: [
+    `Other nodes take its place in ${plural(node.groups.length, "group")} and ` +
+    `${plural(node.ranges, "range")}. Where no other node is free, the group has one member less.`,
+    "Then it leaves the cluster for good, and its process ends.",
+    ...(node.self ? ["This page comes from that node. Open the console of another one."] : []),
+  ],
+  confirm: `node ${node.id}`,
+  run: () => change("DELETE", `/v1/nodes/${node.id}`),
+});
+
+function Row({ node }: { node: Node }) {
+  const { disk, last_heard_ms: silence } = node;
+  const about = `node ${node.id}`;
+  const isSilent = node.state === "dead" || node.state === "suspect";
+  return <tr>
+    <td>
+      <strong>Node {node.id}</strong> {node.self && <span class="muted">(this one)</span>}
+      <div class="muted mono">{node.api_address}</div>
+    </td>
+    <td>
+      <Badge state={node.state} />
+      {isSilent && silence !== null && <div class="muted">silent for {duration(silence)}</div>}
+    </td>
+    <td class="wrap">{Object.entries(node.labels ?? {}).map(([name, value]) =>
+      <span class="label">{name}={value}</span>)}
+    </td>
+    <td>{disk && disk.total_bytes > 0 && <>
+      <Bar part={1 - disk.free_bytes / disk.total_bytes} label={`Used disk space of ${about}`} />
+      <div class="muted">{size(disk.free_bytes)} free of {size(disk.total_bytes)}</div>
+    </>}</td>
+    <td class="number">{node.load && `${Math.round(node.load.cpu * 100)} %`}</td>
+    <td class="number">{count(node.groups.length + node.ranges)}</td>
+    <td class="number">{count(node.leaders)}</td>
+    <td>{node.version}</td>
+    <td>{useUser().is("operator") && <div class="buttons">
+      {node.state === "draining"
+        ? <ActionButton label="Undrain" about={about} action={() => undrain(node)} />
+        : <ActionButton label="Drain" about={about} action={() => drain(node)} />}
+      <ActionButton label="Remove" about={about} tone="danger" action={() => remove(node)} />
+    </div>}</td>
+  </tr>;
+}
+
+export function Nodes() {
+  const titles = ["Node", "State", "Labels", "Disk", "#CPU", "#Replicas", "#Leads", "Version", ""];
+  return <Screen title="Nodes">
+    <Loaded from={usePoll(getNodes, 2_000)}>{(nodes) => <>
+      <Card>
+        <Table label="nodes" titles={titles}>
+          {nodes.map((node) => <Row key={node.id} node={node} />)}
+        </Table>
+      </Card>
+      <p class="muted">
+        To add a node, start <code>multiraft</code> with a new <code>-id</code> and{" "}
+        <code>-join {nodes.find((node) => node.self)?.raft_address}</code>.
+      </p>
+    </>}</Loaded>
+  </Screen>;
+}

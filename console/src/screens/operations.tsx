@@ -1,0 +1,38 @@
+// Changes of the cluster, and what has happened on this node.
+
+import { useState } from "preact/hooks";
+import { usePoll } from "../lib/poll";
+import { useEvents } from "../lib/streams";
+import { EventList, OperationList, fieldsOf, getOperations } from "../parts/activity";
+import { Card, Choice, Empty, Filter, Loaded, Screen } from "../parts/basics";
+
+const EVENTS_SHOWN = 200;
+const ENDED_OPERATIONS_SHOWN = 8;
+
+function Events() {
+  const [filter, setFilter] = useState("");
+  const [kind, setKind] = useState<"all" | "problems">("all");
+  const events = useEvents()?.filter((event) => (kind === "all" || event.severity !== "info") &&
+    `${event.text} ${fieldsOf(event)}`.toLowerCase().includes(filter.trim().toLowerCase()));
+  return <Card title="Events of this node" actions={<>
+    <Filter label="Filter events" value={filter} onChange={setFilter} />
+    <Choice label="Severity" options={["all", "problems"]} value={kind} onChange={setKind} />
+  </>}>
+    {events?.length ? <EventList events={events.slice(0, EVENTS_SHOWN)} />
+      : <Empty>{events ? "No event matches." : "Loading…"}</Empty>}
+  </Card>;
+}
+
+export function Operations() {
+  return <Screen title="Operations">
+    <Card title="Changes of the cluster">
+      <Loaded from={usePoll(getOperations, 1_500)}>{(all) => {
+        const running = all.filter(({ state }) => state === "running").length;
+        return all.length > 0
+          ? <OperationList operations={all.slice(0, running + ENDED_OPERATIONS_SHOWN)} />
+          : <Empty>No operations yet. Adding a member or draining a node starts one.</Empty>;
+      }}</Loaded>
+    </Card>
+    <Events />
+  </Screen>;
+}

@@ -1,0 +1,111 @@
+// Is the cluster well, and what is it doing?
+
+import { type Api, get, getNodes } from "../lib/api";
+import { count, sentence, words } from "../lib/format";
+import { type Polled, usePoll } from "../lib/poll";
+import { useEvents } from "../lib/streams";
+import { EventList, OperationList, getOperations } from "../parts/activity";
+import { Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
+import { Chart } from "../parts/chart";
+
+const SAMPLES = 180;
+const HEADLINES = {
+  ok: "The cluster is healthy",
+  degraded: "The cluster works, but needs attention",
+  unavailable: "Part of the cluster does not work",
+};
+
+/** Adds up the nodes that answer. Samples are matched by their age, so clocks do not matter. */
+async function getTraffic(nodes: number[]) {
+  const answers = await Promise.allSettled(
+    nodes.map((node) => get<Api["Traffic"]>("/v1/traffic", { node })));
+  const all = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
+  if (all.length === 0 && answers[0]?.status === "rejected") throw answers[0].reason;
+  const ages = Array.from({ length: SAMPLES }, (_, i) => SAMPLES - i);
+  const line = (field: keyof Api["TrafficSample"], join: (a: number, b: number) => number) =>
+    ages.map((age) => {
+      const values = all.flatMap(({ samples }) => samples[samples.length - age]?.[field] ?? []);
+      return values.length > 0 ? values.reduce((a, b) => join(a, b)) : null;
+    });
+  return {
+    times: ages.map((age) => Date.now() / 1_000 - (age - 1) * (all[0]?.interval_s ?? 5)),
+    requests: line("requests_per_s", (a, b) => a + b),
+    errors: line("errors_per_s", (a, b) => a + b),
+    p99: line("p99_ms", Math.max),
+  };
+}
+
+function Charts({ health }: { health: Api["Health"] }) {
+  // The list is long with many groups, and changes only with the counts in the health.
+  const nodes = usePoll(getNodes, 60_000, JSON.stringify(health.nodes)).data;
+  const ids = nodes?.filter(({ state }) => !["dead", "suspect"].includes(state)).map((n) => n.id);
+  const traffic = usePoll(() => getTraffic(ids ?? []), 5_000, String(ids)).data;
+  const times = traffic?.times ?? [];
+  return <div class="grid three">
+    <Chart title="Requests" unit="per second" colour="--accent"
+      times={times} values={traffic?.requests ?? []} />
+    <Chart title="Latency" unit="ms, p99 of the slowest node" colour="--violet"
+      times={times} values={traffic?.p99 ?? []} />
+    <Chart title="Errors" unit="per second" colour="--bad"
+      times={times} values={traffic?.errors ?? []} />
+  </div>;
+}
+
+function Tile({ title, states }: { title: string; states: Record<string, number> }) {
+  const entries = Object.entries(states);
+  return <a class="card tile" href={`#/${title.toLowerCase()}`}>
+    <h2>{title}</h2>
+    <p class="figure">{count(entries.reduce((sum, [, number]) => sum + number, 0))}</p>
+    <div class="shares">{entries.map(([state, number]) =>
+      number > 0 && <span class={toneOf(state)} style={{ flexGrow: number }} />)}
+    </div>
+    <ul class="legend">{entries.map(([state, number]) =>
+      <li><i class={number > 0 ? toneOf(state) : ""} /> {count(number)} {words(state)}</li>)}
+    </ul>
+  </a>;
+}
+
+function byState(total: number, leaderless: number, under_replicated: number) {
+  return { ok: total - leaderless - under_replicated, under_replicated, leaderless };
+}
+
+function Summary({ health }: { health: Api["Health"] }) {
+  const { groups, ranges } = health;
+  return <>
+    <section class={`card health ${toneOf(health.status)}`} aria-label="Health">
+      <h2>{HEADLINES[health.status]}</h2>
+      {health.reasons.length === 0
+        ? <p class="muted">All nodes answer, and every group has a leader and all its members.</p>
+        : <ul>{health.reasons.map((reason) => <li>{sentence(reason)}</li>)}</ul>}
+    </section>
+    <div class="grid three">
+      <Tile title="Nodes" states={health.nodes} />
+      <Tile title="Ranges"
+        states={byState(ranges.total, ranges.leaderless, ranges.under_replicated)} />
+      <Tile title="Groups" states={byState(groups.total - ranges.total,
+        groups.leaderless - ranges.leaderless, groups.under_replicated - ranges.under_replicated)}
+      />
+    </div>
+    <Charts health={health} />
+  </>;
+}
+
+export function Overview({ health }: { health: Polled<Api["Health"]> }) {
+  const operations = usePoll(getOperations, 5_000);
+  const events = useEvents();
+  return <Screen title="Overview">
+    <Loaded from={health}>{(data) => <Summary health={data} />}</Loaded>
+    <div class="grid two">
+      <Card title="Running operations" actions={<a href="#/operations">All operations</a>}>
+        <Loaded from={operations}>{(all) => {
+          const running = all.filter(({ state }) => state === "running");
+          return running.length > 0 ? <OperationList operations={running.slice(0, 6)} />
+            : <Empty>Nothing is being changed. Moves, drains and removals appear here.</Empty>;
+        }}</Loaded>
+      </Card>
+      <Card title="Latest events" actions={<a href="#/operations">All events</a>}>
+        {events ? <EventList events={events.slice(0, 6)} /> : <Empty>Loading…</Empty>}
+      </Card>
+    </div>
+  </Screen>;
+}

@@ -1,0 +1,122 @@
+// What placement does, and the rules that it follows.
+
+import { type Api, get, send } from "../lib/api";
+import { fromJson, fromPrintable, printable } from "../lib/bytes";
+import { count, listOf, plural, sentence, size, wholeNumber } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { useUser } from "../lib/user";
+import { type Action, ActionButton, type Values } from "../parts/action";
+import { Card, Loaded, Notice, Table } from "../parts/basics";
+import { KEY_HINT } from "./range";
+import { spanText } from "./range_map";
+
+type Rule = Api["Rule"];
+
+const pathOf = (id = "") => `/v1/placement/rules/${encodeURIComponent(id)}`;
+const startOf = (rule?: Rule) => fromJson(rule?.start, rule?.start_base64);
+const endOf = (rule?: Rule) => fromJson(rule?.end, rule?.end_base64);
+
+const setPaused = (paused: boolean): Action => ({
+  title: paused ? "Pause placement" : "Resume placement",
+  plan: [paused ? "No replica is moved, nor replaced if its node dies, until you resume."
+    : "Replicas are repaired and balanced again."],
+  run: async () => void await send("PUT", "/v1/placement", { json: { paused } }),
+});
+
+const ruleOf = (values: Values): Api["NewRule"] => ({
+  start_base64: btoa(fromPrintable(values.start ?? "")),
+  end_base64: btoa(fromPrintable(values.end ?? "")),
+  priority: wholeNumber(values.priority, "The priority"),
+  voters: wholeNumber(values.voters, "The number of voters"),
+  learners: wholeNumber(values.learners, "The number of learners"),
+  constraints: values.constraints?.split(",").filter((each) => each.trim()),
+  leaders: values.leaders?.split(",").filter((each) => each.trim()),
+  spread: listOf(values.spread),
+  isolation: values.isolation,
+  ...(values.delimiter &&
+    { delimiter: values.delimiter, depth: wholeNumber(values.depth, "The depth") }),
+});
+
+const edit = (all: Rule[], rule?: Rule): Action => ({
+  title: rule ? `Edit the rule ${rule.id}` : "Add a rule",
+  verb: "Save",
+  plan: ["Ranges are split at its borders, and replicas move until they fit it."],
+  fields: [
+    ...(rule ? [] : [{ name: "id", label: "Name" }]),
+    { name: "start", label: "From key", value: printable(startOf(rule)), hint: KEY_HINT },
+    { name: "end", label: "Up to key", value: printable(endOf(rule)), hint: "Empty: all the rest." },
+    { name: "voters", label: "Voters", value: String(rule?.voters ?? 3) },
+    { name: "learners", label: "Learners", value: String(rule?.learners ?? 0) },
+    { name: "constraints", label: "Constraints", value: rule?.constraints.join(", "),
+      hint: "Such as disk=ssd, zone!=c" },
+    { name: "leaders", label: "Preferred leaders", value: rule?.leaders.join(", ") },
+    { name: "spread", label: "Spread over", value: rule?.spread.join(", ") ?? "zone, rack, host" },
+    { name: "isolation", label: "Isolation", value: rule?.isolation },
+    { name: "delimiter", label: "Delimiter", value: rule?.delimiter,
+      hint: "Keys that are equal up to so many delimiters stay in one range." },
+    { name: "depth", label: "Depth", value: String(rule?.depth ?? 1) },
+    { name: "priority", label: "Priority", value: String(rule?.priority ?? 0) },
+  ],
+  run: async (values) => {
+    const id = rule?.id ?? values.id?.trim();
+    if (!rule && all.some((each) => each.id === id)) throw new RangeError("This name is taken.");
+    await send("PUT", pathOf(id), { json: ruleOf(values) });
+  },
+});
+
+const remove = (rule: Rule): Action => ({
+  title: `Delete the rule ${rule.id}`,
+  plan: ["Its keys follow the remaining rules, so their replicas may move or become fewer."],
+  confirm: rule.id,
+  run: async () => void await send("DELETE", pathOf(rule.id)),
+});
+
+export function Rules() {
+  const mayChange = useUser().is("operator");
+  const polled = usePoll(async () => (await get<Api["Rules"]>("/v1/placement/rules")).rules, 5_000);
+  const all = polled.data ?? [];
+  return <Card title="Rules"
+    actions={mayChange && <ActionButton label="Add a rule" action={() => edit(all)} />}>
+    <Loaded from={polled}>{(rules) =>
+      <Table label="rules" titles={["Rule", "Keys", "Replicas", "Constraints", "Spread over", ""]}>
+        {rules.map((rule) => <tr key={rule.id}>
+          <td><strong>{rule.id}</strong></td>
+          <td class="mono wrap">{spanText(startOf(rule), endOf(rule))}</td>
+          <td>
+            {plural(rule.voters, "voter")}
+            {rule.learners > 0 && `, ${plural(rule.learners, "learner")}`}
+          </td>
+          <td>{rule.constraints.map((text) => <span class="label">{text}</span>)}</td>
+          <td>{rule.spread.join(", ")}</td>
+          <td>{mayChange && <div class="buttons">
+            <ActionButton label="Edit" about={`rule ${rule.id}`} action={() => edit(all, rule)} />
+            {rule.id !== "default" && <ActionButton label="Delete" about={`rule ${rule.id}`}
+              tone="danger" action={() => remove(rule)} />}
+          </div>}</td>
+        </tr>)}
+      </Table>}
+    </Loaded>
+  </Card>;
+}
+
+export function Placement() {
+  const polled = usePoll(() => get<Api["Placement"]>("/v1/placement"), 3_000);
+  const paused = polled.data?.paused;
+  const titles = ["Node", "#Replicas", "#Leads", "#Data", "#Arriving", "#Leaving", "Notes"];
+  return <Card title="Placement" actions={useUser().is("operator") && paused !== undefined &&
+    <ActionButton label={paused ? "Resume" : "Pause"} action={() => setPaused(!paused)} />}>
+    <Loaded from={polled}>{(status) => <>
+      {status.unmet_rules.map((text) => <Notice tone="warn">{sentence(text)}</Notice>)}
+      <p class="muted">
+        {status.paused ? "Paused" : sentence(status.waiting) ||
+          `${plural(status.moves, "move")} under way`}.
+      </p>
+      <Table label="placement" titles={titles}>{status.nodes.map((node) => <tr key={node.id}>
+        <td><strong>Node {node.id}</strong></td>
+        {[count(node.replicas), count(node.leaders), size(node.data_bytes), node.incoming,
+          node.outgoing].map((text) => <td class="number">{text}</td>)}
+        <td class="muted wrap">{sentence(node.reasons.join("; "))}</td>
+      </tr>)}</Table>
+    </>}</Loaded>
+  </Card>;
+}

@@ -1,0 +1,110 @@
+// The value of one key, and the dialogs that change it.
+
+import { useMemo, useState } from "preact/hooks";
+import {
+  type Bytes, fromHex, fromPrintable, fromText, printable, toBase64, toHex, toText,
+} from "../lib/bytes";
+import { indentJson, size, time } from "../lib/format";
+import { go } from "../lib/location";
+import { usePoll } from "../lib/poll";
+import { useKeyChanges } from "../lib/streams";
+import { useUser } from "../lib/user";
+import { type Action, ActionButton, type Field, type Values } from "../parts/action";
+import { Card, Choice, Empty, Facts, Loaded } from "../parts/basics";
+import { type Value, baseOf, read, write } from "./keyspace";
+import { KEY_HINT } from "./range";
+
+const SHOWN_BYTES_MAX = 64 * 1024;
+
+function valueFields(value?: Value): Field[] {
+  const text = toText(value?.bytes ?? "");
+  // A text area would change carriage returns.
+  const isText = text !== undefined && !/[\r\0]/.test(text);
+  const secondsLeft = value?.expiresAt &&
+    Math.max(1, Math.ceil((Date.parse(value.expiresAt) - Date.now()) / 1_000));
+  return [
+    { name: "value", label: "Value", lines: 10, value: isText ? text : toHex(value?.bytes ?? "") },
+    { name: "form", label: "Written as", options: ["text", "hex"], value: isText ? "text" : "hex" },
+    { name: "ttl", label: "Time to live", value: String(secondsLeft ?? ""),
+      hint: "In seconds. Empty: the key stays." },
+  ];
+}
+
+const save = (group: string, key: Bytes, before: Value | null, { value = "", form, ttl }: Values) =>
+  write(group, key, before, form === "hex" ? fromHex(value) : fromText(value),
+    ttl?.trim() || undefined);
+
+export const create = (group: string, prefix: Bytes): Action => ({
+  title: "Create a key",
+  fields: [{ name: "key", label: "Key", value: printable(prefix), hint: KEY_HINT }, ...valueFields()],
+  run: async (values) => {
+    const key = fromPrintable(values.key ?? "");
+    await save(group, key, null, values);
+    go("keys", { group, prefix, key });
+  },
+});
+
+const edit = (group: string, key: Bytes, value: Value): Action => ({
+  title: `Edit ${printable(key)}`,
+  verb: "Save",
+  fields: valueFields(value),
+  run: (values) => save(group, key, value, values),
+});
+
+const remove = (group: string, key: Bytes, value: Value): Action => ({
+  title: `Delete ${printable(key)}`,
+  plan: [`Its value of ${size(value.bytes.length)} is deleted, unless it has changed by now.`],
+  confirm: printable(key.split("/").findLast(Boolean) ?? key).slice(0, 40),
+  run: () => write(group, key, value),
+});
+
+function hexDump(bytes: Bytes): string {
+  const lines = [];
+  for (let at = 0; at < bytes.length; at += 16) {
+    const row = bytes.slice(at, at + 16);
+    lines.push(`${at.toString(16).padStart(6, "0")}  ${toHex(row).padEnd(47)}  ` +
+      row.replace(/[^ -~]/g, "."));
+  }
+  return lines.join("\n");
+}
+
+function Contents({ bytes }: { bytes: Bytes }) {
+  const forms = useMemo(() => {
+    const text = toText(bytes);
+    const isShort = bytes.length <= SHOWN_BYTES_MAX;
+    return {
+      JSON: text !== undefined && isShort && /^\s*[[{]/.test(text) ? indentJson(text) : undefined,
+      text: text?.slice(0, SHOWN_BYTES_MAX),
+      hex: hexDump(bytes.slice(0, SHOWN_BYTES_MAX)),
+    };
+  }, [bytes]);
+  const options = (["JSON", "text", "hex"] as const).filter((name) => forms[name] !== undefined);
+  const [chosen, choose] = useState<keyof typeof forms>();
+  const form = options.find((name) => name === chosen) ?? options[0] ?? "hex";
+  return <>
+    <Choice label="Show as" options={options} value={form} onChange={choose} />
+    <pre class={form} role="region" aria-label="Value" tabIndex={0}>{forms[form]}</pre>
+    {bytes.length > SHOWN_BYTES_MAX && <p class="muted">
+      Only the beginning is shown. <code>multiraftctl get</code> prints all of it.
+    </p>}
+  </>;
+}
+
+export function ValueCard({ group, name }: { group: string; name: Bytes }) {
+  const changes = useKeyChanges(`${baseOf(group)}/watch`, { key_base64: toBase64(name) });
+  const polled = usePoll(() => read(group, name), 30_000, `${group} ${name}`, changes);
+  const value = polled.data;
+  return <Card title={printable(name)} actions={useUser().may("writer", group, name) && value && <>
+    <ActionButton label="Edit" action={() => edit(group, name, value)} />
+    <ActionButton label="Delete" tone="danger" action={() => remove(group, name, value)} />
+  </>}>
+    <Loaded from={polled}>{(data) => data === null ? <Empty>There is no such key.</Empty> : <>
+      <Facts of={{
+        Size: size(data.bytes.length),
+        ETag: data.etag,
+        Expires: data.expiresAt ? time(data.expiresAt) : "never",
+      }} />
+      <Contents bytes={data.bytes} />
+    </>}</Loaded>
+  </Card>;
+}

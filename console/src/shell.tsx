@@ -1,0 +1,91 @@
+// The frame around all screens: navigation, the state of the cluster, and who is signed in.
+
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
+import { type Api, get, silentSince } from "./lib/api";
+import { place } from "./lib/location";
+import { usePoll } from "./lib/poll";
+import { useStore } from "./lib/store";
+import { useUser } from "./lib/user";
+import { Actions } from "./parts/action";
+import { NoQuorumBanner, OfflineBanner } from "./parts/banners";
+import { Badge, Card, Empty, Screen } from "./parts/basics";
+import { GroupScreen } from "./screens/group";
+import { Groups } from "./screens/groups";
+import { Keys } from "./screens/keys";
+import { Nodes } from "./screens/nodes";
+import { Operations } from "./screens/operations";
+import { Overview } from "./screens/overview";
+import { Ranges } from "./screens/ranges";
+import { Users } from "./screens/users";
+
+interface Page {
+  name: string;
+  title: string;
+  /** A path on a square of 24. */
+  icon: string;
+  isAllowed: boolean;
+  show: () => ComponentChildren;
+}
+
+export function Shell({ signOut }: { signOut?: () => void }) {
+  const user = useUser();
+  const { screen, parameters } = useStore(place);
+  const isOffline = useStore(silentSince) !== null;
+  const monitors = user.is("monitor");
+  const getIfAllowed = async <T,>(path: string) => (monitors ? get<T>(path) : undefined);
+  const cluster =
+    usePoll(() => getIfAllowed<Api["Cluster"]>("/v1/cluster"), 3_000, `${monitors}`).data;
+  const health = usePoll(() => getIfAllowed<Api["Health"]>("/v1/health"), 5_000, `${monitors}`);
+
+  const pages = ([
+    { name: "", title: "Overview", isAllowed: monitors, icon: "M3 12h4l3-8 4 16 3-8h4",
+      show: () => <Overview health={health} /> },
+    { name: "nodes", title: "Nodes", isAllowed: monitors,
+      icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.010M8 17h.010", show: () => <Nodes /> },
+    { name: "ranges", title: "Ranges", isAllowed: monitors,
+      icon: "M3 5h18v14H3zM9 5v14M15 5v14M3 12h18",
+      show: () => <Ranges from={parameters.from ?? ""} cluster={cluster} /> },
+    { name: "groups", title: "Groups", isAllowed: monitors,
+      icon: "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5",
+      show: () => (parameters.id ? <GroupScreen id={parameters.id} /> : <Groups />) },
+    { name: "keys", title: "Keys", isAllowed: user.groups().length > 0,
+      icon: "M11 13l9-9M17 7l3 3M12 16a4 4 0 1 1-8 0 4 4 0 0 1 8 0",
+      show: () => <Keys parameters={parameters} /> },
+    { name: "operations", title: "Operations", isAllowed: monitors,
+      icon: "M12 7v5l3 2M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0", show: () => <Operations /> },
+    { name: "users", title: "Users", isAllowed: user.is("admin"),
+      icon: "M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0",
+      show: () => <Users selected={parameters.name} /> },
+  ] satisfies Page[]).filter(({ isAllowed }) => isAllowed);
+  const page = pages.find(({ name }) => name === screen) ?? (screen ? undefined : pages[0]);
+  useEffect(() => {
+    document.title = `${page?.title ?? "Not found"} · multiraft`;
+  }, [page?.title]);
+
+  const state = isOffline ? "offline" : health.data?.status;
+  return <div class="shell">
+    <header>
+      <a class="brand" href="#/"><img src="icon.svg" alt="" />multiraft</a>
+      <nav aria-label="Screens">{pages.map(({ name, title, icon }) =>
+        <a href={`#/${name}`} aria-current={name === page?.name && "page"}>
+          <svg viewBox="0 0 24 24" aria-hidden><path d={icon} /></svg>{title}
+        </a>)}
+      </nav>
+      <div class="about">
+        {state && <Badge state={state} />}
+        {cluster && <span class="muted">Node {cluster.node}, version {cluster.version}</span>}
+        {user.identity.user && <span>{user.identity.user}</span>}
+        {signOut && <button onClick={signOut}>Sign out</button>}
+      </div>
+    </header>
+    <main>
+      <OfflineBanner />
+      {cluster?.registry_leader === null && !isOffline && <NoQuorumBanner />}
+      {page?.show() ?? <Screen title="Not found"><Card><Empty>
+        There is no such screen, or your grants do not allow it. An admin can change them.
+      </Empty></Card></Screen>}
+    </main>
+    <Actions />
+  </div>;
+}
