@@ -46,6 +46,7 @@ endif()
 
 add_subdirectory(api)
 add_subdirectory(backup)
+add_subdirectory(cli)
 add_subdirectory(cluster)
 add_subdirectory(host)
 add_subdirectory(http)

@@ -29,9 +29,12 @@ struct ArgumentSpec {
   bool required = true;
 };
 
+/// The name of an argument that takes all words after `--`.
+inline constexpr std::string_view kCommandArgument = "-- COMMAND...";
+
 struct OptionSpec {
   std::string_view name;   ///< "ttl", given as --ttl
-  std::string_view value;  ///< "SECONDS"; empty: takes no value
+  std::string_view value;  ///< "SECONDS", which may also be given as 90s or 2m; empty: a switch
   std::string_view help;
 };
 
@@ -45,6 +48,8 @@ class Arguments {
     const auto found = values_.find(name);
     return found == values_.end() ? otherwise : found->second;
   }
+
+  std::vector<std::string> command;  ///< For kCommandArgument.
 
  private:
   inline static const std::string kNothing;
@@ -68,6 +73,7 @@ const std::vector<OptionSpec>& global_options();
 
 // The commands for each subject.
 std::vector<Command> key_commands();
+std::vector<Command> lock_commands();
 std::vector<Command> cluster_commands();
 std::vector<Command> group_commands();
 std::vector<Command> range_commands();

@@ -1,8 +1,10 @@
 #include "cli/command_line.h"
 
 #include <absl/strings/numbers.h>
+#include <absl/time/time.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
@@ -11,6 +13,8 @@
 #include <utility>
 
 #include "multiraft/status.h"
+
+#include "cli/suggestion.h"
 
 namespace multiraft::cli {
 namespace {
@@ -21,6 +25,7 @@ struct Slot {
   CLI::Option* option = nullptr;
   std::string value;
   bool is_switch = false;
+  bool is_seconds = false;
 };
 
 struct Parser {
@@ -35,6 +40,7 @@ void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
   Slot& slot = parser.slots.emplace_back();
   slot.name = &app == &parser.app && spec.name == "key" ? kClientKeyArgument : spec.name;
   slot.is_switch = spec.value.empty();
+  slot.is_seconds = spec.value == "SECONDS";
   const std::string flags = (spec.name.size() == 1 ? "-" : "--") + std::string(spec.name) +
                             (spec.name == "output"  ? ",-o"
                              : spec.name == "group" ? ",-g"
@@ -53,11 +59,37 @@ void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
 }
 
 void add_argument(Parser& parser, CLI::App& app, const ArgumentSpec& spec) {
+  if (spec.name == kCommandArgument) {
+    app.footer(std::string(spec.name) + ": " + std::string(spec.help) + ".");
+    return;
+  }
   Slot& slot = parser.slots.emplace_back();
   slot.name = spec.name;
   slot.option = app.add_option(std::string(spec.name), slot.value, std::string(spec.help));
   slot.option->required(spec.required);
   parser.slots_of[&app].push_back(&slot);
+}
+
+std::string subject_help(const std::string& subject) {
+  static const std::map<std::string, std::string> kHelp = {
+      {"backup", "Backups of the cluster"},
+      {"bench", "A load of requests"},
+      {"cluster", "The cluster as a whole"},
+      {"group", "Explicit groups"},
+      {"leader", "The leader of a group"},
+      {"member", "The members of a group"},
+      {"node", "The nodes of the cluster"},
+      {"operation", "Changes in progress"},
+      {"placement", "Automatic moves of ranges"},
+      {"range", "Parts of the sharded keyspace"},
+      {"rule", "Rules for placement"},
+      {"security", "The security directory"},
+      {"snapshot", "The snapshot of a replica"},
+      {"token", "The tokens of users"},
+      {"unsafe", "Disaster recovery"},
+      {"user", "Users and their grants"}};
+  const auto found = kHelp.find(subject);
+  return found == kHelp.end() ? "" : found->second + ": ";
 }
 
 /// "member add" becomes the command `add` below `member`.
@@ -74,7 +106,8 @@ CLI::App& add_command(Parser& parser, const Command& command) {
     parent = found;
     name.remove_prefix(blank + 1);
     const std::string others = parent->get_description();
-    parent->description(others + (others.empty() ? "" : ", ") + std::string(name));
+    parent->description((others.empty() ? subject_help(subject) : others + ", ") +
+                        std::string(name));
   }
   CLI::App* app = parent->add_subcommand(std::string(name), std::string(command.help));
   if (name == "list") app->alias("ls");
@@ -118,6 +151,17 @@ Result<bool> switch_value(std::string_view name, std::span<const char* const> wo
   return is_on;
 }
 
+/// "2m" becomes "120". Other text stays, and the command says what is wrong with it.
+Result<std::string> in_seconds(const Slot& slot) {
+  absl::Duration duration;
+  if (!slot.is_seconds || !absl::ParseDuration(slot.value, &duration)) return slot.value;
+  if (duration % absl::Seconds(1) == absl::ZeroDuration()) {
+    return std::to_string(absl::ToInt64Seconds(duration));
+  }
+  return Status(StatusCode::kInvalidArgument,
+                "--" + std::string(slot.name) + " takes whole seconds, not " + slot.value);
+}
+
 Status collect(const Parser& parser, const CLI::App& app, std::span<const char* const> words,
                Arguments& out) {
   const auto slots = parser.slots_of.find(&app);
@@ -125,7 +169,9 @@ Status collect(const Parser& parser, const CLI::App& app, std::span<const char* 
   for (const Slot* slot : slots->second) {
     if (slot->option->count() == 0) continue;
     if (!slot->is_switch) {
-      out.set(slot->name, slot->value);
+      const Result<std::string> value = in_seconds(*slot);
+      if (!value) return value.status();
+      out.set(slot->name, *value);
       continue;
     }
     const Result<bool> is_on = switch_value(slot->name, words);
@@ -135,14 +181,89 @@ Status collect(const Parser& parser, const CLI::App& app, std::span<const char* 
   return Status::ok();
 }
 
+std::string unknown_word(std::string_view kind, const std::string& dashes, std::string_view word,
+                         const std::vector<std::string>& candidates, const std::string& verb) {
+  const std::string meant = suggestion_for(word, candidates);
+  return "there is no " + std::string(kind) + " \"" + dashes + std::string(word) + "\"" +
+         (meant.empty() ? "" : "; did you mean \"" + dashes + meant + "\"?") +
+         "\n`multiraftctl help" + verb + "` lists them.";
+}
+
+/// Follows the words as far as they name a command and its options. Returns a message for the first
+/// one that does not, because CLI11 would only say that something is missing.
+std::string find_command(const Parser& parser, std::span<const char* const> words,
+                         const CLI::App*& app) {
+  std::string verb;
+  app = &parser.app;
+  for (size_t i = 1; i < words.size() && std::string_view(words[i]) != "--"; ++i) {
+    const std::string word = words[i];
+    std::vector<std::string> known;
+    if (word.starts_with('-') && word.size() > 1) {
+      const std::string name = word.substr(0, word.find('='));
+      const CLI::Option* option = app->get_option_no_throw(name);
+      if (option == nullptr) option = parser.app.get_option_no_throw(name);
+      if (option != nullptr && name == word && option->get_expected_min() > 0) ++i;
+      if (option != nullptr || !word.starts_with("--")) continue;
+      for (const CLI::App* owner : {app, &parser.app}) {
+        for (const CLI::Option* each : owner->get_options()) {
+          known.insert(known.end(), each->get_lnames().begin(), each->get_lnames().end());
+        }
+      }
+      return unknown_word("option", "--", name.substr(2), known, verb);
+    }
+    if (parser.command_of.contains(app)) continue;
+    const auto below = app->get_subcommands([](const CLI::App*) { return true; });
+    const auto found =
+        std::ranges::find_if(below, [&](const CLI::App* each) { return each->check_name(word); });
+    if (found == below.end()) {
+      for (const CLI::App* each : below) known.push_back(each->get_name());
+      return unknown_word("command", "", word, known, verb);
+    }
+    app = *found;
+    verb += " " + word;
+  }
+  return {};
+}
+
+/// Turns `help VERB` into `VERB --help`, and `--version` into `version`.
+std::vector<const char*> usual_words(std::span<const char* const> given) {
+  std::vector<const char*> words(given.begin(), given.end());
+  for (size_t i = 1; i < words.size(); ++i) {
+    const std::string_view word = words[i];
+    if (word == "--version" || word == "-version") words[i] = "version";
+    if (word == "help" || word == "-help") {
+      words.erase(words.begin() + static_cast<ptrdiff_t>(i));
+      words.push_back("--help");
+    }
+    if (!word.starts_with('-') || word.ends_with("version") || word.ends_with("help")) break;
+    // Every global option has a value, as in --group=7, -g7 or the next word.
+    if (word.starts_with("--") ? word.find('=') == std::string_view::npos : word.size() == 2) ++i;
+  }
+  return words;
+}
+
 }  // namespace
 
 CommandLine parse_command_line(int argc, const char* const* argv) {
   CommandLine out;
   Parser parser;
   build(parser);
+  std::vector<const char*> words = usual_words({argv, static_cast<size_t>(argc)});
+  const CLI::App* named = nullptr;
+  if (const std::string wrong = find_command(parser, words, named); !wrong.empty()) {
+    out.exit = Exit::kUsage;
+    out.text = "multiraftctl: " + wrong + "\n";
+    return out;
+  }
+  const auto command = parser.command_of.find(named);
+  if (command != parser.command_of.end() &&
+      std::ranges::count(command->second->arguments, kCommandArgument, &ArgumentSpec::name) > 0) {
+    const auto dashes = std::find(words.begin(), words.end(), std::string_view("--"));
+    if (dashes != words.end()) out.arguments.command.assign(dashes + 1, words.end());
+    words.erase(dashes, words.end());
+  }
   try {
-    parser.app.parse(argc, argv);
+    parser.app.parse(static_cast<int>(words.size()), words.data());
   } catch (const CLI::ParseError& error) {
     std::ostringstream text, wrong;
     const int status = parser.app.exit(error, text, wrong);
@@ -152,7 +273,7 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   }
   const CLI::App* app = &parser.app;
   for (;; app = app->get_subcommands().front()) {
-    const Status read = collect(parser, *app, {argv, static_cast<size_t>(argc)}, out.arguments);
+    const Status read = collect(parser, *app, words, out.arguments);
     if (!read) {
       out.exit = Exit::kUsage;
       out.text = "multiraftctl: " + read.message() + "\n";

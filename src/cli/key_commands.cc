@@ -1,8 +1,8 @@
 // The commands get, put, del, scan, txn and watch.
 
+#include <boost/json/array.hpp>
 #include <absl/strings/escaping.h>
 
-#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
 #include <chrono>
@@ -13,7 +13,9 @@
 
 #include "cli/event_stream.h"
 #include "cli/input.h"
+#include "cli/rows/transfer.h"
 #include "cli/session.h"
+#include "client/problem.h"
 
 namespace multiraft::cli {
 namespace {
@@ -51,18 +53,6 @@ void add_key_parameter(std::string& target, std::string_view name, const std::st
   add_parameter(target, std::string(name) + "_base64", absl::WebSafeBase64Escape(key));
 }
 
-/// The field `name` or, for bytes that are not text, `name`_base64.
-std::string bytes_of(const json::value& item, const std::string& name) {
-  const json::object& object = item.as_object();
-  if (const json::value* text = object.if_contains(name)) return std::string(text->as_string());
-  if (const json::value* encoded = object.if_contains(name + "_base64")) {
-    std::string bytes;
-    absl::Base64Unescape({encoded->as_string().data(), encoded->as_string().size()}, &bytes);
-    return bytes;
-  }
-  return {};
-}
-
 Exit run_get(Session& session, const Arguments& arguments) {
   client::Request request;
   request.target = key_target(session, arguments.text("KEY"));
@@ -73,6 +63,12 @@ Exit run_get(Session& session, const Arguments& arguments) {
   if (is_document) request.fields.push_back({"Accept", "application/json"});
   const Answer answer =
       is_document ? session.read(std::move(request)) : session.call(std::move(request));
+  if (answer.exit == Exit::kNotFound && client::problem_code(answer.response) == "no_such_key") {
+    const std::string& group = session.options().group;
+    session.complain(group.empty()
+                         ? "that is in the sharded keyspace; --group looks into a group"
+                         : "that is in group " + group + ", as --group or MULTIRAFTCTL_GROUP says");
+  }
   if (!answer) return answer.exit;
   if (is_document) {
     session.show_card({}, answer.json());
@@ -110,7 +106,23 @@ Exit run_put(Session& session, const Arguments& arguments) {
   return answer.exit;
 }
 
+Exit delete_by_prefix(Session& session, const Arguments& arguments) {
+  if (arguments.has("if-match")) return session.refuse_usage("--if-match is for a single key");
+  const std::string& group = session.options().group;
+  const std::string place = group.empty() ? "the sharded keyspace" : "group " + group;
+  if (arguments.text("KEY").empty() &&
+      !session.is_confirmed(arguments, "The prefix is empty: this deletes ALL keys of " + place)) {
+    return Exit::kUsage;
+  }
+  client::Request request;
+  request.method = "DELETE";
+  request.target = session.keyspace() + "/kv";
+  add_key_parameter(request.target, "prefix", arguments.text("KEY"));
+  return session.call(std::move(request)).exit;
+}
+
 Exit run_del(Session& session, const Arguments& arguments) {
+  if (arguments.has("prefix")) return delete_by_prefix(session, arguments);
   client::Request request;
   request.method = "DELETE";
   request.target = key_target(session, arguments.text("KEY"));
@@ -122,6 +134,19 @@ Exit run_del(Session& session, const Arguments& arguments) {
     session.show_card({}, json::object{{"deleted", answer.response.field("Multiraft-Deleted")}});
   }
   return answer.exit;
+}
+
+Exit count_keys(Session& session, std::string target) {
+  add_parameter(target, "count_only", "true");
+  const Answer answer = session.get(std::move(target));
+  if (!answer) return answer.exit;
+  json::value document = answer.json();
+  if (session.options().format == Format::kTable) {
+    session.write(to_json(document.as_object()["count"]));
+  } else {
+    session.show_card({}, document);
+  }
+  return Exit::kOk;
 }
 
 /// Prints each page when it arrives.
@@ -138,6 +163,11 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     if (arguments.has("end")) add_key_parameter(target, "end", arguments.text("end"));
   } else {
     add_key_parameter(target, "prefix", arguments.text("PREFIX"));
+  }
+  if (arguments.has("count")) {
+    if (arguments.has("limit")) return session.refuse_usage("--count cannot have a --limit");
+    if (arguments.has("start")) add_key_parameter(target, "start", arguments.text("start"));
+    return count_keys(session, std::move(target));
   }
   if (arguments.has("keys-only")) add_parameter(target, "keys_only", "true");
 
@@ -314,14 +344,21 @@ std::vector<Command> key_commands() {
         kIfMatch,
         {"if-none-match", "", "only if there is no such key"}},
        run_put},
-      {"del", "Deletes a key.", {{"KEY", "the key"}}, {kIfMatch}, run_del},
+      {"del",
+       "Deletes a key, or all keys with a prefix.",
+       {{"KEY", "the key"}},
+       {kIfMatch,
+        {"prefix", "", "delete all keys that begin with KEY; an empty KEY asks first"},
+        {"yes", "", "do not ask"}},
+       run_del},
       {"scan",
        "Lists keys and values in byte order.",
        {{"PREFIX", "only keys that begin with this", false}},
        {{"start", "KEY", "from this key on"},
         {"end", "KEY", "up to this key, which is not listed"},
         {"limit", "N", "at most this many keys"},
-        {"keys-only", "", "print the keys without their values"}},
+        {"keys-only", "", "print the keys without their values"},
+        {"count", "", "print only the number of keys"}},
        run_scan},
       {"txn",
        "Runs a transaction; exit status 4 if a comparison failed.",
@@ -333,6 +370,8 @@ std::vector<Command> key_commands() {
        {{"PREFIX", "only keys that begin with this", false}},
        {{"from-index", "N", "begin with the changes after this index"}},
        run_watch},
+      export_command(),
+      import_command(),
   };
 }
 

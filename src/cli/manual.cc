@@ -1,5 +1,7 @@
 #include "cli/manual.h"
 
+#include <absl/strings/str_split.h>
+
 #include <map>
 #include <string_view>
 #include <vector>
@@ -48,6 +50,18 @@ constexpr std::string_view kBash = R"(_multiraftctl() {
 complete -o default -F _multiraftctl multiraftctl
 )";
 
+std::string fish_script() {
+  std::string script;
+  for (const auto& [before, after] : words_after()) {
+    std::string condition = before.empty() ? "__fish_use_subcommand" : "true";
+    for (const absl::string_view word : absl::StrSplit(before, ' ', absl::SkipEmpty())) {
+      condition += "; and __fish_seen_subcommand_from " + std::string(word);
+    }
+    script += "complete -c multiraftctl -n '" + condition + "' -a '" + after + "'\n";
+  }
+  return script;
+}
+
 std::string replace(std::string text, std::string_view mark, const std::string& with) {
   return text.replace(text.find(mark), mark.size(), with);
 }
@@ -75,6 +89,7 @@ std::string roff_options(const std::vector<OptionSpec>& options) {
 }  // namespace
 
 std::string completion_script(const std::string& shell) {
+  if (shell == "fish") return fish_script();
   std::string verbs, words;
   for (const auto& [before, after] : words_after()) {
     if (!before.empty()) verbs += (verbs.empty() ? "      " : " | ") + ("\"" + before + "\"");

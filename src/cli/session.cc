@@ -1,5 +1,6 @@
 #include "cli/session.h"
 
+#include <absl/strings/escaping.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -247,6 +248,17 @@ bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
       std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n";
   if (!agreed) complain("nothing was changed");
   return agreed;
+}
+
+std::string bytes_of(const json::value& item, const std::string& name) {
+  const json::object& object = item.as_object();
+  if (const json::value* text = object.if_contains(name)) return std::string(text->as_string());
+  if (const json::value* encoded = object.if_contains(name + "_base64")) {
+    std::string bytes;
+    absl::Base64Unescape({encoded->as_string().data(), encoded->as_string().size()}, &bytes);
+    return bytes;
+  }
+  return {};
 }
 
 Exit exit_of(int http_status) {

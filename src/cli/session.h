@@ -60,6 +60,8 @@ class Session {
   Answer get(std::string target);
   /// The same for an existing result of a read, with any body.
   Answer judge(Result<client::Response> response);
+  /// After a failure: the next write first looks for an endpoint that answers.
+  void choose_endpoint_again() { has_chosen_endpoint_ = false; }
 
   /// The path before /kv, /txn and /watch: "/v1/groups/7", or "/v1" if there is no --group.
   std::string keyspace() const;
@@ -98,6 +100,9 @@ class Session {
   bool has_chosen_endpoint_ = false;
 };
 
+/// The field `name` of an object or, for bytes that are not text, `name`_base64. Empty if it has
+/// neither.
+std::string bytes_of(const boost::json::value& item, const std::string& name);
 /// The exit status for an HTTP status.
 Exit exit_of(int http_status);
 /// Parses a decimal number; nullopt for any other text.

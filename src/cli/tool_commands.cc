@@ -86,7 +86,7 @@ Exit run_bench_get(Session& session, const Arguments& arguments) {
 
 Exit run_completion(Session& session, const Arguments& arguments) {
   const std::string script = completion_script(arguments.text("SHELL"));
-  if (script.empty()) return session.refuse_usage("SHELL must be bash or zsh");
+  if (script.empty()) return session.refuse_usage("SHELL must be bash, zsh or fish");
   session.write(script);
   return Exit::kOk;
 }
@@ -115,7 +115,7 @@ std::vector<Command> tool_commands() {
       "conditional", "", "each write requires that its key has not changed since (If-Match)"};
   const std::vector<OptionSpec> load = {
       {"connections", "N", "connections, each with one request at a time (64)"},
-      {"seconds", "N", "duration (10)"},
+      {"seconds", "SECONDS", "duration (10)"},
       {"value-bytes", "N", "size of a value (128)"},
       {"keys", "N", "number of different keys, all below \"bench/\" (100000)"},
   };
@@ -134,7 +134,7 @@ std::vector<Command> tool_commands() {
        run_bench_get},
       {"completion",
        "Prints a shell script for command completion.",
-       {{"SHELL", "bash or zsh"}},
+       {{"SHELL", "bash, zsh or fish"}},
        {},
        run_completion},
       {"man", "Prints the manual page, for man -l.", {}, {}, run_man},
@@ -145,9 +145,10 @@ std::vector<Command> tool_commands() {
 const std::vector<Command>& commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> list;
-    for (auto part : {key_commands(), cluster_commands(), group_commands(), change_commands(),
-                      range_commands(), placement_commands(), watch_commands(), backup_commands(),
-                      user_commands(), unsafe_commands(), security_commands(), tool_commands()}) {
+    for (auto part :
+         {key_commands(), lock_commands(), cluster_commands(), group_commands(), change_commands(),
+          range_commands(), placement_commands(), watch_commands(), backup_commands(),
+          user_commands(), unsafe_commands(), security_commands(), tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;

@@ -52,7 +52,9 @@ class Top {
     json::value* nodes = document.is_object() ? document.as_object().if_contains("nodes") : nullptr;
     if (nodes == nullptr || !nodes->is_array()) return answer;
     for (json::value& node : nodes->as_array()) {
-      if (node.is_object()) add_numbers(node.as_object(), answer.response.endpoint);
+      if (!node.is_object()) continue;
+      add_traffic(node.as_object());
+      add_numbers(node.as_object(), answer.response.endpoint);
     }
     return answer;
   }
@@ -64,6 +66,23 @@ class Top {
     NodeMetrics metrics;
     Clock::time_point at;
   };
+
+  /// These come through the endpoint, so they are there even if the node itself cannot be reached.
+  void add_traffic(json::object& node) {
+    client::Request request;
+    request.target = "/v1/traffic?limit=1&node=" + json::serialize(node["id"]);
+    request.retry = false;
+    auto response = session_.client().call(std::move(request));
+    if (!response) return;
+    const json::value traffic = Answer{Exit::kOk, std::move(*response)}.json();
+    boost::system::error_code error;
+    for (const auto& [ours, theirs] : {std::pair{"requests_per_s", "/samples/0/requests_per_s"},
+                                       {"errors_per_s", "/samples/0/errors_per_s"},
+                                       {"request_p99_ms", "/samples/0/p99_ms"}}) {
+      const json::value* value = traffic.find_pointer(theirs, error);
+      if (value != nullptr && value->is_number()) node[ours] = *value;
+    }
+  }
 
   void add_numbers(json::object& node, const std::string& asked) {
     std::string address = text_field(node, "api_address");
@@ -123,6 +142,8 @@ Exit run_top(Session& session, const Arguments& arguments) {
                        {"LEADS", "leaders"},
                        {"WRITES/S", "writes_per_s"},
                        {"READS/S", "reads_per_s"},
+                       {"REQUESTS/S", "requests_per_s"},
+                       {"ERRORS/S", "errors_per_s"},
                        {"REQUEST P99 MS", "request_p99_ms"},
                        {"CPU %", "cpu_percent"},
                        {"MEMORY", "resident_bytes"},

@@ -235,8 +235,10 @@ Status read_arguments(int argc, const char* const* argv, std::set<std::string>& 
     }
     const std::string_view body = argument.substr(dashes);
     const size_t equals = body.find('=');
-    const std::string name(body.substr(0, equals));
-    if (!known(name)) return usage("unknown flag -" + name + ". See -help");
+    const std::string_view typed = body.substr(0, equals);
+    std::string name(typed == "h" ? "help" : typed);
+    std::replace(name.begin(), name.end(), '-', '_');
+    if (!known(name)) return usage("unknown flag -" + std::string(typed) + ". See -help");
     std::string value;
     if (equals != std::string_view::npos) {
       value = body.substr(equals + 1);

@@ -1,0 +1,100 @@
+#include "cli/rows/line_reader.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <string_view>
+#include <utility>
+
+namespace multiraft::cli {
+
+LineReader::~LineReader() {
+  if (converter_) iconv_close(*converter_);
+}
+
+Status LineReader::begin() {
+  using namespace std::string_view_literals;
+  while (raw_.size() < 4 && !is_read_) {
+    Result<std::string> bytes = source_();
+    if (!bytes) return bytes.status();
+    is_read_ = bytes->empty();
+    raw_ += *bytes;
+  }
+  if (raw_.starts_with("PK\3\4") || raw_.starts_with("\xd0\xcf\x11\xe0")) {
+    return {StatusCode::kInvalidArgument, "this is a workbook or an archive: save it as CSV"};
+  }
+  if (raw_.starts_with("\x1f\x8b")) {
+    return {StatusCode::kInvalidArgument, "the file is compressed: pipe it through zcat"};
+  }
+  static constexpr std::pair<std::string_view, const char*> kMarks[] = {
+      {"\xef\xbb\xbf", "UTF-8"},
+      {"\xff\xfe\0\0"sv, "UTF-32LE"},
+      {"\0\0\xfe\xff"sv, "UTF-32BE"},
+      {"\xff\xfe", "UTF-16LE"},
+      {"\xfe\xff", "UTF-16BE"}};
+  const auto* mark = std::ranges::find_if(
+      kMarks, [this](const auto& each) { return raw_.starts_with(each.first); });
+  if (mark != std::end(kMarks)) {
+    raw_.erase(0, mark->first.size());
+    encoding_ = mark->second;
+  } else if (raw_.size() >= 2 && (raw_[0] == '\0') != (raw_[1] == '\0')) {
+    encoding_ = raw_[0] == '\0' ? "UTF-16BE" : "UTF-16LE";
+  }
+  const iconv_t converter = iconv_open("UTF-8", encoding_.c_str());
+  if (reinterpret_cast<intptr_t>(converter) == -1) {
+    return {StatusCode::kInvalidArgument,
+            "the encoding \"" + encoding_ + "\" is unknown; `iconv -l` lists the names"};
+  }
+  converter_ = converter;
+  return Status::ok();
+}
+
+Status LineReader::decode_more() {
+  text_.erase(0, std::exchange(taken_, 0));
+  if (!is_read_) {
+    Result<std::string> bytes = source_();
+    if (!bytes) return bytes.status();
+    is_read_ = bytes->empty();
+    raw_ += *bytes;
+  }
+  // No character of any encoding grows to more than four times its size.
+  std::string decoded(4 * raw_.size(), '\0');
+  char* in = raw_.data();
+  char* out = decoded.data();
+  size_t in_left = raw_.size();
+  size_t out_left = decoded.size();
+  const bool failed = iconv(*converter_, &in, &in_left, &out, &out_left) == static_cast<size_t>(-1);
+  is_invalid_ = failed && (errno == EILSEQ || (errno == EINVAL && is_read_));
+  raw_.erase(0, raw_.size() - in_left);
+  text_.append(decoded.data(), decoded.size() - out_left);
+  return Status::ok();
+}
+
+Result<std::optional<std::string>> LineReader::next() {
+  ++number_;
+  if (!converter_) MR_RETURN_IF_ERROR(begin());
+  for (size_t size = 0;;) {
+    const std::string_view rest = std::string_view(text_).substr(taken_);
+    while (size < rest.size() && rest[size] != '\n' && rest[size] != '\r') ++size;
+    const bool has_more = !is_invalid_ && !(is_read_ && raw_.empty());
+    // A line feed may follow the carriage return.
+    if (has_more && size + 1 >= rest.size()) {
+      if (size > kLineBytesMax) return Status(StatusCode::kTooLarge, "the line is too long");
+      MR_RETURN_IF_ERROR(decode_more());
+      continue;
+    }
+    was_complete_ = size < rest.size() || (is_invalid_ && !is_read_);
+    if (is_invalid_ && size == rest.size()) {
+      return Status(StatusCode::kInvalidArgument,
+                    "the text is not " + encoding_ +
+                        ": save it as UTF-8, or name its encoding, as in --encoding windows-1252");
+    }
+    // Programs of DOS end their files with this byte.
+    if (rest.empty() || rest == "\x1a") return std::optional<std::string>();
+    const size_t used = std::min(rest.size(), size + (rest.substr(size, 2) == "\r\n" ? 2 : 1));
+    taken_ += used;
+    offset_ += used;
+    return std::optional<std::string>(rest.substr(0, size));
+  }
+}
+
+}  // namespace multiraft::cli

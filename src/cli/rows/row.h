@@ -1,0 +1,57 @@
+#pragma once
+// The files of `export` and `import`: one row per key (docs/use/export-import.md).
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cli/rows/line_reader.h"
+
+namespace multiraft::cli {
+
+enum class RowFormat { kJsonLines, kCsv };
+
+struct Row {
+  std::string key;
+  std::string value;
+  std::optional<int64_t> expires_unix_ms;
+  uint32_t ttl_seconds = 0;  ///< Counted from the import; 0: none.
+
+  bool operator==(const Row&) const = default;
+};
+
+/// The fields of a row as a file has them. They are also the names of the columns.
+struct RowFields {
+  std::optional<std::string> key, key_base64, value, value_base64, expires_at, ttl;
+
+  /// Null if there is no field of this name.
+  std::optional<std::string>* find(std::string_view name);
+  /// Decodes the fields and checks the limits of the store.
+  Result<Row> to_row() &&;
+};
+
+class RowReader {
+ public:
+  /// `lines` must outlive it.
+  static std::unique_ptr<RowReader> create(RowFormat format, LineReader& lines);
+  virtual ~RowReader() = default;
+
+  /// Nullopt at the end. The message of an error does not name the line.
+  virtual Result<std::optional<Row>> next() = 0;
+
+  /// Where the row that next() has returned or refused last begins.
+  uint64_t line = 0;
+  /// What the file has that is not imported, for the user.
+  std::vector<std::string> notes;
+};
+
+std::unique_ptr<RowReader> make_csv_reader(LineReader& lines);
+
+/// The first line of a CSV file, and one row of it. Both end with a line feed.
+std::string_view csv_header();
+std::string csv_text(const RowFields& fields);
+
+}  // namespace multiraft::cli

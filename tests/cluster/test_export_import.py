@@ -1,0 +1,208 @@
+"""multiraftctl export and import, and the other verbs for many keys.
+
+MULTIRAFT_EXPORT_KEYS=1000000 makes the round trip that large; -s shows the memory that it took.
+"""
+
+import base64
+import csv
+import hashlib
+import json
+import os
+import random
+import subprocess
+
+import pytest
+from harness import BIN, STEADY, eventually
+
+KEYS = int(os.environ.get("MULTIRAFT_EXPORT_KEYS", 6000))
+ODD = ["", " ", "=1+1", "'=1", "''@x", "-5", "-x", "+1", "\t=1", " =1", "a;=1", "a\r\nb", "a\nb",
+       '"', ",", "'tis", "\ufeff", "Århus", "\x00", "\x1a", "key", "value", "\uff1d1", "\\x41"]
+
+
+@pytest.fixture(scope="module")
+def node(new_shared_cluster):
+    made = new_shared_cluster(flags=STEADY).start(1)[1]
+    assert made.ask("POST", "/v1/ranges/split", {"keys": ["k/3", "k/7", "k/8"]}).status == 200
+    return made
+
+
+def command(node, *words):
+    return [BIN / "multiraftctl", "--endpoints", node.url, *words]
+
+
+@pytest.fixture
+def ctl(node):
+    def run(*words, status=0, data=b""):
+        done = subprocess.run(command(node, *words), input=data, capture_output=True, check=False)
+        assert done.returncode == status, done.stderr
+        return done.stdout if status == 0 else done.stderr.decode()
+
+    run("del", "--prefix", "", "--yes")
+    return run
+
+
+def row(key, value):
+    encoded = {"key_base64": key, "value_base64": value}
+    return json.dumps({name: base64.b64encode(each).decode() for name, each in encoded.items()})
+
+
+def rows(count):
+    generator = random.Random(count)
+    for number in range(count):
+        value = generator.choice([generator.randbytes(20), generator.choice(ODD).encode()])
+        yield row(b"k/%d" % number, value) + "\n"
+
+
+def stored(ctl, *words):
+    return [json.loads(line) for line in ctl(*words, "export").splitlines()]
+
+
+def digest(node, group):
+    """Of the keys and values as the server has them."""
+    result, token = hashlib.sha256(), ""
+    while token is not None:
+        page = node.ask("GET", f"/v1{group}/kv?limit=10000" + (token and f"&page_token={token}"))
+        for item in page.json()["items"]:
+            del item["etag"]
+            result.update(json.dumps(item).encode())
+        token = page.json().get("next_page_token")
+    return result.hexdigest()
+
+
+def peak_kib(node, *words):
+    # Measured by a small parent: a child begins with the peak of the process that starts it.
+    done = subprocess.run(["/usr/bin/time", "-f", "%M", *command(node, *words)],
+                          capture_output=True, check=True)
+    return int(done.stderr.split()[-1])
+
+
+@pytest.mark.parametrize("name", ["keys.csv", "keys.jsonl"])
+def test_keys_survive_a_round_trip_in_constant_memory(node, ctl, tmp_path, name):
+    peaks = []
+    for count in (3000, KEYS):
+        ctl("-g", "1", "del", "--prefix", "", "--yes")
+        with open(tmp_path / "source", "w") as source:
+            source.writelines(rows(count))
+        ctl("import", tmp_path / "source")
+        (tmp_path / name).unlink(missing_ok=True)
+        peaks.append((peak_kib(node, "export", "--file", tmp_path / name),
+                      peak_kib(node, "-g", "1", "import", tmp_path / name)))
+        assert int(ctl("-g", "1", "scan", "--count")) == count
+        assert digest(node, "") == digest(node, "/groups/1")
+    print(f"KiB for export and import of 3000 keys: {peaks[0]}; of {KEYS}: {peaks[1]}")
+
+
+@pytest.mark.parametrize("form", ["csv", "jsonl"])
+def test_odd_and_largest_keys_survive(node, ctl, form):
+    pairs = [(each.encode() or b"k", each.encode()) for each in ODD]
+    pairs += [(b"key", b"value"), (b"\xff" * 4096, b"\0" * (8 << 20)), (b"z", b'"' * (8 << 20))]
+    ctl("import", "-", data="\n".join(row(*pair) for pair in pairs).encode())
+    before, text = digest(node, ""), ctl("export", "--format", form)
+    ctl("del", "--prefix", "", "--yes")
+    ctl("import", "-", data=text)
+    assert digest(node, "") == before
+
+
+def test_no_cell_is_a_formula(ctl):
+    ctl("import", "-", data="\n".join(row(b"=" + t.encode(), t.encode()) for t in ODD).encode())
+    text = ctl("export", "--format", "csv").decode()
+    for delimiter in ",;":
+        cells = [cell.lstrip() for line in csv.reader(text.splitlines(True), delimiter=delimiter)
+                 for cell in line]
+        assert [cell for cell in cells if cell[:1] in tuple("=+-@\uff1d") and cell != "-5"] == []
+
+
+def test_times_to_live_are_kept(ctl):
+    ctl("import", "-", data=b"key,value,ttl,expires_at\na,1,600,\nb,2,,2001-01-01T00:00:00Z\nc,3")
+    assert [("expires_at" in each, each["key"]) for each in stored(ctl)] == [
+        (True, "a"), (False, "c")]
+    ctl("-g", "1", "import", "-", data=ctl("export", "a", "--format", "csv"))
+    assert "expires_at" in json.loads(ctl("-g", "1", "export", "a"))
+
+
+TABLE = 'key,value\na,"x, ""y""\nz"\nÅrhus,€\n'
+
+
+@pytest.mark.parametrize("data, options", [
+    (TABLE.encode("utf-8-sig").replace(b"\n", b"\r\n"), []),
+    (TABLE.encode("utf-16"), []),
+    (TABLE.encode("utf-16-be"), []),
+    (TABLE.encode("cp1252"), ["--encoding", "windows-1252"]),
+    (TABLE.replace("\n", "\r").encode() + b"\x1a", []),
+    ('sep=;\nMy keys;;\n;;\nValue;Note;KEY\n"x, ""y""\nz";;a\n;;\n€;n;Århus'.encode(), []),
+    ('key\tvalue\t\t\na\t"x, ""y""\nz"\t\t\n\nÅrhus\t€\n\n'.encode(), []),
+    ('key, value\na, "x, ""y""\nz"\nÅrhus , €\n'.encode(), []),
+])
+def test_tables_as_people_save_them(ctl, data, options):
+    ctl("import", "-", *options, data=data)
+    assert stored(ctl) == [{"key": "a", "value": 'x, "y"\nz'}, {"key": "Århus", "value": "€"}]
+
+
+@pytest.mark.parametrize("data, message", [
+    (TABLE.encode("cp1252"), "line 4: the text is not UTF-8"),
+    (TABLE.encode() + b"b,1,2\n", "line 5: the row has more cells"),
+    (TABLE.encode() + b'b,"1\nc,2\n', "line 5: a quote is not closed"),
+    (TABLE.encode() + b"b\n", "line 5: the row has no value"),
+    (TABLE.encode() + b",1\n", "line 5: the key is empty"),
+    (TABLE.encode() * 2, "line 5: the names of the columns come again"),
+    (TABLE.encode() + b"k" * 4097 + b",1\n", "line 5: the key has more than 4096 bytes"),
+    (b"a,1\nb,2\n", "line 1: no line names the columns"),
+    (b"key,value,expires_at\na,1,01/02/2031\n", "line 2: expires_at is"),
+    (b"PK\3\4....", "save it as CSV"),
+    (b'{"key":"a","value":"1"}\n\n{"key":"b","value":2}', 'line 3: "value" is not a string'),
+    (b'{"key":"a","vaule":"1"}', 'line 1: the field "vaule" is unknown'),
+    (b'[{"key":"a","value":"1"}]', "line 1: this is not one JSON object"),
+], ids=lambda each: each if isinstance(each, str) else "")
+def test_a_bad_row_is_named_and_nothing_is_written(ctl, data, message):
+    assert message in ctl("import", "-", data=data, status=2)
+    assert stored(ctl) == []
+
+
+@pytest.mark.parametrize("name", ["keys.csv", "keys.jsonl"])
+def test_an_export_continues_wherever_it_was_cut(ctl, tmp_path, name):
+    ctl("import", "-", data='key,value\nj,0\nk/1,"Å\n€"\nk/4,2\nk/9,3\nl,4'.encode())
+    path = tmp_path / name
+    ctl("export", "k/", "--file", path)
+    whole = path.read_bytes()
+    assert "exists" in ctl("export", "k/", "--file", path, status=2)
+    assert "not from such an export" in ctl("export", "l", "--file", path, "--continue", status=2)
+    for size in [*range(0, len(whole), 2), len(whole)]:
+        path.write_bytes(whole[:size])
+        ctl("export", "k/", "--file", path, "--continue")
+        assert path.read_bytes() == whole, size
+
+
+def test_an_import_continues_after_it_was_killed(node, ctl, tmp_path):
+    path, mark = tmp_path / "keys", tmp_path / "keys.imported"
+    path.write_text("".join(rows(30000)))
+    with subprocess.Popen(command(node, "import", path)) as process:
+        eventually(lambda: mark.exists() and mark.read_text(), "some rows are imported")
+        process.kill()
+    assert "another group" in ctl("-g", "1", "import", path, "--continue", status=2)
+    result = json.loads(ctl("import", path, "--continue", "-o", "json"))
+    assert result["before"] > 0 and result["before"] + result["imported"] == 30000
+    assert (int(ctl("scan", "--count")), mark.exists()) == (30000, False)
+
+
+def test_an_empty_prefix_asks_first(ctl):
+    ctl("import", "-", data=b"key,value\na/1,1\na/2,2\nb,3")
+    assert "ALL keys" in ctl("del", "--prefix", "", status=2)
+    ctl("del", "--prefix", "a/", "--timeout", "1m")
+    assert ctl("scan", "--count") == b"1\n"
+
+
+@pytest.mark.parametrize("words, message", [
+    (["gte", "a"], 'did you mean "get"?'),
+    (["-g", "1", "delete", "a"], 'did you mean "del"?'),
+    (["member", "lst"], 'did you mean "list"?'),
+    (["scan", "--keysonly"], 'did you mean "--keys-only"?'),
+    (["--endpoint", "a", "health"], 'did you mean "--endpoints"?'),
+    (["get", "a", "--timeout", "1500ms"], "whole seconds"),
+])
+def test_typos_get_a_suggestion(ctl, words, message):
+    assert message in ctl(*words, status=2)
+
+
+def test_help_and_version(ctl):
+    assert ctl("help") == ctl("--help") and b"--keys-only" in ctl("help", "scan")
+    assert ctl("--version") == ctl("version")
