@@ -1,6 +1,6 @@
 # Builds the console (console/README.md) and compiles its files into the server. Without it the
 # files are empty, and /console/ says so.
-option(MULTIRAFT_CONSOLE "Build the console, which needs Node.js" OFF)
+option(MULTIRAFT_CONSOLE "Build the console, which needs Node.js" ${PROJECT_IS_TOP_LEVEL})
 
 function(mr_embed_console target)
   set(source ${PROJECT_SOURCE_DIR}/console)

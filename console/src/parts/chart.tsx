@@ -37,11 +37,12 @@ export function Chart({ title, unit, colour, times, values }: Props) {
     const chart = plot.current = new uPlot({
       width: element.clientWidth,
       height: HEIGHT,
+      padding: [8, 16, 0, 0],
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false } },
       scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.15 : 1] } },
       axes: [
-        { ...axis, size: 26, space: 64, grid: { show: false },
+        { ...axis, size: 26, space: 48, incrs: [60, 120, 300], grid: { show: false },
           values: (_, ticks) => ticks.map((tick) => clock(tick).slice(0, 5)) },
         { ...axis, size: 42, space: 28, values: (_, ticks) => ticks.map(compact) },
       ],

@@ -70,7 +70,7 @@ export function Keys({ parameters }: { parameters: Place["parameters"] }) {
     .filter((each) => each.startsWith(prefix)).map((key) => ({ key, isFolder: true }));
   return <Screen title="Keys" actions={<>
     {group !== SHARDED && hasSharded && <a class="button" href={href("keys")}>Sharded keyspace</a>}
-    <Jump label="Open a group by number"
+    <Jump label="Open group number…"
       onEnter={(text) => go("keys", { group: /\d+/.exec(text)?.[0] })} />
     {user.may("writer", group, prefix) &&
       <ActionButton label="Create a key" tone="primary" action={() => create(group, prefix)} />}

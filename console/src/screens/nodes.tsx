@@ -58,7 +58,8 @@ function Row({ node }: { node: Node }) {
       <div class="muted">{size(disk.free_bytes)} free of {size(disk.total_bytes)}</div>
     </>}</td>
     <td class="number">{node.load && `${Math.round(node.load.cpu * 100)} %`}</td>
-    <td class="number">{count(node.groups.length + node.ranges)}</td>
+    <td class="number">{count(node.ranges)}</td>
+    <td class="number">{count(node.groups.length)}</td>
     <td class="number">{count(node.leaders)}</td>
     <td>{node.version}</td>
     <td>{useUser().is("operator") && <div class="buttons">
@@ -71,7 +72,8 @@ function Row({ node }: { node: Node }) {
 }
 
 export function Nodes() {
-  const titles = ["Node", "State", "Labels", "Disk", "#CPU", "#Replicas", "#Leads", "Version", ""];
+  const titles =
+    ["Node", "State", "Labels", "Disk", "#CPU", "#Ranges", "#Groups", "#Leads", "Version", ""];
   return <Screen title="Nodes">
     <Loaded from={usePoll(getNodes, 2_000)}>{(nodes) => <>
       <Card>

@@ -8,7 +8,8 @@ import { EventList, OperationList, getOperations } from "../parts/activity";
 import { Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
 import { Chart } from "../parts/chart";
 
-const SAMPLES = 180;
+/** A new cluster has less than 15 minutes to show, and its charts are at least this wide. */
+const SAMPLES_MIN = 24;
 const HEADLINES = {
   ok: "The cluster is healthy",
   degraded: "The cluster works, but needs attention",
@@ -21,7 +22,8 @@ async function getTraffic(nodes: number[]) {
     nodes.map((node) => get<Api["Traffic"]>("/v1/traffic", { node })));
   const all = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
   if (all.length === 0 && answers[0]?.status === "rejected") throw answers[0].reason;
-  const ages = Array.from({ length: SAMPLES }, (_, i) => SAMPLES - i);
+  const length = Math.max(SAMPLES_MIN, ...all.map(({ samples }) => samples.length));
+  const ages = Array.from({ length }, (_, i) => length - i);
   const line = (field: keyof Api["TrafficSample"], join: (a: number, b: number) => number) =>
     ages.map((age) => {
       const values = all.flatMap(({ samples }) => samples[samples.length - age]?.[field] ?? []);

@@ -2,7 +2,7 @@
 
 import { type Api, get, send } from "../lib/api";
 import { fromJson, fromPrintable, printable } from "../lib/bytes";
-import { count, listOf, plural, sentence, size, wholeNumber } from "../lib/format";
+import { count, listOf, plural, sentence, wholeNumber } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton, type Values } from "../parts/action";
@@ -102,19 +102,19 @@ export function Rules() {
 export function Placement() {
   const polled = usePoll(() => get<Api["Placement"]>("/v1/placement"), 3_000);
   const paused = polled.data?.paused;
-  const titles = ["Node", "#Replicas", "#Leads", "#Data", "#Arriving", "#Leaving", "Notes"];
+  const titles = ["Node", "#Replicas", "#Leads", "#Arriving", "#Leaving", "Notes"];
   return <Card title="Placement" actions={useUser().is("operator") && paused !== undefined &&
     <ActionButton label={paused ? "Resume" : "Pause"} action={() => setPaused(!paused)} />}>
     <Loaded from={polled}>{(status) => <>
       {status.unmet_rules.map((text) => <Notice tone="warn">{sentence(text)}</Notice>)}
       <p class="muted">
         {status.paused ? "Paused" : sentence(status.waiting) ||
-          `${plural(status.moves, "move")} under way`}.
+          (status.moves > 0 ? `${plural(status.moves, "move")} under way` : "Nothing is moving")}.
       </p>
       <Table label="placement" titles={titles}>{status.nodes.map((node) => <tr key={node.id}>
         <td><strong>Node {node.id}</strong></td>
-        {[count(node.replicas), count(node.leaders), size(node.data_bytes), node.incoming,
-          node.outgoing].map((text) => <td class="number">{text}</td>)}
+        {[count(node.replicas), count(node.leaders), node.incoming, node.outgoing]
+          .map((text) => <td class="number">{text}</td>)}
         <td class="muted wrap">{sentence(node.reasons.join("; "))}</td>
       </tr>)}</Table>
     </>}</Loaded>

@@ -1,0 +1,147 @@
+// The console when the cluster is secure, broken or large.
+
+import assert from "node:assert/strict";
+import console from "node:console";
+import { after, before, describe, test } from "node:test";
+import { Tab, startBrowser } from "./browser.js";
+import { Cluster, eventually } from "./cluster.js";
+
+describe("hard settings", () => {
+  let browser;
+  before(async () => (browser = await startBrowser()));
+  after(() => browser.close());
+
+  async function start(context, size, options) {
+    const cluster = await Cluster.start(size, options);
+    context.after(() => cluster.close());
+    return cluster;
+  }
+
+  async function signIn(tab, token) {
+    await tab.page.getByLabel("Token").fill(token);
+    await tab.button("Sign in").click();
+  }
+
+  test("a secure cluster offers what the user may do", async (context) => {
+    const cluster = await start(context, 3, { isSecure: true, flags: ["-election_ms=4000"] });
+    const [node] = cluster.nodes;
+    await node.ask("PUT", "/v1/kv/orders/1", "paid");
+    await node.ask("PUT", "/v1/kv/secret", "s");
+    const admin = await Tab.open(browser, node, "#/users");
+    await admin.sees("Sign in");
+    await admin.inspect("sign-in");
+    await signIn(admin, cluster.token);
+    await admin.act("Add a user", { Name: "ann", Grants: "reader sharded orders/" });
+    await admin.page.getByRole("link", { name: "ann" }).click();
+    await admin.submit("Create a token");
+    const token = await admin.page.getByLabel("Token", { exact: true }).inputValue();
+    await admin.button("Close").click();
+    await admin.sees("never");
+    await admin.inspect("users");
+
+    const ann = await Tab.open(browser, cluster.nodes[1]);
+    await eventually(async () => (await cluster.nodes[1].ask("GET", "/v1/auth/users/ann")).tokens,
+      "node 2 knows the token");
+    await signIn(ann, token);
+    await ann.page.getByRole("link", { name: "orders/" }).click();
+    await ann.page.getByRole("link", { name: "1", exact: true }).click();
+    await ann.sees("paid");
+    const screens = () => ann.page.getByRole("navigation", { name: "Screens" }).getByRole("link");
+    assert.deepEqual(await screens().allTextContents(), ["Keys"]);
+    assert.equal(await ann.button("Edit").count() + await ann.button("Create a key").count(), 0);
+
+    await admin.act("Edit ann", { Grants: "writer sharded orders/\nmonitor" });
+    await ann.act("Edit", { Value: "sent" });
+    await screens().getByText("Nodes").click();
+    await ann.sees("host=h3");
+    assert.equal(await ann.button("Drain node 1").count(), 0);
+    await screens().getByText("Overview").click();
+    await ann.sees("The cluster is healthy");
+    await ann.page.getByRole("region", { name: "Errors" }).getByText(/^0 per second/).waitFor();
+
+    ann.expected = /401/;
+    await admin.page.getByRole("button", { name: "Revoke" }).click();
+    await admin.act(null, { confirm: "ann" });
+    await ann.sees("was revoked");
+    admin.expected = /404.*users\/ann\/tokens/;
+    await admin.act("Remove ann", { confirm: "ann" });
+    await admin.sees("only the built-in admin");
+    await admin.button("Sign out").click();
+    await admin.sees("Sign in");
+    await Promise.all([admin.close(), ann.close()]);
+  });
+
+  test("it works without a quorum, and outlives its node", async (context) => {
+    const cluster = await start(context, 3, { flags: ["-suspect_s=2", "-gone_s=4"] });
+    const [first, second, third] = cluster.nodes;
+    const tab = await Tab.open(browser, first);
+    tab.expected = /50[34]|net::ERR_/;
+    await tab.sees("The cluster is healthy");
+    await third.kill();
+    await tab.sees("Dead nodes: 3");
+    await second.kill();
+    await tab.sees(/You see what it knew \d+ s ago.*silent nodes: 2, 3/);
+    await tab.sees("2 dead");
+    await tab.inspect("no-quorum");
+    for (const [screen, text] of [["nodes", "silent for"], ["groups", "leaderless"],
+      ["operations", "Events of this node"], ["keys", "cannot serve"], ["ranges", "1 range"]]) {
+      await tab.go(`#/${screen}`);
+      await tab.sees(text);
+    }
+    await first.kill();
+    await tab.sees("This node has not answered for");
+    await tab.sees("1 range");
+    await tab.inspect("offline");
+    for (const node of cluster.nodes) node.start();
+    await tab.go("#/");
+    await tab.sees("The cluster is healthy");
+    assert.equal(await tab.page.getByText("has not answered for").count(), 0);
+    await tab.close();
+  });
+
+  test("ten thousand groups scroll and filter, and ranges come in pages", async (context) => {
+    const [node] = (await start(context, 1)).nodes;
+    const numbers = (count) => Array.from({ length: count }, (_, i) => i + 2);
+    await node.ask("POST", "/v1/groups?wait=120s", numbers(9_998).map((id) => ({ id, members: [1] })));
+    const tab = await Tab.open(browser, node, "#/groups");
+    await tab.sees("10,000 groups");
+    await tab.page.getByRole("region", { name: "Table of groups" })
+      .evaluate((box) => box.scrollTo(0, box.scrollHeight));
+    await tab.sees("Group 9999");
+    assert.ok(await tab.page.getByRole("row").count() < 60);
+    await tab.page.getByRole("searchbox").fill("777");
+    await tab.sees("11 of 10,000 groups");
+
+    await tab.go("#/");
+    await tab.sees("9,999 ok");
+    await measureOverview(tab, node);
+
+    for (const first of [1000, 1110]) {
+      await node.ask("POST", "/v1/ranges/split", { keys: numbers(110).map((i) => `k${first + i}`) });
+    }
+    await tab.go("#/ranges");
+    await tab.sees("200 of 221 ranges");
+    await tab.inspect("many-ranges");
+    await tab.page.getByRole("link", { name: "Next" }).click();
+    await tab.sees("21 of 221 ranges");
+    await tab.close();
+  });
+});
+
+/** With CONSOLE_COST=SECONDS: prints the node's processor time with and without the overview. */
+async function measureOverview(tab, node) {
+  const seconds = Number(globalThis.process.env.CONSOLE_COST ?? 0);
+  if (seconds === 0) return;
+  const used = async () => Number(
+    /^process_cpu_seconds_total (.*)$/m.exec((await node.request("GET", "/metrics")).text)[1]);
+  const share = async () => {
+    const before = await used();
+    await tab.page.waitForTimeout(seconds * 1_000);
+    return `${(100 * (await used() - before) / seconds).toFixed(2)} %`;
+  };
+  await share();
+  const open = await share();
+  await tab.page.goto("about:blank");
+  console.log(`of a core with the overview open: ${open}, closed: ${await share()}`);
+  await tab.page.goto(`${node.url}/console/`);
+}
