@@ -58,5 +58,5 @@ function App({ isStrict }: { isStrict: boolean }) {
     : <SignIn wasRefused={state === "refused"} onDone={() => setState("in")} />;
 }
 
-void get<{ security: string }>("/console/mode.json").catch(() => undefined).then((mode) =>
-  render(<App isStrict={mode?.security === "strict"} />, document.getElementById("app")!));
+void fetch("mode.txt").then((response) => response.text()).catch(() => "").then((mode) =>
+  render(<App isStrict={mode === "strict"} />, document.getElementById("app")!));

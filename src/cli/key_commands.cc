@@ -1,7 +1,7 @@
 // The commands get, put, del, scan, txn and watch.
 
-#include <boost/json/array.hpp>
 #include <absl/strings/escaping.h>
+#include <boost/json/array.hpp>
 
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>

@@ -81,6 +81,7 @@ void RestHandler::v1_members(Call& call) {
 }
 
 void RestHandler::show_group(Call& call) {
+  if (ask_named_node(call, "/v1/groups/" + to_string(call.path.group))) return;
   service_.measure_group(call.path.group, answer<&RestHandler::on_group, service::GroupInfo>(
                                               std::move(call.exchange)));
 }

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "rest/rest_handler.h"
+#include "security/policy.h"
 
 namespace multiraft::embedded {
 std::string_view console_css();
@@ -47,6 +48,12 @@ std::string console_is_missing(bool is_wanted) {
 void RestHandler::console(Call& call) {
   if (std::string why = console_is_missing(config_.console); !why.empty()) {
     return refuse_with(*call.exchange, api::no_such_path(std::move(why)));
+  }
+  if (call.path.name == "mode.txt") {
+    // So that the page asks for a token at once, and not after a request has been refused.
+    const bool is_strict = config_.security && config_.security->mode() == security::Mode::kStrict;
+    fill_text(*call.exchange, kTextType, is_strict ? "strict" : "open");
+    return call.exchange->finish();
   }
   for (const ConsoleFile& file : kConsoleFiles) {
     if (file.name != call.path.name) continue;

@@ -178,6 +178,9 @@ class RestHandler final : public http::Handler {
   void on_groups(std::unique_ptr<Listing> listing, service::Reply<service::GroupPage> reply);
   void live(Call& call);
   void ready(Call& call);
+  /// If "?node=" names another node, answers with what that one says to `target`, and returns true.
+  /// `target` lacks the parameter, so that a wrong address cannot make the request go in circles.
+  bool ask_named_node(Call& call, std::string target);
   void openapi(Call& call);
   void traffic(Call& call);     // traffic_handler.cc
   void console(Call& call);     // console_handler.cc

@@ -1,5 +1,5 @@
-// The part of RestHandler for GET /v1/traffic. A browser can only ask the node that has served its
-// page, so that node fetches the figures of the others.
+// The part of RestHandler for GET /v1/traffic, and for "?node=". A browser can only ask the node
+// that has served its page, so that node fetches what others know.
 
 #include <algorithm>
 #include <string>
@@ -13,17 +13,23 @@
 namespace multiraft::rest {
 
 void RestHandler::traffic(Call& call) {
-  uint64_t node = service_.node().value;
   uint64_t limit = TrafficHistory::kSamplesMax;
-  std::string wrong = call.query.take_number("node", 1, limits::kNodeIdMax, node);
-  if (wrong.empty()) wrong = call.query.take_number("limit", 1, TrafficHistory::kSamplesMax, limit);
+  std::string wrong = call.query.take_number("limit", 1, TrafficHistory::kSamplesMax, limit);
   if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
-  if (node == service_.node().value) {
-    fill_text(*call.exchange, kJsonType, config_.traffic->text(NodeId(node), limit));
-    return call.exchange->finish();
+  if (ask_named_node(call, "/v1/traffic?limit=" + std::to_string(limit))) return;
+  fill_text(*call.exchange, kJsonType, config_.traffic->text(service_.node(), limit));
+  call.exchange->finish();
+}
+
+bool RestHandler::ask_named_node(Call& call, std::string target) {
+  uint64_t node = service_.node().value;
+  if (std::string wrong = call.query.take_number("node", 1, limits::kNodeIdMax, node);
+      !wrong.empty()) {
+    refuse_with(*call.exchange, std::move(wrong));
+    return true;
   }
-  // Without `node`, so that a wrong address cannot make the request go round in circles.
-  call.exchange->target = "/v1/traffic?limit=" + std::to_string(limit);
+  if (node == service_.node().value) return false;
+  call.exchange->target = std::move(target);
   state_of(*call.exchange).forward =
       request_to_forward(call.head, call.exchange->target, {}, call.exchange->request_id);
   service_.list_nodes([this, id = NodeId(node), exchange = std::move(call.exchange)](
@@ -43,6 +49,7 @@ void RestHandler::traffic(Call& call) {
     }
     refuse_with(*exchange, api::status_problem(error, NodeId(), true));
   });
+  return true;
 }
 
 }  // namespace multiraft::rest

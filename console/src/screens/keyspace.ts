@@ -28,7 +28,9 @@ export async function list(group: string, prefix: Bytes, from: Bytes, max: numbe
   let page_token: string | undefined;
   while (start !== undefined && (end === undefined || start < end)) {
     const page: Api["Page"] = await get(`${baseOf(group)}/kv`, {
-      start_base64: start ? toBase64(start) : undefined, end_base64: end && toBase64(end),
+      // A token takes the place of the start; with both the address might be too long.
+      start_base64: start && !page_token ? toBase64(start) : undefined,
+      end_base64: end && toBase64(end),
       keys_only: true, limit: max + 1, page_token,
     });
     for (const item of page.items ?? []) {

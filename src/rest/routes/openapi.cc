@@ -49,7 +49,7 @@ std::string_view media_types(Body body) {
     case Body::kText:
       return "text/plain";
     case Body::kWebPage:
-      return "text/html text/javascript text/css image/svg+xml";
+      return "text/html text/plain text/javascript text/css image/svg+xml";
     case Body::kEvents:
       return "text/event-stream";
     case Body::kJsonOrEvents:

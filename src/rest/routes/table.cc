@@ -146,7 +146,7 @@ std::span<const Route> RouteTable::rows() {
       {kPost, "/v1/groups", kOperator, kLists, Body::kJsonList, "wait", Body::kJson,
        "200 201 202 409", "Creates one group or several", run<&AdminHandler::create_groups>,
        Guard::kRepeatable},
-      {kGet, "/v1/groups/{group:any}", kMonitor, kLists, Body::kNone, "", Body::kJson, "200",
+      {kGet, "/v1/groups/{group:any}", kMonitor, kLists, Body::kNone, "node", Body::kJson, "200",
        "The state of a group", run<&RestHandler::show_group>},
       {kDelete, "/v1/groups/{group:any}", kAdmin, kLists, Body::kNone, "wait", Body::kNone,
        "202 204 409", "Deletes a group and all of its data", run<&AdminHandler::delete_group>},
