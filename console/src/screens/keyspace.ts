@@ -74,7 +74,7 @@ export async function write(
 ): Promise<void> {
   // A browser would remove these two from a path.
   const isDots = key === "." || key === "..";
-  const path = `${baseOf(group)}/kv/${isDots ? "" : percentEncode(key)}`;
+  const path = `${baseOf(group)}/kv${isDots ? "" : `/${percentEncode(key)}`}`;
   try {
     await send(bytes === undefined ? "DELETE" : "PUT", path, {
       query: { ttl, key_base64: isDots ? toBase64(key) : undefined },
