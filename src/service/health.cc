@@ -88,7 +88,7 @@ Health assess_health(const HealthFacts& facts) {
       // One that is to leave is counted by the group until its removal has been committed.
       if (!member.voter || !member.confirmed) continue;
       ++members.voters;
-      members.live_voters += lives ? 1 : 0;
+      members.live_voters += lives && is_on_present_disk(facts.view, member) ? 1 : 0;
     }
     const uint64_t as_range = group.range ? 1 : 0;
     health.ranges += as_range;
@@ -116,8 +116,10 @@ Health assess_health(const HealthFacts& facts) {
         "docs/operate/disaster-recovery.md");
   }
   if (without_quorum.count() > 0) {
-    reason("groups without a majority of their voters, which serve nobody: " +
-           without_quorum.text() + ". Start the nodes that are dead");
+    reason(
+        "groups without a majority of their voters, which serve nobody: " + without_quorum.text() +
+        ". Start the nodes that are dead; if they or their disks are lost for good, see "
+        "multiraftctl unsafe recover");
   }
   if (without_leader.count() > 0) {
     reason("groups without a known leader: " + without_leader.text() +
