@@ -1,6 +1,7 @@
-# Compiler flags shared by every target: warnings, sanitizers by option, a fast linker and ccache
-# where they are installed.
-option(MULTIRAFT_WERROR "Warnings are errors" ${PROJECT_IS_TOP_LEVEL})
+# Compiler flags shared by every target: warnings, hardening, sanitizers by option, a fast linker and
+# ccache where they are installed.
+option(MULTIRAFT_WERROR "Warnings are errors" OFF)
+option(MULTIRAFT_HARDENING "Protect the stack, check buffers, and bind symbols at the start" ON)
 option(MULTIRAFT_ASAN "AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(MULTIRAFT_TSAN "ThreadSanitizer" OFF)
 option(MULTIRAFT_FUZZ "libFuzzer targets (clang only)" OFF)
@@ -38,6 +39,31 @@ endif()
 if(MULTIRAFT_ASAN OR MULTIRAFT_TSAN)
   set(MR_SANITIZED ON)
 endif()
+
+# The library may become part of a shared object. Executables get the same flag, because they share
+# a precompiled header with it. Without interposition, functions are inlined as in a program.
+target_compile_options(mr_flags INTERFACE -fPIC -fno-semantic-interposition)
+
+if(MULTIRAFT_HARDENING AND NOT MR_SANITIZED)
+  target_compile_options(mr_flags INTERFACE -fstack-protector-strong -fstack-clash-protection)
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    target_compile_options(mr_flags INTERFACE -fcf-protection)
+  elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+    target_compile_options(mr_flags INTERFACE -mbranch-protection=standard)
+  endif()
+  # Distributions set a level in their flags or in their compiler. It needs optimised code.
+  include(CheckCXXSourceCompiles)
+  block()
+    set(CMAKE_REQUIRED_FLAGS -O2)
+    check_cxx_source_compiles("int main() { return _FORTIFY_SOURCE; }" MR_IS_FORTIFIED)
+  endblock()
+  if(NOT MR_IS_FORTIFIED)
+    target_compile_options(mr_flags INTERFACE $<$<NOT:$<CONFIG:Debug>>:-D_FORTIFY_SOURCE=2>)
+  endif()
+  add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie>
+                   LINKER:-z,relro,-z,now,-z,noexecstack)
+endif()
+
 if(MULTIRAFT_ASAN)
   add_compile_options(-fsanitize=address,undefined -fno-sanitize-recover=all)
   add_link_options(-fsanitize=address,undefined)

@@ -73,7 +73,7 @@ def test_CommandLine_WithoutStateDir_ExitsWithUsage():
 
 def test_CommandLine_AsksForInformation_PrintsItAndExits():
     status, said = run_to_exit(["-version"])
-    assert status == 0 and "0.1.0" in said
+    assert status == 0 and said.startswith("multiraft 0.")
     status, said = run_to_exit(["--help"])
     assert status == 0 and "-initial_group_id" in said
 

@@ -95,6 +95,21 @@ def test_Program_IsStripped_AndHasTheCodeThatWasTested(unpacked, program, tmp_pa
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
+def test_Program_IsHardened(unpacked, program):
+    facts = run("readelf", "--wide", "--segments", "--dynamic", "--dyn-syms",
+                unpacked / "programs/usr/bin" / program)
+    for sign in ("GNU_RELRO", r"Flags:.* NOW", r"Flags:.* PIE", "GNU_STACK.* RW ",
+                 "__stack_chk_fail", r"printf_chk"):
+        assert re.search(sign, facts), sign
+
+
+def test_Library_FitsIntoASharedObject(unpacked, tmp_path):
+    archives = sorted((unpacked / "library/usr/lib").glob("*.a"))
+    run("c++", "-shared", "-fuse-ld=lld", "-Wl,-z,text,--whole-archive", *archives,
+        "-Wl,--no-whole-archive", "-o", tmp_path / "all.so")
+
+
+@pytest.mark.parametrize("program", PROGRAMS)
 def test_ProgramOfTheArchive_LoadsOnlyGlibcFromTheSystem(unpacked, program):
     loaded = re.findall(r"(\S+) => (\S+)", run("ldd", unpacked / "archive/bin" / program))
     outside = {name for name, path in loaded if not path.startswith(str(unpacked / "archive"))}
