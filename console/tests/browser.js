@@ -88,7 +88,8 @@ export class Tab {
         document.documentElement.scrollWidth - window.innerWidth);
       assert.ok(excess <= 0, `${name} is ${excess} px wider than ${width} px`);
       if (process.env.CONSOLE_PICTURES) {
-        await this.page.screenshot({ path: `${BUILD}/console/${name}-${colorScheme}-${width}.png` });
+        const path = `${BUILD}/console/${name}-${colorScheme}-${width}.png`;
+        await this.page.screenshot({ path });
       }
       if ((colorScheme === "dark") !== (width === 400)) continue;
       const { violations } = await this.page.evaluate(() =>

@@ -74,7 +74,7 @@ class Node {
     });
   }
 
-  /** Repeats the request while an election is in its way. Returns the body, parsed if it is JSON. */
+  /** Repeats the request while an election is in its way. Returns the body; JSON is parsed. */
   async ask(method, path, body) {
     const { status, text } = await eventually(async () => {
       const answer = await this.request(method, path, body);

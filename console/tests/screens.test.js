@@ -23,7 +23,8 @@ describe("an open cluster", () => {
   const put = (key, value) => node.ask("PUT", `/v1/kv/${encodeURIComponent(key)}`, value);
   const read = (key) => node.ask("GET", `/v1/kv/${encodeURIComponent(key)}`);
   const ranges = async () => (await node.ask("GET", "/v1/ranges")).ranges;
-  const columns = () => page.getByRole("group", { name: "Ranges in key order" }).getByRole("button");
+  const columns = () =>
+    page.getByRole("group", { name: "Ranges in key order" }).getByRole("button");
 
   test("the page is small, and forbids foreign scripts", async () => {
     const response = await page.reload();
@@ -165,7 +166,8 @@ describe("an open cluster", () => {
   test("an operation is shown and cancelled; events are filtered", async () => {
     await node.ask("POST", "/v1/groups", { id: 8, members: [1, 2, 3] });
     cluster.nodes[3].process.kill("SIGSTOP");
-    const { operation } = await node.ask("POST", "/v1/groups/8/members?wait=0s&force=true", { id: 4 });
+    const { operation } =
+      await node.ask("POST", "/v1/groups/8/members?wait=0s&force=true", { id: 4 });
     await tab.go("#/operations");
     await page.getByRole("progressbar", { name: `operation ${operation}` }).waitFor();
     await tab.inspect("operations");

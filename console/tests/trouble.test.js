@@ -102,7 +102,8 @@ describe("hard settings", () => {
   test("ten thousand groups scroll and filter, and ranges come in pages", async (context) => {
     const [node] = (await start(context, 1)).nodes;
     const numbers = (count) => Array.from({ length: count }, (_, i) => i + 2);
-    await node.ask("POST", "/v1/groups?wait=120s", numbers(9_998).map((id) => ({ id, members: [1] })));
+    await node.ask("POST", "/v1/groups?wait=120s",
+      numbers(9_998).map((id) => ({ id, members: [1] })));
     const tab = await Tab.open(browser, node, "#/groups");
     await tab.sees("10,000 groups");
     await tab.page.getByRole("region", { name: "Table of groups" })
@@ -117,7 +118,8 @@ describe("hard settings", () => {
     await measureOverview(tab, node);
 
     for (const first of [1000, 1110]) {
-      await node.ask("POST", "/v1/ranges/split", { keys: numbers(110).map((i) => `k${first + i}`) });
+      await node.ask("POST", "/v1/ranges/split",
+        { keys: numbers(110).map((i) => `k${first + i}`) });
     }
     await tab.go("#/ranges");
     await tab.sees("200 of 221 ranges");

@@ -136,7 +136,8 @@ export function GroupScreen({ id }: { id: string }) {
     {user.prefixes("reader", id).length > 0 &&
       <a class="button" href={href("keys", { group: id })}>Browse its keys</a>}
     {user.is("admin") &&
-      <ActionButton label="Delete the group" tone="danger" action={() => destroy(group, setGone)} />}
+      <ActionButton label="Delete the group" tone="danger"
+        action={() => destroy(group, setGone)} />}
   </>}>
     <Loaded from={polled}>{(data) => data && <Details group={data} />}</Loaded>
   </Screen>;

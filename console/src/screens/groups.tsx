@@ -55,7 +55,8 @@ function List({ groups }: { groups: Group[] }) {
   const [top, setTop] = useState(0);
   const shown = useMemo(
     () => groups.filter((group) => matches(group, filter.trim().toLowerCase())), [groups, filter]);
-  const first = Math.min(Math.max(0, Math.floor(top / ROW_HEIGHT) - ROWS_BEYOND_VIEW), shown.length);
+  const first =
+    Math.min(Math.max(0, Math.floor(top / ROW_HEIGHT) - ROWS_BEYOND_VIEW), shown.length);
   const end = Math.min(
     first + Math.ceil(innerHeight / ROW_HEIGHT) + 2 * ROWS_BEYOND_VIEW, shown.length);
   const gap = (rows: number) =>

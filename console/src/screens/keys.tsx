@@ -51,7 +51,9 @@ function Folder({ where }: { where: Where }) {
 function Path({ group, prefix }: Where) {
   const parts = prefix.match(/[^/]*\/|[^/]+/g) ?? [];
   return <nav class="path" aria-label="Prefix">
-    <a href={href("keys", { group })}>{group === SHARDED ? "Sharded keyspace" : `Group ${group}`}</a>
+    <a href={href("keys", { group })}>
+      {group === SHARDED ? "Sharded keyspace" : `Group ${group}`}
+    </a>
     {parts.map((part, i) =>
       <a class="mono" href={href("keys", { group, prefix: parts.slice(0, i + 1).join("") })}>
         {printable(part)}

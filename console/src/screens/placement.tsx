@@ -44,7 +44,7 @@ const edit = (all: Rule[], rule?: Rule): Action => ({
   fields: [
     ...(rule ? [] : [{ name: "id", label: "Name" }]),
     { name: "start", label: "From key", value: printable(startOf(rule)), hint: KEY_HINT },
-    { name: "end", label: "Up to key", value: printable(endOf(rule)), hint: "Empty: all the rest." },
+    { name: "end", label: "Up to key", value: printable(endOf(rule)), hint: "Empty: the last." },
     { name: "voters", label: "Voters", value: String(rule?.voters ?? 3) },
     { name: "learners", label: "Learners", value: String(rule?.learners ?? 0) },
     { name: "constraints", label: "Constraints", value: rule?.constraints.join(", "),

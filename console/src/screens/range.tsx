@@ -63,7 +63,9 @@ export function RangeCard(props: { range: Range; next?: Range; nodes: Api["Node"
       Writes: rate(range.writes_per_s),
       Leader: range.leader === null ? "none" : `Node ${range.leader}`,
       Nodes: range.members.map(({ id, type, leaving }) =>
-        <span class="label">{id}{leaving ? " (leaving)" : type === "learner" && " (learner)"}</span>),
+        <span class="label">
+          {id}{leaving ? " (leaving)" : type === "learner" && " (learner)"}
+        </span>),
       Rule: placement?.rule,
       Id: <span class="mono">{range.id}</span>,
     }} />

@@ -66,7 +66,8 @@ export function RangeMap({ ranges, nodes, measure, selected, onSelect }: Props) 
               (range.leader === null ? "no leader" : `led by node ${range.leader}`);
             return <button key={range.id} title={label} aria-label={label}
               class={range.leader === null ? "leaderless" : ""}
-              aria-pressed={range === selected} tabIndex={range === (selected ?? ranges[0]) ? 0 : -1}
+              aria-pressed={range === selected}
+              tabIndex={range === (selected ?? ranges[0]) ? 0 : -1}
               style={{ "--level": `${Math.round(100 * amount / most)}%` }}
               onClick={() => onSelect(range)} onKeyDown={(event) => onKeyDown(event, index)}>
               {nodes.map((node) => <span key={node.id} class={cellClass(range, node)} />)}

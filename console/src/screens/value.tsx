@@ -36,7 +36,9 @@ const save = (group: string, key: Bytes, before: Value | null, { value = "", for
 
 export const create = (group: string, prefix: Bytes): Action => ({
   title: "Create a key",
-  fields: [{ name: "key", label: "Key", value: printable(prefix), hint: KEY_HINT }, ...valueFields()],
+  fields: [
+    { name: "key", label: "Key", value: printable(prefix), hint: KEY_HINT }, ...valueFields(),
+  ],
   run: async (values) => {
     const key = fromPrintable(values.key ?? "");
     await save(group, key, null, values);
