@@ -148,7 +148,7 @@ void UserHandler::restore_token(Call& call) {
   if (!take_name(call, add.user)) return;
   std::string wrong = api::parse_stored_token_body(call.body, add.token);
   if (wrong.empty() && auth::parse_id(call.path.item) != auth::id_of(add.token.hash)) {
-    wrong = std::string(kNotATokenId) + ", the first ones of its \"sha256\"";
+    wrong.assign(kNotATokenId).append(", the first ones of its \"sha256\"");
   }
   if (!wrong.empty()) return refuse_call(call, std::move(wrong));
   change(call, std::move(add), fill_no_content);
