@@ -254,6 +254,22 @@ def test_the_forms_of_credentials(secure):
     assert from_page.headers.get_all("WWW-Authenticate") == ['Bearer realm="multiraft"']
 
 
+def test_a_change_holds_at_once_on_the_node_that_made_it(secure):
+    set_grants(secure, "hasty", [])
+    path = "/v1/auth/users/hasty/tokens"
+    for node in secure:
+        with connect(secure, node) as connection:
+
+            def send(method, target, token):
+                return http_client.exchange(connection, method, target, None, bearer(token))
+
+            for _ in range(25):
+                made = send("POST", path, secure.security.token).json()
+                assert send("GET", "/v1/auth/whoami", made["token"]).status == 200
+                assert send("DELETE", f"{path}/{made['id']}", secure.security.token).status == 204
+                assert send("GET", "/v1/auth/whoami", made["token"]).status == 401
+
+
 def test_a_stranger_is_refused_before_its_body_is_read(secure):
     with socket.create_connection(("127.0.0.1", secure[1].api_port), timeout=5) as plain:
         with secure.security.context().wrap_socket(plain, server_hostname="localhost") as stream:

@@ -43,13 +43,24 @@ bool UserHandler::take_name(Call& call, std::string& name) {
 }
 
 void UserHandler::change(Call& call, service::Change change, Callback<void(http::Exchange&)> then) {
-  admin_.change(call.caller, std::move(change), {},
-                [this, then = std::move(then), exchange = std::move(call.exchange)](
-                    const service::Reply<service::ChangeAnswer>& reply) mutable {
-                  if (exchange->is_abandoned()) return;
-                  reply.is_ok() ? then(*exchange) : fail_(*exchange, reply.error(), NodeId());
-                  exchange->finish();
-                });
+  auto changed = [this, caller = call.caller, then = std::move(then),
+                  exchange = std::move(call.exchange)](
+                     const service::Reply<service::ChangeAnswer>& reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) {
+      fail_(*exchange, reply.error(), NodeId());
+      return exchange->finish();
+    }
+    // The answer of group 0's leader may arrive before this node has applied the change. Listing
+    // waits for that, so that the client's next request here meets the new users.
+    admin_.list_users(caller, [then = std::move(then), exchange = std::move(exchange)](
+                                  const service::Reply<service::Users>&) mutable {
+      if (exchange->is_abandoned()) return;
+      then(*exchange);
+      exchange->finish();
+    });
+  };
+  admin_.change(call.caller, std::move(change), {}, std::move(changed));
 }
 
 void UserHandler::describe(Call& call, std::string (*text_of)(const auth::User&)) {
