@@ -33,10 +33,10 @@ export function Shell({ signOut }: { signOut?: () => void }) {
   const { screen, parameters } = useStore(place);
   const isOffline = useStore(silentSince) !== null;
   const monitors = user.is("monitor");
-  const getIfAllowed = async <T,>(path: string) => (monitors ? get<T>(path) : undefined);
-  const cluster =
-    usePoll(() => getIfAllowed<Api["Cluster"]>("/v1/cluster"), 3_000, `${monitors}`).data;
-  const health = usePoll(() => getIfAllowed<Api["Health"]>("/v1/health"), 5_000, `${monitors}`);
+  const cluster = usePoll(async () => (monitors ? get<Api["Cluster"]>("/v1/cluster") : undefined),
+    3_000, `${monitors}`).data;
+  const health = usePoll(async () => (monitors ? get<Api["Health"]>("/v1/health") : undefined),
+    5_000, `${monitors}`);
 
   const pages = ([
     { name: "", title: "Overview", isAllowed: monitors, icon: "M3 12h4l3-8 4 16 3-8h4",

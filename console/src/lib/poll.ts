@@ -15,7 +15,7 @@ export interface Polled<T> {
 
 /** `subject` names what is loaded: when it changes, the old data is dropped. */
 export function usePoll<T>(
-  load: () => Promise<T>, intervalMs: number, subject = "", trigger?: Store<number>,
+  load: () => Promise<T | undefined>, intervalMs: number, subject = "", trigger?: Store<number>,
 ): Polled<T> {
   const [state, setState] = useState<Polled<T> & { subject: string }>({ subject });
   useEffect(() => {
