@@ -55,7 +55,10 @@ export function Chart({ title, unit, colour, times, values }: Props) {
     const observer = new ResizeObserver(() =>
       requestAnimationFrame(() => chart.setSize({ width: element.clientWidth, height: HEIGHT })));
     observer.observe(element);
+    const scheme = matchMedia("(prefers-color-scheme: dark)");
+    scheme.onchange = () => chart.redraw(false);
     return () => {
+      scheme.onchange = null;
       observer.disconnect();
       chart.destroy();
     };

@@ -63,7 +63,7 @@ function List({ groups }: { groups: Group[] }) {
     rows > 0 && <tr aria-hidden style={{ height: `${rows * ROW_HEIGHT}px` }} />;
   const all = plural(groups.length, "group");
   return <Card title={filter ? `${count(shown.length)} of ${all}` : all} actions={
-    <Filter label="Number, state or “node 2”" value={filter} onChange={(text) => {
+    <Filter label="Id, state or “node 2”" value={filter} onChange={(text) => {
       setFilter(text);
       setTop(0);
       box.current?.scrollTo(0, 0);
