@@ -100,9 +100,9 @@ def test_Bench_CountsAMissingGroupAsFailure_ButNotAMissingKey(new_cluster, ctl):
 
 def test_VersionAndCompletion_NeedNoServer(ctl):
     assert ctl("version", endpoints="127.0.0.1:1").startswith("multiraftctl ")
-    for shell in ("bash", "zsh"):
+    for shell in ("bash", "zsh", "fish"):
         assert "rebuild-registry" in ctl("completion", shell, endpoints="127.0.0.1:1")
-    ctl("completion", "fish", status=USAGE)
+    ctl("completion", "csh", status=USAGE)
 
 
 def test_Transaction_SaysWhetherItsComparisonsHeld(ctl):

@@ -185,4 +185,4 @@ def test_ControlCharacters_NeverReachTheTerminal():
 
 def test_Version_AsJson():
     version = json.loads(run("version -o json")[0].stdout)["version"]
-    assert run("version")[0].stdout == f"multiraftctl {version}\n"
+    assert run("version")[0].stdout.startswith(f"multiraftctl {version} (commit ")
