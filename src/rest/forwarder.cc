@@ -17,6 +17,8 @@ namespace {
 constexpr int64_t kConnectNs = 2 * env::kSecond;
 /// Longer than the other node needs to give up. Only errors are read without a sink, and are short.
 constexpr client::Connection::Limits kLimits{20 * env::kSecond, 10 * env::kSecond, limits::kMiB};
+/// A read that another server could answer waits only this long for one that may hang.
+constexpr int64_t kReadPatienceNs = 4 * env::kSecond;
 /// The largest answer: a page or the reads of a transaction, plus one value of maximum size. JSON
 /// needs up to six bytes for one.
 constexpr size_t kBodyBytesMax = 6 * (limits::kValueBytesMax + 4 * limits::kMiB) + limits::kMiB;
@@ -196,9 +198,13 @@ void Forwarder::connected(uint64_t id, Result<std::unique_ptr<env::Stream>> stre
 
 void Forwarder::send(uint64_t id) {
   Call& call = calls_.at(id);
+  client::Connection::Limits patience = kLimits;
+  if (call.request->method == "GET" && call.next < call.servers.size()) {
+    patience.answer_ns = kReadPatienceNs;
+  }
   // The call outlives its connection, and therefore the sink.
   call.connection->exchange(
-      *call.request, [&call](std::string_view bytes) { return take(call, bytes); }, kLimits,
+      *call.request, [&call](std::string_view bytes) { return take(call, bytes); }, patience,
       if_alive(lifetime_, [this, id](Result<client::Response> response) {
         answered(id, std::move(response));
       }));
@@ -226,9 +232,12 @@ void Forwarder::answered(uint64_t id, Result<client::Response> response) {
     return finish(id, Status(safe ? StatusCode::kOverloaded : StatusCode::kUnknownOutcome,
                              "too many bytes of answers are waiting for their clients"));
   }
-  if (!response && call.is_reused && call.request->method == "GET") {
-    MR_COVERAGE("kept connection to another node was closed");
-    --call.next;  // Try the same server on a new connection.
+  const bool is_last = call.next == call.servers.size();
+  if (!response && call.request->method == "GET" && (call.is_reused || !is_last)) {
+    if (is_last) {
+      MR_COVERAGE("kept connection to another node was closed");
+      --call.next;  // Try the same server on a new connection.
+    }
     servers_[call.host].idle.clear();
     call.body.clear();
     return ask_next(id);

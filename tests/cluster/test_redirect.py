@@ -1,5 +1,7 @@
 """What a node says of groups that it does not host: where they are, and all of them in pages."""
 
+import signal
+
 from harness import curl, eventually
 
 
@@ -85,3 +87,13 @@ def test_ListOfGroups_InPages_HasEachGroupOnce(new_cluster):
     assert seen == list(range(9))
     nodes = node.request("GET", "/v1/nodes").json()["nodes"]
     assert nodes[0]["groups"] == list(range(1, 9))
+
+
+def test_ForwardedRead_LeavesAFrozenMember(new_cluster):
+    cluster = new_cluster().start(4)
+    assert cluster[1].ask("POST", "/v1/groups", {"id": 8, "members": [1, 2, 3]}).status == 201
+    path = "/v1/groups/8/kv/k?forward=1"
+    assert cluster[4].ask("PUT", path, b"v", again=(404, 503, 504)).status == 204
+    cluster.leader(8).signal(signal.SIGSTOP)
+    # The limit is that of multiraftctl; a member that hangs gets 20 s if it is the only one.
+    assert cluster[4].ask("GET", path, timeout=15, again=(503,)).body == b"v"

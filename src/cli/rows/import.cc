@@ -188,7 +188,9 @@ class Import {
     const Exit exit = write_rows(*skipped, mark);
     session_.show_progress("");
     if (exit != Exit::kOk) {
-      session_.complain("the import is not complete: repeat the command with --continue");
+      const bool can_continue = path_ != "-" && mark.read().value_or(0) > 0;
+      session_.complain(std::string("the import is not complete") +
+                        (can_continue ? ": once that is mended, add --continue" : ""));
       return exit;
     }
     mark.remove();
@@ -265,7 +267,7 @@ Exit run_import(Session& session, const Arguments& arguments) {
   if (!format) return session.refuse_usage(format.status().message());
   const Result<File> file = open_for_two_passes(path);
   if (!file) return session.refuse_usage(file.status().message());
-  if (!arguments.has("format") && *format != RowFormat::kCsv) {
+  if (!arguments.has("format") && *format != RowFormat::kCsv && !path.ends_with(".jsonl")) {
     format = guess_row_format(file->get(), encoding);
   }
   return Import(session, file->get(), path, *format, encoding).run(arguments.has("continue"));
