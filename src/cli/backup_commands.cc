@@ -40,6 +40,20 @@ Exit explain(Session& session, const Status& status) {
   }
 }
 
+/// The same after requests to the cluster. Statuses have no code for a refusal of the credentials,
+/// so it asks for something else that only an admin may see.
+Exit explain_remote(Session& session, const Status& status) {
+  const Exit exit = explain(session, status);
+  if (status.code() != StatusCode::kInvalidArgument) return exit;
+  client::Request request;
+  request.target = "/v1/auth/users";
+  request.retry = false;
+  const auto response = session.client().call(std::move(request));
+  if (!response || exit_of(response->status) != Exit::kNotAllowed) return exit;
+  session.complain("backups need the role admin");
+  return Exit::kNotAllowed;
+}
+
 backup::Progress progress_of(Session& session) {
   return [&session](const std::string& text) { session.show_progress(text); };
 }
@@ -75,7 +89,7 @@ Exit run_save(Session& session, const Arguments& arguments) {
   using Extent = backup::Saver::Extent;
   backup::Saver saver(session.client(), *env, arguments.text("DIR"), progress_of(session));
   const auto saved = saver.run(arguments.has("partial") ? Extent::kReachable : Extent::kWhole);
-  if (!saved) return explain(session, saved.status());
+  if (!saved) return explain_remote(session, saved.status());
   json::array files;
   for (const backup::ArchiveFile& file : saved->files) files.push_back(describe(file));
   show(session, *saved, std::move(files));
@@ -160,7 +174,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
     session.complain(text);
   };
   const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run();
-  return restored ? Exit::kOk : explain(session, restored);
+  return restored ? Exit::kOk : explain_remote(session, restored);
 }
 
 }  // namespace

@@ -209,7 +209,9 @@ bool Connection::step_head() {
     return false;
   }
   if (!peer_.is_tls && set_.needs_tls(request_.head)) {
-    refuse(ProtocolError::kMalformed, "this port needs TLS: use https:// instead of http://");
+    refuse(ProtocolError::kMalformed,
+           "this port needs TLS: use https:// instead of http://, or give multiraftctl "
+           "--cacert or --security-dir");
     return false;
   }
   if (probes_only_) {

@@ -434,6 +434,7 @@ def test_users_outlast_restarts_and_come_back_from_a_backup(new_cluster, tmp_pat
     assert (line["user"], json.loads(line["body"])) == ("admin", {"grants": grants})
     (line,) = audit_lines(old[1], "DELETE /v1/auth/users/{name}/tokens/{id}", "audit: failed")
     assert line["status"] == "400"
+    ctl(old, "backup", "save", tmp_path / "backup", token=kept["token"], status=7)
     ctl(old, "backup", "save", tmp_path / "backup")
 
     def check(cluster):
