@@ -25,6 +25,12 @@ void wait_for_index(env::Environment& env, int failures) {
   wait_for(env, pauses.after_ns(static_cast<uint32_t>(failures)));
 }
 
+/// True if the state has keys that the index gives to the next range. Its copies of them may be
+/// old.
+bool reaches_beyond(const kv::RangeDescriptor& state, const RangeAnswer& listed) {
+  return !listed.end.empty() && (state.end.empty() || state.end > listed.end);
+}
+
 /// A file that is written from its beginning to its end.
 class NewFile {
  public:
@@ -123,14 +129,16 @@ Status Saver::save_ranges() {
     }
     // The range may have divided between the question and the copy. A border never moves over a key
     // without the version growing, so that it is found sooner or later.
-    if (!*saved || !(*saved)->descriptor.owns(key)) {
+    const bool has_key = *saved && (*saved)->descriptor.owns(key);
+    if (!has_key || reaches_beyond((*saved)->descriptor, *range)) {
       if (*saved) MR_RETURN_IF_ERROR(drop_last_file());
       if (++attempts < kSaveAttempts) {
         wait_for_index(env_, attempts);
         continue;
       }
-      MR_RETURN_IF_ERROR(leave_out(
-          range->group, {StatusCode::kUnavailable, "no range is found that holds the next key"}));
+      const char* why = has_key ? "its borders are not those in the list of ranges"
+                                : "no range is found that holds the next key";
+      MR_RETURN_IF_ERROR(leave_out(range->group, {StatusCode::kUnavailable, why}));
       attempts = 0;
       parts.push_back({std::exchange(key, range->end), false});
       if (key.empty()) return Status::ok();
