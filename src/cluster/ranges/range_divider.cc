@@ -1,10 +1,12 @@
 #include "cluster/ranges/range_divider.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
 #include "cluster/members/former_leader.h"
 #include "kv/command.h"
@@ -51,6 +53,57 @@ bool is_index_wrong(const registry::RegistryView& view, GroupId range,
   // Keys are never taken from another range: only its own leader knows that it has lost them.
   const registry::RangeEntry* next = view.ranges().find_from(truth.start);
   return view.ranges().size() > 0 && (!next || (!truth.end.empty() && next->start >= truth.end));
+}
+
+/// True if the range has keys that it had given away before it was recovered from an older copy.
+bool has_missed_split(const registry::RegistryView& view, GroupId range,
+                      const kv::RangeDescriptor& truth) {
+  const registry::GroupRecord* record = view.group(range);
+  if (!record || !record->range || record->is_reserved()) return false;
+  const registry::RangeRecord& known = *record->range;
+  return truth.version < known.version && !known.end.empty() && truth.contains(known.end);
+}
+
+/// Its number is never given out, and its serials are below every node's floor: each member takes
+/// its replica for destroyed, and drops the rows.
+Offspring nobody_beside(const raft::ConfState& members) {
+  Offspring nobody{GroupId(kFirstRangeGroup.value + UINT32_MAX + 1), {}, {}};
+  for (const ReplicaId id : members.voters) nobody.voters.push_back(ReplicaId::make(id.node(), 0));
+  for (const ReplicaId id : members.learners) {
+    nobody.learners.push_back(ReplicaId::make(id.node(), 0));
+  }
+  std::sort(nobody.voters.begin(), nobody.voters.end());
+  std::sort(nobody.learners.begin(), nobody.learners.end());
+  return nobody;
+}
+
+bool has_two_on_one_node(const raft::ConfState& members) {
+  std::vector<NodeId> nodes;
+  for (const ReplicaId id : members.voters) nodes.push_back(id.node());
+  for (const ReplicaId id : members.learners) nodes.push_back(id.node());
+  std::sort(nodes.begin(), nodes.end());
+  return std::adjacent_find(nodes.begin(), nodes.end()) != nodes.end();
+}
+
+/// Finds out whether a member knows a leader that a quorum has just confirmed.
+void ask_if_led(NodeContext& context, const registry::GroupRecord& group,
+                Callback<void(bool)> done) {
+  std::vector<NodeId> nodes;
+  for (const registry::MemberRecord& m : group.members) nodes.push_back(m.replica.node());
+  const auto ask_one = [&](NodeId node, Callback<void(bool)> answer) {
+    if (node == context.self) {
+      return context.host.read(
+          group.id, host::ReadMode::kLinearizable,
+          [reply = context.guard_posted(std::move(answer))](
+              const host::ReadPermit& permit) mutable { reply(permit.status.is_ok()); });
+    }
+    ask_node(
+        context, node, LeaderQuery{group.id}, context.timing.election_ns,
+        [answer = std::move(answer)](const Result<bool>& led) mutable { answer(led && *led); });
+  };
+  ask_all<bool>(nodes, ask_one, [done = std::move(done)](const Answers<bool>& all) mutable {
+    done(std::any_of(all.begin(), all.end(), [](const auto& each) { return each.second; }));
+  });
 }
 
 /// True while the range is being recovered, and afterwards for its former members.
@@ -227,6 +280,7 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
                         [this, range](int64_t after_ns) { look_again(range, after_ns); });
   }
   if (is_index_wrong(*view, range, facts.descriptor)) return correct(range, facts);
+  if (has_missed_split(*view, range, facts.descriptor)) return cut_back(range, facts);
   // Its parent's leader has yet to report it, or this node's registry is behind.
   if (!record || !record->range || record->is_reserved()) {
     return look_again(range, context_.timing.heartbeat_ns);
@@ -286,6 +340,45 @@ void RangeDivider::correct(GroupId range, const Facts& facts) {
                        look_again(range, context_.timing.election_ns);
                      });
   });
+}
+
+/// Only while the next range works. If that is lost, these are the last copies of its keys, and a
+/// recovery gives them back to this range. Afterwards MergeDuty::kRaiseVersion does the rest.
+void RangeDivider::cut_back(GroupId range, const Facts& facts) {
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  const std::string end = view->group(range)->range->end;
+  const registry::RangeEntry* neighbour = view->ranges().find(end);
+  if (!neighbour || view->group(neighbour->group)->takeover || is_joint(facts.members) ||
+      has_two_on_one_node(facts.members)) {
+    return look_again(range, context_.timing.heartbeat_ns);
+  }
+  ask_if_led(context_, *view->group(neighbour->group), [this, range, facts, end](bool is_led) {
+    if (!is_led) return look_again(range, context_.timing.election_ns);
+    context_.read_barrier([this, range, facts, end](const Status& fresh) {
+      const std::shared_ptr<const registry::RegistryView> now = context_.view();
+      if (!fresh || is_superseded(*now, range, facts.leader, facts.members) ||
+          !has_missed_split(*now, range, facts.descriptor) ||
+          now->group(range)->range->end != end) {
+        return look_again(range, context_.timing.heartbeat_ns);
+      }
+      propose_cut(range, facts, end);
+    });
+  });
+}
+
+void RangeDivider::propose_cut(GroupId range, const Facts& facts, const std::string& end) {
+  const kv::SplitRange cut{facts.descriptor.version, end, nobody_beside(facts.members)};
+  context_.host.propose_admin(
+      range, facts.term, kv::encode_split(cut), context_.executor,
+      context_.guard_posted([this, range](const host::WriteResult& result) {
+        if (!result.status) return look_again(range, context_.timing.heartbeat_ns);
+        if (result.result.code == static_cast<uint64_t>(kv::ResultCode::kApplied)) {
+          context_.log(raft::LogLevel::kWarn,
+                       "range " + to_string(range) +
+                           " had missed a split, and has dropped its old copies of others' keys");
+        }
+        look_again(range, kLookNs);
+      }));
 }
 
 void RangeDivider::drop(GroupId range, Term term) {

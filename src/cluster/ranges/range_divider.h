@@ -15,6 +15,9 @@
 // A registry that was restored from an older state may lack whole splits. Then each leader corrects
 // the record of its own range: first the parent gives up keys, then its offspring fill the gap.
 //
+// A range that was recovered from an older copy may lack whole splits. Then its leader cuts off the
+// keys that the registry gives to others, by a split whose offspring has no replica anywhere.
+//
 // While a range takes part in a merge, each look at it goes to RangeMerger, and splits wait.
 
 #include <absl/container/flat_hash_map.h>
@@ -83,6 +86,8 @@ class RangeDivider {
   void settle(GroupId range, const Facts& facts);
   void report(GroupId range, const Facts& facts);
   void correct(GroupId range, const Facts& facts);
+  void cut_back(GroupId range, const Facts& facts);
+  void propose_cut(GroupId range, const Facts& facts, const std::string& end);
   void drop(GroupId range, Term term);
   void begin(GroupId range, const Facts& facts);
   void reserve(GroupId range, const Facts& facts);
