@@ -120,6 +120,7 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   json::value plan = planned.json();
   const bool removes = !arguments.has("keep-nodes") && plan.as_object().contains("removed");
   if (removes) plan.as_object()["removed"] = *lost;
+  if (!removes && !lost->empty()) plan.as_object().erase("emptied");
   if (arguments.has("dry-run") || !arguments.has("yes")) {
     explain_losses(session, plan, removes);
     session.show_rows(group_columns(), plan, "groups");

@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "cluster/recovery/registry_recovery.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -161,6 +162,28 @@ void Controller::ClusterAgent::warn_of_spent_flags() {
   }
 }
 
+/// With a leader of group 0 the recovery brings this node's registry up to date by itself.
+void Controller::ClusterAgent::recover(RecoveryRequest request, env::Executor& reply_on,
+                                       Callback<void(RecoveryResult)> done) {
+  if (context_.registry_state.leader != raft::kNoReplica || context_.view()->empty()) {
+    return recovery_.begin(std::move(request), reply_on, std::move(done));
+  }
+  search_.find_unlisted([this, request = std::move(request), &reply_on,
+                         done = std::move(done)](const std::vector<NodeId>& unlisted) mutable {
+    if (unlisted.empty()) return recovery_.begin(std::move(request), reply_on, std::move(done));
+    RecoveryResult refusal;
+    refusal.status = {StatusCode::kConflict,
+                      "the registry of node " + to_string(context_.self) + " lacks " +
+                          nodes_text(unlisted) +
+                          ", which answered just now and may have newer copies: send this "
+                          "request to node " +
+                          to_string(unlisted.back()) +
+                          ". If that node was removed from the cluster, stop it instead"};
+    refusal.reason = "node_is_live";
+    env::posted_to(reply_on, std::move(done))(std::move(refusal));
+  });
+}
+
 RestoreNow Controller::ClusterAgent::restore_now() {
   return [this](const std::vector<NodeId>& lost, Callback<void(Status)> done) {
     if (progress_.following) {
@@ -196,6 +219,10 @@ void Controller::ClusterAgent::follow_new_registry() {
   return_check_.check();
   context_.log(raft::LogLevel::kWarn,
                "group 0 was created again on another node: this node follows that node now");
+  // That node may be one that this node's registry lacks, and the join needs its address.
+  state_dir::KnownNodes book = files_.addresses();
+  book.nodes = addresses_.all();
+  files_.save_addresses(std::move(book));
   // Saved as for a joining node, so that a restart in between continues with the join.
   const auto leave = [floor = context_.registry_replica.serial()](state_dir::SavedIdentity& facts) {
     facts.phase = state_dir::NodePhase::kJoining;
@@ -379,15 +406,17 @@ void Controller::ClusterAgent::registry_changed() {
 }
 
 void Controller::ClusterAgent::address_heard(NodeId node, const env::Address& address) {
-  context_.executor.post(
-      context_.guard([this, node, address] { addresses_.heard(node, address.to_string()); }));
+  context_.executor.post(context_.guard([this, node, address] {
+    if (!addresses_.others().contains(node)) return search_.ask_stranger(node, address);
+    addresses_.heard(node, address.to_string());
+  }));
 }
 
 /// An unknown node believes that this one is a member of its cluster.
 void Controller::ClusterAgent::unknown_caller(const transport::UnknownCaller& caller) {
   context_.executor.post(context_.guard([this, caller] {
     if (caller.other_cluster) return called_by_other_cluster(caller.node, caller.remote_address);
-    search_.ask_about_stranger();
+    search_.ask_about_stranger(caller.node);
   }));
 }
 

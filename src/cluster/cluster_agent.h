@@ -65,6 +65,10 @@ class Controller::ClusterAgent {
   const RangeMerger& merger() const { return merger_; }
   PlacementAgent& placement() { return placement_; }
 
+  /// GroupRecovery::begin(), unless nodes run that it would overlook.
+  void recover(RecoveryRequest request, env::Executor& reply_on,
+               Callback<void(RecoveryResult)> done);
+
   void leadership(GroupId group, const raft::SoftState& state);
   void conf_state(GroupId group, const raft::ConfState& state);
   void born(GroupId group, ReplicaId replica);

@@ -105,7 +105,7 @@ void Controller::recover_groups(RecoveryRequest recovery, env::Executor& reply_o
                                 Callback<void(RecoveryResult)> done) {
   request(reply_on, std::move(done),
           [recovery = std::move(recovery), &reply_on](ClusterAgent& agent, auto to) mutable {
-            agent.recovery().begin(std::move(recovery), reply_on, std::move(to));
+            agent.recover(std::move(recovery), reply_on, std::move(to));
           });
 }
 

@@ -182,6 +182,71 @@ def test_SurvivorHasMissedASplit_ItsRangeKeepsAllKeys(new_cluster):
     assert list(read_items(one, "/v1")) == [b"a", b"z"]
 
 
+def place(node, group, members):
+    answer = node.ask("PUT", f"/v1/groups/{group}/members", members, again=(202, 409, 503))
+    assert answer.status == 200, answer
+
+
+def test_SurvivorHasMissedASplit_WhoseOtherHalfLives_ItTakesTheNewBorders(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(5)
+    one, five = cluster[1], cluster[5]
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    place(one, read_ranges(one)[0].id, [3, 4, 5])
+    for path in KEYS:
+        put(one, path, b"old")
+    wait_copied(five, b"old")
+    five.kill()
+    assert one.ask("POST", "/v1/ranges/split", {"keys": ["m", "t"]}).status == 200
+    eventually(lambda: len(read_ranges(one)) == 3, "the registry knows the splits")
+    for upper in read_ranges(one)[1:]:
+        place(one, upper.id, [1, 2])
+    put(one, "/v1/kv/z", b"new")
+    cluster[3].kill()
+    cluster[4].kill()
+    eventually(five.start().is_listening, "node 5 answers")
+    eventually(lambda: has_registry_leader(five), "the registry has a majority")
+    assert recover(one, "--lost", "3,4")["emptied"] == []
+    assert one.ask("POST", "/v1/ranges/split", {"keys": ["c"]}).status == 200
+    five.kill()
+    five.start().wait_ready()
+    backup = cluster.folder / "backup"
+    ctl(one, "backup", "save", backup)
+    target = new_cluster(flags=FLAGS).start(1)[1]
+    ctl(target, "backup", "restore", backup, "--yes")
+    assert [value(target, path) for path in KEYS[:2]] == [b"old", b"new"]
+
+
+def test_AskedNodeHasMissedAJoin_ItNamesTheNewNode_WhichRecoversBoth(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one, two = cluster[1], cluster[2]
+    put(two, KEYS[0], b"old")
+    assert two.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    one.kill()
+    four = cluster.add(4, join=two).start().wait_ready()
+    place(two, read_ranges(two)[0].id, [2, 3, 4])
+    put(two, KEYS[0], b"new")
+    local = f"{KEYS[0]}?consistency=local"
+    eventually(lambda: four.request("GET", local).body == b"new", "node 4 has it")
+    two.kill()
+    cluster[3].kill()
+    eventually(one.start().is_listening, "node 1 answers")
+    refused = one.ask("POST", "/v1/unsafe/recover", {"lost": [2, 3]}, again=(503,))
+    assert refused.status == 409 and b"send this request to node 4" in refused.body, refused
+    assert recover(four, "--lost", "2,3")["registry_survivor"] == 4
+    assert [value(node, KEYS[0]) for node in (one, four)] == [b"new"] * 2
+
+
+def test_LostNodeKeepsItsPlace_ItsOnlyCopyIsNotReplaced(new_cluster):
+    cluster = start_with_two_ranges(new_cluster)
+    one, three = cluster[1], cluster[3]
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    place(one, read_ranges(one)[1].id, [3])
+    three.kill()
+    assert recover(one, "--lost", "3", "--keep-nodes")["emptied"] == []
+    three.start().wait_ready()
+    assert value(one, "/v1/kv/z") == b"old"
+
+
 def test_OnlyCopyIsLost_RangeStartsEmpty_AndIsRestoredAlone(new_cluster):
     cluster = start_with_two_ranges(new_cluster)
     one, three = cluster[1], cluster[3]

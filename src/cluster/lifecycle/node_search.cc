@@ -5,8 +5,17 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/sorted_ids.h"
 
 namespace multiraft::cluster {
+namespace {
+
+/// Nodes call one that they miss twice a second.
+constexpr int64_t kAllHaveCalledNs = 1'500 * env::kMillisecond;
+constexpr int64_t kStrangerKeptNs = 5 * env::kSecond;
+constexpr size_t kStrangersMax = 64;
+
+}  // namespace
 
 void NodeSearch::on_leader_lost() {
   if (std::exchange(looking_, true)) return;
@@ -125,7 +134,11 @@ void NodeSearch::members_known(const Members& members) {
   }
 }
 
-void NodeSearch::ask_about_stranger() {
+void NodeSearch::ask_about_stranger(NodeId stranger) {
+  const env::MonotonicTime now = context_.now();
+  std::erase_if(strangers_, [&](const auto& each) { return now - each.second > kStrangerKeptNs; });
+  if (strangers_.size() < kStrangersMax || strangers_.contains(stranger))
+    strangers_[stranger] = now;
   // It may have joined while this node was away.
   const auto& others = addresses_.others();
   if (asking_about_stranger_ || others.empty()) return;
@@ -137,6 +150,53 @@ void NodeSearch::ask_about_stranger() {
   asking_about_stranger_ = true;
   ask_for_members({*address, chosen->first},
                   [this](const Status&) { asking_about_stranger_ = false; });
+}
+
+/// All nodes that know both may be lost. A node that was removed calls too, but its registry is not
+/// newer, and so its answer is ignored.
+void NodeSearch::ask_stranger(NodeId stranger, const env::Address& address) {
+  if (context_.registry_state.leader != raft::kNoReplica || !strangers_.contains(stranger)) return;
+  if (std::exchange(asking_stranger_, true)) return;
+  wire::Request request;
+  request.kind = wire::RequestKind::kAdmin;
+  request.payload = encode(AdminRequest(MembersQuery{}));
+  context_.host.transport().call(
+      {address, stranger}, std::move(request), context_.timing.election_ns, context_.executor,
+      context_.guard_posted([this](const Result<wire::Response>& response) {
+        asking_stranger_ = false;
+        const Result<Members> members = read_answer<MembersQuery>(response);
+        if (!members || members->version <= registry_version()) return;
+        for (const state_dir::NodeAddress& node : members->nodes) {
+          if (!addresses_.others().contains(node.node)) addresses_.learn({node});
+        }
+      }));
+}
+
+void NodeSearch::find_unlisted(Callback<void(std::vector<NodeId>)> done) {
+  if (const int64_t early_ns = kAllHaveCalledNs - (context_.now() - started_); early_ns > 0) {
+    return context_.after(
+        early_ns, [this, done = std::move(done)]() mutable { find_unlisted(std::move(done)); });
+  }
+  std::vector<NodeId> heard_of;
+  for (const auto& [node, address] : addresses_.others()) {
+    if (!context_.view()->node(node)) heard_of.push_back(node);
+  }
+  using Identity = Result<StateDirId>;
+  const auto probe = [this](NodeId node, Callback<void(Identity)> answer) {
+    addresses_.ask(node, IdentityProbe{}, context_.timing.election_ns, std::move(answer));
+  };
+  ask_all<Identity>(
+      heard_of, probe, [this, done = std::move(done)](const Answers<Identity>& all) mutable {
+        std::vector<NodeId> running;
+        for (const auto& [node, identity] : all) {
+          if (identity) insert_id(running, node);
+        }
+        for (const auto& [node, called] : strangers_) {
+          if (context_.now() - called <= kStrangerKeptNs) insert_id(running, node);
+        }
+        std::erase_if(running, [&](NodeId node) { return context_.view()->node(node) != nullptr; });
+        done(std::move(running));
+      });
 }
 
 }  // namespace multiraft::cluster

@@ -33,7 +33,11 @@ class NodeSearch {
   /// Group 0 has no leader any more: searches for the other nodes if that lasts.
   void on_leader_lost();
   /// An unknown node has connected: asks a known one for the list of all nodes.
-  void ask_about_stranger();
+  void ask_about_stranger(NodeId stranger);
+  /// The same node has announced its address. Without a leader of group 0, it is asked itself.
+  void ask_stranger(NodeId stranger, const env::Address& address);
+  /// Finds the running nodes of this cluster that this node's registry lacks, ascending.
+  void find_unlisted(Callback<void(std::vector<NodeId>)> done);
   /// Version of the registry known here, perhaps from before the last start.
   LogIndex registry_version() const;
 
@@ -53,8 +57,11 @@ class NodeSearch {
   bool hints_are_next_ = false;
   bool looking_ = false;
   bool asking_about_stranger_ = false;
-  NodeId last_asked_;                      ///< One of the known nodes.
-  std::map<NodeId, std::string> rumours_;  ///< Addresses that only third nodes have named.
+  bool asking_stranger_ = false;
+  const env::MonotonicTime started_ = context_.now();
+  std::map<NodeId, env::MonotonicTime> strangers_;  ///< When each has last called.
+  NodeId last_asked_;                               ///< One of the known nodes.
+  std::map<NodeId, std::string> rumours_;           ///< Addresses that only third nodes have named.
   Backoff backoff_;
 };
 

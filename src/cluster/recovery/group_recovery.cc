@@ -197,7 +197,9 @@ void RecoveryRun::on_reports(const View& view, const std::vector<NodeId>& answer
 
 void RecoveryRun::judge(const registry::RegistryView& view, RecoveryPlan plan) {
   if (!plan.silent.empty()) return refuse(silence_of(plan.silent), "node_is_silent");
-  if (!can_give_up()) plan.gaps.clear();
+  // Nodes that keep their places may return with the only copies. A dry run shows what is at stake.
+  const bool may_return = !request_.remove_lost && !request_.lost.empty() && !request_.dry_run;
+  if (!can_give_up() || may_return) plan.gaps.clear();
   const bool is_under_way = is_recovery_under_way(view, live_);
   is_needed_ |= is_under_way || !plan.groups.empty() || !plan.gone.empty() || !plan.gaps.empty();
   if (!is_needed_) {

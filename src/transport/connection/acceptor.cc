@@ -352,6 +352,10 @@ void Acceptor::unknown(const wire::Hello& hello, const std::string& remote_addre
   if (now - unknown_reported_at_ < kUnknownReportIntervalNs) return;
   unknown_reported_at_ = now;
   context_->options.on_unknown_caller({hello.node, remote_address, other_cluster});
+  // No other node may be left that knows where the new member is.
+  if (other_cluster || !context_->options.on_address) return;
+  const auto address = env::Address::parse(hello.raft_address);
+  if (address) context_->options.on_address(hello.node, *address);
 }
 
 void Acceptor::heard(const wire::Hello& hello) {
