@@ -19,7 +19,7 @@ mr_module(cluster
           ranges/flush_hints.cc ranges/range_divider.cc ranges/range_keeper.cc
           ranges/range_merger.cc recovery/group_recovery.cc recovery/rebuild_plan.cc
           recovery/recovery_plan.cc recovery/registry_restore.cc recovery/replica_reports.cc
-          lifecycle/return_check.cc recovery/registry_recovery.cc
+          lifecycle/return_check.cc recovery/registry_recovery.cc cluster_agent_recovery.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 

@@ -5,7 +5,6 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
-#include "cluster/recovery/registry_recovery.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -160,85 +159,6 @@ void Controller::ClusterAgent::warn_of_spent_flags() {
                  "-replace_lost_disk is ignored: this node is a member already. Remove it, or a "
                  "start without the disk mounted would replace the node again");
   }
-}
-
-/// With a leader of group 0 the recovery brings this node's registry up to date by itself.
-void Controller::ClusterAgent::recover(RecoveryRequest request, env::Executor& reply_on,
-                                       Callback<void(RecoveryResult)> done) {
-  if (context_.registry_state.leader != raft::kNoReplica || context_.view()->empty()) {
-    return recovery_.begin(std::move(request), reply_on, std::move(done));
-  }
-  search_.find_unlisted([this, request = std::move(request), &reply_on,
-                         done = std::move(done)](const std::vector<NodeId>& unlisted) mutable {
-    if (unlisted.empty()) return recovery_.begin(std::move(request), reply_on, std::move(done));
-    RecoveryResult refusal;
-    refusal.status = {StatusCode::kConflict,
-                      "the registry of node " + to_string(context_.self) + " lacks " +
-                          nodes_text(unlisted) +
-                          ", which answered just now and may have newer copies: send this "
-                          "request to node " +
-                          to_string(unlisted.back()) +
-                          ". If that node was removed from the cluster, stop it instead"};
-    refusal.reason = "node_is_live";
-    env::posted_to(reply_on, std::move(done))(std::move(refusal));
-  });
-}
-
-RestoreNow Controller::ClusterAgent::restore_now() {
-  return [this](const std::vector<NodeId>& lost, Callback<void(Status)> done) {
-    if (progress_.following) {
-      return done({StatusCode::kUnavailable, "another node has created it again already"});
-    }
-    restore().start_now(lost, std::move(done));
-  };
-}
-
-RegistryRestore& Controller::ClusterAgent::restore() {
-  if (restore_) return *restore_;
-  RegistryRestore::Callbacks callbacks;
-  callbacks.refused = [this](const Status& status) { listener_.on_force_refused(status); };
-  callbacks.fatal = [this](const Status& status) { listener_.on_fatal(status); };
-  callbacks.done = [this] {
-    files_.change(
-        [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
-        [this] { registry_changed(); });
-  };
-  const bool separates = files_.facts().phase == state_dir::NodePhase::kSeparating;
-  restore_ = std::make_unique<RegistryRestore>(context_, addresses_, found_.state_dir,
-                                               separates ? files_.facts().cluster : ClusterId(),
-                                               std::move(callbacks));
-  return *restore_;
-}
-
-/// Another node has created group 0 again: this node continues with the replica there that was
-/// assigned to it. Its old replica is useless. Replicas of other groups stay.
-void Controller::ClusterAgent::follow_new_registry() {
-  if (progress_.following || is_restoring()) return;
-  MR_COVERAGE("meta: node follows a group 0 that was made again");
-  progress_.following = true;
-  return_check_.check();
-  context_.log(raft::LogLevel::kWarn,
-               "group 0 was created again on another node: this node follows that node now");
-  // That node may be one that this node's registry lacks, and the join needs its address.
-  state_dir::KnownNodes book = files_.addresses();
-  book.nodes = addresses_.all();
-  files_.save_addresses(std::move(book));
-  // Saved as for a joining node, so that a restart in between continues with the join.
-  const auto leave = [floor = context_.registry_replica.serial()](state_dir::SavedIdentity& facts) {
-    facts.phase = state_dir::NodePhase::kJoining;
-    facts.registry_floor = floor;
-  };
-  files_.change(leave, [this] {
-    const ReplicaId former = std::exchange(context_.registry_replica, ReplicaId{});
-    context_.registry_state = {};
-    keeper_.on_registry_leadership(false);
-    placement_.on_registry();
-    context_.host.destroy_replica(registry::kRegistryGroup, former, context_.executor,
-                                  context_.guard_posted([this](const Status& status) {
-                                    if (status) return join();
-                                    listener_.on_fatal(status);
-                                  }));
-  });
 }
 
 void Controller::ClusterAgent::boots_changed() {
