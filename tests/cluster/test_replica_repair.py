@@ -113,8 +113,7 @@ def test_VoterThatDiesAfterTheVerdict_HoldsNothingUp(new_cluster, way_out):
         return int(right.ask("GET", path + "?consistency=local").headers["multiraft-index"])
 
     # The victim's hash comes last, when the other follower has given its own and is dead.
-    damage_memory(victim, value.encode())
-    victim.signal(signal.SIGSTOP)
+    damage_memory(victim, value.encode(), then=signal.SIGSTOP)
     before = index()
     eventually(lambda: index() >= before + 3, "a checkpoint and two hashes")
     lost.kill()

@@ -16,7 +16,7 @@ DIFFERENT = "multiraft_states_different_total"
 MAPPING_BYTES_MAX = 128 << 20
 
 
-def damage_memory(node, value):
+def damage_memory(node, value, then=signal.SIGCONT):
     """Overwrites the first byte of every copy of `value` in the process with a question mark."""
     process = pathlib.Path(f"/proc/{node.process.pid}")
     node.signal(signal.SIGSTOP)
@@ -32,7 +32,7 @@ def damage_memory(node, value):
     except PermissionError:
         pytest.skip("no access to the memory of a child process")
     finally:
-        node.signal(signal.SIGCONT)
+        node.signal(then)
 
 
 def test_States_ComparedUnderLoad_AreEqual(new_cluster):
