@@ -386,3 +386,55 @@ def test_LongBinaryPrefix_HasASecondPage(cluster):
         listed = ctl(node, "-g", "1", "scan", "--keys-only", *bounds).stdout
         assert len(listed.splitlines()) == len(keys)
     assert node.ask("DELETE", f"/v1/groups/1/kv?prefix={quoted(prefix)}").status in (200, 204)
+
+
+def kill_during_merge(cluster, four):
+    """Two followers run in turns until the ranges are merged. Returns the one that stood still
+    then, killed: it has said that it is ready, and often lacks the absorb."""
+    left = read_ranges(four)[0].id
+    leaders = [get_json(cluster[1], f"/v1/groups/{group}")["leader"] for group in (left, 0)]
+    victim = next(cluster[n] for n in (1, 2, 3) if n not in leaders)
+    other = next(cluster[n] for n in (1, 2, 3) if n not in (victim.id, leaders[0]))
+
+    def take_turns():
+        other.signal(signal.SIGSTOP)
+        victim.signal(signal.SIGCONT)
+        for _ in range(5):
+            victim.is_listening()
+        victim.signal(signal.SIGSTOP)
+        other.signal(signal.SIGCONT)
+        four.request("POST", f"/v1/ranges/{left}/merge?wait=100ms")
+        return len(read_ranges(four)) == 1
+
+    eventually(take_turns, "a merge")
+    victim.kill()
+    return victim
+
+
+def test_SurvivorThatMissedAMerge_ServesAllKeys(new_cluster):
+    def has_missed_the_merge():
+        cluster = start_with_two_ranges(new_cluster)
+        assert cluster[1].ask("PUT", "/v1/placement", {"paused": True}).status == 200
+        four = cluster.add(4, join=cluster[1]).start().wait_ready()
+        survivor = kill_during_merge(cluster, four)
+        last_etag = put(four, "/v1/kv/z", b"lost")
+        lost = [n for n in (1, 2, 3) if n != survivor.id]
+        for node_id in lost:
+            cluster[node_id].kill()
+        eventually(survivor.start().is_listening, "the survivor")
+        eventually(lambda: not has_registry_leader(four), "no leader")
+
+        assert not recover(four, "--lost", ",".join(map(str, lost))).get("emptied")
+        assert [value(four, path) for path in KEYS[:2]] == [b"old", b"old"]
+        has_missed = len(read_ranges(four)) == 2
+        assert put(four, "/v1/kv/z", b"new") > last_etag
+        assert four.ask("POST", "/v1/ranges/split", {"keys": ["c", "t"]}).status == 200
+        ctl(four, "backup", "save", cluster.folder / "backup")
+        cluster.kill_all()
+        target = new_cluster(flags=FLAGS).start(1)[1]
+        ctl(target, "backup", "restore", cluster.folder / "backup", "--yes")
+        assert [value(target, path) for path in KEYS[:2]] == [b"old", b"new"]
+        target.kill()
+        return has_missed
+
+    assert any(has_missed_the_merge() for _ in range(30)), "the survivor always had the absorb"

@@ -282,7 +282,8 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   if (is_index_wrong(*view, range, facts.descriptor)) return correct(range, facts);
   if (has_missed_split(*view, range, facts.descriptor)) return cut_back(range, facts);
   // Its parent's leader has yet to report it, or this node's registry is behind.
-  if (!record || !record->range || record->is_reserved()) {
+  if (!record || !record->range || record->is_reserved() ||
+      facts.descriptor.version < record->range->version) {  // A recovery takes back a missed merge.
     return look_again(range, context_.timing.heartbeat_ns);
   }
   // On a node that has just returned, the copy of the registry may not show a recovery yet.

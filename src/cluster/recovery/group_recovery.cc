@@ -11,6 +11,7 @@
 #include <deque>
 #include <iterator>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -18,6 +19,7 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"
+#include "cluster/recovery/missed_merges.h"
 #include "cluster/recovery/registry_recovery.h"
 
 namespace multiraft::cluster {
@@ -83,6 +85,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   void begin_round();
   void on_reports(const View& view, const std::vector<NodeId>& answered,
                   const std::vector<ReplicaReport>& reports);
+  void take_back(MissedMerge missed);
   void judge(const registry::RegistryView& view, RecoveryPlan plan);
   CommandQueue commands_for(const registry::RegistryView& view, const RecoveryPlan& plan);
   void add_takeovers(const RecoveryPlan& plan, CommandQueue& commands);
@@ -116,6 +119,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   bool is_needed_ = false;    ///< Something has lost its majority.
   bool has_learned_ = false;  ///< In this round.
   bool is_last_round_ = false;
+  std::optional<MissedMerge> suspected_;   ///< A replica of it has caught up before this round.
   std::vector<GroupId> awaited_;           ///< Groups that are about to get a leader.
   std::vector<std::string> awaited_keys_;  ///< Likewise the ranges that begin at these keys.
 };
@@ -192,7 +196,40 @@ void RecoveryRun::on_reports(const View& view, const std::vector<NodeId>& answer
     }
   }
   has_learned_ = false;
-  judge(*view, plan_recovery(*view, request_.lost, answered, reports));
+  RecoveryPlan plan = plan_recovery(*view, request_.lost, answered, reports);
+  // The log of a survivor may still contain the merge, so takeovers come first.
+  if (plan.groups.empty() && plan.silent.empty()) {
+    std::vector<MissedMerge> missed = find_missed_merges(*view, reports);
+    if (request_.dry_run) {
+      is_needed_ |= !missed.empty();
+    } else if (!missed.empty()) {
+      return take_back(std::move(missed.front()));
+    }
+  }
+  judge(*view, std::move(plan));
+}
+
+void RecoveryRun::take_back(MissedMerge missed) {
+  if (context_.now() >= deadline_) {
+    result_.plan.is_complete = false;
+    return finish();
+  }
+  const auto self = shared_from_this();
+  const std::optional<MissedMerge> before = std::exchange(suspected_, std::nullopt);
+  if (!before || !before->is_same(missed)) {
+    return catch_up_replica(context_, missed, [self, missed](bool has_caught_up) {
+      if (has_caught_up) self->suspected_ = missed;
+      self->context_.after(has_caught_up ? 0 : self->context_.timing.heartbeat_ns,
+                           [self] { self->begin_round(); });
+    });
+  }
+  context_.log(raft::LogLevel::kWarn,
+               "range " + to_string(missed.range) + " has missed a merge, which is taken back");
+  is_needed_ = true;
+  propose_all(context_, {std::move(missed.undoing)}, [self](const Status& status) {
+    if (!status) return self->refuse(status, {});
+    self->begin_round();
+  });
 }
 
 void RecoveryRun::judge(const registry::RegistryView& view, RecoveryPlan plan) {
