@@ -101,8 +101,8 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
                               Task wake, WatchDone done) {
   // A parent only hands out what it has, and ends. Without the registry, a missing history would
   // be taken for that of all members.
-  if (!request.split_at &&
-      (!is_in_contact(*context_.host, permit) || context_.controller->view()->empty())) {
+  const bool lacks_registry = context_.controller && context_.controller->view()->empty();
+  if (!request.split_at && (!is_in_contact(*context_.host, permit) || lacks_registry)) {
     return on(executor_, [group, done = std::move(done)]() mutable {
       done(failure<WatchAnswer>(out_of_contact(group)));
     });
