@@ -28,7 +28,7 @@ namespace multiraft::service {
 
 /// Shared by the services of all workers; must outlive them.
 struct NodeServiceContext {
-  const nodes::ReportTable no_reports;
+  const nodes::ReportTable no_reports{};
   NodeId node;
   /// What the state directory said at the start; 0 if the node had not joined a cluster then.
   ClusterId stored_cluster;
