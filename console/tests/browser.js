@@ -9,6 +9,9 @@ import { BUILD, DEADLINE_MS } from "./cluster.js";
 
 /* global document, window */
 
+/** A node may fall silent, or be removed, between the list of nodes and a question to it. */
+const OTHER_NODE_IS_GONE = /status of (404|503).*[?&]node=/;
+
 export function startBrowser() {
   const executablePath = process.env.CHROMIUM ?? process.env.PATH.split(":")
     .map((folder) => `${folder}/chromium`).find((path) => fs.existsSync(path));
@@ -32,7 +35,8 @@ export class Tab {
       request.url().startsWith(`${node.url}/`) || tab.faults.push(`asked ${request.url()}`));
     page.on("console", (message) => {
       const text = `${message.text()} ${message.location().url}`;
-      if (message.type() === "error" && !tab.expected.test(text)) tab.faults.push(text);
+      const isExpected = tab.expected.test(text) || OTHER_NODE_IS_GONE.test(text);
+      if (message.type() === "error" && !isExpected) tab.faults.push(text);
     });
     await page.goto(`${node.url}/${hash && `console/${hash}`}`);
     return tab;

@@ -105,6 +105,8 @@ describe("an open cluster", () => {
 
   test("ranges are split, moved and merged, under rules", async () => {
     await tab.go("#/ranges");
+    // The rule with a mistake; and a range that is asked for while it is merged away.
+    tab.expected = /400.*rules|404.*ranges\/\d/;
     await tab.act("Pause");
     await tab.sees("Paused.");
     const count = (await ranges()).length;
@@ -126,10 +128,9 @@ describe("an open cluster", () => {
     await eventually(async () => await columns().count() === count, "the merge is shown");
     await tab.act("Resume");
 
-    tab.expected = /400/;
     await tab.submit("Add a rule", { Name: "fast", "From key": "zz", Constraints: "<b>" });
     await tab.sees("LABEL=VALUE");
-    await tab.act(null, { Constraints: "host!=h9" }).catch(() => tab.sees("host!=h9"));
+    await tab.submit(null, { Constraints: "host!=h9" });
     await page.getByRole("dialog").waitFor({ state: "detached" });
     await tab.act("Edit rule fast", { Priority: "3" });
     assert.equal((await node.ask("GET", "/v1/placement/rules/fast")).priority, 3);
@@ -159,6 +160,7 @@ describe("an open cluster", () => {
     await tab.button("Delete the group").click();
     assert.ok(await tab.button("Delete").isDisabled());
     await tab.inspect("danger");
+    tab.expected = /404.*groups\/7/; // A request for it may be under way.
     await tab.act(null, { confirm: "group 7" });
     await tab.sees("2 groups");
   });
