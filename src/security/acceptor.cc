@@ -153,7 +153,13 @@ class TlsAcceptor final : public env::Listener {
     const auto largest = std::max_element(
         of_source_.begin(), of_source_.end(),
         [](const auto& a, const auto& b) { return a.second.size() < b.second.size(); });
-    drop(pending_.at(*largest->second.begin()), "too many connections wait for their handshake");
+    // Not one whose handshake has begun, or clients that connect again at once would push each
+    // other out, and none would ever finish.
+    const std::set<uint64_t>& ids = largest->second;
+    const auto waiting =
+        std::ranges::find_if(ids, [this](uint64_t id) { return !pending_.at(id).session; });
+    drop(pending_.at(waiting != ids.end() ? *waiting : *ids.begin()),
+         "too many connections wait for their handshake");
   }
 
   void classify(Pending& connection) {

@@ -304,13 +304,17 @@ std::vector<std::string> WatchedDirectory::problems() const {
 }
 
 std::string WatchedDirectory::metrics() const {
-  if (mode() == Mode::kOff) return {};
   const std::string expiry_name = "multiraft_tls_certificate_expiry_timestamp_seconds";
   std::string text = metric_head(expiry_name, "gauge", "When a certificate in use expires");
-  const auto credentials = current();
-  for (const Credentials::Expiry& expiry : credentials->expiries) {
-    text += expiry_name + "{certificate=\"" + expiry.certificate + "\"} " +
-            std::to_string(expiry.at) + "\n";
+  if (mode() == Mode::kOff) {
+    // So that the alerts find their metrics on every node.
+    text += expiry_name + "{certificate=\"none\"} +Inf\n";
+  } else {
+    const auto credentials = current();
+    for (const Credentials::Expiry& expiry : credentials->expiries) {
+      text += expiry_name + "{certificate=\"" + expiry.certificate + "\"} " +
+              std::to_string(expiry.at) + "\n";
+    }
   }
   const auto add = [&text](const std::string& name, const char* type, const char* help,
                            uint64_t value) {
