@@ -24,6 +24,8 @@ def lose_second_node(servers: Servers, cluster: Cluster, models: list[Model]) ->
         position = next(iter(watch)).id
     lost.kill()
     program = [servers.programs / "multiraftctl", "--endpoints", survivor.url]
+    if survivor.security:
+        program += ["--security-dir", survivor.security.path]
     arguments = ["--timeout", str(PATIENCE_S), "unsafe", "recover", "--lost", "2", "--yes"]
     done = subprocess.run([*program, *arguments], capture_output=True, text=True, check=False)
     require(done.returncode == 0, f"unsafe recover: {done.stderr}")
