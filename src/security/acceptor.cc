@@ -153,12 +153,11 @@ class TlsAcceptor final : public env::Listener {
     const auto largest = std::max_element(
         of_source_.begin(), of_source_.end(),
         [](const auto& a, const auto& b) { return a.second.size() < b.second.size(); });
-    // Not one whose handshake has begun, or clients that connect again at once would push each
-    // other out, and none would ever finish.
+    // Not the oldest: a client that serves its connections in order, and opens each lost one again,
+    // would always push out the one that it is about to serve, and none would ever finish.
     const std::set<uint64_t>& ids = largest->second;
-    const auto waiting =
-        std::ranges::find_if(ids, [this](uint64_t id) { return !pending_.at(id).session; });
-    drop(pending_.at(waiting != ids.end() ? *waiting : *ids.begin()),
+    const auto chosen = static_cast<ptrdiff_t>(env_.random_u64() % ids.size());
+    drop(pending_.at(*std::next(ids.begin(), chosen)),
          "too many connections wait for their handshake");
   }
 
