@@ -236,6 +236,26 @@ def test_Capture_ShowsValuesOnlyInAnOpenCluster(separate_cluster, security):
                 assert token not in file.read_bytes(), file
 
 
+def test_ClientWithMoreConnectionsThanPlaces_GetsThrough(new_cluster):
+    cluster = new_cluster(security="strict")
+    node = cluster.add(1)
+    command = node.command()
+    node.command = lambda: ["prlimit", "--nofile=1024", *command]  # 64 places.
+    node.start().wait_ready()
+
+    def connect():
+        return socket.create_connection(("127.0.0.1", node.api_port), 20)
+
+    # Like a load generator: it serves its connections in order, and opens each lost one again.
+    waiting = [connect() for _ in range(200)]
+    for _ in range(600):
+        with contextlib.suppress(OSError), waiting.pop(0) as connection:
+            cluster.security.context().wrap_socket(connection, server_hostname="localhost").close()
+            return
+        waiting.append(connect())
+    raise AssertionError("no handshake was completed")
+
+
 def test_HalfOpenHandshakes_CauseNoElection_AndLittleMemory(secure):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     output = ssl.MemoryBIO()

@@ -113,7 +113,9 @@ class Run:
         self.say(verdict.check_resources(self.servers, self.clients.models(), self.aged))
         for name, count in self.servers.counts.items():
             self.tally.event(name, count)
-        required = ["change checked by a watch", "request forwarded to a range", "redirect"]
+        required = ["change checked by a watch", "request forwarded to a range"]
+        if not self.servers.security_mode:  # A secure node forwards instead.
+            required.append("redirect")
         for name in required + ["read from a cold cache"] * self.aged:
             require(self.tally.events[name], f"never happened: {name}")
 
