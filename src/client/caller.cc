@@ -116,7 +116,7 @@ void Caller::begin_round() {
   ask(endpoints_[preferred_]);
 }
 
-/// Whoever can send a redirect must not be able to direct the credentials elsewhere.
+/// A redirect must not be able to send the credentials to another server.
 void Caller::set_authorization(const env::Address& address) {
   std::erase_if(request_.fields, is_authorization);
   if (authorization_.empty() || address != endpoints_[preferred_]) return;

@@ -259,9 +259,9 @@ bool OldRegistry::set_role(ByteReader& in) {
 
 bool OldRegistry::update_node(ByteReader& in) {
   const auto node = nodes_.find(NodeId(in.u64()));
-  const Node told{read_uuid(in), false, 0, read_address(in), read_address(in)};
-  return in.complete() && node != nodes_.end() && node->second.uuid == told.uuid &&
-         take_addresses(told, node->second);
+  const Node sent{read_uuid(in), false, 0, read_address(in), read_address(in)};
+  return in.complete() && node != nodes_.end() && node->second.uuid == sent.uuid &&
+         take_addresses(sent, node->second);
 }
 
 bool OldRegistry::mark_node_leaving(ByteReader& in) {

@@ -28,12 +28,12 @@ void pass_signal_on(int signal) {
 /// calls.
 [[noreturn]] void run_guard(int pipe, int64_t deadline_ms, int64_t grace_ms) {
   constexpr int kLookMs = 50;  // The timeout of poll() stands still during a suspension.
-  for (bool is_told = true; is_told;) {
+  for (bool is_connected = true; is_connected;) {
     pollfd waiting{pipe, POLLIN, 0};
     const int64_t now_ms = boot_time_ms();
     if (now_ms >= deadline_ms) break;
     if (poll(&waiting, 1, kLookMs) <= 0) continue;
-    is_told = read(pipe, &deadline_ms, sizeof deadline_ms) == sizeof deadline_ms;
+    is_connected = read(pipe, &deadline_ms, sizeof deadline_ms) == sizeof deadline_ms;
   }
   const int64_t end_ms = std::min(deadline_ms, boot_time_ms()) + grace_ms;
   if (boot_time_ms() < end_ms) kill(0, SIGTERM);

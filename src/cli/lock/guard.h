@@ -1,7 +1,7 @@
 #pragma once
 // Runs the command of a lock holder, and stops it before the lock can pass to another.
 //
-// The command runs in the process group of a second process, the guard, which is told the deadline
+// The command runs in the process group of a second process, the guard, which gets the deadline
 // after each renewal. So the command is stopped in time even if multiraftctl is killed or frozen.
 
 #include <sys/types.h>
