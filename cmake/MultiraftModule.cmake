@@ -6,6 +6,7 @@
 # paths and nothing else, so that neither a private header of another module nor a header of a
 # module that is not among the dependencies compiles. DEPS are modules whose headers occur in this
 # module's public headers; PRIVATE_DEPS are used by its sources only, and do not reach its users.
+# FOLDER is the path of its headers, if that is not NAME.
 set(MR_PUBLIC_ROOT ${PROJECT_BINARY_DIR}/include_roots/public)
 set(MR_PRIVATE_ROOT ${PROJECT_BINARY_DIR}/include_roots/private)
 
@@ -59,10 +60,15 @@ function(mr_public_headers root folder)
 endfunction()
 
 function(mr_module name)
-  cmake_parse_arguments(ARG "" "" "PUBLIC;SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
-  mr_public_headers(${MR_PUBLIC_ROOT}/${name} ${name} ${ARG_PUBLIC})
-  file(MAKE_DIRECTORY ${MR_PRIVATE_ROOT}/${name})
-  file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR} ${MR_PRIVATE_ROOT}/${name}/${name} SYMBOLIC)
+  cmake_parse_arguments(ARG "" "FOLDER" "PUBLIC;SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
+  set(folder ${name})
+  if(ARG_FOLDER)
+    set(folder ${ARG_FOLDER})
+  endif()
+  mr_public_headers(${MR_PUBLIC_ROOT}/${name} ${folder} ${ARG_PUBLIC})
+  get_filename_component(parent ${MR_PRIVATE_ROOT}/${name}/${folder} DIRECTORY)
+  file(MAKE_DIRECTORY ${parent})
+  file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR} ${MR_PRIVATE_ROOT}/${name}/${folder} SYMBOLIC)
   mr_instrument(ARG_SOURCES)
   mr_unite(mr_${name} ARG_SOURCES)
   add_library(mr_${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})

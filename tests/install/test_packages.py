@@ -119,7 +119,7 @@ def test_ProgramOfTheArchive_LoadsOnlyGlibcFromTheSystem(unpacked, program):
 def test_Archive_HasTheNoticesOfItsLibraries(unpacked):
     notices = unpacked / "archive/share/doc/multiraft/third-party"
     sources = re.findall(r"(?m)^([\w.+-]+)=", (notices / "SOURCES").read_text())
-    assert {"abseil", "jemalloc", "libisal", "openssl"} <= set(sources)
+    assert {"abseil", "jemalloc", "libisal", "nghttp2", "openssl", "protobuf"} <= set(sources)
     assert all((notices / source).stat().st_size > 0 for source in sources)
 
 
