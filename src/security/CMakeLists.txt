@@ -1,9 +1,10 @@
 # OpenSSL's types occur in private headers only.
 mr_module(security
-  PUBLIC authority.h client_network.h directory.h node_security.h policy.h
+  PUBLIC authority.h client_network.h directory.h node_security.h policy.h client_authority.h
+         tenant_gate.h
   SOURCES acceptor.cc certificates.cc client_network.cc connect.cc names.cc tls_context.cc
           tls_session.cc tls_stream.cc authority.cc credentials.cc directory.cc node_security.cc
-          refusal_log.cc
+          refusal_log.cc client_authority.cc tenant_gate.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS mr_nodes mr_wire OpenSSL::SSL OpenSSL::Crypto)
 

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "security/tls_stream.h"
@@ -70,20 +71,18 @@ class PeekedStream final : public env::Stream {
   Lifetime lifetime_;
 };
 
-class TlsAcceptor final : public env::Listener {
+class TlsAcceptor final : public env::Listener, public Handshaker {
  public:
-  TlsAcceptor(env::Environment& env, env::Executor& owner, AcceptorOptions options,
-              Callback<void(std::unique_ptr<env::Stream>)> on_accept)
+  TlsAcceptor(env::Environment& env, AcceptorOptions options)
       : env_(env),
-        owner_(owner),
         options_(std::move(options)),
-        receiver_(std::make_shared<Receiver>()),
-        thread_(env.start_executor("tls-" + options_.name)) {
-    receiver_->on_accept = std::move(on_accept);
-  }
+        thread_(env.start_executor("tls-" + options_.name)) {}
   ~TlsAcceptor() override { TlsAcceptor::close(); }
 
-  Status listen(const env::Address& address) {
+  Status listen(const env::Address& address, env::Executor& owner,
+                Callback<void(std::unique_ptr<env::Stream>)> on_accept) {
+    listened_ = std::make_shared<Arrival>(
+        Arrival{options_.name, {}, options_.context, &owner, std::move(on_accept)});
     auto listener = env_.network().listen(
         *thread_, address, [this](std::unique_ptr<env::Stream> s) { accepted(std::move(s)); });
     if (!listener) return listener.status();
@@ -93,9 +92,22 @@ class TlsAcceptor final : public env::Listener {
   }
 
   uint16_t port() const override { return port_; }
+  env::Executor& thread() override { return *thread_; }
+
+  void take(std::unique_ptr<env::Stream> stream, Arrival arrival) override {
+    MR_ASSERT(arrival.first.starts_with(kHandshakeRecord) &&
+              arrival.first.size() <= kFirstBytesMax);
+    stream->move_to(*thread_, [this, origin = std::make_shared<Arrival>(std::move(arrival))](
+                                  std::unique_ptr<env::Stream> moved) {
+      if (is_closed_->load()) return;
+      Pending& connection = add(std::move(moved), origin);
+      connection.first = std::move(origin->first);
+      classify(connection);
+    });
+  }
 
   void close() override {
-    if (receiver_->is_closed.exchange(true)) return;
+    if (is_closed_->exchange(true)) return;
     thread_->run_and_wait([this] {
       listener_.reset();
       thread_->cancel(timer_);
@@ -105,13 +117,9 @@ class TlsAcceptor final : public env::Listener {
   }
 
  private:
-  /// Shared with the connections that are on their way to the owner.
-  struct Receiver {
-    Callback<void(std::unique_ptr<env::Stream>)> on_accept;
-    std::atomic<bool> is_closed{false};
-  };
   struct Pending {
     uint64_t id = 0;
+    std::shared_ptr<Arrival> origin;
     std::string address;
     std::string source;
     env::MonotonicTime accepted_at;
@@ -131,15 +139,21 @@ class TlsAcceptor final : public env::Listener {
     if (found->second.empty()) ids.erase(found);
   }
 
-  void accepted(std::unique_ptr<env::Stream> stream) {
+  Pending& add(std::unique_ptr<env::Stream> stream, std::shared_ptr<Arrival> origin) {
     if (pending_.size() >= options_.pending_max) make_space();
     Pending& connection = pending_[++last_id_];
     connection.id = last_id_;
+    connection.origin = std::move(origin);
     connection.address = stream->remote_address();
     connection.source = host_part(connection.address);
     connection.accepted_at = env_.clock().now();
     connection.stream = std::move(stream);
     of_source_[connection.source].insert(connection.id);
+    return connection;
+  }
+
+  void accepted(std::unique_ptr<env::Stream> stream) {
+    Pending& connection = add(std::move(stream), listened_);
     connection.first.resize(kFirstBytesMax);
     connection.stream->read_some(connection.first, [this, &connection](const Result<size_t>& n) {
       if (!n || *n == 0) return forget(connection);
@@ -209,10 +223,12 @@ class TlsAcceptor final : public env::Listener {
   }
 
   void begin_handshake(Pending& connection, env::MonotonicTime now) {
+    auto context = connection.origin->context();
+    if (!context) return drop(connection, context.status().message());
     remove(queued_, connection);
     connection.began_at = now;
     shaking_.emplace(now, connection.id);
-    connection.session = std::make_unique<TlsSession>(options_.context());
+    connection.session = std::make_unique<TlsSession>(std::move(*context));
     const std::span<char> input = connection.session->input_space(kFirstBytesMax);
     connection.session->commit_input(connection.first.copy(input.data(), input.size()));
     shake_hands(*connection.stream, *connection.session, [this, &connection](const Status& status) {
@@ -228,10 +244,12 @@ class TlsAcceptor final : public env::Listener {
   }
 
   void hand_out(Pending& connection, std::unique_ptr<env::Stream> stream) {
+    const std::shared_ptr<Arrival> origin = connection.origin;
     forget(connection);
-    stream->move_to(owner_, [receiver = receiver_](std::unique_ptr<env::Stream> moved) {
-      if (!receiver->is_closed.load()) receiver->on_accept(std::move(moved));
-    });
+    stream->move_to(*origin->owner,
+                    [origin, is_closed = is_closed_](std::unique_ptr<env::Stream> moved) {
+                      if (!is_closed->load()) origin->on_accept(std::move(moved));
+                    });
   }
 
   /// Closing with unread data would reset the connection, and the refusal might be lost.
@@ -249,7 +267,7 @@ class TlsAcceptor final : public env::Listener {
 
   void report(Pending& connection, const std::string& why) {
     if (std::exchange(connection.is_refused, true)) return;
-    options_.refusals->report(options_.name, connection.address, why);
+    options_.refusals->report(connection.origin->port, connection.address, why);
   }
 
   void drop(Pending& connection, const std::string& why) {
@@ -285,9 +303,10 @@ class TlsAcceptor final : public env::Listener {
   }
 
   env::Environment& env_;
-  env::Executor& owner_;
   const AcceptorOptions options_;
-  const std::shared_ptr<Receiver> receiver_;
+  /// Shared with the connections that are on their way to their owners.
+  const std::shared_ptr<std::atomic<bool>> is_closed_ = std::make_shared<std::atomic<bool>>(false);
+  std::shared_ptr<Arrival> listened_;  ///< The origin of the listener's connections.
   const std::unique_ptr<env::Executor> thread_;
   std::unique_ptr<env::Listener> listener_;
   uint16_t port_ = 0;
@@ -307,12 +326,15 @@ class TlsAcceptor final : public env::Listener {
 
 }  // namespace
 
+std::unique_ptr<Handshaker> Handshaker::start(env::Environment& env, AcceptorOptions options) {
+  return std::make_unique<TlsAcceptor>(env, std::move(options));
+}
+
 Result<std::unique_ptr<env::Listener>> listen_with_tls(
     env::Environment& env, env::Executor& executor, const env::Address& address,
     AcceptorOptions options, Callback<void(std::unique_ptr<env::Stream>)> on_accept) {
-  auto acceptor =
-      std::make_unique<TlsAcceptor>(env, executor, std::move(options), std::move(on_accept));
-  MR_RETURN_IF_ERROR(acceptor->listen(address));
+  auto acceptor = std::make_unique<TlsAcceptor>(env, std::move(options));
+  MR_RETURN_IF_ERROR(acceptor->listen(address, executor, std::move(on_accept)));
   return std::unique_ptr<env::Listener>(std::move(acceptor));
 }
 

@@ -32,6 +32,28 @@ struct AcceptorOptions {
   size_t pending_max = 0;
 };
 
+/// The same thread and limits for connections that were accepted elsewhere, on any number of ports.
+class Handshaker {
+ public:
+  struct Arrival {
+    std::string port;   ///< For the log.
+    std::string first;  ///< What the client has sent so far: at most 2 KiB, the start of TLS.
+    /// Called on the thread of the handshake.
+    std::function<Result<std::shared_ptr<const TlsContext>>()> context;
+    env::Executor* owner = nullptr;
+    /// Called on `owner` after the handshake. If that fails, it is destroyed on any thread.
+    Callback<void(std::unique_ptr<env::Stream>)> on_accept;
+  };
+
+  /// Uses only `name`, `refusals` and `pending_max` of the options.
+  static std::unique_ptr<Handshaker> start(env::Environment& env, AcceptorOptions options);
+  virtual ~Handshaker() = default;
+
+  /// On the executor of `stream`, which has no read or write under way.
+  virtual void take(std::unique_ptr<env::Stream> stream, Arrival arrival) = 0;
+  virtual env::Executor& thread() = 0;
+};
+
 /// Like Network::listen() on the network of `env`. `executor` must outlive the listener.
 Result<std::unique_ptr<env::Listener>> listen_with_tls(
     env::Environment& env, env::Executor& executor, const env::Address& address,

@@ -181,6 +181,23 @@ Status read_secrets(const Files& files, Credentials& credentials) {
   return Status::ok();
 }
 
+Result<std::shared_ptr<const TlsContext>> make_tenant_server(
+    const std::shared_ptr<const Trust>& trust, const Identity& identity, Authorities of_tenant) {
+  TlsContext::Options options;
+  options.is_server = options.needs_certificate = options.offers_http2 = true;
+  options.identity = &identity;
+  options.named_issuers = of_tenant.certificates();
+  options.judge = [trust, tenant = std::move(of_tenant)](X509* leaf, STACK_OF(X509) * others) {
+    const int error = tenant.verify(leaf, others, Purpose::kClient, trust->now()).error;
+    if (error == X509_V_OK) return Judgement();
+    Judgement as_node = trust->judge_node(leaf, others, Purpose::kClient);
+    if (as_node.error == X509_V_OK) return as_node;
+    return refusal(error, std::string("the store's client_ca does not cover it (") +
+                              X509_verify_cert_error_string(error) + ")");
+  };
+  return TlsContext::make(options);
+}
+
 Status make_contexts(const std::shared_ptr<const Trust>& trust, const Identity& identity,
                      Credentials& credentials) {
   TlsContext::Options options;
@@ -188,6 +205,9 @@ Status make_contexts(const std::shared_ptr<const Trust>& trust, const Identity& 
     auto made = TlsContext::make(options);
     if (made) context = std::move(*made);
     return made.status();
+  };
+  credentials.tenant_server = [trust, identity](Authorities of_tenant) {
+    return make_tenant_server(trust, identity, std::move(of_tenant));
   };
   options.identity = &identity;
   options.is_between_nodes = true;

@@ -2,6 +2,7 @@
 // What a node makes of the files of its security directory.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,6 +28,8 @@ struct Credentials {
   std::shared_ptr<const TlsContext> raft_server;  ///< Accepts nodes.
   std::shared_ptr<const TlsContext> api_server;   ///< Accepts nodes, users and anonymous clients.
   std::shared_ptr<const TlsContext> node_client;  ///< Connects to either port of a node.
+  /// Makes the context of a server that accepts only nodes and the clients of these authorities.
+  std::function<Result<std::shared_ptr<const TlsContext>>(Authorities)> tenant_server;
   std::vector<nodes::gossip::Key> gossip_keys;
   std::vector<std::string> admin_tokens;
   std::vector<Expiry> expiries;

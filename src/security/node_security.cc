@@ -14,6 +14,7 @@
 #include "security/credentials.h"
 #include "security/names.h"
 #include "security/refusal_log.h"
+#include "security/tenant_gate.h"
 #include "wire/handshake.h"
 
 namespace multiraft::security {
@@ -65,6 +66,10 @@ class WatchedDirectory final : public NodeSecurity {
     if (thread_) thread_->post([this] { look(/*is_asked=*/true); });
   }
   std::unique_ptr<env::Environment> environment(Port port) override;
+  std::unique_ptr<TenantGate> start_tenant_gate(const std::string& name) override {
+    MR_ASSERT(mode() != Mode::kOff);
+    return TenantGate::start(env_, name, refused_, [this] { return current(); });
+  }
   std::vector<nodes::gossip::Key> gossip_keys() const override { return current()->gossip_keys; }
   std::string admin_token() const override {
     const auto credentials = current();

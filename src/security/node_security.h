@@ -15,6 +15,8 @@
 
 namespace multiraft::security {
 
+class TenantGate;
+
 enum class Port : uint8_t {
   kRaft,  ///< Only nodes may connect. In strict mode plain connections are refused.
   kApi,   ///< Anybody may connect. Plain connections are handed out: see env::peer_of().
@@ -50,6 +52,8 @@ class NodeSecurity : public Policy {
   /// `env` with a network that listens as `port` does, and connects to that port of other nodes.
   /// With Mode::kOff the network is that of `env`.
   virtual std::unique_ptr<env::Environment> environment(Port port) = 0;
+  /// Starts the thread `tls-NAME` for the ports of tenants. Not with Mode::kOff.
+  virtual std::unique_ptr<TenantGate> start_tenant_gate(const std::string& name) = 0;
 
   // -- As of the files in force. Empty with Mode::kOff.
   virtual std::vector<std::array<unsigned char, 32>> gossip_keys() const = 0;

@@ -49,6 +49,15 @@ bool set_identity(SSL_CTX* context, const Identity& identity) {
   return SSL_CTX_use_PrivateKey(context, identity.key.get()) == 1;
 }
 
+/// HTTP/1.1 first: gRPC's clients offer nothing but HTTP/2, and the others expect no gRPC.
+int choose_http_version(SSL*, const unsigned char** chosen, unsigned char* chosen_size,
+                        const unsigned char* offered, unsigned offered_size, void*) {
+  static constexpr unsigned char kVersions[] = "\x08http/1.1\x02h2";
+  const int outcome = SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_size,
+                                            kVersions, sizeof kVersions - 1, offered, offered_size);
+  return outcome == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
 }  // namespace
 
 TlsContext::TlsContext(const Options& options)
@@ -65,7 +74,9 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const Options& option
     return Status(StatusCode::kInvalidArgument,
                   "cannot be used for TLS (" + take_openssl_error() + ")");
   }
-  const int required = options.is_between_nodes ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+  if (options.offers_http2) SSL_CTX_set_alpn_select_cb(context, &choose_http_version, nullptr);
+  const int required =
+      options.is_between_nodes || options.needs_certificate ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | required, nullptr);
   if (options.judge) {
     SSL_CTX_set_cert_verify_callback(context, &TlsContext::verify, made.get());

@@ -29,12 +29,15 @@ class TlsContext {
     bool is_server = false;
     /// TLS 1.3 only, and both sides must show a certificate. Otherwise TLS 1.2 is accepted too.
     bool is_between_nodes = false;
+    bool needs_certificate = false;      ///< A server refuses clients that show none.
     const Identity* identity = nullptr;  ///< Null: a client without a certificate.
     /// Called on the thread of the handshake. Null: the usual checks of a client, by `authorities`.
     std::function<Judgement(X509* leaf, STACK_OF(X509) * others)> judge;
     const Authorities* authorities = nullptr;  ///< Null: those of the system.
     /// A server names them, so that clients only offer certificates that it can verify.
     std::vector<Certificate> named_issuers;
+    /// A server agrees to HTTP/2 or HTTP/1.1 if the client asks (ALPN).
+    bool offers_http2 = false;
   };
 
   /// kInvalidArgument if OpenSSL does not accept the identity, for example a key that is too short.
