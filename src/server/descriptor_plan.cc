@@ -23,7 +23,8 @@ constexpr uint64_t kLeast = 16;
 
 }  // namespace
 
-DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files) {
+DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files,
+                                    bool serves_etcd) {
   const uint64_t fixed = kFixed + kPerWorker * workers;
   const uint64_t free = limit > fixed ? limit - fixed : 0;
   const uint64_t engine = engine_files == 0
@@ -33,12 +34,15 @@ DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t e
   const uint64_t raft = std::clamp(free / 8, kLeast, kRaftConnectionsMax);
   const uint64_t forwards = std::clamp<uint64_t>(free / 16 / workers, 1, kForwardsMax);
   const uint64_t taken = engine + log + raft + forwards * workers;
-  const uint64_t clients = free > taken ? free - taken : 0;
+  const uint64_t left = free > taken ? free - taken : 0;
+  const uint64_t clients =
+      serves_etcd ? std::min<uint64_t>(left / 2, limits::kHttpConnectionsMax + kProbesMax) : left;
   const uint64_t probes = std::clamp(clients / 8, kLeast / 2, kProbesMax);
   DescriptorPlan plan;
   plan.engine_files_max = static_cast<int>(engine);
   plan.raft_connections_max = raft;
   plan.forward_connections_max = forwards;
+  plan.etcd_descriptors_max = serves_etcd ? std::max(kLeast, left - clients) : 0;
   plan.http_probes_max = probes;
   plan.http_connections_max = std::clamp<uint64_t>(clients > probes ? clients - probes : 0, kLeast,
                                                    limits::kHttpConnectionsMax);

@@ -14,11 +14,14 @@ struct DescriptorPlan {
   size_t forward_connections_max = 0;
   size_t http_connections_max = 0;  ///< Clients that are served.
   size_t http_probes_max = 0;       ///< More clients, for probes and refusals.
+  size_t etcd_descriptors_max = 0;  ///< Ports of etcd stores, and their clients.
 };
 
 /// `limit`: the limit for open files (RLIMIT_NOFILE). `engine_files`: what the operator wants the
-/// engine to have, which gets at most half of the limit; 0: the default.
-DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files = 0);
+/// engine to have, which gets at most half of the limit; 0: the default. `serves_etcd`: the
+/// ports of stores get half of what is left for clients, and all that HTTP does not need.
+DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files = 0,
+                                    bool serves_etcd = false);
 
 /// Below this limit clients are noticeably restricted, and the operator is warned.
 inline constexpr uint64_t kDescriptorsComfortable = 8'192;

@@ -27,6 +27,14 @@ TEST(DescriptorPlan, AnyUsableLimit_LeavesDescriptorsForTheLog) {
   }
 }
 
+TEST(DescriptorPlan, StoresOfEtcd_TakeTheirPartFromTheClients) {
+  for (const uint64_t limit : {512u, 1'024u, 65'536u, 1'048'576u}) {
+    const DescriptorPlan plan = plan_for_descriptors(limit, 2, 0, /*serves_etcd=*/true);
+    EXPECT_GE(plan.etcd_descriptors_max, limit / 8);
+    EXPECT_LE(planned(plan) + plan.etcd_descriptors_max + 32 + 12 * 2, limit);
+  }
+}
+
 TEST(DescriptorPlan, AmpleLimit_AllowsTheMostConnections) {
   const DescriptorPlan plan = plan_for_descriptors(1'048'576, 16);
   EXPECT_EQ(plan.http_connections_max, limits::kHttpConnectionsMax);

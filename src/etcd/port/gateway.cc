@@ -1,0 +1,344 @@
+#include "etcd/port/gateway.h"
+
+#include <array>
+#include <charconv>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "base/lifetime.h"
+#include "base/limits.h"
+#include "etcd/port/gateway_request.h"
+#include "etcd/port/json_mapping.h"
+#include "etcd_api/cluster.pb.h"
+#include "etcd_api/rpc.pb.h"
+
+namespace multiraft::etcd {
+namespace {
+
+using grpc::Code;
+using Outcome = grpc::ServedCall::Outcome;
+
+constexpr int64_t kGatewayIdleNs = 600 * env::kSecond;
+/// From the first byte of a request to its last.
+constexpr int64_t kGatewayRequestNs = 60 * env::kSecond;
+/// Closing with unread data would reset the connection, and the last answer might be lost.
+constexpr int64_t kGatewayLingerNs = 2 * env::kSecond;
+constexpr size_t kGatewayReadBytes = 8 * limits::kKiB;
+/// Output up to this size is a part of grpc::kConnectionBytes.
+constexpr size_t kGatewayOutputBytes = 16 * limits::kKiB;
+
+std::string with_prefix(const std::string& message) {
+  std::string bytes;
+  grpc::append_prefix(message.size(), bytes);
+  return bytes + message;
+}
+
+bool has_parameter(std::string_view target, const std::string& name_and_value) {
+  const std::string query = std::string(target) + "&";
+  return query.find("?" + name_and_value + "&") != std::string::npos ||
+         query.find("&" + name_and_value + "&") != std::string::npos;
+}
+
+/// Answers one request at a time. It reads all the while, to see when the client has gone.
+class GatewayConnection final : public grpc::Connection,
+                                public std::enable_shared_from_this<GatewayConnection> {
+ public:
+  GatewayConnection(const grpc::CallContext& context, grpc::Service& probed,
+                    std::unique_ptr<env::Stream> stream)
+      : context_(context),
+        probe_context_{context.executor, context.clock, probed, context.memory},
+        output_memory_(context.memory),
+        socket_(std::move(stream)) {}
+
+  void start(std::string_view first, Task on_closed) override {
+    const auto self = shared_from_this();
+    on_closed_ = std::move(on_closed);
+    input_ = first;
+    advance();
+  }
+
+  void close(std::string_view text) override {
+    if (std::exchange(is_closed_, true)) return;
+    const auto self = shared_from_this();
+    if (call_ && !text.empty() && written_.empty()) {
+      request_->keeps_alive = false;
+      fail({Code::kUnavailable, std::string(text)});
+      const std::string_view bytes = output_;
+      socket_->write({&bytes, 1}, [](const Status&) {});
+    }
+    socket_->close();
+    set_timer(0);
+    end_call();
+    if (on_closed_) std::exchange(on_closed_, nullptr)();
+  }
+
+ private:
+  enum class Phase : uint8_t { kIdle, kReading, kAnswering, kAnswered, kLingering };
+  using OnAnswer = Callback<void(const Outcome&, const std::string& message)>;
+
+  // -- Reading.
+
+  void advance() {
+    if (phase_ == Phase::kAnswered && output_.empty() && written_.empty()) end_request();
+    if (phase_ == Phase::kLingering) input_.clear();
+    if (phase_ == Phase::kIdle && !input_.empty()) {
+      phase_ = Phase::kReading;
+      request_.emplace(context_.memory);
+      set_timer(kGatewayRequestNs);
+    }
+    if (phase_ == Phase::kReading) read_request();
+    write();
+    if (is_closed_ || is_reading_ || input_.size() > limits::kHttpHeaderBytesMax) return;
+    is_reading_ = true;
+    socket_->read_some(buffer_, if_alive(weak_from_this(), [this](const Result<size_t>& size) {
+                         is_reading_ = false;
+                         if (!size || *size == 0) return close({});
+                         input_.append(buffer_.data(), *size);
+                         advance();
+                       }));
+  }
+
+  void read_request() {
+    const GatewayRequest::State state = request_->read(input_);
+    if (state == GatewayRequest::State::kBody && std::exchange(request_->expects_continue, false)) {
+      output_ += "HTTP/1.1 100 Continue\r\n\r\n";
+    }
+    if (state == GatewayRequest::State::kHead || state == GatewayRequest::State::kBody) return;
+    phase_ = Phase::kAnswering;
+    set_timer(0);
+    if (state == GatewayRequest::State::kComplete) return dispatch();
+    const uint16_t status = request_->refusal_status;
+    const Code code = status == 400   ? Code::kInvalidArgument
+                      : status == 503 ? Code::kUnavailable
+                                      : Code::kResourceExhausted;
+    respond(status, json_error(code, request_->refusal_text));
+  }
+
+  void end_request() {
+    phase_ = request_->keeps_alive ? Phase::kIdle : Phase::kLingering;
+    request_.reset();
+    route_.reset();
+    has_stream_head_ = false;
+    if (phase_ == Phase::kLingering) socket_->shutdown_write();
+    set_timer(phase_ == Phase::kIdle ? kGatewayIdleNs : kGatewayLingerNs);
+  }
+
+  /// Closes the connection after `ns`; 0: never.
+  void set_timer(int64_t ns) {
+    if (timer_ != 0) context_.executor.cancel(std::exchange(timer_, 0));
+    if (ns == 0) return;
+    timer_ = context_.executor.run_at(context_.clock.now() + ns, [this] { close({}); });
+  }
+
+  // -- Requests.
+
+  void dispatch() {
+    const std::string path = request_->target.substr(0, request_->target.find('?'));
+    const bool is_probe = path == "/version" || path == "/health";
+    const Result<JsonRoute> route = JsonRoute::find(path);
+    if (!route && !is_probe) {
+      const bool is_known = route.status().code() == StatusCode::kUnsupported;
+      return fail({is_known ? Code::kUnimplemented : Code::kNotFound, route.status().message()});
+    }
+    if (is_probe ? !http::is_safe(request_->method) : request_->method != http::Method::kPost) {
+      return respond(405, json_error(Code::kUnimplemented, "Method Not Allowed"),
+                     is_probe ? "Allow: GET, HEAD\r\n" : "Allow: POST\r\n");
+    }
+    if (is_probe) return path == "/version" ? report_version() : check_alarms();
+    const Result<std::string> requests = route->requests_of(request_->body());
+    if (!requests) return fail({Code::kInvalidArgument, requests.status().message()});
+    route_ = *route;
+    begin_call(context_, route->grpc_method(), *requests,
+               [this](const Outcome& outcome, const std::string& message) {
+                 if (outcome.code != Code::kOk) return fail(outcome);
+                 if (is_stream()) return end_stream();
+                 const Result<std::string> json = route_->answer_of(message);
+                 json ? respond(200, *json) : fail({Code::kInternal, json.status().message()});
+               });
+  }
+
+  void report_version() {
+    begin_call(probe_context_, "/etcdserverpb.Maintenance/Status", with_prefix({}),
+               [this](const Outcome& outcome, const std::string& message) {
+                 etcdserverpb::StatusResponse status;
+                 if (outcome.code != Code::kOk) return fail(outcome);
+                 if (!status.ParseFromString(message)) return fail({Code::kInternal, "no status"});
+                 const std::string& version = status.version();
+                 respond(200, R"({"etcdserver":)" + json_string(version) + R"(,"etcdcluster":)" +
+                                  json_string(version.substr(0, version.rfind('.')) + ".0") + "}");
+               });
+  }
+
+  void check_alarms() {
+    request_->metadata = {{"grpc-timeout", "5S"}};
+    if (!has_parameter(request_->target, "serializable=true")) {
+      request_->metadata.emplace_back("hasleader", "true");
+    }
+    begin_call(probe_context_, "/etcdserverpb.Maintenance/Alarm", with_prefix({}),
+               [this](const Outcome&, const std::string& message) {
+                 // If this call has failed, the read will tell why.
+                 etcdserverpb::AlarmResponse alarms;
+                 if (!alarms.ParseFromString(message)) alarms.Clear();
+                 for (const auto& alarm : alarms.alarms()) {
+                   const std::string& name = etcdserverpb::AlarmType_Name(alarm.alarm());
+                   if (!has_parameter(request_->target, "exclude=" + name)) {
+                     return report_health("ALARM " + name);
+                   }
+                 }
+                 check_read();
+               });
+  }
+
+  void check_read() {
+    etcdserverpb::RangeRequest read;
+    read.set_key("health");
+    read.set_count_only(true);
+    read.set_serializable(has_parameter(request_->target, "serializable=true"));
+    begin_call(probe_context_, "/etcdserverpb.KV/Range", with_prefix(read.SerializeAsString()),
+               [this](const Outcome& outcome, const std::string&) {
+                 report_health(outcome.code == Code::kOk ? ""
+                               : outcome.text.ends_with("no leader")
+                                   ? "RAFT NO LEADER"
+                                   : "RANGE ERROR:" + outcome.text);
+               });
+  }
+
+  void report_health(const std::string& fault) {
+    respond(fault.empty() ? 200 : 503, std::string(R"({"health":)") +
+                                           (fault.empty() ? R"("true")" : R"("false")") +
+                                           R"(,"reason":)" + json_string(fault) + "}");
+  }
+
+  // -- The call.
+
+  bool is_stream() const { return route_ && route_->has_answer_stream(); }
+
+  void begin_call(const grpc::CallContext& context, std::string_view method,
+                  std::string_view requests, OnAnswer on_answer) {
+    on_answer_ = std::move(on_answer);
+    call_ = std::make_shared<grpc::ServedCall>(context, [this] {
+      context_.executor.defer(if_alive(weak_from_this(), [this] { attend(); }));
+    });
+    call_->set_method(method);
+    for (const auto& [name, value] : request_->metadata) call_->add_metadata(name, value);
+    call_->open();
+    call_->receive(requests);
+    call_->receive_half_close();
+  }
+
+  void attend() {
+    if (call_) call_->deliver();
+    if (is_closed_) return;
+    while (is_stream() && call_ && call_->unsent_bytes() > 0 && written_.empty() &&
+           output_.size() < kGatewayOutputBytes) {
+      const Result<std::string> json = route_->answer_of(call_->take_message());
+      json ? send_line(200, R"({"result":)" + *json + "}")
+           : call_->finish(Code::kInternal, json.status().message());
+    }
+    if (call_ && call_->outcome() && (!is_stream() || call_->unsent_bytes() == 0)) {
+      const Outcome outcome = *call_->outcome();
+      const std::string message = call_->unsent_bytes() > 0 ? call_->take_message() : "";
+      end_call();
+      if (is_closed_) return;
+      std::exchange(on_answer_, nullptr)(outcome, message);
+    }
+    advance();
+  }
+
+  void end_call() {
+    if (call_) std::exchange(call_, nullptr)->release();
+  }
+
+  // -- Writing.
+
+  void append_head(uint16_t status, std::string_view fields) {
+    output_.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
+    output_.append(http::reason_phrase(status)).append("\r\nContent-Type: application/json\r\n");
+    output_.append(fields).append(request_->keeps_alive ? "\r\n" : "Connection: close\r\n\r\n");
+  }
+
+  void respond(uint16_t status, const std::string& body, const std::string& fields = {}) {
+    append_head(status, fields + "Content-Length: " + std::to_string(body.size()) + "\r\n");
+    if (request_->method != http::Method::kHead) output_.append(body);
+    phase_ = Phase::kAnswered;
+  }
+
+  void fail(const Outcome& outcome) {
+    const uint16_t status = http_status_of(outcome.code);
+    if (!is_stream()) return respond(status, json_error(outcome.code, outcome.text));
+    send_line(status, json_stream_error(outcome.code, outcome.text));
+    end_stream();
+  }
+
+  void begin_stream(uint16_t status) {
+    if (std::exchange(has_stream_head_, true)) return;
+    append_head(status, request_->is_http11 ? "Transfer-Encoding: chunked\r\n" : "");
+  }
+
+  /// In one chunk, because some clients take each chunk for a message.
+  void send_line(uint16_t status, const std::string& line) {
+    begin_stream(status);
+    if (request_->is_http11) {
+      std::array<char, 16> size{};
+      output_.append(size.begin(),
+                     std::to_chars(size.begin(), size.end(), line.size() + 1, 16).ptr);
+      output_.append("\r\n");
+    }
+    output_.append(line).append(request_->is_http11 ? "\n\r\n" : "\n");
+  }
+
+  void end_stream() {
+    begin_stream(200);
+    if (request_->is_http11) output_.append("0\r\n\r\n");
+    phase_ = Phase::kAnswered;
+  }
+
+  void write() {
+    if (is_closed_ || !written_.empty() || output_.empty()) return;
+    // A lost connection is the one way left to say that the outcome is unknown.
+    if (output_.size() > 2 * kGatewayOutputBytes && !output_memory_.resize(output_.size())) {
+      return close({});
+    }
+    written_.swap(output_);
+    const std::string_view bytes = written_;
+    socket_->write({&bytes, 1}, if_alive(weak_from_this(), [this](const Status& status) {
+                     if (!status) return close({});
+                     std::string().swap(written_);
+                     output_memory_.shrink_to(0);
+                     attend();
+                   }));
+  }
+
+  const grpc::CallContext context_;
+  const grpc::CallContext probe_context_;
+  Task on_closed_;
+  Phase phase_ = Phase::kIdle;
+  env::TimerId timer_ = 0;
+
+  std::array<char, kGatewayReadBytes> buffer_{};
+  std::string input_;
+  std::optional<GatewayRequest> request_;
+  std::optional<JsonRoute> route_;
+  std::shared_ptr<grpc::ServedCall> call_;
+  OnAnswer on_answer_;
+
+  std::string output_;
+  std::string written_;  ///< Not empty while a write is under way.
+  grpc::Claim output_memory_;
+  const std::unique_ptr<env::Stream> socket_;
+
+  bool is_reading_ = false;
+  bool has_stream_head_ = false;
+  bool is_closed_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<grpc::Connection> make_gateway_connection(const grpc::CallContext& context,
+                                                          grpc::Service& probed,
+                                                          std::unique_ptr<env::Stream> stream) {
+  return std::make_shared<GatewayConnection>(context, probed, std::move(stream));
+}
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,19 @@
+#pragma once
+// A connection in HTTP/1.1: `POST /v3/...` in JSON, `GET /version` and `GET /health`.
+//
+// It does not use http::Server, whose connections are checked by a timer that ticks, and whose
+// handlers do not learn at once that a client has gone, as the waiter for a lock must.
+
+#include <memory>
+
+#include "env/network.h"
+#include "grpc/connection.h"
+
+namespace multiraft::etcd {
+
+/// `probed` answers the calls behind /version and /health, and must live as long as the service.
+std::shared_ptr<grpc::Connection> make_gateway_connection(const grpc::CallContext& context,
+                                                          grpc::Service& probed,
+                                                          std::unique_ptr<env::Stream> stream);
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,43 @@
+#pragma once
+// What the ports of one node share. Thread-safe.
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/mutex.h"
+#include "env/env.h"
+#include "etcd/port/ports.h"
+#include "grpc/share.h"
+#include "security/node_security.h"
+#include "security/tenant_gate.h"
+
+namespace multiraft::etcd {
+
+struct PortCommons {
+  PortCommons(env::Environment& environment, PortOptions port_options)
+      : env(environment), options(std::move(port_options)) {}
+
+  env::Environment& env;
+  const PortOptions options;
+  const security::Mode mode =
+      options.security != nullptr ? options.security->mode() : security::Mode::kOff;
+  /// Null with Mode::kOff, and after all ports are closed.
+  std::unique_ptr<security::TenantGate> gate;
+  const std::shared_ptr<grpc::Supply> descriptors =
+      std::make_shared<grpc::Supply>(options.descriptors_max);
+  const std::shared_ptr<grpc::Supply> memory = std::make_shared<grpc::Supply>(options.bytes_max);
+
+  std::atomic<uint64_t> connections{0};
+  std::atomic<uint64_t> relayed_connections{0};
+  std::atomic<uint64_t> refused_connections{0};
+  std::atomic<uint64_t> limited_calls{0};
+
+  mutable Mutex mutex;
+  std::map<GroupId, std::string> problems MR_GUARDED_BY(mutex);
+};
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,74 @@
+#pragma once
+// The ports of all stores on one node: listeners, TLS, gRPC, the JSON gateway and the relay.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "env/env.h"
+#include "grpc/call.h"
+#include "multiraft/types.h"
+
+namespace multiraft::security {
+class NodeSecurity;
+}
+
+namespace multiraft::etcd {
+
+/// What the registry says about the port of one store.
+struct PortSettings {
+  GroupId group;
+  uint16_t port = 0;
+  /// Certificates in PEM. If there are any, the port speaks TLS and admits only their clients.
+  std::string client_ca;
+  /// Requests that one node serves per second, on average; 0: any number.
+  uint32_t requests_per_s = 0;
+
+  friend bool operator==(const PortSettings&, const PortSettings&) = default;
+};
+
+struct PortOptions {
+  std::string host;  ///< To listen on.
+  /// Null or with Mode::kOff: the node has no certificate, so a port with `client_ca` admits
+  /// nobody.
+  security::NodeSecurity* security = nullptr;
+  /// The worker of a group. Called on any thread.
+  std::function<env::Executor&(GroupId)> executor_of;
+  /// The hosts on which other members of the store listen, without those that are dead or frozen.
+  /// Called on the group's worker: for each connection to relay, and each second while there is
+  /// one.
+  std::function<std::vector<std::string>(GroupId)> relay_hosts;
+  /// File descriptors for listeners and connections of all stores.
+  size_t descriptors_max = 16'384;
+  /// Memory for the connections, streams and buffered messages of all stores.
+  size_t bytes_max = size_t{512} << 20;
+};
+
+/// One per node. Must be stopped while the workers still run.
+class Ports {
+ public:
+  /// `env` has the plain network.
+  static std::unique_ptr<Ports> create(env::Environment& env, PortOptions options);
+  virtual ~Ports() = default;
+
+  /// All stores of the cluster. Opens, changes and closes ports soon. Any thread.
+  virtual void set_stores(std::vector<PortSettings> stores) = 0;
+  /// From now on `service` answers the calls of this store; null: they are relayed. Open calls end
+  /// with kUnavailable and connections are closed. When this returns, the former service and its
+  /// handlers have had their last call. On the group's worker, before or after set_stores().
+  virtual void set_service(GroupId group, grpc::Service* service) = 0;
+  /// Ends all calls and closes all ports, and waits for that. Not on a worker. Idempotent. Later
+  /// calls of the methods above do nothing.
+  virtual void stop() = 0;
+
+  /// What an operator must mend, one sentence each: ports that cannot be bound or admit nobody. Any
+  /// thread.
+  virtual std::vector<std::string> problems() const = 0;
+  /// In Prometheus text format. Any thread.
+  virtual std::string metrics() const = 0;
+};
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,312 @@
+#include "etcd/port/store_port.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "env/peer.h"
+#include "etcd/port/gateway.h"
+
+namespace multiraft::etcd {
+namespace {
+
+constexpr int64_t kListenAgainNs = env::kSecond;
+/// For the first bytes of a connection, and for one that only gets refusals.
+constexpr int64_t kArrivalNs = 10 * env::kSecond;
+/// A new port is often open before its replica. Connections that were relayed meanwhile would be
+/// closed a moment later.
+constexpr int64_t kReplicaWaitNs = 2 * env::kSecond;
+constexpr int64_t kRelayConnectNs = 2 * env::kSecond;
+constexpr int64_t kRelayCheckNs = env::kSecond;
+constexpr int64_t kLimitWarningNs = 60 * env::kSecond;
+/// The buffers of a TLS session.
+constexpr size_t kTlsSessionBytes = size_t{32} * 1024;
+
+constexpr std::string_view kStoppedText = "etcdserver: server stopped";
+constexpr std::string_view kNeedsTlsText =
+    "this store admits only clients with TLS and a certificate of its client_ca";
+constexpr std::string_view kNeedsAuthorityText =
+    "the store admits nobody: on a secure cluster it needs the setting client_ca";
+constexpr std::string_view kNeedsSecurityText =
+    "the store admits nobody on this node: it has a client_ca, and the node has no -security_dir";
+
+/// True if more bytes might make `bytes` begin with `start`.
+bool is_short_of(std::string_view bytes, std::string_view start) {
+  return bytes.size() < start.size() && start.starts_with(bytes);
+}
+
+}  // namespace
+
+StorePort::StorePort(PortCommons& commons, env::Executor& executor, PortSettings settings,
+                     grpc::Service* service)
+    : commons_(commons),
+      executor_(executor),
+      settings_(std::move(settings)),
+      descriptors_(std::make_shared<grpc::Share>(commons.descriptors)),
+      memory_(std::make_shared<grpc::Share>(commons.memory)),
+      service_(service),
+      rate_limit_(commons.env.clock(), commons.limited_calls),
+      listener_descriptor_(descriptors_) {
+  if (settings_.client_ca.empty()) {
+    if (commons_.mode == security::Mode::kStrict) closed_because_ = kNeedsAuthorityText;
+  } else if (commons_.mode == security::Mode::kOff) {
+    closed_because_ = kNeedsSecurityText;
+  } else {
+    tenant_ = security::TenantGate::make_tenant("etcd " + std::to_string(settings_.port),
+                                                settings_.client_ca);
+  }
+  refusal_.set_reason(tenant_ ? kNeedsTlsText : closed_because_);
+  rate_limit_.set_service(service);
+  rate_limit_.set_rate(settings_.requests_per_s);
+  if (service == nullptr) {
+    wait_timer_ =
+        executor_.run_at(commons_.env.clock().now() + kReplicaWaitNs, [this] { end_waiting(); });
+  }
+  listen();
+}
+
+StorePort::~StorePort() {
+  listener_.reset();
+  while (!arrivals_.empty()) take_arrival(arrivals_.begin()->first);
+  close_clients();
+  for (const env::TimerId timer : {listen_timer_, wait_timer_, relay_timer_}) {
+    executor_.cancel(timer);
+  }
+  report({});
+}
+
+void StorePort::set_rate(uint32_t requests_per_s) {
+  settings_.requests_per_s = requests_per_s;
+  rate_limit_.set_rate(requests_per_s);
+}
+
+void StorePort::set_service(grpc::Service* service) {
+  if (service == service_) return;
+  close_clients();
+  service_ = service;
+  rate_limit_.set_service(service);
+  if (wait_timer_ == 0) return;
+  // Not from within: the caller may not be ready for calls yet.
+  executor_.cancel(wait_timer_);
+  wait_timer_ = executor_.run_at(commons_.env.clock().now(), [this] { end_waiting(); });
+}
+
+// -- The listener.
+
+void StorePort::listen() {
+  Status status(StatusCode::kUnavailable, "no file descriptor is left; raise the node's limit");
+  if (listener_descriptor_.resize(1)) {
+    auto listener = commons_.env.network().listen(
+        executor_, {commons_.options.host, settings_.port},
+        [this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
+    status = listener.status();
+    if (listener) listener_ = std::move(*listener);
+  }
+  if (status) return report(std::string(closed_because_));
+  report("cannot open the port, and tries again: " + status.message());
+  listen_timer_ =
+      executor_.run_at(commons_.env.clock().now() + kListenAgainNs, [this] { listen(); });
+}
+
+void StorePort::report(const std::string& problem) {
+  if (std::exchange(problem_, problem) == problem) return;
+  const std::string group = std::to_string(settings_.group.value);
+  const std::string port = std::to_string(settings_.port);
+  if (!problem.empty()) {
+    commons_.env.event_log().warn("etcd store is not served",
+                                  {{"group", group}, {"port", port}, {"reason", problem}});
+  }
+  MutexLock lock(commons_.mutex);
+  if (problem.empty()) {
+    commons_.problems.erase(settings_.group);
+  } else {
+    commons_.problems[settings_.group] = "etcd store " + group + ", port " + port + ": " + problem;
+  }
+}
+
+void StorePort::accept(std::unique_ptr<env::Stream> stream) {
+  if (std::optional<Ticket> ticket = take_ticket()) {
+    return arrive(std::move(*ticket), std::move(stream));
+  }
+  commons_.refused_connections.fetch_add(1, std::memory_order_relaxed);
+  const env::MonotonicTime now = commons_.env.clock().now();
+  if (!warned_at_ || now - *warned_at_ >= kLimitWarningNs) {
+    warned_at_ = now;
+    commons_.env.event_log().warn(
+        "etcd store has too many connections; raise the node's memory or its limit for open files",
+        {{"group", std::to_string(settings_.group.value)},
+         {"connections", std::to_string(clients_.size())}});
+  }
+  // Connections that say nothing must not keep others out.
+  if (arrivals_.empty()) return;
+  take_arrival(arrivals_.begin()->first);
+  if (std::optional<Ticket> ticket = take_ticket()) arrive(std::move(*ticket), std::move(stream));
+}
+
+std::optional<StorePort::Ticket> StorePort::take_ticket() {
+  Ticket ticket{grpc::Claim(descriptors_), grpc::Claim(memory_)};
+  const size_t bytes = grpc::kConnectionBytes + (tenant_ ? kTlsSessionBytes : 0);
+  // Connections leave a third of the memory to their calls.
+  grpc::Claim for_calls(memory_);
+  if (!ticket.descriptors.resize(1) || !ticket.memory.resize(bytes) ||
+      !for_calls.resize(memory_->used() / 2)) {
+    return std::nullopt;
+  }
+  return ticket;
+}
+
+// -- The first bytes.
+
+void StorePort::arrive(Ticket ticket, std::unique_ptr<env::Stream> stream) {
+  const uint64_t id = ++last_id_;
+  const env::TimerId timer =
+      executor_.run_at(commons_.env.clock().now() + kArrivalNs, [this, id] { take_arrival(id); });
+  arrivals_.emplace(id, Arrival{std::move(ticket), std::move(stream), {}, false, false, timer});
+  read_first(id);
+}
+
+void StorePort::read_first(uint64_t id) {
+  Arrival& arrival = arrivals_.at(id);
+  const size_t known = arrival.first.size();
+  arrival.first.resize(security::TenantGate::kFirstBytesMax);
+  arrival.stream->read_some(std::span(arrival.first).subspan(known),
+                            [this, id, known](const Result<size_t>& size) {
+                              if (!size || *size == 0) return void(take_arrival(id));
+                              arrivals_.at(id).first.resize(known + *size);
+                              classify(id);
+                            });
+}
+
+void StorePort::classify(uint64_t id) {
+  Arrival& arrival = arrivals_.at(id);
+  const env::Peer& peer = env::peer_of(*arrival.stream);
+  if (tenant_ && !peer.is_tls && security::TenantGate::begins_tls(arrival.first)) {
+    return shake_hands(take_arrival(id));
+  }
+  const std::string mark = relay_mark(settings_.group);
+  if (!arrival.is_marked && arrival.first.starts_with(mark)) {
+    arrival.is_marked = true;
+    arrival.first.erase(0, mark.size());
+  }
+  if (is_short_of(arrival.first, mark) || is_short_of(arrival.first, grpc::kPrefaceStart)) {
+    return read_first(id);
+  }
+  // A node is admitted only for a client that it has checked itself.
+  const bool is_admitted =
+      tenant_ ? peer.is_tls && (arrival.is_marked || !peer.is_node) : closed_because_.empty();
+  if (!is_admitted || service_ != nullptr) return serve(take_arrival(id), is_admitted);
+  arrival.is_waiting = wait_timer_ != 0;
+  if (arrival.is_waiting) return;
+  arrival.is_marked ? void(take_arrival(id)) : relay(take_arrival(id));
+}
+
+StorePort::Arrival StorePort::take_arrival(uint64_t id) {
+  Arrival arrival = std::move(arrivals_.extract(id).mapped());
+  executor_.cancel(arrival.timer);
+  return arrival;
+}
+
+void StorePort::end_waiting() {
+  wait_timer_ = 0;
+  std::vector<uint64_t> waiting;
+  for (const auto& [id, arrival] : arrivals_) {
+    if (arrival.is_waiting) waiting.push_back(id);
+  }
+  for (const uint64_t id : waiting) classify(id);
+}
+
+void StorePort::shake_hands(Arrival arrival) {
+  commons_.gate->accept(tenant_, executor_, std::move(arrival.stream), std::move(arrival.first),
+                        if_alive(lifetime_, [this, ticket = std::move(arrival.ticket)](
+                                                std::unique_ptr<env::Stream> stream) mutable {
+                          arrive(std::move(ticket), std::move(stream));
+                        }));
+}
+
+// -- Connections.
+
+void StorePort::serve(Arrival arrival, bool is_admitted) {
+  grpc::Service& service = is_admitted ? static_cast<grpc::Service&>(rate_limit_) : refusal_;
+  const grpc::CallContext context{executor_, commons_.env.clock(), service, memory_};
+  auto connection = arrival.first.starts_with(grpc::kPrefaceStart)
+                        ? grpc::make_connection(context, std::move(arrival.stream))
+                        : make_gateway_connection(context, is_admitted ? *service_ : refusal_,
+                                                  std::move(arrival.stream));
+  add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first,
+             is_admitted ? 0 : kArrivalNs);
+}
+
+void StorePort::relay(Arrival arrival) {
+  std::vector<std::string> hosts = commons_.options.relay_hosts(settings_.group);
+  if (hosts.empty() || !arrival.ticket.descriptors.resize(2)) {
+    commons_.refused_connections.fetch_add(1, std::memory_order_relaxed);
+    return;
+  }
+  const auto first = static_cast<ptrdiff_t>(commons_.env.random_u64() % hosts.size());
+  std::rotate(hosts.begin(), hosts.begin() + first, hosts.end());
+  const auto relay = std::make_shared<Relay>(
+      settings_.group, std::move(arrival.stream), std::move(hosts),
+      [this](const std::string& host, Relay::OnConnected done) { connect(host, std::move(done)); });
+  ++relays_;
+  commons_.relayed_connections.fetch_add(1, std::memory_order_relaxed);
+  add_client({std::move(arrival.ticket), relay, relay.get()}, arrival.first, 0);
+  if (relay_timer_ == 0) watch_relays();
+}
+
+/// TLS ends here, because the client expects a certificate for the host that it has asked for.
+void StorePort::connect(const std::string& host, Relay::OnConnected done) {
+  const env::Address address{host, settings_.port};
+  if (tenant_) return commons_.gate->connect(executor_, address, kRelayConnectNs, std::move(done));
+  commons_.env.network().connect(executor_, address, kRelayConnectNs, std::move(done));
+}
+
+/// A member that is frozen or cut off does not close its connections.
+void StorePort::watch_relays() {
+  relay_timer_ = 0;
+  if (relays_ == 0) return;
+  relay_timer_ = executor_.run_at(commons_.env.clock().now() + kRelayCheckNs, [this] {
+    const std::vector<std::string> hosts = commons_.options.relay_hosts(settings_.group);
+    for (auto next = clients_.begin(); next != clients_.end();) {
+      const Client& client = (next++)->second;
+      if (client.relay == nullptr || client.relay->host().empty()) continue;
+      if (std::find(hosts.begin(), hosts.end(), client.relay->host()) == hosts.end()) {
+        client.connection->close(kStoppedText);
+      }
+    }
+    watch_relays();
+  });
+}
+
+/// `lifetime_ns`: 0 for any time.
+void StorePort::add_client(Client client, std::string_view first, int64_t lifetime_ns) {
+  const uint64_t id = ++last_id_;
+  const std::shared_ptr<grpc::Connection> connection = client.connection;
+  if (lifetime_ns != 0) {
+    client.timer = executor_.run_at(commons_.env.clock().now() + lifetime_ns,
+                                    [this, id] { clients_.at(id).connection->close({}); });
+  }
+  clients_.emplace(id, std::move(client));
+  commons_.connections.fetch_add(1, std::memory_order_relaxed);
+  connection->start(first, if_alive(lifetime_, [this, id] { remove_client(id); }));
+}
+
+void StorePort::remove_client(uint64_t id) {
+  const auto removed = clients_.extract(id);
+  if (!removed) return;
+  executor_.cancel(removed.mapped().timer);
+  commons_.connections.fetch_sub(1, std::memory_order_relaxed);
+  if (removed.mapped().relay == nullptr) return;
+  --relays_;
+  commons_.relayed_connections.fetch_sub(1, std::memory_order_relaxed);
+}
+
+void StorePort::close_clients() {
+  while (!clients_.empty()) {
+    const uint64_t id = clients_.begin()->first;
+    clients_.begin()->second.connection->close(kStoppedText);
+    // It may have been closing already, further up in this stack.
+    remove_client(id);
+  }
+}
+
+}  // namespace multiraft::etcd
