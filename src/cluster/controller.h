@@ -29,6 +29,7 @@ namespace multiraft::cluster {
 struct ControllerOptions {
   std::string raft_address;  ///< The address at which others reach this node.
   std::string api_address;
+  std::string etcd_host;  ///< See registry::NodeRecord.
   /// Nodes of the cluster to join, tried in turn. A node that is already a member uses them only to
   /// find the others, if all addresses have changed.
   std::vector<env::Address> join;
@@ -112,6 +113,8 @@ class Controller final : public host::HostListener {
 
   /// The newest registry that this node has.
   std::shared_ptr<const registry::RegistryView> view() const { return registry_.view(); }
+  /// Whether that has any store. Cheap enough for every request.
+  bool has_stores() const { return registry_.has_stores(); }
 
   /// Starts a change that may take a while, and waits for its end as long as the options say.
   /// change_requests.h describes the commands and the results.

@@ -18,12 +18,13 @@ constexpr uint32_t kOldestVersion = 3;
 /// From cluster version 2 on: adds ranges, draining nodes, operations, rests of deleted groups,
 /// placement.
 constexpr uint32_t kRangesSnapshotVersion = 4;
-/// From cluster version 3 on: adds the results of comparisons, and users.
+/// From cluster version 3 on: adds the results of comparisons, users, and stores.
 constexpr uint32_t kSnapshotVersion = 5;
 
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
-  if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty()) {
+  if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
+      view.stores()->empty()) {
     return kRangesSnapshotVersion;
   }
   return view.cluster_version() < kComparisonsVersion ? kRangesSnapshotVersion : kSnapshotVersion;
@@ -45,6 +46,11 @@ constexpr uint8_t kRangeFlag = 1;
 constexpr uint8_t kTakeoverFlag = 2;
 constexpr uint8_t kMergeFlag = 4;
 constexpr uint8_t kStickyFlag = 8;
+constexpr uint8_t kStoreFlag = 16;  ///< From version 5 on.
+
+// Flags of a node (since version 4).
+constexpr uint8_t kDrainingFlag = 1;
+constexpr uint8_t kEtcdHostFlag = 2;  ///< From version 5 on.
 
 void encode(const NodeRecord& node, uint32_t version, ByteWriter& out) {
   out.u64(node.id.value);
@@ -56,7 +62,11 @@ void encode(const NodeRecord& node, uint32_t version, ByteWriter& out) {
   out.sized(node.api_address);
   out.u32(node.versions.min);
   out.u32(node.versions.max);
-  if (version >= 4) out.u8(node.draining ? 1 : 0);
+  if (version < 4) return;
+  const bool has_host = version >= 5 && !node.etcd_host.empty();
+  out.u8(
+      static_cast<uint8_t>((node.draining ? kDrainingFlag : 0) | (has_host ? kEtcdHostFlag : 0)));
+  if (has_host) out.sized(node.etcd_host);
 }
 
 void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
@@ -78,10 +88,14 @@ void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
   const bool is_sticky = group.range && group.range->sticky_until_ms > 0;
   out.u8(static_cast<uint8_t>((group.range ? kRangeFlag : 0) |
                               (group.takeover ? kTakeoverFlag : 0) | (merges ? kMergeFlag : 0) |
-                              (is_sticky ? kStickyFlag : 0)));
+                              (is_sticky ? kStickyFlag : 0) | (group.store ? kStoreFlag : 0)));
   if (group.takeover) {
     out.u64(group.takeover->from.value);
     out.u64(group.takeover->to.value);
+  }
+  if (group.store) {
+    FieldEncoder io{out};
+    fields(io, *group.store);
   }
   if (!group.range) return;
   out.u64(group.range->version);
@@ -107,7 +121,13 @@ bool decode(ByteReader& in, uint32_t version, NodeRecord& node) {
   node.api_address = in.sized();
   node.versions.min = in.u32();
   node.versions.max = in.u32();
-  if (version >= 4) FieldDecoder{in}(node.draining);
+  const uint8_t flags = version >= 4 ? in.u8() : 0;
+  if (flags >= 2 * (version >= 5 ? kEtcdHostFlag : kDrainingFlag)) in.fail();
+  node.draining = flags & kDrainingFlag;
+  if (flags & kEtcdHostFlag) {
+    node.etcd_host = in.sized();
+    if (node.etcd_host.empty()) in.fail();
+  }
   node.state = static_cast<NodeState>(state);
   return !in.failed() && node.id.value >= 1 && node.id.value <= limits::kNodeIdMax &&
          node.versions.is_valid() &&
@@ -122,15 +142,25 @@ uint32_t decode_count(ByteReader& in, size_t bytes_each) {
   return in.failed() ? 0 : count;
 }
 
-bool decode_kind(ByteReader& in, GroupRecord& group) {
+void decode_store(ByteReader& in, GroupRecord& group) {
+  FieldDecoder io{in};
+  fields(io, group.store.emplace());
+  const bool is_explicit = group.id != kRegistryGroup && !is_range_group(group.id);
+  if (!is_explicit || group.store->id == 0 || !fault_of(group.store->settings).empty()) in.fail();
+}
+
+bool decode_kind(ByteReader& in, uint32_t version, GroupRecord& group) {
   const uint8_t flags = in.u8();
-  if (flags >= (flags & kRangeFlag ? 2 * kStickyFlag : kMergeFlag)) in.fail();
+  const int allowed =
+      flags & kRangeFlag ? 2 * kStickyFlag - 1 : kTakeoverFlag | (version >= 5 ? kStoreFlag : 0);
+  if (flags & ~allowed) in.fail();
   if (flags & kTakeoverFlag) {
     const Takeover takeover{ReplicaId(in.u64()), ReplicaId(in.u64())};
     // The one that takes over is a member, on the node of the one that it replaces.
     if (!group.member(takeover.to) || takeover.from.node() != takeover.to.node()) in.fail();
     group.takeover = takeover;
   }
+  if (flags & kStoreFlag) decode_store(in, group);
   if (in.failed() || !(flags & kRangeFlag)) return !in.failed();
   RangeRecord& range = group.range.emplace();
   range.version = in.u64();
@@ -168,7 +198,7 @@ bool decode(ByteReader& in, uint32_t version, GroupRecord& group) {
   group.founders.resize(decode_count(in, 8));
   for (ReplicaId& founder : group.founders) founder.value = in.u64();
   if (version >= 5) FieldDecoder{in}(group.agreement);
-  return !in.failed() && (version < 4 || decode_kind(in, group));
+  return !in.failed() && (version < 4 || decode_kind(in, version, group));
 }
 
 /// True if each record has its entry in the index and no two ranges overlap.
@@ -351,6 +381,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
     if (!decode(in, version, group)) return corrupt("malformed group");
     if (!sensible(group, view.next_serial_)) return corrupt("replica ids that do not fit");
     if (i > 0 && group.id <= last_group) return corrupt("groups do not ascend");
+    if (group.store && view.stores()->contains(group.store->settings.port)) {
+      return corrupt("two stores have one port");
+    }
     last_group = group.id;
     view.put_group(std::move(group));
   }

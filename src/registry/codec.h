@@ -14,8 +14,8 @@ namespace multiraft::registry {
 /// Encodes a state piece by piece. The size of the pieces does not change the bytes.
 class RegistryWriter {
  public:
-  /// The backup of a cluster without users has the format of cluster version 2, so that older
-  /// programs can read it. What that leaves out says nothing about a restored cluster.
+  /// The backup of a cluster without users and stores has the format of cluster version 2, so that
+  /// older programs can read it. What that leaves out says nothing about a restored cluster.
   enum class Purpose : uint8_t { kSnapshot, kBackup };
 
   explicit RegistryWriter(std::shared_ptr<const RegistryView> view,

@@ -1,5 +1,6 @@
 #include "registry/command.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -10,6 +11,19 @@ namespace multiraft::registry {
 namespace {
 
 constexpr uint8_t kCommandVersion = 1;
+
+bool creates_stores(const CreateGroups& c) {
+  return std::any_of(c.groups.begin(), c.groups.end(),
+                     [](const NewGroup& group) { return group.store.has_value(); });
+}
+
+// The stores follow the list of groups only if there are any, so older programs can read the rest.
+bool has_stores(FieldEncoder&, const CreateGroups& c) { return creates_stores(c); }
+bool has_stores(FieldDecoder& io, const CreateGroups&) { return io.in.remaining() > 0; }
+void check_stores(FieldEncoder&, const CreateGroups&) {}
+void check_stores(FieldDecoder& io, const CreateGroups& c) {
+  if (!creates_stores(c)) io.in.fail();
+}
 
 /// Lists the fields of every command, in the order of their encoding.
 template <class Io>
@@ -78,7 +92,14 @@ struct CommandFields {
     io(c.new_cluster);
     io(c.survivors);
   }
-  void operator()(CreateGroups& c) { io(c.groups); }
+  void operator()(CreateGroups& c) {
+    io(c.groups);
+    if (!has_stores(io, c)) return;
+    for (NewGroup& group : c.groups) {
+      if (is_present(group.store)) fields(io, *group.store);
+    }
+    check_stores(io, c);
+  }
   void operator()(DeleteGroup& c) {
     io(c.group);
     io(c.now_ms);
@@ -197,6 +218,34 @@ struct CommandFields {
     io(c.user);
     io(c.id);
   }
+  void operator()(ChangeStore& c) {
+    io(c.group);
+    optional(c.change.port);
+    optional(c.change.quota_bytes);
+    optional(c.change.compact_after_s);
+    optional(c.change.progress_s);
+    optional(c.change.client_ca);
+    optional(c.change.requests_per_s);
+    io(c.change.ends_restoration);
+  }
+  void operator()(SetEtcdHost& c) {
+    io(c.node);
+    io(c.uuid);
+    io(c.host);
+  }
+
+  /// A flag says whether the value follows.
+  template <class T>
+  bool is_present(std::optional<T>& value) {
+    bool present = value.has_value();
+    io(present);
+    if (present && !value) value.emplace();
+    return present;
+  }
+  template <class T>
+  void optional(std::optional<T>& value) {
+    if (is_present(value)) io(*value);
+  }
 };
 
 /// For each command, by its number minus 1.
@@ -244,7 +293,9 @@ constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNee
     kUsersVersion,
     kUsersVersion,
     kUsersVersion,
-    kUsersVersion};
+    kUsersVersion,
+    kStoresVersion,
+    kStoresVersion};
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>
@@ -285,7 +336,10 @@ Status status_of(RegistryCode code, const std::string& text) {
   return {StatusCode::kInternal, "unknown outcome of a registry command"};
 }
 
-uint32_t version_needed(const RegistryCommand& command) { return kVersionNeeded[command.index()]; }
+uint32_t version_needed(const RegistryCommand& command) {
+  const auto* creation = std::get_if<CreateGroups>(&command);
+  return creation && creates_stores(*creation) ? kStoresVersion : kVersionNeeded[command.index()];
+}
 
 SharedBytes encode_command(const RegistryCommand& command) {
   std::string bytes;

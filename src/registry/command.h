@@ -2,6 +2,7 @@
 // The registry's commands (docs/formats/meta.md). This file is long because it has all of them.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -137,6 +138,8 @@ struct RestoreRegistry {
 struct NewGroup {
   GroupId group;                     ///< 0: the registry chooses a number.
   std::vector<MemberPlace> members;  ///< In any order; at least one voter.
+  /// Makes it a store. The registry sets id, epoch and version. Encoded behind all groups.
+  std::optional<StoreRecord> store = {};
 
   static constexpr size_t kEncodedBytesMin = 12;
   friend bool operator==(const NewGroup&, const NewGroup&) = default;
@@ -441,6 +444,21 @@ struct RevokeToken {
   friend bool operator==(const RevokeToken&, const RevokeToken&) = default;
 };
 
+/// Changes the settings of a store. kConflict: the group is none, or another store has the port.
+struct ChangeStore {
+  GroupId group;
+  StoreChange change;
+  friend bool operator==(const ChangeStore&, const ChangeStore&) = default;
+};
+
+/// Sets NodeRecord::etcd_host.
+struct SetEtcdHost {
+  NodeId node;
+  StateDirId uuid;
+  std::string host;
+  friend bool operator==(const SetEtcdHost&, const SetEtcdHost&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using RegistryCommand =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -450,7 +468,7 @@ using RegistryCommand =
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
-                 PutUser, DeleteUser, AddToken, RevokeToken>;
+                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost>;
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {

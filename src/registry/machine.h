@@ -1,6 +1,7 @@
 #pragma once
 // The registry as the state machine of group 0, and how other threads read it.
 
+#include <atomic>
 #include <memory>
 #include <span>
 
@@ -21,12 +22,16 @@ class RegistryPublisher {
   void publish(std::shared_ptr<const RegistryView> view) {
     MutexLock lock(mutex_);
     view_.swap(view);
+    has_stores_ = !view_->stores()->empty();
   }
+  /// Takes no lock.
+  bool has_stores() const { return has_stores_; }
 
  private:
   mutable Mutex mutex_;
   std::shared_ptr<const RegistryView> view_ MR_GUARDED_BY(mutex_) =
       std::make_shared<const RegistryView>();
+  std::atomic<bool> has_stores_{false};
 };
 
 class RegistryEngine;
@@ -74,6 +79,7 @@ class RegistryEngine final : public StateMachineEngine {
   void request_flush() override {}
 
   std::shared_ptr<const RegistryView> view() const { return publisher_.view(); }
+  bool has_stores() const { return publisher_.has_stores(); }
 
  private:
   friend class RegistryStateMachine;

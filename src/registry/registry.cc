@@ -81,7 +81,7 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
       view_->nodes_ == nodes_before ? group_of(command) : std::nullopt;
   shrink_ranges(changed);
   follow_operations(changed);
-  edit().version_ = LogIndex(view_->version_base_ + index.value);
+  edit().version_ = LogIndex(new_version());
   return outcome;
 }
 

@@ -105,6 +105,12 @@ class Registry {
   /// Makes `users` the table of the registry, if `user` can be put into it.
   RegistryOutcome store_user(auth::UserTable users, auth::User user);
 
+  // -- registry_stores.cc
+  RegistryOutcome run(const ChangeStore& command);
+  RegistryOutcome run(const SetEtcdHost& command);
+  /// Checks whether `group` may have these settings; the error says why not.
+  RegistryOutcome judge_store(GroupId group, const StoreSettings& settings) const;
+
   NewGroupOutcome create(const NewGroup& group);
   /// `hands_over`: new voters may take over from all present ones.
   RegistryOutcome change_members(const ChangeMembers& command, bool hands_over);
@@ -133,6 +139,8 @@ class Registry {
   bool serials_left(size_t count) const;
 
   LogIndex index_;  ///< Index of the current command.
+  /// The version that the current command gives the registry.
+  uint64_t new_version() const { return view_->version_base_ + index_.value; }
 
   /// The state for changing; copied first if other threads may have it.
   RegistryView& edit();

@@ -9,6 +9,20 @@
 #include "registry/rules.h"
 
 namespace multiraft::registry {
+namespace {
+
+/// How a group differs from the wanted one, apart from its members; empty if it does not.
+std::string other_kind(const GroupRecord& group, const NewGroup& wanted) {
+  if (!group.store) return wanted.store ? "and is not an etcd store" : "";
+  if (!wanted.store) return "as an etcd store";
+  if (wanted.store->restoring && !group.store->restoring) {
+    return "as a store that is in use: a backup can only fill a new one";
+  }
+  if (group.store->settings != wanted.store->settings) return "with other settings of its store";
+  return {};
+}
+
+}  // namespace
 
 NewGroupOutcome Registry::create(const NewGroup& wanted) {
   const auto refused = [&](const RegistryOutcome& why) {
@@ -32,7 +46,14 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
   if (std::adjacent_find(members.begin(), members.end(), same_node) != members.end()) {
     return refused(invalid("a node is listed twice"));
   }
+  if (wanted.store) {
+    const RegistryOutcome wrong = judge_store(wanted.group, wanted.store->settings);
+    if (wrong.code != RegistryCode::kOk) return refused(wrong);
+  }
   if (const GroupRecord* group = view_->group(wanted.group); wanted.group && group) {
+    if (std::string other = other_kind(*group, wanted); !other.empty()) {
+      return refused(conflict(group_text(wanted.group) + " already exists " + other));
+    }
     const bool same =
         learners.empty()
             ? is_made_of(*group, voters)
@@ -68,6 +89,12 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
   for (const NodeId node : voters) founders.push_back(take_serial(node));
   GroupRecord group = founded(id, std::move(founders));
   for (const NodeId node : learners) add_member(group, take_serial(node), false);
+  group.store = wanted.store;
+  if (group.store) {
+    // Cluster ids are random, and serial numbers are never 0 and never used twice.
+    group.store->id = (view_->cluster().value << 32) | group.founders.front().serial();
+    group.store->epoch = group.store->version = new_version();
+  }
   edit().put_group(std::move(group));
   return {RegistryCode::kOk, true, id, {}};
 }

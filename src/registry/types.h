@@ -8,6 +8,7 @@
 
 #include "base/version_range.h"
 #include "multiraft/types.h"
+#include "registry/store.h"
 
 namespace multiraft::registry {
 
@@ -29,6 +30,8 @@ struct NodeRecord {
   std::string api_address;
   VersionRange versions;  ///< Supported by its program at its last start.
   bool draining = false;  ///< It should not lead any group.
+  /// Where clients and other nodes reach its ports of stores. Empty: it opens none.
+  std::string etcd_host = {};
   friend bool operator==(const NodeRecord&, const NodeRecord&) = default;
 };
 
@@ -118,6 +121,8 @@ struct GroupRecord {
   /// needed.
   std::optional<Takeover> takeover = {};
   Agreement agreement = Agreement::kEqual;
+  /// Only in an explicit group, and from its creation on.
+  std::optional<StoreRecord> store = {};
 
   bool differs() const { return agreement >= Agreement::kMinorityDiffers; }
   bool is_reserved() const { return range && range->version == 0; }

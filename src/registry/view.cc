@@ -49,6 +49,12 @@ const MemberRecord* GroupRecord::member_on(NodeId node) const {
 
 bool GroupRecord::is_founder(ReplicaId replica) const { return contains(founders, replica); }
 
+std::string store_url(const NodeRecord& node, const StoreRecord& store) {
+  if (node.etcd_host.empty()) return {};
+  return (store.settings.client_ca.empty() ? "http://" : "https://") +
+         store_address(node.etcd_host, store.settings.port);
+}
+
 RegistryView::RegistryView()
     : nodes_(std::make_shared<const std::vector<NodeRecord>>()),
       counts_(std::make_shared<const CountsByNode>()) {
@@ -185,12 +191,28 @@ void RegistryView::index_range(const GroupRecord* before, const GroupRecord& aft
   ranges_.put({after.range->start, after.range->end, after.id, after.range->version});
 }
 
+const StoreRecord* RegistryView::store(GroupId id) const {
+  const GroupRecord* record = stores_->empty() ? nullptr : group(id);
+  return record && record->store ? &*record->store : nullptr;
+}
+
+void RegistryView::index_store(const GroupRecord* before, const GroupRecord* after) {
+  const bool was_store = before && before->store;
+  const bool is_store = after && after->store;
+  if (!was_store && !is_store) return;
+  Stores stores = *stores_;
+  if (was_store) stores.erase(before->store->settings.port);
+  if (is_store) stores[after->store->settings.port] = after->id;
+  stores_ = std::make_shared<const Stores>(std::move(stores));
+}
+
 void RegistryView::put_group(GroupRecord group) {
   const size_t index = bucket_of(group.id);
   auto record = std::make_shared<const GroupRecord>(std::move(group));
   const GroupRecord* const before = this->group(record->id);
   if (record->id != kRegistryGroup) count_groups(before, record.get());
   index_range(before, *record);
+  index_store(before, record.get());
   Bucket bucket = *buckets_[index];
   const auto at = std::lower_bound(bucket.begin(), bucket.end(), record->id,
                                    [](const auto& g, GroupId wanted) { return g->id < wanted; });
@@ -207,6 +229,7 @@ void RegistryView::erase_group(GroupId id) {
   const GroupRecord* record = group(id);
   if (!record) return;
   count_groups(record, nullptr);
+  index_store(record, nullptr);
   if (record->range && !record->is_reserved()) ranges_.erase(record->range->start);
   auto& bucket = buckets_[bucket_of(id)];
   Bucket rest = *bucket;

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -52,6 +53,12 @@ class RegistryView {
   std::vector<const GroupRecord*> groups_from(GroupId from, size_t limit) const;
   /// The ranges of the sharded keyspace, by their keys.
   const RangeMap& ranges() const { return ranges_; }
+  /// The groups that are stores, by their ports. Another object whenever one of their records has
+  /// changed, and only then.
+  using Stores = std::map<uint32_t, GroupId>;
+  const std::shared_ptr<const Stores>& stores() const { return stores_; }
+  /// Null unless the group is a store.
+  const StoreRecord* store(GroupId id) const;
   /// Number of explicit groups in which the node has a replica, including leaving ones.
   size_t group_count_of(NodeId node) const { return counts_of(node).groups; }
   /// The same for ranges.
@@ -104,6 +111,7 @@ class RegistryView {
   void erase_group(GroupId id);
   void set_rules(const std::vector<placement::Rule>& rules);
   void count_groups(const GroupRecord* before, const GroupRecord* after);
+  void index_store(const GroupRecord* before, const GroupRecord* after);
   void index_range(const GroupRecord* before, const GroupRecord& after);
   /// `leave_out` returns true for a RemainingReplica that should be left out.
   template <class Pred>
@@ -137,6 +145,7 @@ class RegistryView {
   using CountsByNode = std::vector<std::pair<NodeId, Counts>>;  ///< Sorted by node; without zeros.
   std::shared_ptr<const CountsByNode> counts_;
   RangeMap ranges_;
+  std::shared_ptr<const Stores> stores_ = std::make_shared<const Stores>();
   struct Rules {
     std::vector<placement::Rule> given;
     placement::RuleSet set;
@@ -172,6 +181,10 @@ void RegistryView::for_each_change(const RegistryView& before, const RegistryVie
     }
   }
 }
+
+/// Where clients reach the store at this node, like "https://a:2379". Empty: the node opens no
+/// ports.
+std::string store_url(const NodeRecord& node, const StoreRecord& store);
 
 /// True if this new voter of a range may stay although its move was cancelled, in case it has taken
 /// over already. The registry and the range's leader both use this rule: if they disagreed, the

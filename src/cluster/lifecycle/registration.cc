@@ -75,14 +75,19 @@ void Registration::publish() {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::NodeRecord* self = view->node(context_.self);
   if (publishing_ || !self || self->uuid != context_.uuid) return;
-  if (self->raft_address == options_.raft_address && self->api_address == options_.api_address &&
-      self->versions == options_.versions) {
+  registry::RegistryCommand command;
+  if (self->raft_address != options_.raft_address || self->api_address != options_.api_address ||
+      self->versions != options_.versions) {
+    command = registry::UpdateNode{context_.self, context_.uuid, options_.raft_address,
+                                   options_.api_address, options_.versions};
+  } else if (self->etcd_host != options_.etcd_host &&
+             view->cluster_version() >= registry::kStoresVersion) {
+    command = registry::SetEtcdHost{context_.self, context_.uuid, options_.etcd_host};
+  } else {
     publish_backoff_.reset();
     return;
   }
   publishing_ = true;
-  const registry::UpdateNode command{context_.self, context_.uuid, options_.raft_address,
-                                     options_.api_address, options_.versions};
   // Others learn this node's address from the connections that it makes. So the leader can be
   // reached sooner or later and will register it.
   context_.propose(command, [this](const Result<registry::RegistryOutcome>&) {

@@ -1,0 +1,50 @@
+// Commands for stores, and for the hosts at which nodes serve them.
+
+#include <utility>
+
+#include "base/limits.h"
+#include "registry/registry.h"
+#include "registry/rules.h"
+
+namespace multiraft::registry {
+
+RegistryOutcome Registry::judge_store(GroupId group, const StoreSettings& settings) const {
+  if (std::string fault = fault_of(settings); !fault.empty()) return invalid(std::move(fault));
+  const auto owner = view_->stores()->find(settings.port);
+  if (owner == view_->stores()->end() || owner->second == group) return nothing_to_do();
+  return conflict("port " + std::to_string(settings.port) + " belongs to the store of " +
+                  group_text(owner->second) + ": choose another port");
+}
+
+RegistryOutcome Registry::run(const ChangeStore& c) {
+  const GroupRecord* found = view_->group(c.group);
+  if (!found) return no_such_group(c.group);
+  if (!found->store) {
+    return conflict(group_text(c.group) +
+                    " is not an etcd store: a group becomes one only when it is created");
+  }
+  GroupRecord group = *found;
+  c.change.apply_to(group.store->settings);
+  if (c.change.ends_restoration) group.store->restoring = false;
+  if (group == *found) return nothing_to_do();
+  if (RegistryOutcome wrong = judge_store(c.group, group.store->settings);
+      wrong.code != RegistryCode::kOk) {
+    return wrong;
+  }
+  group.store->version = new_version();
+  edit().put_group(std::move(group));
+  return done();
+}
+
+RegistryOutcome Registry::run(const SetEtcdHost& c) {
+  const NodeRecord* node = view_->node(c.node);
+  if (!node || node->uuid != c.uuid) return not_found(node_text(c.node) + " is not registered");
+  if (c.host.size() > limits::kAddressBytesMax) return invalid("the host is too long");
+  if (node->etcd_host == c.host) return nothing_to_do();
+  NodeRecord changed = *node;
+  changed.etcd_host = c.host;
+  edit().put_node(std::move(changed));
+  return done();
+}
+
+}  // namespace multiraft::registry

@@ -1,0 +1,83 @@
+#pragma once
+// What the registry knows about a store: a group that speaks the etcd v3 API on a port of its own.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "registry/operation.h"
+
+namespace multiraft::registry {
+
+/// The cluster version from which the registry has stores.
+inline constexpr uint32_t kStoresVersion = 3;
+
+/// What an operator chooses.
+struct StoreSettings {
+  static constexpr uint32_t kPortMax = 65'535;
+  static constexpr uint64_t kQuotaBytesMax = uint64_t{1} << 50;
+  static constexpr uint32_t kSecondsMax = 10 * 366 * 24 * 3600;
+  static constexpr uint64_t kFirstRevisionMax = uint64_t{1} << 52;  ///< Exact in JSON.
+  static constexpr size_t kClientCaBytesMax = size_t{64} << 10;
+
+  uint32_t port = 0;  ///< The same on all nodes; no two stores have the same.
+  uint64_t quota_bytes = uint64_t{2} << 30;
+  uint32_t compact_after_s = 0;  ///< Age at which history is compacted. 0: only clients compact.
+  uint32_t progress_s = 600;     ///< Interval of progress notifications.
+  uint64_t first_revision = 1;   ///< The revision of the empty store. Never changes.
+  /// The authorities, as PEM, whose client certificates a secure cluster admits. Empty: none.
+  std::string client_ca = {};
+  uint32_t requests_per_s = 0;  ///< Calls that each node admits. 0: no limit.
+  friend bool operator==(const StoreSettings&, const StoreSettings&) = default;
+};
+
+/// The store's own state remembers id, epoch and version. If it has another id or a lower epoch, it
+/// may lack acknowledged writes, and its revision jumps before it serves again.
+struct StoreRecord {
+  StoreSettings settings;
+  /// etcd's cluster id. Never 0, and another one for each store that is created or restored.
+  uint64_t id = 0;
+  uint64_t epoch = 0;    ///< The registry's version at the creation or the last takeover.
+  uint64_t version = 0;  ///< The registry's version at the last change of this record.
+  /// The store is being filled from a backup. It has no open port and proposes nothing by itself.
+  bool restoring = false;
+  friend bool operator==(const StoreRecord&, const StoreRecord&) = default;
+};
+
+/// The settings that can change; those without a value stay.
+struct StoreChange {
+  std::optional<uint32_t> port = {};
+  std::optional<uint64_t> quota_bytes = {};
+  std::optional<uint32_t> compact_after_s = {};
+  std::optional<uint32_t> progress_s = {};
+  std::optional<std::string> client_ca = {};
+  std::optional<uint32_t> requests_per_s = {};
+  bool ends_restoration = false;
+
+  void apply_to(StoreSettings& settings) const;
+  friend bool operator==(const StoreChange&, const StoreChange&) = default;
+};
+
+/// Explains why no store can have these settings; empty if one can.
+std::string fault_of(const StoreSettings& settings);
+
+/// "HOST:PORT", with brackets around an IPv6 address.
+std::string store_address(const std::string& host, uint32_t port);
+
+template <class Io, MaybeConst<StoreRecord> T>
+void fields(Io& io, T& store) {
+  io(store.settings.port);
+  io(store.settings.quota_bytes);
+  io(store.settings.compact_after_s);
+  io(store.settings.progress_s);
+  io(store.settings.first_revision);
+  io(store.settings.client_ca);
+  io(store.settings.requests_per_s);
+  io(store.id);
+  io(store.epoch);
+  io(store.version);
+  io(store.restoring);
+}
+
+}  // namespace multiraft::registry
