@@ -13,8 +13,11 @@ using namespace multiraft;
 
 namespace {
 
-SharedBytes encode(const kv::CommandView& view) {
+SharedBytes encode(const kv::CommandView& view, bool grows) {
   switch (view.kind) {
+    case kv::CommandKind::kStore:
+      return SharedBytes::copy_of(
+          kv::begin_store_command(grows, view.last_term).append(view.value));
     case kv::CommandKind::kPut:
       return kv::encode_put(view.key, view.value, view.options);
     case kv::CommandKind::kDelete:
@@ -50,13 +53,13 @@ SharedBytes encode(const kv::CommandView& view) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view payload(reinterpret_cast<const char*>(data), size);
-  (void)kv::grows(payload);
+  const bool grows = kv::grows(payload);
   kv::CommandView view;
   const kv::ResultCode code = kv::decode_command(payload, view);
   MR_ASSERT(kv::result_code_name(static_cast<uint64_t>(code)) != "UNKNOWN_CODE");
   if (code != kv::ResultCode::kApplied) return 0;
   const SharedBytes command =
-      kv::is_keeping_absorb(payload) ? kv::encode_keeping_absorb(view.merge) : encode(view);
+      kv::is_keeping_absorb(payload) ? kv::encode_keeping_absorb(view.merge) : encode(view, grows);
   MR_ASSERT(kv::takes_time(command) == static_cast<bool>(view.time));
   const SharedBytes again = view.time ? kv::with_time(command, view.time) : command;
   MR_ASSERT(again.view() == payload);

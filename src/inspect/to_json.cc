@@ -70,7 +70,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCom
         "DeleteRule",       "PausePlacement",    "PlaceReplicas",   "MergeRanges",
         "MergeDecided",     "RangeThawed",       "ResumeMerge",     "KeepBorders",
         "RecordComparison", "RecordCopy",        "GiveUpNodes",     "FillGap",
-        "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken"};
+        "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken",
+        "ChangeStore",      "SetEtcdHost"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 
@@ -138,6 +139,10 @@ object key_value_command(std::string_view data) {
       out["begun"] = step.id.begun.value;
       break;
     }
+    case kv::CommandKind::kStore:
+      out["etcd_command"] = command.value.empty() ? 0 : static_cast<uint8_t>(command.value[0]);
+      out["bytes"] = command.value.size();
+      break;
     case kv::CommandKind::kLoad:
       out["load"] = command.load.rows.size();
       out["revisions_above"] = command.load.floor.value;

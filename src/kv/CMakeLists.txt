@@ -2,7 +2,7 @@ mr_module(kv
   PUBLIC rocks/rocks_open.h
          change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
-         reader_of.h revision_floor.h txn/backup_reader.h txn/step.h txn/txn_table.h
+         reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc
@@ -16,7 +16,8 @@ mr_module(kv
           rocks/idempotency_cache.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
           rocks/sorted_keys.cc
-  DEPS mr_base absl::btree absl::flat_hash_map absl::flat_hash_set
+          store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
+  DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS PkgConfig::ISAL multiraft::rocksdb)
 
 # Tests put a failing disk under RocksDB.

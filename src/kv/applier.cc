@@ -79,6 +79,7 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
     case CommandKind::kAbsorb:
     case CommandKind::kCancelMerge:
     case CommandKind::kThaw:
+    case CommandKind::kStore:
     case CommandKind::kStep:  // See owns_step().
       return true;
   }
@@ -206,6 +207,7 @@ Result<Outcome> Runner::run() {
     case CommandKind::kCancelMerge:
     case CommandKind::kThaw:
     case CommandKind::kStep:
+    case CommandKind::kStore:
       return outcome;
   }
   MR_UNREACHABLE("command kind");
@@ -608,7 +610,6 @@ Result<ResultCode> Applier::merge(const Command& entry, const CommandView& comma
 Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descriptor,
                       RowStore& rows, std::span<ApplyResult> results) {
   MR_ASSERT(commands.size() == results.size());
-  const bool bounded = descriptor.kind == RangeDescriptor::Kind::kRange;
   const TxnTable* const locks = rows.transactions();
   CommandView view;
   for (size_t i = 0; i < commands.size(); ++i) {
@@ -634,7 +635,13 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = std::move(*result);
       continue;
     }
-    if (bounded && !is_owned(view, descriptor)) {
+    if (view.kind == CommandKind::kStore) {
+      const Result<ResultCode> ran = store_.apply(command, view, descriptor, rows);
+      if (!ran) return ran.status();
+      results[i] = {static_cast<uint64_t>(*ran), {}};
+      continue;
+    }
+    if (descriptor.kind != RangeDescriptor::Kind::kExplicit && !is_owned(view, descriptor)) {
       results[i] = {static_cast<uint64_t>(ResultCode::kNotInRange), {}};
       // The range may have divided after it executed the request, which is sent again.
       if (view.options.token.empty() || !descriptor.owns(key_of(view))) continue;

@@ -12,6 +12,8 @@
 #include "kv/outcome.h"
 #include "kv/range_descriptor.h"
 #include "kv/record.h"
+#include "kv/store.h"
+#include "kv/store/store_runner.h"
 #include "kv/stored_value.h"
 #include "multiraft/state_machine.h"
 
@@ -52,6 +54,10 @@ class RowStore {
   virtual Status for_each(Space space, const std::function<Status(const Record&)>& take) = 0;
   /// Mirrors Space::kTransactions. Null if the group cannot have such rows.
   virtual TxnTable* transactions() { return nullptr; }
+  /// Space::kData in order, until the next write. Null if the group cannot be a store.
+  virtual std::unique_ptr<StoreRows> store_rows() { return nullptr; }
+  /// Keeps the effect for StoreMachine::committed().
+  virtual void report(std::unique_ptr<StoreEffect> /*effect*/) {}
 };
 
 /// Builds the table of executed requests from the rows of a group.
@@ -71,6 +77,8 @@ Status share_merge_mark(const RangeDescriptor& descriptor, std::string_view key,
 /// Applies the commands of one group.
 class Applier {
  public:
+  explicit Applier(StoreMachine* stores = nullptr, GroupId group = {}) : store_(stores, group) {}
+
   /// `descriptor` says which keys the group owns. Commands may change it.
   Status apply(std::span<const Command> commands, RangeDescriptor& descriptor, RowStore& rows,
                std::span<ApplyResult> results);
@@ -86,9 +94,12 @@ class Applier {
   void forget() {
     executed_.reset();
     lent_.reset();
+    store_.forget();
   }
   /// Index of the last applied command if that was a checkpoint; otherwise 0.
   LogIndex checkpoint() const { return checkpoint_; }
+  StoreRunner& store() { return store_; }
+  const StoreRunner& store() const { return store_; }
 
  private:
   Status load(RowStore& rows);
@@ -107,6 +118,7 @@ class Applier {
   std::shared_ptr<IdempotencyTable> executed_;
   std::weak_ptr<IdempotencyTable> lent_;
   LogIndex checkpoint_;
+  StoreRunner store_;
 };
 
 /// The error for a read of keys that belong, at least partly, to another range.

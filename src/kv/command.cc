@@ -368,6 +368,15 @@ SharedBytes encode_merge_step(CommandKind kind, const MergeStep& step) {
   });
 }
 
+std::string begin_store_command(bool grows, Term last_term) {
+  std::string bytes(4 + 1 + 8, '\0');
+  Writer out(bytes.data(), WireKind::kStore);
+  out.u16(0);
+  out.u8(grows ? 1 : 0);
+  out.u64(last_term.value);
+  return bytes;
+}
+
 bool is_merge_step(std::string_view payload) {
   if (payload.size() < 2) return false;
   const auto kind = static_cast<WireKind>(payload[1]);
@@ -406,6 +415,8 @@ bool grows(std::string_view payload) {
     case WireKind::kPutWithOptions:
     case WireKind::kLoad:
       return true;
+    case WireKind::kStore:
+      return payload.size() > 4 && payload[4] != 0;
     case WireKind::kStep: {
       // Whatever releases locks must be accepted, or a full range would stay locked.
       const std::optional<Step> step = decode_step(payload);

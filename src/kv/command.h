@@ -12,6 +12,7 @@
 // proposes it appends its own.
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -40,7 +41,8 @@ enum class CommandKind : uint8_t {
   kAbsorb = 14,
   kCancelMerge = 15,
   kThaw = 16,
-  kStep = 32,  ///< A step of a transaction across ranges (txn/step.h).
+  kStep = 32,   ///< A step of a transaction across ranges (txn/step.h).
+  kStore = 33,  ///< For a StoreMachine (store.h).
 };
 
 /// The codes in ApplyResult::code. Nodes exchange them, so the values must never change.
@@ -56,7 +58,7 @@ enum class ResultCode : uint64_t {
   kStaleRange = 8,  ///< The range has another version than the command expects: nothing changed.
   kLocked = 9,      ///< A transaction across ranges holds one of the keys: nothing changed.
   kFenced = 10,     ///< For a step: a backup keeps new locks out for a moment.
-  kEnded = 11,      ///< For a step: there is no such record, or no such fence.
+  kEnded = 11,      ///< A step has no such record or fence; a store command is too late.
 };
 
 /// "APPLIED", "NOT_FOUND", ...; "UNKNOWN_CODE" for a number that is no ResultCode.
@@ -169,7 +171,7 @@ inline constexpr Revision kLoadFloorMax{uint64_t{1} << 61};
 struct CommandView {
   CommandKind kind = CommandKind::kPut;
   std::string_view key;                 ///< kPut, kDelete; first key of kDeleteRange, kClaim.
-  std::string_view value;               ///< kPut; all of a kStep.
+  std::string_view value;               ///< kPut; all of a kStep; the body of a kStore.
   std::string_view end;                 ///< kDeleteRange, kClaim: the key after the last; or empty.
   WriteOptions options;                 ///< kPut, kDelete. All kinds have `token`.
   Transaction transaction{};            ///< kTransaction; the part that a kStep locks.
@@ -178,6 +180,7 @@ struct CommandView {
   SplitRange split{};                   ///< kSplit.
   MergeStep merge{};                    ///< The steps of a merge.
   Load load{};                          ///< kLoad.
+  Term last_term{};                     ///< kStore.
   WallTime time;                        ///< The leader's, if the command takes the time.
 };
 
@@ -217,12 +220,19 @@ SharedBytes encode_split(const SplitRange& split);
 SharedBytes encode_load(const Load& load);
 /// `kind` is one of the steps of a merge. kStaleRange if the range has another version by now.
 SharedBytes encode_merge_step(CommandKind kind, const MergeStep& step);
+/// The first bytes of a command for a store; append its body. `grows`: see grows(). In an entry of
+/// a term after `last_term`, unless that is 0, the command is not run and gets kEnded.
+std::string begin_store_command(bool grows, Term last_term);
 
 /// True for a checkpoint: the host must not apply it together with later entries.
 bool is_checkpoint(std::string_view payload);
 bool is_split(std::string_view payload);
 bool is_merge_step(std::string_view payload);
 bool is_load(std::string_view payload);
+inline bool is_store_command(std::string_view payload) {
+  return payload.size() > 1 && payload[0] == kCommandVersion &&
+         payload[1] == static_cast<char>(CommandKind::kStore);
+}
 
 /// True if the leader appends the time when it proposes the command.
 bool takes_time(std::string_view command);

@@ -58,6 +58,7 @@ class Decoder {
   ResultCode split();
   ResultCode load();
   ResultCode merge_step(CommandKind kind);
+  ResultCode store();
 
  private:
   void token() { out_.options.token = in_.bytes(token_bytes_); }
@@ -229,6 +230,15 @@ ResultCode Decoder::merge_step(CommandKind kind) {
              : ResultCode::kBadCommand;
 }
 
+ResultCode Decoder::store() {
+  out_.kind = CommandKind::kStore;
+  const uint8_t grows = in_.u8();
+  out_.last_term = Term(in_.u64());
+  out_.value = in_.bytes(in_.remaining());
+  return complete(false) && token_bytes_ == 0 && grows <= 1 ? ResultCode::kApplied
+                                                            : ResultCode::kBadCommand;
+}
+
 /// Gives only what the engines read in advance. The applier calls decode_step() itself.
 ResultCode view_step(std::string_view payload, CommandView& out) {
   std::optional<Step> step = decode_step(payload);
@@ -288,6 +298,8 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
     case WireKind::kLoad:
       out.load = {};
       return Decoder(payload, out).load();
+    case WireKind::kStore:
+      return Decoder(payload, out).store();
     case WireKind::kStep:
       return view_step(payload, out);
     case WireKind::kFreeze:

@@ -35,6 +35,7 @@ enum class WireKind : uint8_t {
   kThaw = 16,
   kKeepingAbsorb = 23,
   kStep = 32,
+  kStore = 33,
 };
 inline constexpr uint8_t kLastKind = 16;  ///< Of those that cluster version 2 has.
 /// Commands of this kind and later ones need version 2 of the cluster.
@@ -48,7 +49,7 @@ inline bool is_known(std::string_view payload) {
   const auto kind = static_cast<uint8_t>(payload[1]);
   return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind != 0 &&
          (kind <= kLastKind || static_cast<WireKind>(kind) == WireKind::kKeepingAbsorb ||
-          static_cast<WireKind>(kind) == WireKind::kStep);
+          static_cast<WireKind>(kind) == WireKind::kStep || is_store_command(payload));
 }
 
 /// True if any put of the transaction has a time to live.

@@ -1,6 +1,7 @@
 #include "kv/kv_engine.h"
 
 #include "kv/range_merge.h"
+#include "kv/store.h"
 
 namespace multiraft::kv {
 
@@ -19,6 +20,10 @@ Result<std::unique_ptr<StateMachine>> KvEngine::open(GroupId group) {
 
 std::vector<ReplicaId> KvStateMachine::voters_assumed(std::string_view command) const {
   return kv::voters_assumed(command);
+}
+
+Result<std::unique_ptr<StoreRows>> KvReader::store_rows(ReadTier) const {
+  return Status(StatusCode::kUnsupported, "this reader has no rows of a store");
 }
 
 }  // namespace multiraft::kv

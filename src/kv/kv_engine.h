@@ -30,6 +30,8 @@ class Env;
 
 namespace multiraft::kv {
 
+class StoreMachine;
+class StoreRows;
 class TxnTable;
 class TxnTables;
 
@@ -121,6 +123,9 @@ class KvReader {
   virtual size_t extents() const { return 1; }
   /// The locks of the group. get() does not heed them. Valid as long as this reader.
   virtual TxnTable* transactions() const { return nullptr; }
+  /// The rows of a store (store.h) in one state; none if the group is no store. They must not
+  /// outlive this reader.
+  virtual Result<std::unique_ptr<StoreRows>> store_rows(ReadTier tier) const;
 };
 
 /// The state of one group. Its snapshot readers and writers may outlive it, but not the engine.
@@ -174,6 +179,7 @@ struct KvListeners {
   ChangeFeed* changes = nullptr;
   CheckpointSink* checkpoints = nullptr;
   TxnTables* transactions = nullptr;
+  StoreMachine* stores = nullptr;  ///< Without one a replica stops before a command of a store.
 };
 
 struct RocksOptions {

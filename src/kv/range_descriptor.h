@@ -26,6 +26,7 @@ struct RangeDescriptor {
   enum class Kind : uint8_t {
     kExplicit = 0,  ///< Users address it by number. It has its own keyspace.
     kRange = 1,     ///< A part of the keyspace that all ranges share.
+    kStore = 3,     ///< Owns no keys: its rows are those of a StoreMachine (store.h).
   };
   Kind kind = Kind::kExplicit;
   /// Added to a log index to get a revision. Revisions must continue when a range is made from
@@ -88,6 +89,8 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   const uint8_t tag = in.u8();
   out.kind = tag == 0 ? RangeDescriptor::Kind::kExplicit : RangeDescriptor::Kind::kRange;
+  const bool is_store = tag == static_cast<uint8_t>(RangeDescriptor::Kind::kStore);
+  if (is_store) out.kind = RangeDescriptor::Kind::kStore;
   out.base = in.u64();
   out.version = in.u64();
   const size_t start_bytes = in.u16();
@@ -98,10 +101,10 @@ inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   if (out.kind == RangeDescriptor::Kind::kRange) out.last_child = GroupId(in.u64());
   out.frozen.reset();
   if (tag == kFrozenRangeTag) out.frozen = Freeze{GroupId(in.u64()), in.u64(), Revision(in.u64())};
+  if (is_store ? out.version > 0 : tag > kFrozenRangeTag) return false;
   // The highest bit of a stored revision is used as a flag, so the base must not reach it.
-  return !in.failed() && tag <= kFrozenRangeTag && out.base < uint64_t{1} << 62 &&
-         start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax &&
-         (out.end.empty() || out.start < out.end);
+  return !in.failed() && out.base < uint64_t{1} << 62 && start_bytes <= limits::kKeyBytesMax &&
+         end_bytes <= limits::kKeyBytesMax && (out.end.empty() || out.start < out.end);
 }
 
 struct Transaction;

@@ -46,8 +46,7 @@ bool is_valid(const Record& record) {
 
 /// For a valid row: true if the key that it is about lies within the borders.
 bool is_within(const RangeDescriptor& descriptor, const Record& record) {
-  if (descriptor.kind == RangeDescriptor::Kind::kExplicit)
-    return record.space != Space::kTransactions;
+  if (descriptor.kind != RangeDescriptor::Kind::kRange) return record.space != Space::kTransactions;
   switch (record.space) {
     case Space::kData:
       return descriptor.contains(record.key);

@@ -90,6 +90,12 @@ class MemoryRows final : public RowStore {
     }
     return Status::ok();
   }
+  std::unique_ptr<StoreRows> store_rows() override {
+    return rows_of_store(state_.rows.of(Space::kData));
+  }
+  void report(std::unique_ptr<StoreEffect> effect) override {
+    state_.store_effects.push_back(std::move(effect));
+  }
 
  private:
   void note_removed(SharedBytes key, Revision at) {
@@ -102,8 +108,13 @@ class MemoryRows final : public RowStore {
 
 class MemoryWriter final : public SnapshotWriter {
  public:
-  MemoryWriter(std::shared_ptr<MemoryState> state, ChangeFeed* feed, LogIndex index, Term term)
-      : state_(std::move(state)), feed_(feed), index_(index), term_(term), decoder_(index, term) {}
+  MemoryWriter(std::shared_ptr<MemoryState> state, const KvListeners& listeners, LogIndex index,
+               Term term)
+      : state_(std::move(state)),
+        listeners_(listeners),
+        index_(index),
+        term_(term),
+        decoder_(index, term) {}
 
   Status append(std::string_view chunk) override {
     return decoder_.append(chunk, [this](const Record& record) {
@@ -121,7 +132,7 @@ class MemoryWriter final : public SnapshotWriter {
 
   Status finish() override {
     MR_RETURN_IF_ERROR(decoder_.finish());
-    const std::lock_guard lock(state_->mutex);
+    std::unique_lock lock(state_->mutex);
     if (state_->closed) return {StatusCode::kUnavailable, "the replica is being removed"};
     std::swap(state_->rows, staged_);
     state_->position = {index_, term_, decoder_.descriptor()};
@@ -134,13 +145,17 @@ class MemoryWriter final : public SnapshotWriter {
     if (!first.at_end()) {
       state_->schedule.expect(state_->group, decode_expiry_row(first->key.view())->at);
     }
-    if (feed_ != nullptr) feed_->replaced(state_->group, state_->revision());
+    if (listeners_.changes) listeners_.changes->replaced(state_->group, state_->revision());
+    state_->store_effects.clear();
+    lock.unlock();
+    const bool is_store = decoder_.descriptor().kind == RangeDescriptor::Kind::kStore;
+    if (listeners_.stores != nullptr && is_store) listeners_.stores->replaced(state_->group);
     return Status::ok();
   }
 
  private:
   std::shared_ptr<MemoryState> state_;
-  ChangeFeed* feed_;
+  const KvListeners listeners_;
   LogIndex index_;
   Term term_;
   SnapshotDecoder decoder_;
@@ -173,6 +188,11 @@ class MemoryEngine final : public KvEngine {
   const KvListeners& listeners() const { return listeners_; }
   /// Call this before the first command since the last commit.
   void will_change(const std::shared_ptr<MemoryState>& state);
+  /// Call this before commands of a store are applied.
+  void will_report(const std::shared_ptr<MemoryState>& state) {
+    const std::lock_guard lock(mutex_);
+    reporting_[this_thread()].push_back(state);
+  }
   void closed(GroupId group);
   /// The right range of the step, if it is open and frozen.
   std::optional<FrozenRange> frozen_range(const MergeStep& step);
@@ -184,6 +204,8 @@ class MemoryEngine final : public KvEngine {
   ExpirySchedule& schedule() { return schedule_; }
 
  private:
+  void tell_stores();
+
   const KvListeners listeners_;
   ExpirySchedule schedule_;
   std::mutex mutex_;
@@ -192,6 +214,8 @@ class MemoryEngine final : public KvEngine {
   absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> offspring_;
   /// Watched groups with uncommitted changes, by the thread that has applied them.
   absl::flat_hash_map<const void*, std::vector<std::shared_ptr<MemoryState>>> changed_;
+  /// The same for stores with effects.
+  absl::flat_hash_map<const void*, std::vector<std::shared_ptr<MemoryState>>> reporting_;
 };
 
 class MemoryStateMachine final : public KvStateMachine {
@@ -207,7 +231,7 @@ class MemoryStateMachine final : public KvStateMachine {
     engine_.closed(state_->group);
   }
 
-  Status check(std::string_view command) const override { return check_known(command); }
+  Status check(std::string_view command) const override { return applier_.store().check(command); }
   bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
   Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
                std::span<ApplyResult> results) override;
@@ -234,7 +258,7 @@ class MemoryStateMachine final : public KvStateMachine {
   }
   Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
     std::unique_ptr<SnapshotWriter> writer =
-        std::make_unique<MemoryWriter>(state_, engine_.listeners().changes, index, term);
+        std::make_unique<MemoryWriter>(state_, engine_.listeners(), index, term);
     return writer;
   }
   Result<uint64_t> hash() override {
@@ -246,10 +270,11 @@ class MemoryStateMachine final : public KvStateMachine {
  private:
   /// False if the command absorbs a range that is not frozen here.
   bool find_neighbour(const Command& command);
+  Prefetch prefetch_store(std::span<const Command> commands);
 
   MemoryEngine& engine_;
   std::shared_ptr<MemoryState> state_;
-  Applier applier_;
+  Applier applier_{engine_.listeners().stores, state_->group};
   uint64_t restores_ = 0;                 ///< The state's count when the applier was last loaded.
   std::optional<FrozenRange> neighbour_;  ///< For the next apply().
 };
@@ -263,12 +288,21 @@ bool MemoryStateMachine::find_neighbour(const Command& command) {
   return neighbour_.has_value();
 }
 
+StateMachine::Prefetch MemoryStateMachine::prefetch_store(std::span<const Command> commands) {
+  std::unique_lock lock(state_->mutex);
+  if (std::exchange(restores_, state_->restores) != state_->restores) applier_.forget();
+  const bool is_store = state_->position.descriptor.kind == RangeDescriptor::Kind::kStore;
+  lock.unlock();
+  return applier_.store().prefetch(commands, is_store ? state_ : nullptr);
+}
+
 /// Nothing has to be read. But a checkpoint must be the last command of its batch, and so must a
 /// split, which is committed first. A step of a merge is applied alone.
 StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> commands) {
   if (is_merge_step(commands.front().data)) {
     return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
   }
+  if (is_store_command(commands.front().data)) return prefetch_store(commands);
   size_t covered = 0;
   AnswerBudget answers;
   CommandView view;
@@ -278,7 +312,7 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
     return entry == nullptr ? 0 : entry->value.size();
   };
   while (covered < commands.size() && !answers.used_up() &&
-         !is_merge_step(commands[covered].data)) {
+         !is_merge_step(commands[covered].data) && !is_store_command(commands[covered].data)) {
     const std::string_view command = commands[covered++].data;
     if (decode_command(command, view) == ResultCode::kApplied) {
       answers.add(view, applier_.executed(), stored_bytes);
@@ -291,6 +325,8 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
 Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
                                  Term last_term, std::span<ApplyResult> results) {
   if (engine_.listeners().changes != nullptr) engine_.will_change(state_);
+  const auto is_for_store = [](const Command& each) { return is_store_command(each.data); };
+  if (std::any_of(commands.begin(), commands.end(), is_for_store)) engine_.will_report(state_);
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<FrozenRange> neighbour = std::exchange(neighbour_, std::nullopt);
   const std::lock_guard lock(state_->mutex);
@@ -404,7 +440,23 @@ void MemoryEngine::will_change(const std::shared_ptr<MemoryState>& state) {
   changed_[this_thread()].push_back(state);
 }
 
+void MemoryEngine::tell_stores() {
+  std::vector<std::shared_ptr<MemoryState>> states;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto it = reporting_.find(this_thread());
+    if (it != reporting_.end()) states.swap(it->second);
+  }
+  for (const auto& state : states) {
+    std::unique_lock lock(state->mutex);
+    const auto effects = std::exchange(state->store_effects, {});
+    lock.unlock();
+    if (!effects.empty() && !state->closed) listeners_.stores->committed(state->group, effects);
+  }
+}
+
 Status MemoryEngine::commit(uint32_t) {
+  if (listeners_.stores != nullptr) tell_stores();
   if (listeners_.changes == nullptr) return Status::ok();
   std::vector<std::shared_ptr<MemoryState>> changed;
   {
@@ -435,6 +487,7 @@ Status MemoryEngine::commit(uint32_t) {
 void MemoryEngine::closed(GroupId group) {
   schedule_.forget(group);
   if (listeners_.changes != nullptr) listeners_.changes->closed(group);
+  if (listeners_.stores != nullptr) listeners_.stores->closed(group);
   const std::lock_guard lock(mutex_);
   open_groups_.erase(group);
 }

@@ -14,6 +14,7 @@
 #include "kv/memory/cow_map.h"
 #include "kv/record.h"
 #include "kv/snapshot_format.h"
+#include "kv/store.h"
 #include "kv/txn/txn_table.h"
 
 namespace multiraft::kv {
@@ -66,13 +67,14 @@ class MemoryState final : public KvReader {
   Result<uint64_t> approximate_bytes() const override;
   Result<std::optional<std::string>> split_key() const override;
   TxnTable* transactions() const override { return locks.get(); }
+  Result<std::unique_ptr<StoreRows>> store_rows(ReadTier tier) const override;
   Revision revision() const { return position.revision(); }
 
   const GroupId group;
   ExpirySchedule& schedule;  ///< Belongs to the engine.
   const std::shared_ptr<TxnTable> locks;
   mutable std::mutex mutex;
-  RowMaps rows;
+  mutable RowMaps rows;  ///< Readers freeze them.
   Position position;
   bool closed = false;
   uint64_t restores = 0;
@@ -81,8 +83,12 @@ class MemoryState final : public KvReader {
   bool watched = false;
   Revision changed_after;
   std::vector<OwnedChange> changes;
+  /// Of commands that are applied but not committed. Protected by `mutex`.
+  std::vector<std::unique_ptr<StoreEffect>> store_effects;
 };
 
+/// The map must not change while they are used.
+std::unique_ptr<StoreRows> rows_of_store(const CowMap& map);
 std::unique_ptr<RecordCursor> make_memory_cursor(RowMaps frozen);
 
 }  // namespace multiraft::kv

@@ -167,6 +167,7 @@ void RocksEngine::closed(const std::shared_ptr<RocksState>& state) {
   state->locks->close();
   schedule_.forget(state->group);
   if (listeners().changes != nullptr) listeners().changes->closed(state->group);
+  if (listeners().stores != nullptr) listeners().stores->closed(state->group);
   const std::lock_guard lock(mutex_);
   open_groups_.erase(state->group);
   if (closed_groups_.size() >= closed_groups_swept_at_) {
@@ -327,6 +328,7 @@ void RocksEngine::committed(RocksBatch& batch) {
     if (state->checkpoint && listeners().checkpoints != nullptr) take_checkpoint(*state);
   }
   if (!batch.watched.empty()) tell_watchers(batch);
+  if (std::exchange(batch.has_store_effects, false)) tell_stores(batch);
   if (batch.deleted_bytes > 0) garbage_->deleted(std::exchange(batch.deleted_bytes, 0));
   batch.has_expiry_rows = false;
   batch.dirty.clear();
@@ -364,6 +366,13 @@ void RocksEngine::tell_watchers(const RocksBatch& batch) {
         changes.back().written = std::exchange(changes.back().revision, row.removed_at);
     }
     listeners().changes->committed(segment.state->group, segment.after, segment.through, changes);
+  }
+}
+
+void RocksEngine::tell_stores(const RocksBatch& batch) {
+  for (const auto& state : batch.dirty) {
+    const auto effects = std::exchange(state->store_effects, {});
+    if (!effects.empty() && !state->closed) listeners().stores->committed(state->group, effects);
   }
 }
 

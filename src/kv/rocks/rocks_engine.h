@@ -33,6 +33,7 @@
 #include "kv/rocks/rocks_keys.h"
 #include "kv/rocks/rocks_listener.h"
 #include "kv/rocks/rocks_witnesses.h"
+#include "kv/store.h"
 #include "kv/txn/txn_table.h"
 
 namespace multiraft::kv {
@@ -68,6 +69,7 @@ class RocksState final : public KvReader {
   Result<std::optional<std::string>> split_key() const override;
   size_t extents() const override { return extent_count; }
   TxnTable* transactions() const override { return locks.get(); }
+  Result<std::unique_ptr<StoreRows>> store_rows(ReadTier tier) const override;
 
   /// True if some writes of the group are not durable yet.
   bool has_unflushed();
@@ -104,7 +106,7 @@ class RocksState final : public KvReader {
   std::atomic<uint64_t> moves = 0;
   std::atomic<TabletId> tablet;  ///< Of the first extent.
   std::atomic<size_t> extent_count = 1;
-  /// The group is a range, so keys may belong to others.
+  /// The group is a range or a store, so it does not own all keys.
   std::atomic<bool> bounded = false;
 
   /// Protects the next fields against restores on other threads; otherwise the worker never waits.
@@ -145,6 +147,7 @@ class RocksState final : public KvReader {
   /// Set if commands have used it. It cannot be built again before their rows are committed.
   std::shared_ptr<const IdempotencyTable> executed;
   uint64_t expiry_doubts = 0;  ///< Puts that may have outdated a row of the expiry index.
+  std::vector<std::unique_ptr<StoreEffect>> store_effects;
 };
 
 /// A consistent view of one group's state. Used by one thread; must not outlive the engine.
@@ -204,6 +207,7 @@ struct RocksBatch {
   std::vector<Segment> watched;
   uint64_t deleted_bytes = 0;  ///< Of the rows that it deletes, and of their tombstones.
   bool has_expiry_rows = false;
+  bool has_store_effects = false;
   /// A read failed during apply(), so the batch is incomplete and must never be written.
   Status failure;
 };
@@ -267,6 +271,7 @@ class RocksEngine final : public KvEngine {
   void committed(RocksBatch& batch);
   void take_checkpoint(const RocksState& state);
   void tell_watchers(const RocksBatch& batch);
+  void tell_stores(const RocksBatch& batch);
   /// kOverloaded if a worker's batch has effects of one of the groups; kConflict if one is open.
   /// Waits for installations. `present` gets the groups that have a state.
   Status prepare_destroy(std::span<const GroupId> groups, std::vector<GroupId>& present);

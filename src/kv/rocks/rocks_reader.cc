@@ -95,7 +95,7 @@ void RocksState::set_applied(const StatePosition& position) {
   tablet = position.tablet;
   extent_count = 1 + position.further.size();
   committed_ = std::make_shared<const RangeDescriptor>(position.position.descriptor);
-  bounded = committed_->kind == RangeDescriptor::Kind::kRange;
+  bounded = committed_->kind != RangeDescriptor::Kind::kExplicit;
   engine.expiry().own(position);
 }
 
@@ -109,6 +109,7 @@ void RocksState::end_reshape(bool done) {
     reshaped = false;
     const std::lock_guard lock(mutex);
     committed_ = std::make_shared<const RangeDescriptor>(applied.position.descriptor);
+    bounded = committed_->kind != RangeDescriptor::Kind::kExplicit;
     extent_count = 1 + applied.further.size();
     engine.expiry().own(applied);
   }

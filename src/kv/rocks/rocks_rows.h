@@ -30,6 +30,8 @@ class RocksRows final : public RowStore {
   Result<RangeDescriptor> take_rows(const MergeStep& step) override;
   void note(const StateReport& report) override;
   Status for_each(Space space, const std::function<Status(const Record&)>& take) override;
+  std::unique_ptr<StoreRows> store_rows() override;
+  void report(std::unique_ptr<StoreEffect> effect) override;
 
   /// Spans whose keys were read in advance, in the state before this apply().
   void set_listed(std::vector<ListedSpan> spans) { listed_ = std::move(spans); }

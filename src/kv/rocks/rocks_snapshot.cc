@@ -252,6 +252,10 @@ Status RocksWriter::finish() {
   if (ChangeFeed* feed = engine.listeners().changes) {
     feed->replaced(state_->group, position.position.revision());
   }
+  const bool is_store = position.position.descriptor.kind == RangeDescriptor::Kind::kStore;
+  if (StoreMachine* stores = engine.listeners().stores; stores != nullptr && is_store) {
+    stores->replaced(state_->group);
+  }
   return Status::ok();
 }
 

@@ -80,6 +80,7 @@ void for_each_key(const CommandView& command, const Want& want) {
     case CommandKind::kAbsorb:
     case CommandKind::kCancelMerge:
     case CommandKind::kThaw:
+    case CommandKind::kStore:
       return;
   }
 }
@@ -97,7 +98,7 @@ class RocksStateMachine final : public KvStateMachine {
     engine_.closed(state_);
   }
 
-  Status check(std::string_view command) const override { return check_known(command); }
+  Status check(std::string_view command) const override { return applier_.store().check(command); }
   bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
   Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
                std::span<ApplyResult> results) override;
@@ -143,6 +144,10 @@ class RocksStateMachine final : public KvStateMachine {
   std::shared_ptr<const KvReader> reader() const override { return state_; }
 
  private:
+  bool is_pending() const {
+    const std::lock_guard lock(state_->mutex);
+    return state_->pending;
+  }
   void begin_pending(const RocksBatch& batch);
   /// The state was replaced since the last apply().
   void look_again();
@@ -156,7 +161,7 @@ class RocksStateMachine final : public KvStateMachine {
 
   std::shared_ptr<RocksState> state_;
   RocksEngine& engine_;
-  Applier applier_;
+  Applier applier_{engine_.listeners().stores, state_->group};
   StatePosition layout_;  ///< Descriptor and extents, with uncommitted effects.
   RangeDescriptor& descriptor_ = layout_.position.descriptor;
   std::optional<StatePosition> neighbour_;  ///< For the next apply().
@@ -249,8 +254,8 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   state_->applied.position.index = last_index;
   state_->applied.position.term = last_term;
   const RangeDescriptor& before_it = state_->applied.position.descriptor;
-  const bool reshaped =
-      descriptor_.version != before_it.version || descriptor_.base != before_it.base;
+  const bool reshaped = descriptor_.version != before_it.version ||
+                        descriptor_.base != before_it.base || descriptor_.kind != before_it.kind;
   if (reshaped) {
     state_->applied.position.descriptor = descriptor_;
     state_->applied.further = layout_.further;
@@ -361,11 +366,16 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   if (is_merge_step(commands.front().data)) {
     return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
   }
+  if (is_store_command(commands.front().data)) {
+    const bool is_readable = descriptor_.kind == RangeDescriptor::Kind::kStore && !is_pending();
+    return applier_.store().prefetch(commands, is_readable ? state_ : nullptr);
+  }
   Wanted wanted;
   absl::flat_hash_map<std::string_view, size_t> sizes;  // Including values too large to keep.
   CommandView view;
   size_t covered = 0;
-  while (covered < commands.size() && !wanted.enough() && !is_merge_step(commands[covered].data)) {
+  while (covered < commands.size() && !wanted.enough() && !is_merge_step(commands[covered].data) &&
+         !is_store_command(commands[covered].data)) {
     if (decode_command(commands[covered++].data, view) != ResultCode::kApplied) continue;
     for_each_key(view, [&](std::string_view key) {
       if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);

@@ -1,0 +1,101 @@
+// The rows of a store in the memory engine.
+
+#include <utility>
+
+#include "kv/memory/memory_state.h"
+#include "kv/store.h"
+#include "kv/store/read_allowance.h"
+#include "kv/stored_value.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// Reads a map that does not change meanwhile.
+class MapRows : public StoreRows {
+ public:
+  explicit MapRows(const CowMap& map) : map_(map) {}
+
+  Result<std::string_view> find(std::string_view key) override {
+    const CowMap::Entry* entry = map_.find(key);
+    if (entry == nullptr) return std::string_view();
+    found_ = entry->value;
+    return decode_stored(found_.view())->value;
+  }
+  Status scan(std::string_view start, std::string_view end, Visit visit) override {
+    for (auto at = map_.lower_bound(start); !at.at_end() && at->key.view() < end; at.advance()) {
+      if (!visit(at->key.view(), decode_stored(at->value.view())->value)) break;
+    }
+    return Status::ok();
+  }
+
+ private:
+  const CowMap& map_;
+  SharedBytes found_;
+};
+
+class FrozenRows final : public MapRows {
+ public:
+  explicit FrozenRows(std::unique_ptr<CowMap> map) : MapRows(*map), frozen_(std::move(map)) {}
+
+ private:
+  const std::unique_ptr<CowMap> frozen_;
+};
+
+/// For short reads, which are not worth a frozen copy. Fails once the state has moved on.
+class LiveRows final : public StoreRows {
+ public:
+  explicit LiveRows(const MemoryState& state)
+      : state_(state), index_(state.position.index), rows_(state.rows.of(Space::kData)) {}
+
+  Result<std::string_view> find(std::string_view key) override {
+    const std::unique_lock lock = lock_once();
+    MR_RETURN_IF_ERROR(check_unchanged());
+    const std::string_view row = *rows_.find(key);
+    if (!allowance_.take(row.size())) return allowance_.status();
+    return row;
+  }
+  Status scan(std::string_view start, std::string_view end, Visit visit) override {
+    const std::unique_lock lock = lock_once();
+    MR_RETURN_IF_ERROR(check_unchanged());
+    ++scans_;
+    (void)rows_.scan(start, end, [&](std::string_view key, std::string_view row) {
+      return allowance_.take(row.size()) && visit(key, row);
+    });
+    --scans_;
+    return allowance_.status();
+  }
+
+ private:
+  std::unique_lock<std::mutex> lock_once() const {
+    return scans_ > 0 ? std::unique_lock<std::mutex>() : std::unique_lock(state_.mutex);
+  }
+  Status check_unchanged() const {
+    if (state_.position.index == index_) return Status::ok();
+    return {StatusCode::kUnavailable, "the state has changed"};
+  }
+
+  const MemoryState& state_;
+  const LogIndex index_;
+  MapRows rows_;
+  ReadAllowance allowance_{ReadTier::kCached};
+  int scans_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<StoreRows> rows_of_store(const CowMap& map) {
+  return std::make_unique<MapRows>(map);
+}
+
+Result<std::unique_ptr<StoreRows>> MemoryState::store_rows(ReadTier tier) const {
+  const std::lock_guard lock(mutex);
+  if (closed) return Status(StatusCode::kUnavailable, "the replica is being removed");
+  const bool is_store = position.descriptor.kind == RangeDescriptor::Kind::kStore;
+  if (is_store && tier == ReadTier::kCached) {
+    return std::unique_ptr<StoreRows>(std::make_unique<LiveRows>(*this));
+  }
+  auto frozen = std::make_unique<CowMap>(is_store ? rows.of(Space::kData).freeze() : CowMap());
+  return std::unique_ptr<StoreRows>(std::make_unique<FrozenRows>(std::move(frozen)));
+}
+
+}  // namespace multiraft::kv

@@ -1,0 +1,143 @@
+#include "kv/store/store_runner.h"
+
+#include <algorithm>
+#include <atomic>
+#include <string>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/task.h"
+#include "kv/answer_budget.h"
+#include "kv/applier.h"
+#include "kv/kv_engine.h"
+#include "kv/store.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// For one task of the pool, which gets a copy of the commands.
+constexpr size_t kColdCommandsMax = 256;
+constexpr size_t kColdCommandBytesMax = 1 * limits::kMiB;
+
+bool is_too_late(const Command& entry, const CommandView& command) {
+  return command.last_term && entry.term > command.last_term;
+}
+
+size_t memory_of(const StoreEffect& effect) {
+  size_t bytes = effect.other_bytes;
+  for (const auto& change : effect.rows) bytes += change.first.size() + change.second.size();
+  return bytes;
+}
+
+}  // namespace
+
+/// The effects of successive commands.
+struct StoreRunner::Prepared {
+  struct Item {
+    LogIndex index;
+    std::unique_ptr<StoreEffect> effect;  ///< Null if the command is not to be run.
+  };
+
+  /// Stops at an error, and when the effects take too much memory.
+  void run(const StoreMachine& machine, const StoreInterest& interest,
+           std::span<const Command> commands, const KvReader& reader, ReadTier tier) {
+    const Result<std::unique_ptr<StoreRows>> below = reader.store_rows(tier);
+    RowChanges changes;
+    size_t bytes = 0;
+    CommandView view;
+    for (const Command& command : commands) {
+      if (!below || !is_store_command(command.data) || bytes > AnswerBudget::kBytesMax) break;
+      if (decode_command(command.data, view) != ResultCode::kApplied ||
+          is_too_late(command, view)) {
+        items.push_back({command.index, nullptr});
+        continue;
+      }
+      ChangedRows rows(**below, changes);
+      Result<std::unique_ptr<StoreEffect>> effect = machine.run(view.value, rows, interest);
+      if (!effect) break;
+      bytes += memory_of(**effect);
+      if (&command != &commands.back() && bytes <= AnswerBudget::kBytesMax) {
+        for (const auto& change : (*effect)->rows) changes[change.first] = change.second;
+      }
+      items.push_back({command.index, std::move(*effect)});
+    }
+    is_ready = true;
+  }
+  /// How many effects there are from this command on; 0 if it has none.
+  size_t skip_to(LogIndex index) {
+    if (!is_ready) return 0;
+    while (next < items.size() && items[next].index < index) ++next;
+    return next < items.size() && items[next].index == index ? items.size() - next : 0;
+  }
+
+  std::vector<Item> items;
+  size_t next = 0;
+  std::atomic<bool> is_ready = false;
+};
+
+Status StoreRunner::check(std::string_view command) const {
+  if (machine_ != nullptr || !is_store_command(command)) return check_known(command);
+  return {StatusCode::kUnsupported, "this program does not run the commands of etcd stores"};
+}
+
+StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
+                                             std::shared_ptr<const KvReader> applied) {
+  const auto ready = [&] { return prepared_ ? prepared_->skip_to(commands.front().index) : 0; };
+  if (ready() > 0) return {nullptr, std::min(ready(), commands.size())};
+  forget();
+  if (machine_ == nullptr || applied == nullptr) return {nullptr, 1};
+  const StoreInterest interest = machine_->interest(group_);
+  prepared_ = std::make_shared<Prepared>();
+  prepared_->run(*machine_, interest, commands, *applied, ReadTier::kCached);
+  if (ready() > 0) return {nullptr, ready()};
+
+  MR_COVERAGE("kv: commands of a store run on the pool");
+  std::vector<Command> cold;
+  std::vector<SharedBytes> copies;
+  size_t bytes = 0;
+  for (const Command& command : commands.first(std::min(commands.size(), kColdCommandsMax))) {
+    if (!is_store_command(command.data) || bytes > kColdCommandBytesMax) break;
+    bytes += copies.emplace_back(SharedBytes::copy_of(command.data)).size();
+    cold.push_back({command.index, command.term, copies.back().view()});
+  }
+  prepared_ = std::make_shared<Prepared>();
+  // After an error apply() meets it again, and reports it.
+  Task run = [prepared = prepared_, machine = machine_, interest, applied = std::move(applied),
+              cold = std::move(cold), copies = std::move(copies)] {
+    prepared->run(*machine, interest, cold, *applied, ReadTier::kAny);
+  };
+  // Only the task learns how many effects fit into memory. The next call announces the others.
+  return {std::move(run), 1};
+}
+
+Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& command,
+                                      RangeDescriptor& descriptor, RowStore& rows) {
+  std::unique_ptr<StoreEffect> effect;
+  const size_t ready = prepared_ ? prepared_->skip_to(entry.index) : 0;
+  if (ready > 0) effect = std::move(prepared_->items[prepared_->next].effect);
+  if (ready <= 1) forget();
+  if (descriptor.kind == RangeDescriptor::Kind::kRange) return ResultCode::kBadCommand;
+  if (is_too_late(entry, command)) return ResultCode::kEnded;
+  if (effect == nullptr) {
+    Result<std::unique_ptr<StoreEffect>> made =
+        machine_->run(command.value, *rows.store_rows(), machine_->interest(group_));
+    if (!made) return made.status();
+    effect = std::move(*made);
+  }
+  const Revision revision = descriptor.revision_at(entry.index);
+  if (!effect->rows.empty()) descriptor.kind = RangeDescriptor::Kind::kStore;
+  for (const auto& change : effect->rows) {
+    if (change.second.empty()) {
+      rows.erase(Space::kData, change.first, revision);
+    } else {
+      rows.put(Space::kData, change.first, ValueHead(revision), change.second);
+    }
+  }
+  effect->rows.clear();
+  rows.count_erased(effect->removed_bytes);
+  rows.forget_changes(revision);
+  rows.report(std::move(effect));
+  return ResultCode::kApplied;
+}
+
+}  // namespace multiraft::kv
