@@ -1,0 +1,15 @@
+#pragma once
+// Gives up old versions. A compaction only sets a number; the sweep then removes rows, in pieces.
+
+#include <cstdint>
+
+#include "mvcc/writer.h"
+
+namespace multiraft::mvcc {
+
+void run_compact(Writer& writer, const etcdserverpb::CompactionRequest& request);
+void run_sweep(Writer& writer);
+/// See encode_configure().
+void run_configure(Writer& writer, const Settings& settings, int64_t first_revision);
+
+}  // namespace multiraft::mvcc

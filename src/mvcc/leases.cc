@@ -1,0 +1,76 @@
+#include "mvcc/leases.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+namespace multiraft::mvcc {
+namespace {
+
+constexpr uint64_t kLeasesMax = 100'000;
+/// A command ends no further lease once it has changed this much.
+constexpr size_t kExpiredBytesMax = size_t{4} << 20;
+
+void start_again(Writer& writer, LeaseRow row, bool existed) {
+  row.lease.renewals = ++writer.meta().renewals;
+  writer.set_fixed_row(lease_key(row.lease.id), encode_lease(row), existed);
+  writer.note(row.lease);
+}
+
+void end_lease(Writer& writer, const LeaseRow& row) {
+  const int64_t id = row.lease.id;
+  writer.set_row(lease_key(id), {}, lease_key(id).size() + encode_lease(row).size());
+  --writer.meta().leases;
+  std::vector<std::string> keys;
+  writer.state().for_each_key_of(id, [&](std::string_view key) {
+    keys.emplace_back(key);
+    return true;
+  });
+  for (const std::string& key : keys) {
+    const Head head = writer.state().newest(key);
+    if (!head.exists() || head.lease != id) writer.state().refuse(etcd_api::kDamaged);
+    writer.erase(key, head);
+  }
+  writer.end_revision();
+  writer.note({id});
+}
+
+}  // namespace
+
+void run_grant(Writer& writer, const etcdserverpb::LeaseGrantRequest& request) {
+  State& state = writer.state();
+  if (request.id() == 0) state.refuse(etcd_api::kLeaseNotFound);
+  if (state.meta.no_space()) state.refuse(etcd_api::kNoSpace);
+  if (state.lease(request.id())) state.refuse(etcd_api::kLeaseExists);
+  if (++state.meta.leases > kLeasesMax) state.refuse(etcd_api::kTooManyLeases);
+  const Lease lease{request.id(), std::max(request.ttl(), etcd_api::kLeaseSecondsMin)};
+  start_again(writer, {lease}, false);
+  if (auto* response = writer.answer<etcdserverpb::LeaseGrantResponse>()) {
+    response->set_id(lease.id);
+    response->set_ttl(lease.ttl_s);
+  }
+}
+
+void run_revoke(Writer& writer, const etcdserverpb::LeaseRevokeRequest& request) {
+  const std::optional<LeaseRow> row = writer.state().lease(request.id());
+  if (!row) return writer.state().refuse(etcd_api::kLeaseNotFound);
+  end_lease(writer, *row);
+  writer.answer<etcdserverpb::LeaseRevokeResponse>();
+}
+
+void run_renew(Writer& writer, std::span<const Lease> leases) {
+  for (const Lease& lease : leases) {
+    const std::optional<LeaseRow> row = writer.state().lease(lease.id);
+    row ? start_again(writer, *row, true) : writer.note({lease.id});
+  }
+}
+
+void run_expire(Writer& writer, std::span<const Lease> leases) {
+  for (const Lease& lease : leases) {
+    if (writer.changed_bytes() > kExpiredBytesMax) return;
+    const std::optional<LeaseRow> row = writer.state().lease(lease.id);
+    if (row && row->lease.renewals == lease.renewals) end_lease(writer, *row);
+  }
+}
+
+}  // namespace multiraft::mvcc

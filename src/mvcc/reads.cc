@@ -1,0 +1,184 @@
+#include "mvcc/reads.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/crc32c.h"
+#include "etcd_api/cluster.pb.h"
+#include "mvcc/range.h"
+#include "mvcc/state.h"
+#include "mvcc/txn.h"
+#include "mvcc/users.h"
+
+namespace multiraft::mvcc {
+namespace {
+
+Result<Answer> answered(kv::StoreRows& rows, absl::FunctionRef<void(State&, Answer&)> read) {
+  State state(rows);
+  if (state.meta.revision == 0) state.refuse(etcd_api::kNoLeader);
+  Answer answer;
+  if (state.ok()) read(state, answer);
+  MR_RETURN_IF_ERROR(state.status());
+  if (state.error()) return Answer{state.error()};
+  return answer;
+}
+
+/// For reads that only a damaged row can refuse.
+Status status_of(const State& state) {
+  if (!state.status() || !state.error()) return state.status();
+  return {StatusCode::kCorruption, std::string(state.error().text)};
+}
+
+/// Visits the changes from the revision `first` to `last`.
+void for_each_change(State& state, int64_t first, int64_t last,
+                     absl::FunctionRef<bool(const Version&)> visit) {
+  state.scan(history_key({first, 0}), history_key({last + 1, 0}),
+             [&](std::string_view key, std::string_view row) {
+               const std::optional<Position> position = state.intact(position_of(key));
+               if (!position) return false;
+               const std::optional<Version> version = state.intact(decode_version(*position, row));
+               return version && visit(*version);
+             });
+}
+
+uint32_t hash_through(State& state, int64_t revision) {
+  uint32_t hash = 0;
+  std::string bytes;
+  const auto add = [&](const Version& version) {
+    bytes = encode_head(version.head);
+    ByteWriter(bytes).sized(version.key);
+    hash = crc32c(version.value, crc32c(bytes, hash));
+    return true;
+  };
+  const int64_t compacted = state.meta.compacted;
+  state.for_each_key({{}, std::string_view("\0", 1)}, revision,
+                     [&](std::string_view, const Head& head) {
+                       if (head.position.revision > compacted) return true;
+                       const std::optional<Version> version = state.version_at(head.position);
+                       return version && add(*version);
+                     });
+  for_each_change(state, compacted + 1, revision, add);
+  return hash;
+}
+
+}  // namespace
+
+Result<Meta> read_meta(kv::StoreRows& rows) {
+  const State state(rows);
+  MR_RETURN_IF_ERROR(status_of(state));
+  return state.meta;
+}
+
+Result<Answer> read_range(kv::StoreRows& rows, const etcdserverpb::RangeRequest& request,
+                          CountMemo* counts) {
+  return answered(rows, [&](State& state, Answer& answer) {
+    state.refuse(etcd_api::validate(request));
+    state.check_revision(request.revision());
+    if (!state.ok()) return;
+    const int64_t now = state.meta.revision;
+    run_range(state, request, now, counts, answer.begin<etcdserverpb::RangeResponse>(now));
+  });
+}
+
+Result<Answer> read_txn(kv::StoreRows& rows, const etcdserverpb::TxnRequest& request) {
+  MR_ASSERT(!etcd_api::writes(request));
+  return answered(rows, [&](State& state, Answer& answer) {
+    state.refuse(etcd_api::validate(request));
+    if (!state.ok()) return;
+    run_reading_txn(state, request, answer.begin<etcdserverpb::TxnResponse>(state.meta.revision));
+  });
+}
+
+Result<Answer> read_hash(kv::StoreRows& rows, int64_t revision) {
+  return answered(rows, [&](State& state, Answer& answer) {
+    state.check_revision(revision);
+    if (!state.ok()) return;
+    auto& response = answer.begin<etcdserverpb::HashKVResponse>(state.meta.revision);
+    response.set_hash_revision(revision > 0 ? revision : state.meta.revision);
+    response.set_compact_revision(state.meta.compacted > 0 ? state.meta.compacted : -1);
+    response.set_hash(hash_through(state, response.hash_revision()));
+  });
+}
+
+Result<Answer> read_lease(kv::StoreRows& rows,
+                          const etcdserverpb::LeaseTimeToLiveRequest& request) {
+  return answered(rows, [&](State& state, Answer& answer) {
+    auto& response = answer.begin<etcdserverpb::LeaseTimeToLiveResponse>(state.meta.revision);
+    const std::optional<LeaseRow> row = state.lease(request.id());
+    response.set_id(request.id());
+    response.set_ttl(row ? row->lease.ttl_s : -1);
+    response.set_grantedttl(row ? row->lease.ttl_s : 0);
+    if (!row || !request.keys()) return;
+    state.for_each_key_of(request.id(), [&](std::string_view key) {
+      response.add_keys(key.data(), key.size());
+      return true;
+    });
+  });
+}
+
+Result<std::vector<Lease>> read_leases(kv::StoreRows& rows) {
+  State state(rows);
+  std::vector<Lease> leases;
+  const auto take = [&](std::string_view key, std::string_view row) {
+    const std::optional<int64_t> id = state.intact(lease_of(key));
+    const std::optional<LeaseRow> found = id ? state.intact(decode_lease(*id, row)) : std::nullopt;
+    if (found) leases.push_back(found->lease);
+    return true;
+  };
+  if (state.meta.leases > 0) state.scan(row_key(Table::kLeases), table_end(Table::kLeases), take);
+  MR_RETURN_IF_ERROR(status_of(state));
+  return leases;
+}
+
+Result<Answer> read_user(kv::StoreRows& rows, std::string_view name) {
+  return answered(rows, [&](State& state, Answer& answer) { answer_user(state, name, answer); });
+}
+
+Result<Answer> read_users(kv::StoreRows& rows) { return answered(rows, answer_users); }
+
+Result<Answer> read_role(kv::StoreRows& rows, std::string_view name) {
+  return answered(rows, [&](State& state, Answer& answer) { answer_role(state, name, answer); });
+}
+
+Result<Answer> read_roles(kv::StoreRows& rows) { return answered(rows, answer_roles); }
+
+Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request, WantsEvent wants) {
+  State state(rows);
+  const int64_t from = std::max<int64_t>(request.from, 1);
+  History history{state.meta, from < state.meta.compacted, from};
+  size_t changes = 0;
+  size_t bytes = 0;
+  int64_t last = 0;
+  const auto take = [&](const Version& version) {
+    const int64_t revision = version.head.position.revision;
+    const bool is_full = changes >= request.changes_max || bytes >= request.bytes_max;
+    if (is_full && changes > 0 && revision != last) {
+      history.next = revision;
+      return false;
+    }
+    last = revision;
+    ++changes;
+    bytes += version.head.history_bytes;
+    if (!wants(version.key, !version.head.exists())) return true;
+    mvccpb::Event& event = history.events.emplace_back();
+    describe(version, event);
+    if (!request.previous || version.before.revision == 0 || revision <= state.meta.compacted) {
+      return true;
+    }
+    bytes += version.before_bytes;
+    const std::optional<Version> before = state.version_at(version.before);
+    if (before && before->head.exists()) describe(*before, *event.mutable_prev_kv());
+    return true;
+  };
+  if (!history.compacted && from <= state.meta.revision) {
+    history.next = state.meta.revision + 1;
+    for_each_change(state, from, state.meta.revision, take);
+  }
+  MR_RETURN_IF_ERROR(status_of(state));
+  return history;
+}
+
+}  // namespace multiraft::mvcc

@@ -1,0 +1,123 @@
+#include "mvcc/state.h"
+
+namespace multiraft::mvcc {
+namespace {
+
+constexpr size_t kAnswerBytesMax = size_t{512} << 20;
+
+}  // namespace
+
+State::State(kv::StoreRows& rows) : rows_(rows) {
+  const std::string_view row = find(row_key(Table::kMeta));
+  if (!row.empty()) meta = intact(decode_meta(row)).value_or(Meta());
+}
+
+void State::count_answer(size_t bytes) {
+  answer_bytes_ += bytes;
+  if (answer_bytes_ > kAnswerBytesMax) refuse(etcd_api::kAnswerTooLarge);
+}
+
+void State::check_revision(int64_t revision) {
+  if (revision > meta.revision) refuse(etcd_api::kFutureRevision);
+  if (revision > 0 && revision < meta.compacted) refuse(etcd_api::kCompacted);
+}
+
+std::string_view State::find(std::string_view row_key) {
+  if (!ok()) return {};
+  const Result<std::string_view> row = rows_.find(row_key);
+  if (row) return *row;
+  status_ = row.status();
+  return {};
+}
+
+void State::scan(std::string_view start, std::string_view end, kv::StoreRows::Visit visit) {
+  if (!ok() || start >= end) return;
+  Status scanned = rows_.scan(start, end, [&](std::string_view key, std::string_view row) {
+    return visit(key, row) && ok();
+  });
+  if (!scanned) status_ = std::move(scanned);
+}
+
+Head State::newest(std::string_view key) {
+  if (key.empty() || key.size() > etcd_api::kKeyBytesMax) return {};
+  if (key == newest_key_) return newest_;
+  const std::string_view row = find(row_key(Table::kKeys, key));
+  const Head head = row.empty() ? Head() : intact(decode_head(row)).value_or(Head());
+  if (!ok()) return {};
+  newest_key_ = key;
+  return newest_ = head;
+}
+
+std::optional<Version> State::version_at(Position position) {
+  return intact(decode_version(position, find(history_key(position))));
+}
+
+std::string_view State::value_of(const Head& head) {
+  return version_at(head.position).value_or(Version()).value;
+}
+
+std::optional<LeaseRow> State::lease(int64_t id) {
+  const std::string_view row = find(lease_key(id));
+  return row.empty() ? std::nullopt : intact(decode_lease(id, row));
+}
+
+Head State::head_at(Head head, int64_t revision) {
+  for (Position at = head.position; at.revision > 0;) {
+    const std::optional<Version> version = version_at(at);
+    if (!version) break;
+    if (at.revision <= revision) return version->head;
+    at = version->before;
+  }
+  return {};
+}
+
+uint64_t State::for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey visit) {
+  uint64_t rows = 0;
+  const auto take = [&](std::string_view key, Head head) {
+    ++rows;
+    if (head.position.revision > revision) head = head_at(head, revision);
+    return !head.exists() || visit(key, head);
+  };
+  if (span.is_single()) {
+    take(span.key, newest(span.key));
+    return rows;
+  }
+  scan(row_key(Table::kKeys, span.key),
+       span.is_open() ? table_end(Table::kKeys) : row_key(Table::kKeys, span.range_end),
+       [&](std::string_view key, std::string_view row) {
+         if (key.size() > 1 + etcd_api::kKeyBytesMax) refuse(etcd_api::kDamaged);
+         const std::optional<Head> head = intact(decode_head(row));
+         return ok() && take(key.substr(1), *head);
+       });
+  return rows;
+}
+
+void State::for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit) {
+  const std::string prefix = attached_key(lease, {});
+  // As unsigned numbers, -1 is the last id.
+  const auto next = static_cast<int64_t>(static_cast<uint64_t>(lease) + 1);
+  scan(prefix, next == 0 ? table_end(Table::kAttached) : attached_key(next, {}),
+       [&](std::string_view key, std::string_view) {
+         return key.starts_with(prefix) && visit(key.substr(prefix.size()));
+       });
+}
+
+void describe(std::string_view key, const Head& head, mvccpb::KeyValue& out) {
+  out.set_key(key.data(), key.size());
+  out.set_create_revision(head.create_revision);
+  out.set_mod_revision(head.position.revision);
+  out.set_version(head.version);
+  out.set_lease(head.lease);
+}
+
+void describe(const Version& version, mvccpb::KeyValue& out) {
+  describe(version.key, version.head, out);
+  if (!version.value.empty()) out.set_value(version.value.data(), version.value.size());
+}
+
+void describe(const Version& version, mvccpb::Event& out) {
+  out.set_type(version.head.exists() ? mvccpb::Event::PUT : mvccpb::Event::DELETE);
+  describe(version, *out.mutable_kv());
+}
+
+}  // namespace multiraft::mvcc

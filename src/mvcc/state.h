@@ -1,0 +1,88 @@
+#pragma once
+// Reads the rows of a store for one request.
+
+#include <absl/functional/function_ref.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "etcd_api/validation.h"
+#include "kv/store.h"
+#include "mvcc/rows.h"
+
+namespace multiraft::mvcc {
+
+/// The first failure stays, as in ByteReader: afterwards nothing is found, and the caller asks once
+/// at the end. A row that does not decode is a refusal and no Status, because all replicas have it.
+class State {
+ public:
+  /// Reads the row of the store itself.
+  explicit State(kv::StoreRows& rows);
+
+  bool ok() const { return status_.is_ok() && !error_; }
+  const Status& status() const { return status_; }
+  etcd_api::Error error() const { return error_; }
+  /// Ends the request, if `error` is one.
+  void refuse(etcd_api::Error error) {
+    if (!error_) error_ = error;
+  }
+  /// Lets the request go on, and returns what had ended it.
+  etcd_api::Error take_error() { return std::exchange(error_, {}); }
+  /// Refuses the request if nothing was decoded.
+  template <class T>
+  std::optional<T> intact(std::optional<T> decoded) {
+    if (!decoded) refuse(etcd_api::kDamaged);
+    return decoded;
+  }
+  /// Counts memory of the answer, and refuses the request if that is too much.
+  void count_answer(size_t bytes);
+  size_t answer_bytes() const { return answer_bytes_; }
+  /// Refuses the request unless a read at this revision is possible. 0 or less: the current one.
+  void check_revision(int64_t revision);
+
+  Meta meta;
+
+  /// Valid until the next call that reads a single row.
+  std::string_view find(std::string_view row_key);
+  void scan(std::string_view start, std::string_view end, kv::StoreRows::Visit visit);
+
+  /// The newest version, which may be a deletion; at revision 0 if there is none.
+  Head newest(std::string_view key);
+  /// Call this when the row of a key changes.
+  void forget_newest() { newest_key_.clear(); }
+  /// The row must exist. Valid like the result of find().
+  std::optional<Version> version_at(Position position);
+  std::string_view value_of(const Head& head);
+  std::optional<LeaseRow> lease(int64_t id);
+
+  using VisitKey = absl::FunctionRef<bool(std::string_view key, const Head& head)>;
+  /// Visits the keys of the span that exist at this revision, in order, until `visit` says no.
+  /// Returns the number of rows looked at, which is the same on all replicas.
+  uint64_t for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey visit);
+  void for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit);
+
+ private:
+  Head head_at(Head head, int64_t revision);
+
+  kv::StoreRows& rows_;
+  Status status_;
+  etcd_api::Error error_;
+  size_t answer_bytes_ = 0;
+  /// The last result of newest(): most transactions compare the key that they write.
+  std::string newest_key_;
+  Head newest_;
+};
+
+/// Sets all fields but the value.
+void describe(std::string_view key, const Head& head, mvccpb::KeyValue& out);
+void describe(const Version& version, mvccpb::KeyValue& out);
+/// Without the version before.
+void describe(const Version& version, mvccpb::Event& out);
+
+/// What a key costs in an answer, besides its own bytes and its value.
+inline constexpr size_t kItemBytes = 200;
+
+}  // namespace multiraft::mvcc

@@ -1,0 +1,129 @@
+#include "mvcc/writer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace multiraft::mvcc {
+namespace {
+
+constexpr size_t kChangedBytesMax = size_t{512} << 20;
+/// With kChangedKeysMax, this lets every lease end within the limits of one command.
+constexpr size_t kLeaseKeyBytesMax = size_t{64} << 20;
+/// Beyond this, watchers read the events from the history.
+constexpr size_t kEventBytesMax = size_t{16} << 20;
+/// No row is empty.
+constexpr std::string_view kAttachedRow = "\1";
+
+}  // namespace
+
+Writer::Writer(kv::StoreRows& rows, Applied& out)
+    : out_(out), rows_(rows, out.rows), state_(rows_), before_(state_.meta) {}
+
+void Writer::read_for_answer(absl::FunctionRef<void()> read) {
+  if (!state_.ok() || answer_lost_) return;
+  read();
+  answer_lost_ = static_cast<bool>(state_.take_error());
+}
+
+void Writer::put(std::string_view key, const Head& old, std::string_view value, int64_t lease) {
+  const Head head{.create_revision = old.exists() ? old.create_revision : meta().revision + 1,
+                  .version = old.version + 1,
+                  .lease = lease};
+  write({.head = head, .key = key, .value = value}, old);
+}
+
+void Writer::erase(std::string_view key, const Head& old) { write({.key = key}, old); }
+
+void Writer::write(Version version, const Head& old) {
+  if (changes_ == kChangedKeysMax || changed_bytes_ > kChangedBytesMax) {
+    state_.refuse(etcd_api::kTooManyKeys);
+  }
+  if (!state_.ok()) return;
+  Head& head = version.head;
+  head.position = {meta().revision + 1, changes_++};
+  version.before = old.position;
+  version.before_bytes = old.history_bytes;
+  std::string key = history_key(head.position);
+  std::string row = encode_version(version);
+  head.history_bytes = static_cast<uint32_t>(key.size() + row.size());
+  set_row(std::move(key), std::move(row), 0);
+  set_fixed_row(row_key(Table::kKeys, version.key), encode_head(head), old.position.revision > 0);
+  state_.forget_newest();
+  if (old.lease != head.lease) {
+    if (old.lease != 0) set_attached(old.lease, version.key, false);
+    if (head.lease != 0) set_attached(head.lease, version.key, true);
+  }
+  if (out_.interest.events && state_.ok()) add_event(version, old);
+}
+
+void Writer::set_attached(int64_t lease, std::string_view key, bool attached) {
+  std::string row_key = attached_key(lease, key);
+  const size_t bytes = row_key.size() + kAttachedRow.size();
+  set_row(std::move(row_key), std::string(attached ? kAttachedRow : ""), attached ? 0 : bytes);
+  std::optional<LeaseRow> row = state_.lease(lease);
+  if (!row) return;  // It is being revoked.
+  row->keys = attached ? row->keys + 1 : row->keys - 1;
+  row->key_bytes = attached ? row->key_bytes + key.size() : row->key_bytes - key.size();
+  if (attached && (row->keys > kChangedKeysMax || row->key_bytes > kLeaseKeyBytesMax)) {
+    state_.refuse(etcd_api::kLeaseFull);
+  }
+  set_fixed_row(lease_key(lease), encode_lease(*row), true);
+}
+
+void Writer::add_event(const Version& version, const Head& old) {
+  mvccpb::Event& event = out_.events.emplace_back();
+  describe(version, event);
+  event_bytes_ += kItemBytes + version.head.history_bytes;
+  if (out_.interest.previous && old.exists()) {
+    event_bytes_ += kItemBytes + old.history_bytes;
+    if (const auto before = state_.version_at(old.position)) {
+      describe(*before, *event.mutable_prev_kv());
+    }
+  }
+  if (!state_.take_error() && event_bytes_ <= kEventBytesMax) return;
+  out_.interest.events = false;
+  out_.events = {};
+  event_bytes_ = 0;
+}
+
+void Writer::end_revision() {
+  meta().revision = now();
+  changes_ = 0;
+}
+
+void Writer::set_row(std::string key, std::string row, size_t old_bytes) {
+  uint64_t& used = meta().bytes_used;
+  used -= std::min<uint64_t>(used, old_bytes);
+  if (!row.empty()) used += key.size() + row.size();
+  if (row.empty()) out_.removed_bytes += old_bytes;
+  changed_bytes_ += key.size() + row.size();
+  out_.rows.insert_or_assign(std::move(key), std::move(row));
+}
+
+void Writer::set_fixed_row(std::string key, std::string row, bool existed) {
+  const size_t old_bytes = existed ? key.size() + row.size() : 0;
+  set_row(std::move(key), std::move(row), old_bytes);
+}
+
+Status Writer::finish() {
+  MR_RETURN_IF_ERROR(state_.status());
+  out_.revision_before = before_.revision;
+  if (state_.error()) {
+    out_.answer = {state_.error()};
+    out_.meta = before_;
+    out_.rows.clear();
+    out_.removed_bytes = 0;
+    out_.leases.clear();
+    out_.events.clear();
+    return Status::ok();
+  }
+  end_revision();
+  out_.meta = meta();
+  if (meta() != before_) out_.rows.insert_or_assign(row_key(Table::kMeta), encode_meta(meta()));
+  if (answer_lost_) out_.answer = {etcd_api::kAppliedWithoutAnswer};
+  if (out_.answer.header != nullptr) out_.answer.header->set_revision(meta().revision);
+  out_.other_bytes = state_.answer_bytes() + event_bytes_ + out_.leases.size() * sizeof(Lease);
+  return Status::ok();
+}
+
+}  // namespace multiraft::mvcc

@@ -1,0 +1,69 @@
+#pragma once
+// Collects what one command changes. Later reads of the command see it.
+
+#include <absl/functional/function_ref.h>
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "mvcc/machine.h"
+#include "mvcc/state.h"
+
+namespace multiraft::mvcc {
+
+inline constexpr uint32_t kChangedKeysMax = 1'000'000;
+
+/// Rows must not be written during a scan.
+class Writer {
+ public:
+  /// `out` has the origin and the interest.
+  Writer(kv::StoreRows& rows, Applied& out);
+
+  State& state() { return state_; }
+  Meta& meta() { return state_.meta; }
+  /// The revision, with the changes so far.
+  int64_t now() const { return state_.meta.revision + (changes_ > 0 ? 1 : 0); }
+  size_t changed_bytes() const { return changed_bytes_; }
+
+  /// A new response, or null if this node does not answer the command.
+  template <class Response>
+  Response* answer() {
+    const bool is_ours = out_.origin.asker != 0 && out_.origin.asker == out_.interest.asker;
+    return is_ours ? &out_.answer.begin<Response>(0) : nullptr;
+  }
+  /// Runs reads that other replicas leave out. So they must not refuse the command: if they fail,
+  /// only the answer is lost.
+  void read_for_answer(absl::FunctionRef<void()> read);
+  void note(const Lease& lease) { out_.leases.push_back(lease); }
+
+  /// `old` is the newest version of the key.
+  void put(std::string_view key, const Head& old, std::string_view value, int64_t lease);
+  void erase(std::string_view key, const Head& old);
+  /// Later changes get the next revision.
+  void end_revision();
+
+  /// An empty row removes it. `old_bytes` is the size of the row that was there, with its key.
+  void set_row(std::string key, std::string row, size_t old_bytes);
+  /// For a row whose size never changes.
+  void set_fixed_row(std::string key, std::string row, bool existed);
+
+  /// Completes `out`. A command that was refused changes nothing.
+  Status finish();
+
+ private:
+  void write(Version version, const Head& old);
+  void set_attached(int64_t lease, std::string_view key, bool attached);
+  void add_event(const Version& version, const Head& old);
+
+  Applied& out_;
+  kv::ChangedRows rows_;
+  State state_;
+  const Meta before_;
+  uint32_t changes_ = 0;  ///< In the open revision.
+  size_t changed_bytes_ = 0;
+  size_t event_bytes_ = 0;
+  bool answer_lost_ = false;
+};
+
+}  // namespace multiraft::mvcc
