@@ -37,6 +37,7 @@ KvNode::KvNode(env::Environment& env, NodeListener& listener, KvNodeOptions opti
       comparer_(comparer_options()),
       watch_feed_(options_.watch_history),
       ranges_(env, copy_tap_),
+      stores_(etcd::Stores::create(env, options_.stores)),
       node_(env, listener) {
   context_.started = env.clock().now();
 }
@@ -47,10 +48,16 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
   engine_ = std::move(engine);
   connect_engine(options);
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
+  options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
+                            std::bind_front(&etcd::Stores::on_applied, stores_.get())};
+  const int64_t election_ns = options.host.election_ns;
+  const int64_t request_timeout_ns = options.host.request_timeout_ns;
   context_.stored_cluster = node_.facts().cluster;  // The controller owns the facts afterwards.
   MR_RETURN_IF_ERROR(node_.start(std::move(options)));
   start_upkeep();
   start_services();
+  stores_->start({options_.id, &node_.host(), cold_reads_.get(),
+                  [this] { return node_.controller().view(); }, election_ns, request_timeout_ns});
   return Status::ok();
 }
 
@@ -149,6 +156,12 @@ void KvNode::start_services() {
   context_.on_range_transaction =
       std::bind_front(&upkeep::RangeMeter::see_transaction, &ranges_.meter());
   context_.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &ranges_.meter());
+  context_.describe_store = [this](service::GroupInfo& group) {
+    const std::optional<etcd::StoreUsage> usage = stores_->usage(group.id);
+    if (!usage) return;
+    group.store_revision = static_cast<uint64_t>(usage->revision);
+    group.store_bytes = usage->bytes;
+  };
   context_.kept_views = std::make_shared<service::KeptViews>(env_.clock());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,
                                            options_.held_bytes_max);
@@ -209,6 +222,7 @@ void KvNode::drain() {
 }
 
 void KvNode::stop() {
+  stores_->stop();
   stop_upkeep();
   for (size_t i = 0; i < routers_.size(); ++i) {
     routers_[i]->executor().run_and_wait([this, i] {
@@ -227,6 +241,7 @@ void KvNode::close() {
 }
 
 void KvNode::destroy_host() {
+  stores_->stop();
   stop_upkeep();
   // Watches have timers on the executors of the host, which may or may not have ended by now.
   for (const auto& router : routers_) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "env/event_history.h"
+#include "etcd/store/stores.h"
 #include "keyspace/host_peers.h"
 #include "keyspace/router.h"
 #include "keyspace/txn/transactions.h"
@@ -61,6 +62,7 @@ struct KvNodeOptions {
   size_t held_bytes_per_worker_max = 256 * limits::kMiB;
   size_t held_bytes_max = SIZE_MAX;
   keyspace::RouterOptions router;
+  etcd::StoresOptions stores;
   ProcessFacts process;
 };
 
@@ -85,7 +87,10 @@ class KvNode {
   ~KvNode();
 
   Node& node() { return node_; }
-  kv::KvListeners listeners() { return {&ranges_.feed(), &comparer_, &transactions_.tables()}; }
+  etcd::Stores& stores() const { return *stores_; }
+  kv::KvListeners listeners() {
+    return {&ranges_.feed(), &comparer_, &transactions_.tables(), &stores_->machine()};
+  }
   /// Call it after node().open(). `engine` must report to listeners(). Everything in `options` that
   /// concerns the engine is filled in here.
   Status start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine);
@@ -126,6 +131,7 @@ class KvNode {
   upkeep::CopyTap copy_tap_{comparer_, watch_feed_};
   upkeep::RangeUpkeep ranges_;
   mutable keyspace::Transactions transactions_;
+  const std::unique_ptr<etcd::Stores> stores_;
   std::unique_ptr<kv::KvEngine> engine_;  ///< After the objects it reports to.
   service::NodeServiceContext context_;
   Node node_;  ///< After the engine, which it uses.

@@ -14,13 +14,15 @@ namespace multiraft::node {
 class Node::HostReports final : public host::HostListener {
  public:
   HostReports(NodeListener& listener, cluster::Controller& controller, Gossip& gossip,
-              const ReportExchange& exchange, ElectionCounts& elections, KeyServer serve_keys)
+              const ReportExchange& exchange, ElectionCounts& elections, KeyServer serve_keys,
+              ReplicaEvents events)
       : listener_(listener),
         controller_(controller),
         gossip_(gossip),
         exchange_(exchange),
         elections_(elections),
-        serve_keys_(std::move(serve_keys)) {}
+        serve_keys_(std::move(serve_keys)),
+        events_(std::move(events)) {}
 
   void on_leadership(GroupId group, const raft::SoftState& state, Term term) override {
     if (state.role == raft::Role::kCandidate) ++elections_.campaigns;
@@ -28,6 +30,7 @@ class Node::HostReports final : public host::HostListener {
     listener_.on_leadership(group, state, term);
     controller_.on_leadership(group, state, term);
     gossip_.on_leadership(group, state, term);
+    events_.on_leadership(group, state.leader, term);
   }
   void on_conf_state(GroupId group, const raft::ConfState& state) override {
     listener_.on_conf_state(group, state);
@@ -37,6 +40,7 @@ class Node::HostReports final : public host::HostListener {
   void on_applied(GroupId group, LogIndex applied) override {
     controller_.on_applied(group, applied);
     if (group == registry::kRegistryGroup) gossip_.on_registry_changed();
+    events_.on_applied(group);
   }
   void on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId to) override {
     controller_.on_stray_message(group, from_node, from, to);
@@ -92,6 +96,7 @@ class Node::HostReports final : public host::HostListener {
   const ReportExchange& exchange_;
   ElectionCounts& elections_;
   const KeyServer serve_keys_;
+  const ReplicaEvents events_;
 };
 
 Node::Node(env::Environment& env, NodeListener& listener)
@@ -121,10 +126,11 @@ Status Node::start(NodeOptions options) {
   start_controller(std::move(options.cluster));
   report_exchange_ = std::make_unique<ReportExchange>(
       options.id, registry_, cluster_clock_, reports_,
-      [this](raft::LogLevel level, const std::string& text) { listener_.log(level, text); });
-  host_reports_ =
-      std::make_unique<HostReports>(listener_, *controller_, *gossip_, *report_exchange_,
-                                    elections_, std::move(options.serve_keys));
+      [this](raft::LogLevel level, const std::string& text) { listener_.log(level, text); },
+      std::move(options.describe));
+  host_reports_ = std::make_unique<HostReports>(
+      listener_, *controller_, *gossip_, *report_exchange_, elections_,
+      std::move(options.serve_keys), std::move(options.replica_events));
   auto host = host::NodeHost::start(complete(options), env_, *host_reports_);
   if (!host) return host.status();
   host_ = std::move(*host);

@@ -53,6 +53,12 @@ class NodeListener : public cluster::ControllerListener {
 /// Answers a request for keys from another node (wire::RequestKind::kKeys), on a worker's thread.
 using KeyServer = std::function<void(SharedBytes, Callback<void(Result<SharedBytes>)>)>;
 
+/// Events of host::HostListener, for a part of the node that lives beside its replicas.
+struct ReplicaEvents {
+  std::function<void(GroupId, ReplicaId leader, Term)> on_leadership = [](auto...) {};
+  std::function<void(GroupId)> on_applied = [](GroupId) {};
+};
+
 struct NodeOptions {
   NodeId id;
   std::string state_dir;
@@ -62,6 +68,9 @@ struct NodeOptions {
   host::HostOptions host;
   GossipOptions gossip;
   KeyServer serve_keys;  ///< Empty: such requests are refused.
+  ReplicaEvents replica_events;
+  /// Optional. Adds to what the node reports of itself. Called on any worker, each second.
+  std::function<void(nodes::SelfReport&)> describe;
 };
 
 /// Not thread-safe, except for host() and controller(); see there for their methods.

@@ -22,8 +22,14 @@ constexpr size_t kAskedPerRoundMax = 16;
 }  // namespace
 
 ReportExchange::ReportExchange(NodeId self, const registry::RegistryEngine& registry,
-                               nodes::ClusterClock& clock, nodes::ReportTable& table, Log log)
-    : self_(self), registry_(registry), clock_(clock), table_(table), log_(std::move(log)) {}
+                               nodes::ClusterClock& clock, nodes::ReportTable& table, Log log,
+                               Describe describe)
+    : self_(self),
+      registry_(registry),
+      clock_(clock),
+      table_(table),
+      log_(std::move(log)),
+      describe_(std::move(describe)) {}
 
 void ReportExchange::start(host::NodeHost& host) {
   host_.store(&host);
@@ -161,6 +167,7 @@ nodes::SelfReport ReportExchange::own_report() const {
   report.disk_stalled = host.disk_stalled_ns().has_value();
   report.engine_stalled = host.engine_stalled_ns().has_value();
   report.worker_stalled = inspecting_since_ns_.load() < clock_.now().ns - kWorkerStalledNs;
+  if (describe_) describe_(report);
   clock_.describe(report);
   return report;
 }

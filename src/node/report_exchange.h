@@ -20,10 +20,11 @@ namespace multiraft::node {
 class ReportExchange {
  public:
   using Log = std::function<void(raft::LogLevel, const std::string&)>;
+  using Describe = std::function<void(nodes::SelfReport&)>;
 
-  /// All must outlive this object. It fills `clock` and `table`.
+  /// All must outlive this object. It fills `clock` and `table`. `describe` may be empty.
   ReportExchange(NodeId self, const registry::RegistryEngine& registry, nodes::ClusterClock& clock,
-                 nodes::ReportTable& table, Log log);
+                 nodes::ReportTable& table, Log log, Describe describe);
 
   // -- Any thread.
   void start(host::NodeHost& host);
@@ -48,6 +49,7 @@ class ReportExchange {
   nodes::ClusterClock& clock_;
   nodes::ReportTable& table_;
   const Log log_;
+  const Describe describe_;
   std::atomic<host::NodeHost*> host_{nullptr};
   std::atomic<bool> stopped_{false};
   std::atomic<bool> waited_{false};  ///< It no longer waits for the clocks of a majority.

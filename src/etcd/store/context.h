@@ -1,0 +1,56 @@
+#pragma once
+// What the stores of one worker share.
+
+#include <atomic>
+#include <map>
+#include <memory>
+
+#include "base/counter.h"
+#include "base/memory_budget.h"
+#include "base/mutex.h"
+#include "env/env.h"
+#include "etcd/store/stores.h"
+#include "host/node_host.h"
+
+namespace multiraft::etcd {
+
+/// The fields of StoresStats. Only the worker changes them.
+struct Counters {
+  Counter stores, watchers, watchers_behind, calls, calls_refused;
+  Counter proposals, proposals_repeated, proposals_timed_out, events_sent, leases_expired;
+};
+inline void count_down(Counter& gauge) { gauge.set(gauge.value() - 1); }
+
+/// What the stores of all workers share. Thread-safe.
+struct Commons {
+  explicit Commons(size_t bytes_max) : memory(bytes_max) {}
+
+  MemoryBudget memory;
+  std::atomic<int64_t> leases{0};
+  /// Each running Snapshot call holds a copy.
+  const std::shared_ptr<const int> snapshots = std::make_shared<const int>();
+
+  /// The usage of one replica, which only its worker changes.
+  struct Gauges {
+    Counter revision, compacted, bytes, is_full;
+  };
+  mutable Mutex mutex;
+  std::map<GroupId, std::shared_ptr<const Gauges>> gauges MR_GUARDED_BY(mutex);
+};
+
+/// Not to be used by a store after its close().
+struct Context {
+  env::Environment& env;
+  env::Executor& executor;
+  host::NodeHost& host;
+  const StoresNode& node;
+  const StoresOptions& options;
+  std::shared_ptr<Commons> commons;
+  uint64_t asker = 0;  ///< See mvcc::Origin.
+  uint64_t next_call = 1;
+  Counters counters{};
+
+  env::MonotonicTime now() const { return env.clock().now(); }
+};
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,108 @@
+#include "etcd/store/duties.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+
+namespace multiraft::etcd {
+namespace {
+
+constexpr env::MonotonicTime kAtOnce{INT64_MIN};
+/// A compaction by age keeps up to this share of the period more than it must.
+constexpr int64_t kSamplesPerPeriod = 10;
+constexpr int64_t kTimerNsMax = 24 * 3600 * env::kSecond;
+
+}  // namespace
+
+Duties::Duties(Context& context, Proposals& proposals, const Standing& standing)
+    : context_(context),
+      proposals_(proposals),
+      standing_(standing),
+      timer_(context.executor, [this] { look(); }) {}
+
+void Duties::look() {
+  if (!standing_.is_loaded) return;
+  take_sample();
+  if (!standing_.leads) return;
+  configure();
+  if (!standing_.is_current()) return;
+  expire();
+  compact();
+  if (standing_.meta.needs_sweep() && may_begin(sweeping_, kAtOnce)) {
+    propose(sweeping_, &mvcc::encode_sweep);
+  }
+}
+
+bool Duties::may_begin(const Duty& duty, env::MonotonicTime due) {
+  if (duty.is_running) return false;
+  const env::MonotonicTime now = context_.now();
+  due = std::max(due, duty.not_before);
+  if (due > now) timer_.run_by(std::min(due, now + kTimerNsMax));
+  return due <= now;
+}
+
+void Duties::propose(Duty& duty, Proposals::Encode encode) {
+  duty.is_running = true;
+  proposals_.propose(std::move(encode), Proposals::Terms::kThisOne,
+                     [this, &duty, before = standing_.meta](const mvcc::Applied& applied) {
+                       duty.is_running = false;
+                       if (applied.answer.error || applied.meta == before) {
+                         duty.not_before = context_.now() + context_.node.election_ns / 4;
+                       }
+                       if (&duty == &expiring_) {
+                         context_.counters.leases_expired.add(applied.leases.size());
+                       }
+                       // Not at once: later commands of the same commit may be unknown yet.
+                       timer_.run_by(context_.now());
+                     });
+}
+
+void Duties::configure() {
+  const registry::StoreRecord& record = standing_.record;
+  if (standing_.is_current() && standing_.meta.settings.version >= record.version) return;
+  if (!may_begin(configuring_, kAtOnce)) return;
+  const mvcc::Settings settings{record.id, record.epoch, record.version,
+                                record.settings.quota_bytes};
+  const auto first_revision = static_cast<int64_t>(record.settings.first_revision);
+  propose(configuring_, [settings, first_revision](mvcc::Origin origin) {
+    return mvcc::encode_configure(origin, settings, first_revision);
+  });
+}
+
+void Duties::expire() {
+  const std::optional<env::MonotonicTime> next = standing_.leases.next_deadline();
+  if (!next || !may_begin(expiring_, *next)) return;
+  MR_COVERAGE("store: leases expire");
+  propose(expiring_, [due = standing_.leases.due(context_.now(), mvcc::kLeasesAtOnce)](
+                         mvcc::Origin origin) { return mvcc::encode_expire(origin, due); });
+}
+
+/// Followers take samples too, so that a new leader need not begin again.
+void Duties::take_sample() {
+  const int64_t period_ns = standing_.record.settings.compact_after_s * env::kSecond;
+  const mvcc::Meta& meta = standing_.meta;
+  if (period_ns == 0) return samples_.clear();
+  const env::MonotonicTime now = context_.now();
+  while (!samples_.empty() &&
+         (samples_.front().revision <= meta.compacted ||
+          (samples_.size() > 1 && std::next(samples_.begin())->at + period_ns <= now))) {
+    samples_.pop_front();
+  }
+  if (meta.revision <= (samples_.empty() ? meta.compacted : samples_.back().revision)) return;
+  const env::MonotonicTime slot_end = now + period_ns / kSamplesPerPeriod;
+  if (samples_.empty() || samples_.back().at < now) samples_.push_back({slot_end, 0});
+  samples_.back() = {std::min(samples_.back().at, slot_end), meta.revision};
+}
+
+void Duties::compact() {
+  const int64_t period_ns = standing_.record.settings.compact_after_s * env::kSecond;
+  if (samples_.empty() || !may_begin(compacting_, samples_.front().at + period_ns)) return;
+  propose(compacting_, [revision = samples_.front().revision](mvcc::Origin origin) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(revision);
+    return mvcc::encode_request(mvcc::Kind::kCompact, origin, request);
+  });
+}
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,112 @@
+#include "etcd/store/handler.h"
+
+namespace multiraft::etcd {
+namespace {
+
+/// A waiting call takes about this much, besides its request.
+constexpr size_t kCallBytes = 1024;
+
+}  // namespace
+
+void finish(grpc::Call& call, Error error) {
+  call.finish(static_cast<grpc::Code>(error.code), error.text);
+}
+
+bool needs_leader(const grpc::Call& call) { return call.metadata("hasleader") == "true"; }
+
+Reply Reply::of(const mvcc::Answer& answer, const Signature& signature) {
+  if (answer.error) return {answer.error, {}};
+  if (!answer.response) return {etcd_api::kAppliedWithoutAnswer, {}};
+  signature.sign(*answer.header);
+  return {{}, answer.response->SerializeAsString()};
+}
+
+Handler::Handler(std::shared_ptr<Store> store, std::shared_ptr<grpc::Call> call)
+    : store_(std::move(store)),
+      call_(std::move(call)),
+      place_(store_->handlers_.insert(store_->handlers_.end(), this)) {}
+
+Handler::~Handler() {
+  if (!is_released_) store_->handlers_.erase(place_);
+  store_->allowance().give_back(held_bytes_);
+}
+
+void Handler::on_end() {
+  if (std::exchange(is_released_, true)) return;
+  store_->handlers_.erase(place_);
+  release();
+}
+
+void Handler::reply(Reply reply) {
+  if (!reply.error) call_->send(std::move(reply.message));
+  fail(reply.error);
+}
+
+bool Handler::parse(std::string_view message, google::protobuf::Message& request) {
+  if (request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return true;
+  fail(etcd_api::kMalformed);
+  return false;
+}
+
+bool Handler::hold(size_t bytes) {
+  if (store_->allowance().take(bytes)) {
+    held_bytes_ += bytes;
+    return true;
+  }
+  store_->context().counters.calls_refused.add();
+  fail(etcd_api::kTooManyRequests);
+  return false;
+}
+
+void Handler::propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
+                      Proposals::Done done) {
+  has_proposed_ = true;
+  store_->proposals().propose(
+      [kind, request = std::move(request)](mvcc::Origin origin) {
+        return mvcc::encode_request(kind, origin, *request);
+      },
+      Proposals::Terms::kAny,
+      [self = shared_from_this(), done = std::move(done)](mvcc::Applied& applied) mutable {
+        done(applied);
+      });
+}
+
+bool Handler::admits(const host::ReadPermit& permit) {
+  if (has_ended()) return false;
+  if (!permit.status) fail_read(permit.status);
+  return permit.status.is_ok();
+}
+
+void Handler::fail_read(const Status& status) {
+  const Error error = to_error(status);
+  fail(error == etcd_api::kNoLeader && (store_->leader() || has_proposed_) ? etcd_api::kTimedOut
+                                                                           : error);
+}
+
+void Handler::park() {
+  is_parked_ = true;
+  call_->set_reading(false);
+}
+
+void Handler::unpark(Error error) {
+  if (!std::exchange(is_parked_, false)) return;
+  if (error) return fail(error);
+  call_->set_reading(true);
+}
+
+void Handler::on_cut_off() {
+  if (!needs_leader(*call_)) return;
+  // "No leader" would promise that nothing is applied.
+  fail(has_proposed_ ? etcd_api::kTimedOut : etcd_api::kNoLeader);
+}
+
+void UnaryHandler::on_message(std::string_view message) {
+  if (has_ended() || std::exchange(has_request_, true)) return;
+  if (hold(kCallBytes + message.size())) serve(message);
+}
+
+void UnaryHandler::on_half_close() {
+  if (!has_request_) fail({etcd_api::Code::kInternal, "etcdserver: the call has no request"});
+}
+
+}  // namespace multiraft::etcd

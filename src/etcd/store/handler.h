@@ -1,0 +1,139 @@
+#pragma once
+// The server's side of one call of a store, and the steps that most methods are made of.
+
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "etcd/store/failures.h"
+#include "etcd/store/store.h"
+#include "grpc/call.h"
+
+namespace multiraft::etcd {
+
+void finish(grpc::Call& call, Error error);
+/// The client prefers an error to a member that learns nothing.
+bool needs_leader(const grpc::Call& call);
+
+/// An answer that is ready to be sent.
+struct Reply {
+  Error error;
+  std::string message;
+
+  static Reply of(const mvcc::Answer& answer, const Signature& signature);
+};
+
+/// On the group's worker. Callbacks of the store's parts may hold it.
+class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Handler> {
+ public:
+  Handler(std::shared_ptr<Store> store, std::shared_ptr<grpc::Call> call);
+  ~Handler() override;
+
+  Store& store() { return *store_; }
+  bool has_ended() const { return is_released_ || call_->has_ended(); }
+  void fail(Error error) { finish(*call_, error); }
+  /// Sends the last message, or the error.
+  void reply(Reply reply);
+  /// The same for a message with the replica's own header.
+  template <class Response>
+  void reply_with(Response& response) {
+    store_->fill(*response.mutable_header());
+    reply({{}, response.SerializeAsString()});
+  }
+  /// Fails the call if the message is malformed.
+  [[nodiscard]] bool parse(std::string_view message, google::protobuf::Message& request);
+  /// Counts memory until this object goes. Fails the call if the store has no more.
+  [[nodiscard]] bool hold(size_t bytes);
+
+  /// Proposes a request that is valid. `done` also comes after the end of the call.
+  void propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
+               Proposals::Done done);
+  /// As RowReader::read(), once the replica is as current as `mode` says. `done` gets the value; an
+  /// error fails the call. It does not come after the end of the call.
+  template <class Work, class Done>
+  void read(host::ReadMode mode, RowReader::Effort effort, Work work, Done done);
+  /// Replies with the mvcc::Answer that `work` returns.
+  template <class Work>
+  void answer(host::ReadMode mode, RowReader::Effort effort, Work work);
+
+  // -- For the store.
+  void on_end() final;
+  void park();
+  /// Lets a parked call begin, or fails it.
+  void unpark(Error error);
+  void on_cut_off();
+  /// The sweep has got further.
+  virtual void on_swept() {}
+
+ protected:
+  grpc::Call& call() { return *call_; }
+  const grpc::Call& call() const { return *call_; }
+  template <class Derived>
+  std::shared_ptr<Derived> shared() {
+    return std::static_pointer_cast<Derived>(shared_from_this());
+  }
+  /// Once, when the call has ended or the store closes: gives up all that belongs to the store.
+  virtual void release() {}
+  /// True if the read may go on; otherwise the call is failed.
+  bool admits(const host::ReadPermit& permit);
+
+ private:
+  void fail_read(const Status& status);
+
+  const std::shared_ptr<Store> store_;
+  const std::shared_ptr<grpc::Call> call_;
+  const Store::Handlers::iterator place_;
+  size_t held_bytes_ = 0;
+  bool is_parked_ = false;
+  bool is_released_ = false;
+  bool has_proposed_ = false;
+};
+
+/// For calls with one request.
+class UnaryHandler : public Handler {
+ public:
+  using Handler::Handler;
+  void on_message(std::string_view message) final;
+  void on_half_close() final;
+
+ protected:
+  virtual void serve(std::string_view message) = 0;
+
+ private:
+  bool has_request_ = false;
+};
+
+template <class Work, class Done>
+void Handler::read(host::ReadMode mode, RowReader::Effort effort, Work work, Done done) {
+  store_->context().host.read(
+      store_->group(), mode,
+      [self = shared_from_this(), effort, work = std::move(work),
+       done = std::move(done)](const host::ReadPermit& permit) mutable {
+        if (!self->admits(permit)) return;
+        Handler* const handler = self.get();
+        handler->store_->rows().read(
+            effort, std::move(work),
+            [self = std::move(self), done = std::move(done)](auto value) mutable {
+              if (!value) return self->fail_read(value.status());
+              if (!self->has_ended()) done(std::move(*value));
+            },
+            [handler] { return !handler->has_ended(); });
+      });
+}
+
+template <class Work>
+void Handler::answer(host::ReadMode mode, RowReader::Effort effort, Work work) {
+  read(
+      mode, effort,
+      [work = std::move(work),
+       signature = store_->signature()](kv::StoreRows& rows) mutable -> Result<Reply> {
+        const Result<mvcc::Answer> answer = work(rows);
+        if (!answer) return answer.status();
+        return Reply::of(*answer, signature);
+      },
+      [this](Reply ready) { reply(std::move(ready)); });
+}
+
+}  // namespace multiraft::etcd

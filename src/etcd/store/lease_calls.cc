@@ -1,0 +1,117 @@
+// The service Lease.
+
+#include <algorithm>
+#include <utility>
+
+#include "etcd/store/methods.h"
+#include "etcd_api/validation.h"
+#include "mvcc/reads.h"
+
+namespace multiraft::etcd {
+namespace {
+
+/// Each keep-alive is answered when this node has applied its renewal.
+class KeepAliveStream final : public Handler {
+ public:
+  using Handler::Handler;
+
+  void on_message(std::string_view message) override {
+    etcdserverpb::LeaseKeepAliveRequest request;
+    if (has_ended() || !parse(message, request)) return;
+    if (waiting_ == places_) {
+      if (!hold(kPlaceBytes)) return;
+      ++places_;
+    }
+    if (++waiting_ == kWaitingMax) call().set_reading(false);
+    store().renewals().renew(
+        request.id(), [self = shared<KeepAliveStream>(), id = request.id()](
+                          Error error, int64_t ttl_s) { self->on_renewed(id, error, ttl_s); });
+  }
+  void on_half_close() override {
+    is_half_closed_ = true;
+    if (waiting_ == 0) call().finish(grpc::Code::kOk, {});
+  }
+
+ private:
+  static constexpr size_t kWaitingMax = mvcc::kLeasesAtOnce;
+  static constexpr size_t kPlaceBytes = 128;
+
+  void on_renewed(int64_t id, Error error, int64_t ttl_s) {
+    if (has_ended()) return;
+    // Go's client opens a new stream after any error.
+    if (error) return fail(error);
+    etcdserverpb::LeaseKeepAliveResponse response;
+    store().fill(*response.mutable_header());
+    response.set_id(id);
+    response.set_ttl(ttl_s);
+    call().send(response.SerializeAsString());
+    if (waiting_-- == kWaitingMax) call().set_reading(true);
+    if (is_half_closed_) on_half_close();
+  }
+
+  size_t waiting_ = 0;
+  size_t places_ = 0;  ///< The most that have waited at once.
+  bool is_half_closed_ = false;
+};
+
+}  // namespace
+
+void grant(Handler& handler, std::unique_ptr<etcdserverpb::LeaseGrantRequest> request,
+           Proposals::Done done) {
+  if (const Error error = etcd_api::validate(*request)) return handler.fail(error);
+  Context& context = handler.store().context();
+  if (context.commons->leases >= static_cast<int64_t>(context.options.leases_max)) {
+    context.counters.calls_refused.add();
+    return handler.fail(etcd_api::kTooManyLeases);
+  }
+  while (request->id() == 0) request->set_id(static_cast<int64_t>(context.env.random_u64() >> 1));
+  handler.propose(mvcc::Kind::kLeaseGrant, std::move(request), std::move(done));
+}
+
+void serve_grant(Handler& handler, std::string_view message) {
+  auto request = std::make_unique<etcdserverpb::LeaseGrantRequest>();
+  if (!handler.parse(message, *request)) return;
+  grant(handler, std::move(request), [&handler](const mvcc::Applied& applied) {
+    handler.reply(Reply::of(applied.answer, handler.store().signature()));
+  });
+}
+
+void serve_time_to_live(Handler& handler, std::string_view message) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  if (!handler.parse(message, request)) return;
+  handler.read(
+      host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
+      [request](kv::StoreRows& rows) { return mvcc::read_lease(rows, request); },
+      [&handler, id = request.id()](const mvcc::Answer& answer) {
+        Store& store = handler.store();
+        if (!answer.error) {
+          auto& response = answer.as<etcdserverpb::LeaseTimeToLiveResponse>();
+          const auto left = store.standing().leases.seconds_left(id, store.context().now());
+          if (left) response.set_ttl(std::min(response.ttl(), *left));
+        }
+        handler.reply(Reply::of(answer, store.signature()));
+      });
+}
+
+void serve_leases(Handler& handler, std::string_view message) {
+  etcdserverpb::LeaseLeasesRequest request;
+  if (!handler.parse(message, request)) return;
+  handler.answer(host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
+                 [](kv::StoreRows& rows) -> Result<mvcc::Answer> {
+                   const auto meta = mvcc::read_meta(rows);
+                   if (!meta) return meta.status();
+                   const auto leases = mvcc::read_leases(rows);
+                   if (!leases) return leases.status();
+                   mvcc::Answer answer;
+                   auto& response = answer.begin<etcdserverpb::LeaseLeasesResponse>(meta->revision);
+                   for (const mvcc::Lease& lease : *leases) response.add_leases()->set_id(lease.id);
+                   return answer;
+                 });
+}
+
+std::shared_ptr<Handler> start_keep_alive(std::shared_ptr<Store> store,
+                                          std::shared_ptr<grpc::Call> call) {
+  return std::make_shared<KeepAliveStream>(std::move(store), std::move(call));
+}
+
+}  // namespace multiraft::etcd

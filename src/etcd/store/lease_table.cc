@@ -1,0 +1,83 @@
+#include "etcd/store/lease_table.h"
+
+#include <algorithm>
+
+namespace multiraft::etcd {
+namespace {
+
+/// The longest time to live nearly fills 63 bits of nanoseconds.
+env::MonotonicTime seconds_after(env::MonotonicTime now, int64_t seconds) {
+  const int64_t seconds_max = (INT64_MAX - std::max<int64_t>(now.ns, 0)) / env::kSecond;
+  return now + std::min(seconds, seconds_max) * env::kSecond;
+}
+
+}  // namespace
+
+void LeaseTable::set(const mvcc::Lease& lease, env::MonotonicTime deadline) {
+  const auto [entry, is_new] = leases_.try_emplace(lease.id);
+  if (!is_new) deadlines_.erase({entry->second.deadline, lease.id});
+  entry->second = {lease, deadline};
+  deadlines_.emplace(deadline, lease.id);
+}
+
+void LeaseTable::erase(int64_t id) {
+  if (const auto entry = leases_.extract(id)) deadlines_.erase({entry.mapped().deadline, id});
+}
+
+void LeaseTable::note(const mvcc::Lease& lease, env::MonotonicTime now) {
+  if (noted_while_loading_) noted_while_loading_->insert(lease.id);
+  if (lease.ttl_s == 0) return erase(lease.id);
+  set(lease, seconds_after(now, lease.ttl_s));
+}
+
+void LeaseTable::begin_load() { noted_while_loading_.emplace(); }
+
+void LeaseTable::finish_load(std::span<const mvcc::Lease> leases, env::MonotonicTime now) {
+  absl::flat_hash_set<int64_t> kept = std::move(*noted_while_loading_);
+  noted_while_loading_.reset();
+  for (const mvcc::Lease& lease : leases) {
+    if (!kept.insert(lease.id).second) continue;
+    const auto known = leases_.find(lease.id);
+    if (known != leases_.end() && known->second.lease == lease) continue;
+    set(lease, seconds_after(now, lease.ttl_s));
+  }
+  std::vector<int64_t> gone;
+  for (const auto& [deadline, id] : deadlines_) {
+    if (!kept.contains(id)) gone.push_back(id);
+  }
+  for (const int64_t id : gone) erase(id);
+}
+
+void LeaseTable::give_grace(env::MonotonicTime now) {
+  std::vector<Entry> near;
+  for (const auto& [deadline, id] : deadlines_) {
+    if (deadline >= seconds_after(now, kGraceSecondsMax)) break;
+    near.push_back(leases_.at(id));
+  }
+  for (const Entry& entry : near) {
+    const int64_t grace_s = std::min(entry.lease.ttl_s, kGraceSecondsMax);
+    set(entry.lease, std::max(entry.deadline, seconds_after(now, grace_s)));
+  }
+}
+
+std::optional<env::MonotonicTime> LeaseTable::next_deadline() const {
+  if (deadlines_.empty()) return std::nullopt;
+  return deadlines_.begin()->first;
+}
+
+std::vector<mvcc::Lease> LeaseTable::due(env::MonotonicTime now, size_t count_max) const {
+  std::vector<mvcc::Lease> leases;
+  for (const auto& [deadline, id] : deadlines_) {
+    if (deadline > now || leases.size() == count_max) break;
+    leases.push_back(leases_.at(id).lease);
+  }
+  return leases;
+}
+
+std::optional<int64_t> LeaseTable::seconds_left(int64_t id, env::MonotonicTime now) const {
+  const auto entry = leases_.find(id);
+  if (entry == leases_.end()) return std::nullopt;
+  return std::max<int64_t>(entry->second.deadline - now, 0) / env::kSecond;
+}
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,69 @@
+#pragma once
+// The commands that this node has proposed to one store and not applied yet.
+//
+// A command ends when this node applies it, so whoever gets an answer finds the write here. It
+// names the newest term that this node knew, and does nothing in an entry of a later one. So once
+// all entries of that term are applied without it, it is certainly lost, and is proposed again: a
+// change of the leader neither fails a write nor applies it twice.
+
+#include <cstdint>
+#include <map>
+
+#include "base/lifetime.h"
+#include "base/task.h"
+#include "etcd/store/context.h"
+#include "etcd/store/failures.h"
+#include "etcd/store/timer.h"
+#include "mvcc/machine.h"
+
+namespace multiraft::etcd {
+
+class Proposals {
+ public:
+  using Encode = Callback<SharedBytes(mvcc::Origin)>;
+  /// After a failure only Applied::answer.error is set. Never called from within propose().
+  using Done = Callback<void(mvcc::Applied&)>;
+  enum class Terms : uint8_t {
+    kAny,
+    kThisOne,  ///< A leader's own decision, which its successor makes for itself.
+  };
+
+  Proposals(Context& context, GroupId group);
+
+  void propose(Encode encode, Terms terms, Done done);
+
+  void on_leadership(ReplicaId leader, Term term);
+  void on_applied(mvcc::Applied& applied);
+  /// A snapshot may contain any of the commands.
+  void on_replaced() { fail_all(etcd_api::kTimedOut); }
+  /// Drops all commands without an answer, also later ones.
+  void close();
+
+ private:
+  struct Pending {
+    Encode encode;
+    Done done;
+    Terms terms;
+    Term term;
+    env::MonotonicTime deadline;
+  };
+
+  void send(uint64_t call, Pending& pending);
+  void on_written(uint64_t call, Term term, const Status& status);
+  void settle_earlier_terms();
+  void repeat_before(Term term);
+  void end_late();
+  void fail(uint64_t call, Error error);
+  void fail_all(Error error);
+
+  Context& context_;
+  const GroupId group_;
+  Term term_;
+  bool has_leader_ = false;
+  bool is_settling_ = false;
+  std::map<uint64_t, Pending> pending_;  ///< By Origin::call, which is also the order of deadlines.
+  Timer timer_;
+  Lifetime lifetime_;
+};
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,245 @@
+#include "etcd/store/store.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/coverage.h"
+#include "etcd/store/handler.h"
+#include "etcd/store/methods.h"
+#include "mvcc/reads.h"
+
+namespace multiraft::etcd {
+
+Store::Store(Context& context, GroupId group, ReplicaId replica,
+             const registry::StoreRecord& record, std::shared_ptr<const kv::KvReader> reader)
+    : context_(context),
+      group_(group),
+      replica_(replica),
+      allowance_(context.commons, context.options.bytes_max / 4),
+      proposals_(context, group),
+      renewals_(context, proposals_),
+      rows_(context, std::move(reader)),
+      watchers_(context, rows_, allowance_),
+      duties_(context, proposals_, standing_),
+      load_timer_(context.executor, [this] { load(); }),
+      contact_timer_(context.executor, [this] { end_calls_that_need_a_leader(); }),
+      parking_timer_(context.executor, [this] { unpark(etcd_api::kNoLeader); }) {
+  context_.counters.stores.add();
+  set_record(record);
+  MutexLock lock(context_.commons->mutex);
+  context_.commons->gauges[group] = gauges_;
+}
+
+/// `visit` may end calls. Their handlers leave the list later, in on_end().
+template <class Visit>
+void Store::for_each_handler(Visit visit) {
+  std::vector<std::shared_ptr<Handler>> all;
+  all.reserve(handlers_.size());
+  for (Handler* handler : handlers_) all.push_back(handler->shared_from_this());
+  for (const std::shared_ptr<Handler>& handler : all) visit(*handler);
+}
+
+void Store::close() {
+  if (is_closed()) return;
+  lifetime_.end();
+  proposals_.close();
+  renewals_.close();
+  rows_.close();
+  for_each_handler([](Handler& handler) {
+    handler.fail(etcd_api::kStopped);
+    handler.on_end();
+  });
+  watchers_.close();
+  duties_.close();
+  for (Timer* timer : {&load_timer_, &contact_timer_, &parking_timer_}) timer->stop();
+  count_leases(0);
+  count_down(context_.counters.stores);
+  MutexLock lock(context_.commons->mutex);
+  const auto own = context_.commons->gauges.find(group_);
+  if (own != context_.commons->gauges.end() && own->second == gauges_) {
+    context_.commons->gauges.erase(own);
+  }
+}
+
+// -- Calls.
+
+std::shared_ptr<grpc::CallHandler> Store::start(std::shared_ptr<grpc::Call> call) {
+  if (is_closed()) {
+    finish(*call, etcd_api::kStopped);
+    return nullptr;
+  }
+  context_.counters.calls.add();
+  if (is_cut_off_ && needs_leader(*call)) {
+    finish(*call, etcd_api::kNoLeader);
+    return nullptr;
+  }
+  std::shared_ptr<Handler> handler = start_method(shared_from_this(), std::move(call));
+  if (handler && !standing_.is_current()) {
+    handler->park();
+    has_parked_ = true;
+    parking_timer_.run_by(context_.now() + context_.node.request_timeout_ns);
+  }
+  return handler;
+}
+
+void Store::unpark(Error error) {
+  has_parked_ = false;
+  parking_timer_.stop();
+  for_each_handler([&](Handler& handler) { handler.unpark(error); });
+}
+
+void Store::fill(etcdserverpb::ResponseHeader& header) const {
+  signature().sign(header);
+  header.set_revision(standing_.meta.revision);
+}
+
+// -- The leader.
+
+void Store::on_leadership(ReplicaId leader, Term term) {
+  if (leader && (leader != leader_ || term != term_)) standing_.leases.give_grace(context_.now());
+  leader_ = leader;
+  term_ = term;
+  standing_.leads = leader == replica_;
+  proposals_.on_leadership(leader, term);
+  look_at_contact();
+  duties_.look();
+}
+
+void Store::set_stalled(bool is_stalled) {
+  if (std::exchange(is_stalled_, is_stalled) != is_stalled) look_at_contact();
+}
+
+void Store::look_at_contact() {
+  if (leader_ && !is_stalled_) {
+    is_cut_off_ = false;
+    contact_timer_.stop();
+  } else if (!is_cut_off_) {
+    // An ordinary election takes less, and then no client notices it.
+    contact_timer_.run_by(context_.now() + 2 * context_.node.election_ns);
+  }
+}
+
+void Store::end_calls_that_need_a_leader() {
+  is_cut_off_ = true;
+  for_each_handler([](Handler& handler) { handler.on_cut_off(); });
+}
+
+// -- The state.
+
+void Store::set_record(const registry::StoreRecord& record) {
+  standing_.record = record;
+  watchers_.set_notification_interval(record.settings.progress_s * env::kSecond);
+  after_change();
+}
+
+void Store::on_replaced() {
+  MR_COVERAGE("store: state replaced by a snapshot");
+  on_applied();
+  proposals_.on_replaced();
+  load();
+}
+
+void Store::load() {
+  standing_.is_loaded = false;
+  standing_.leases.begin_load();
+  has_applied_since_load_ = false;
+  rows_.read(
+      RowReader::Effort::kSmall,
+      [](kv::StoreRows& rows) -> Result<Loaded> {
+        auto meta = mvcc::read_meta(rows);
+        if (!meta) return meta.status();
+        auto leases = mvcc::read_leases(rows);
+        if (!leases) return leases.status();
+        return Loaded{*meta, std::move(*leases)};
+      },
+      [this, load = ++loads_](Result<Loaded> loaded) {
+        if (load == loads_) on_loaded(std::move(loaded));
+      });
+}
+
+void Store::on_loaded(Result<Loaded> loaded) {
+  on_applied();
+  if (!loaded) {
+    const bool is_damaged = loaded.status().code() == StatusCode::kCorruption;
+    if (is_damaged) {
+      context_.env.event_log().error(
+          "store cannot be read: restore it from a backup",
+          {{"group", to_string(group_)}, {"error", loaded.status().message()}});
+    }
+    return load_timer_.run_by(context_.now() + (is_damaged ? 60 : 1) * context_.node.election_ns);
+  }
+  if (!has_applied_since_load_) standing_.meta = loaded->meta;
+  standing_.leases.finish_load(loaded->leases, context_.now());
+  standing_.is_loaded = true;
+  watchers_.skip_to(standing_.meta.revision);
+  after_change();
+}
+
+kv::StoreInterest Store::interest() const {
+  return {context_.asker, watchers_.wants_events(), watchers_.wants_previous()};
+}
+
+void Store::on_committed(std::span<const std::unique_ptr<kv::StoreEffect>> effects) {
+  for (const std::unique_ptr<kv::StoreEffect>& effect : effects) {
+    committed_.push_back(std::move(mvcc::Machine::applied(*effect)));
+  }
+}
+
+void Store::on_applied() {
+  if (committed_.empty() || is_closed()) return;
+  std::vector<mvcc::Applied> commit = std::exchange(committed_, {});
+  const env::MonotonicTime now = context_.now();
+  bool has_jumped = false;
+  for (const mvcc::Applied& applied : commit) {
+    has_jumped |=
+        applied.kind == mvcc::Kind::kConfigure && applied.meta.revision != applied.revision_before;
+    for (const mvcc::Lease& lease : applied.leases) standing_.leases.note(lease, now);
+  }
+  standing_.meta = commit.back().meta;
+  has_applied_since_load_ = true;
+  tell_watchers(commit);
+  for (mvcc::Applied& applied : commit) proposals_.on_applied(applied);
+  // The rows of a backup, with its leases, can be read only from now on.
+  has_jumped ? load() : after_change();
+}
+
+void Store::tell_watchers(std::span<mvcc::Applied> commit) {
+  int64_t revision = watchers_.revision();
+  bool has_previous = true;
+  std::vector<mvccpb::Event> events;
+  for (mvcc::Applied& applied : commit) {
+    if (applied.meta.revision == revision) continue;
+    if (applied.revision_before != revision || !applied.interest.events ||
+        applied.kind == mvcc::Kind::kConfigure) {
+      return watchers_.skip_to(commit.back().meta.revision);
+    }
+    revision = applied.meta.revision;
+    has_previous &= applied.interest.previous;
+    std::move(applied.events.begin(), applied.events.end(), std::back_inserter(events));
+  }
+  EventPage page(std::move(events));
+  watchers_.advance(revision, page, has_previous);
+}
+
+void Store::after_change() {
+  const mvcc::Meta& meta = standing_.meta;
+  gauges_->revision.set(static_cast<uint64_t>(meta.revision));
+  gauges_->compacted.set(static_cast<uint64_t>(meta.compacted));
+  gauges_->bytes.set(meta.bytes_used);
+  gauges_->is_full.set(standing_.is_current() && meta.no_space() ? 1 : 0);
+  count_leases(standing_.leases.size());
+  if (has_parked_ && standing_.is_current()) unpark({});
+  if (std::exchange(released_, meta.released) != meta.released) {
+    for_each_handler([](Handler& handler) { handler.on_swept(); });
+  }
+  duties_.look();
+}
+
+void Store::count_leases(size_t leases) {
+  if (leases == leases_counted_) return;
+  context_.commons->leases +=
+      static_cast<int64_t>(leases) - static_cast<int64_t>(std::exchange(leases_counted_, leases));
+}
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,136 @@
+#pragma once
+// One replica of one store, from the moment when it has a state until it goes. On the group's
+// worker only.
+
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "etcd/store/allowance.h"
+#include "etcd/store/context.h"
+#include "etcd/store/duties.h"
+#include "etcd/store/proposals.h"
+#include "etcd/store/renewals.h"
+#include "etcd/store/row_reader.h"
+#include "etcd/store/timer.h"
+#include "etcd/store/watchers.h"
+#include "grpc/call.h"
+#include "mvcc/count_memo.h"
+#include "mvcc/machine.h"
+
+namespace multiraft::etcd {
+
+class Handler;
+
+/// The fields of a header besides the revision. A copy may go to any thread.
+struct Signature {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  uint64_t term = 0;
+
+  void sign(etcdserverpb::ResponseHeader& header) const {
+    header.set_cluster_id(cluster_id);
+    header.set_member_id(member_id);
+    header.set_raft_term(term);
+  }
+};
+
+/// Handlers keep it alive after close(), but then may only remove their watchers and propose,
+/// which does nothing.
+class Store final : public grpc::Service, public std::enable_shared_from_this<Store> {
+ public:
+  Store(Context& context, GroupId group, ReplicaId replica, const registry::StoreRecord& record,
+        std::shared_ptr<const kv::KvReader> reader);
+
+  std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
+
+  // -- For the owner.
+  /// Reads the state. New calls wait for it.
+  void load();
+  /// A snapshot has replaced the state.
+  void on_replaced();
+  void set_record(const registry::StoreRecord& record);
+  void on_leadership(ReplicaId leader, Term term);
+  /// While the disk hangs, the replica learns as little as without a leader.
+  void set_stalled(bool is_stalled);
+  kv::StoreInterest interest() const;
+  /// Only keeps the effects, because the host must not be called during a commit.
+  void on_committed(std::span<const std::unique_ptr<kv::StoreEffect>> effects);
+  /// Acts on the effects that are kept.
+  void on_applied();
+  /// Stops all work, ends all calls and releases the state. Idempotent.
+  void close();
+
+  // -- For handlers.
+  Context& context() { return context_; }
+  GroupId group() const { return group_; }
+  ReplicaId replica() const { return replica_; }
+  ReplicaId leader() const { return leader_; }
+  bool is_closed() const { return lifetime_.ended(); }
+  const Lifetime& lifetime() const { return lifetime_; }
+  const Standing& standing() const { return standing_; }
+  Signature signature() const { return {standing_.record.id, context_.node.id.value, term_.value}; }
+  /// With the revision that this replica has applied.
+  void fill(etcdserverpb::ResponseHeader& header) const;
+  Allowance& allowance() { return allowance_; }
+  Proposals& proposals() { return proposals_; }
+  Renewals& renewals() { return renewals_; }
+  RowReader& rows() { return rows_; }
+  Watchers& watchers() { return watchers_; }
+  const std::shared_ptr<mvcc::CountMemo>& counts() const { return counts_; }
+  /// Each running Snapshot call holds a copy.
+  const std::shared_ptr<const int>& snapshots() const { return snapshots_; }
+
+ private:
+  friend class Handler;
+  using Handlers = std::list<Handler*>;
+  struct Loaded {
+    mvcc::Meta meta;
+    std::vector<mvcc::Lease> leases;
+  };
+
+  void on_loaded(Result<Loaded> loaded);
+  void tell_watchers(std::span<mvcc::Applied> commit);
+  void after_change();
+  void unpark(Error error);
+  void count_leases(size_t leases);
+  void look_at_contact();
+  void end_calls_that_need_a_leader();
+  template <class Visit>
+  void for_each_handler(Visit visit);
+
+  Context& context_;
+  const GroupId group_;
+  const ReplicaId replica_;
+  Standing standing_;
+  ReplicaId leader_;
+  Term term_;
+  bool is_stalled_ = false;
+  bool is_cut_off_ = false;  ///< Without a leader for an election timeout.
+  uint64_t loads_ = 0;
+  bool has_applied_since_load_ = false;
+  std::vector<mvcc::Applied> committed_;
+  mvcc::Position released_;  ///< As handlers last heard of it.
+  size_t leases_counted_ = 0;
+  const std::shared_ptr<Commons::Gauges> gauges_ = std::make_shared<Commons::Gauges>();
+  const std::shared_ptr<mvcc::CountMemo> counts_ = std::make_shared<mvcc::CountMemo>();
+  const std::shared_ptr<const int> snapshots_ = std::make_shared<const int>();
+
+  Handlers handlers_;
+  bool has_parked_ = false;  ///< Some calls wait until the state is current.
+  Allowance allowance_;
+  Proposals proposals_;
+  Renewals renewals_;
+  RowReader rows_;
+  Watchers watchers_;
+  Duties duties_;
+  Timer load_timer_;
+  Timer contact_timer_;
+  Timer parking_timer_;
+  Lifetime lifetime_;
+};
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,173 @@
+// The service Watch: one stream with any number of watchers.
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "etcd/store/methods.h"
+#include "etcd_api/validation.h"
+
+namespace multiraft::etcd {
+namespace {
+
+using etcdserverpb::WatchCreateRequest;
+using etcdserverpb::WatchResponse;
+
+/// The id in answers that concern no single watcher.
+constexpr int64_t kNoWatcher = -1;
+/// Below 2 MiB, with space for the other fields.
+constexpr size_t kFragmentBytesMax = (size_t{2} << 20) - 1024;
+
+WatchTerms terms_of(const WatchCreateRequest& request) {
+  WatchTerms terms;
+  // No key is smaller than one zero byte.
+  const std::string_view key = request.key().empty() ? std::string_view("\0", 1) : request.key();
+  terms.filter = WatchFilter::of(key, request.range_end());
+  for (const int filter : request.filters()) {
+    if (filter == WatchCreateRequest::NOPUT) terms.filter.puts = false;
+    if (filter == WatchCreateRequest::NODELETE) terms.filter.deletions = false;
+  }
+  terms.id = request.watch_id();
+  terms.start_revision = request.start_revision();
+  terms.previous = request.prev_kv();
+  terms.fragments = request.fragment();
+  terms.notifications = request.progress_notify();
+  return terms;
+}
+
+class WatchStream final : public Handler, private WatchSink {
+ public:
+  using Handler::Handler;
+
+  void on_message(std::string_view message) override {
+    etcdserverpb::WatchRequest request;
+    if (has_ended() || !parse(message, request)) return;
+    if (request.has_create_request()) return create(terms_of(request.create_request()));
+    if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id());
+    if (!request.has_progress_request()) return;
+    owes_progress_ = true;
+    if (!is_behind()) on_caught_up();
+  }
+  void on_half_close() override {}
+  void on_window() override {
+    if (!has_ended()) store().watchers().resume(*this);
+  }
+
+ private:
+  void release() override {
+    for (const auto& [id, watcher] : std::exchange(watchers_, {})) {
+      store().watchers().remove(watcher);
+    }
+  }
+
+  WatchResponse response_for(int64_t id) {
+    WatchResponse response;
+    store().signature().sign(*response.mutable_header());
+    response.mutable_header()->set_revision(store().watchers().revision());
+    response.set_watch_id(id);
+    return response;
+  }
+  void send(const WatchResponse& response) { call().send(response.SerializeAsString()); }
+
+  void create(WatchTerms terms) {
+    if (!terms.filter.span().ends_after(terms.filter.start)) {
+      return refuse("mvcc: watcher range is empty");
+    }
+    if (terms.id == 0) {
+      while (watchers_.contains(next_id_)) ++next_id_;
+      terms.id = next_id_++;
+    } else if (watchers_.contains(terms.id)) {
+      return refuse("mvcc: duplicate watch ID provided on the WatchStream");
+    }
+    WatcherPtr watcher = store().watchers().add(*this, std::move(terms));
+    if (!watcher) return refuse("etcdserver: too many watchers: cancel some, or use another node");
+    WatchResponse response = response_for(watcher->terms.id);
+    response.set_created(true);
+    send(response);
+    start_revision_max_ = std::max(start_revision_max_, watcher->terms.start_revision);
+    watchers_.emplace(response.watch_id(), std::move(watcher));
+  }
+
+  void refuse(const char* reason) {
+    WatchResponse response = response_for(kNoWatcher);
+    response.set_created(true);
+    response.set_canceled(true);
+    response.set_cancel_reason(reason);
+    send(response);
+  }
+
+  void cancel(int64_t id, int64_t compact_revision = 0) {
+    const auto entry = watchers_.extract(id);
+    if (!entry) return;
+    store().watchers().remove(entry.mapped());
+    WatchResponse response = response_for(id);
+    response.set_canceled(true);
+    response.set_compact_revision(compact_revision);
+    send(response);
+    if (!is_behind()) on_caught_up();
+  }
+
+  /// A client resumes all its watchers after the revision of a progress answer. For one that starts
+  /// later, that would be a step back.
+  bool has_future_watcher() {
+    const int64_t revision = store().watchers().revision();
+    if (start_revision_max_ <= revision) return false;
+    start_revision_max_ = 0;
+    for (const auto& [id, watcher] : watchers_) {
+      start_revision_max_ = std::max(start_revision_max_, watcher->terms.start_revision);
+    }
+    return start_revision_max_ > revision;
+  }
+
+  // -- WatchSink.
+
+  bool has_window() const override { return call().has_window(); }
+
+  /// Fragments follow each other at once, since clients join them whatever their id.
+  void on_events(Watcher& watcher, EventPage& page, std::span<const uint32_t> events) override {
+    const WatchTerms& terms = watcher.terms;
+    store().context().counters.events_sent.add(events.size());
+    WatchResponse response = response_for(terms.id);
+    while (!events.empty() && !has_ended()) {
+      size_t count = 0;
+      size_t bytes = 0;
+      for (; count < events.size(); ++count) {
+        const size_t more = page.field(events[count], terms.previous).size();
+        if (terms.fragments && count > 0 && bytes + more > kFragmentBytesMax) break;
+        bytes += more;
+      }
+      response.set_fragment(count < events.size());
+      std::string message;
+      message.reserve(response.ByteSizeLong() + bytes);
+      response.AppendToString(&message);
+      for (const uint32_t event : events.first(count)) message += page.field(event, terms.previous);
+      call().send(std::move(message));
+      events = events.subspan(count);
+    }
+  }
+
+  void on_compacted(Watcher& watcher, int64_t revision) override {
+    cancel(watcher.terms.id, revision);
+  }
+  void on_failure(Error error) override { fail(error); }
+  void on_quiet(Watcher& watcher) override { send(response_for(watcher.terms.id)); }
+  void on_caught_up() override {
+    if (std::exchange(owes_progress_, false) && !has_future_watcher()) {
+      send(response_for(kNoWatcher));
+    }
+  }
+
+  std::map<int64_t, WatcherPtr> watchers_;
+  int64_t next_id_ = 0;
+  int64_t start_revision_max_ = 0;  ///< Of those that exist, or higher.
+  bool owes_progress_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<Handler> start_watch(std::shared_ptr<Store> store,
+                                     std::shared_ptr<grpc::Call> call) {
+  return std::make_shared<WatchStream>(std::move(store), std::move(call));
+}
+
+}  // namespace multiraft::etcd

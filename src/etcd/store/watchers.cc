@@ -1,0 +1,303 @@
+#include "etcd/store/watchers.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+#include "etcd_api/validation.h"
+
+namespace multiraft::etcd {
+namespace {
+
+/// An answer takes further revisions up to this size. Many clients refuse more than 4 MiB.
+constexpr size_t kAnswerBytesTarget = size_t{1} << 20;
+/// Watchers that share one read of the history.
+constexpr size_t kReadersMax = 128;
+/// Events times their watchers. A commit with more is delivered from the history, in many turns.
+constexpr size_t kMatchesMax = 200'000;
+constexpr int64_t kReadAgainNs = 100 * env::kMillisecond;
+
+/// With its nodes in the index, in the queue and in the table of its stream.
+size_t memory_of(const WatchTerms& terms) {
+  return 512 + terms.filter.start.size() + terms.filter.end.size();
+}
+
+bool is_deletion(const mvccpb::Event& event) { return event.type() == mvccpb::Event::DELETE; }
+
+/// How many of the events make up the next answer: whole revisions, and at least one.
+size_t answer_length(const EventPage& page, std::span<const uint32_t> events, bool previous) {
+  size_t length = 0;
+  size_t bytes = 0;
+  for (size_t i = 0; i < events.size(); ++i) {
+    const mvccpb::Event& event = page[events[i]];
+    bytes += 64 + event.kv().key().size() + event.kv().value().size();
+    if (previous) bytes += 64 + event.prev_kv().key().size() + event.prev_kv().value().size();
+    if (bytes > kAnswerBytesTarget && length > 0) break;
+    if (i + 1 == events.size() || page.revision(events[i + 1]) != page.revision(events[i])) {
+      length = i + 1;
+    }
+  }
+  return length;
+}
+
+}  // namespace
+
+WatchFilter WatchFilter::of(std::string_view key, std::string_view range_end) {
+  const etcd_api::KeySpan span{key, range_end};
+  WatchFilter filter;
+  filter.start = key;
+  if (span.is_single()) {
+    filter.end = filter.start + '\0';
+  } else if (!span.is_open()) {
+    filter.end = range_end;
+  }
+  return filter;
+}
+
+Watchers::Watchers(Context& context, RowReader& rows, Allowance& allowance)
+    : context_(context),
+      rows_(rows),
+      allowance_(allowance),
+      index_(context.env.random_u64()),
+      read_timer_(context.executor, [this] { read_history(); }),
+      notification_timer_(context.executor, [this] { notify_quiet(); }) {}
+
+WatcherPtr Watchers::add(WatchSink& sink, WatchTerms terms) {
+  if (count_ >= context_.options.watchers_per_store_max || !allowance_.take(memory_of(terms))) {
+    context_.counters.calls_refused.add();
+    return nullptr;
+  }
+  auto watcher = std::make_shared<Watcher>(sink, std::move(terms));
+  const int64_t start = watcher->terms.start_revision;
+  watcher->serial_ = next_serial_++;
+  watcher->next_ = start == 0 ? revision_ + 1 : std::max<int64_t>(start, 1);
+  index_.insert(watcher->terms.filter.span(), watcher->serial_, watcher);
+  ++count_;
+  context_.counters.watchers.add();
+  if (watcher->terms.previous) ++wanting_previous_;
+  if (watcher->terms.notifications) {
+    ++wanting_notifications_;
+    notification_timer_.run_by(context_.now() + notification_interval_ns_);
+  }
+  if (watcher->next_ <= revision_) fall_behind(watcher, watcher->next_);
+  return watcher;
+}
+
+void Watchers::remove(const WatcherPtr& watcher) {
+  if (watcher->sink_ == nullptr) return;
+  set_behind(*watcher, false);
+  watcher->sink_ = nullptr;
+  --count_;
+  count_down(context_.counters.watchers);
+  if (watcher->terms.previous) --wanting_previous_;
+  if (watcher->terms.notifications) --wanting_notifications_;
+  allowance_.give_back(memory_of(watcher->terms));
+  index_.erase(watcher->terms.filter.span(), watcher->serial_);
+}
+
+void Watchers::close() {
+  read_timer_.stop();
+  notification_timer_.stop();
+  queue_.clear();
+}
+
+// -- Watchers that are up to date.
+
+void Watchers::advance(int64_t revision, EventPage& page, bool has_previous) {
+  std::vector<WatcherPtr> matched;
+  size_t matches = 0;
+  for (uint32_t i = 0; i < page.size() && matches <= kMatchesMax; ++i) {
+    index_.for_each_at(page[i].kv().key(), [&](const WatcherPtr& watcher) {
+      if (watcher->is_behind_ || page.revision(i) < watcher->next_) return;
+      if (!watcher->terms.filter.wants_kind(is_deletion(page[i]))) return;
+      if (watcher->matches_.empty()) matched.push_back(watcher);
+      watcher->matches_.push_back(i);
+      ++matches;
+    });
+  }
+  if (matches > kMatchesMax) {
+    for (const WatcherPtr& watcher : matched) watcher->matches_ = {};
+    return skip_to(revision);
+  }
+  revision_ = revision;
+  for (const WatcherPtr& watcher : matched) {
+    if (watcher->sink_ == nullptr) continue;
+    if (watcher->terms.previous && !has_previous) {
+      // It was added after the commands had run.
+      fall_behind(watcher, page.revision(std::exchange(watcher->matches_, {}).front()));
+    } else {
+      deliver(watcher, page, revision);
+    }
+  }
+}
+
+void Watchers::skip_to(int64_t revision) {
+  const int64_t first_missed = revision_ + 1;
+  if (revision < first_missed) return;
+  revision_ = revision;
+  index_.for_each([&](const WatcherPtr& watcher) {
+    if (watcher->is_behind_ || watcher->next_ > revision) return;
+    fall_behind(watcher, std::max(watcher->next_, first_missed));
+  });
+}
+
+/// Sends the watcher's matches, which are all that it wants up to `through`, as far as it can.
+void Watchers::deliver(const WatcherPtr& watcher, EventPage& page, int64_t through) {
+  const std::vector<uint32_t> matches = std::exchange(watcher->matches_, {});
+  for (std::span<const uint32_t> rest = matches; !rest.empty();) {
+    if (!watcher->sink_->has_window()) {
+      MR_COVERAGE("store: watcher falls behind its client");
+      return fall_behind(watcher, page.revision(rest.front()));
+    }
+    const size_t length = answer_length(page, rest, watcher->terms.previous);
+    watcher->is_quiet_ = false;
+    watcher->sink_->on_events(*watcher, page, rest.first(length));
+    if (watcher->sink_ == nullptr) return;
+    rest = rest.subspan(length);
+  }
+  if (through < revision_) return fall_behind(watcher, through + 1);
+  watcher->next_ = through + 1;
+  if (!watcher->is_behind_) return;
+  set_behind(*watcher, false);
+  if (!watcher->sink_->is_behind()) watcher->sink_->on_caught_up();
+}
+
+// -- Watchers that are behind.
+
+void Watchers::set_behind(Watcher& watcher, bool is_behind) {
+  if (std::exchange(watcher.is_behind_, is_behind) == is_behind) return;
+  if (is_behind) {
+    ++watcher.sink_->behind_;
+    context_.counters.watchers_behind.add();
+  } else {
+    --watcher.sink_->behind_;
+    count_down(context_.counters.watchers_behind);
+  }
+}
+
+void Watchers::fall_behind(const WatcherPtr& watcher, int64_t next) {
+  watcher->next_ = next;
+  set_behind(*watcher, true);
+  enqueue(watcher);
+}
+
+void Watchers::enqueue(const WatcherPtr& watcher) {
+  if (watcher->sink_ == nullptr) return;
+  if (!watcher->sink_->has_window()) return watcher->sink_->stalled_.push_back(watcher);
+  // Watchers that were removed must not pile up while the disk is slow.
+  if (queue_.size() > 2 * count_ + kReadersMax) {
+    queue_.remove_if([](const WatcherPtr& each) { return each->sink_ == nullptr; });
+  }
+  queue_.push_back(watcher);
+  if (!is_reading_) read_timer_.run_by(context_.now());
+}
+
+void Watchers::resume(WatchSink& sink) {
+  for (const WatcherPtr& watcher : std::exchange(sink.stalled_, {})) enqueue(watcher);
+}
+
+/// The first of the queue, and those after it that the same page of the history may serve.
+std::vector<WatcherPtr> Watchers::choose_readers() {
+  const auto reach = static_cast<int64_t>(mvcc::HistoryRequest().changes_max);
+  std::vector<WatcherPtr> readers;
+  std::list<WatcherPtr> passed;
+  while (!queue_.empty() && readers.size() + passed.size() < kReadersMax) {
+    WatcherPtr watcher = std::move(queue_.front());
+    queue_.pop_front();
+    if (watcher->sink_ == nullptr) continue;
+    const int64_t ahead = readers.empty() ? 0 : watcher->next_ - readers.front()->next_;
+    if (!watcher->sink_->has_window()) {
+      watcher->sink_->stalled_.push_back(watcher);
+    } else if (ahead >= 0 && ahead < reach) {
+      readers.push_back(std::move(watcher));
+    } else {
+      passed.push_back(std::move(watcher));
+    }
+  }
+  queue_.splice(queue_.begin(), passed);
+  return readers;
+}
+
+void Watchers::read_history() {
+  std::vector<WatcherPtr> readers = choose_readers();
+  if (readers.empty()) return;
+  mvcc::HistoryRequest request;
+  request.from = readers.front()->next_;
+  std::vector<WatchFilter> filters;
+  for (const WatcherPtr& reader : readers) {
+    filters.push_back(reader->terms.filter);
+    request.previous |= reader->terms.previous;
+  }
+  is_reading_ = true;
+  rows_.read(
+      RowReader::Effort::kSmall,
+      [request, filters = std::move(filters)](kv::StoreRows& rows) {
+        return mvcc::read_history(rows, request, [&](std::string_view key, bool deletes) {
+          return std::ranges::any_of(filters, [&](auto& each) { return each.wants(key, deletes); });
+        });
+      },
+      [this, readers = std::move(readers)](Result<mvcc::History> history) {
+        on_history(readers, std::move(history));
+      });
+}
+
+void Watchers::on_history(const std::vector<WatcherPtr>& readers, Result<mvcc::History> history) {
+  EventPage page(history ? std::move(history->events) : std::vector<mvccpb::Event>());
+  for (const WatcherPtr& watcher : readers) {
+    WatchSink* const sink = watcher->sink_;
+    if (sink == nullptr) continue;
+    if (history) {
+      catch_up(watcher, page, *history);
+    } else if (history.status().code() == StatusCode::kCorruption) {
+      remove(watcher);
+      sink->on_failure(etcd_api::kDamaged);
+    } else {
+      enqueue(watcher);
+    }
+  }
+  is_reading_ = false;
+  if (!queue_.empty()) read_timer_.run_by(context_.now() + (history ? 0 : kReadAgainNs));
+}
+
+void Watchers::catch_up(const WatcherPtr& watcher, EventPage& page, const mvcc::History& history) {
+  if (watcher->next_ < history.meta.compacted) {
+    WatchSink& sink = *watcher->sink_;
+    remove(watcher);
+    return sink.on_compacted(*watcher, history.meta.compacted);
+  }
+  // After a snapshot the rows are ahead of revision_ for a moment.
+  const int64_t through = std::min(history.next - 1, revision_);
+  if (history.compacted || through < watcher->next_) return enqueue(watcher);
+  for (uint32_t i = 0; i < page.size(); ++i) {
+    if (page.revision(i) >= watcher->next_ && page.revision(i) <= through &&
+        watcher->terms.filter.wants(page[i].kv().key(), is_deletion(page[i]))) {
+      watcher->matches_.push_back(i);
+    }
+  }
+  deliver(watcher, page, through);
+}
+
+// -- Notifications.
+
+void Watchers::set_notification_interval(int64_t interval_ns) {
+  notification_interval_ns_ = interval_ns;
+  if (wanting_notifications_ > 0) notification_timer_.run_by(context_.now() + interval_ns);
+}
+
+void Watchers::notify_quiet() {
+  if (wanting_notifications_ == 0) return;
+  notification_timer_.run_by(context_.now() + notification_interval_ns_);
+  std::vector<WatcherPtr> quiet;
+  index_.for_each([&](const WatcherPtr& watcher) {
+    if (!watcher->terms.notifications || !std::exchange(watcher->is_quiet_, true)) return;
+    if (!watcher->is_behind_ && watcher->terms.start_revision <= revision_) {
+      quiet.push_back(watcher);
+    }
+  });
+  for (const WatcherPtr& watcher : quiet) {
+    WatchSink* const sink = watcher->sink_;
+    if (sink != nullptr && sink->has_window()) sink->on_quiet(*watcher);
+  }
+}
+
+}  // namespace multiraft::etcd

@@ -1,0 +1,155 @@
+#include "etcd/store/worker_stores.h"
+
+#include <algorithm>
+
+#include "kv/reader_of.h"
+
+namespace multiraft::etcd {
+namespace {
+
+bool has_member_on(const registry::GroupRecord& group, NodeId node) {
+  return std::ranges::any_of(group.members, [&](const registry::MemberRecord& member) {
+    return member.replica.node() == node;
+  });
+}
+
+}  // namespace
+
+WorkerStores::WorkerStores(uint32_t worker, Context& context)
+    : worker_(worker), context_(context), look_timer_(context.executor, [this] { look(); }) {}
+
+Store* WorkerStores::find(GroupId group) {
+  const auto slot = slots_.find(group);
+  return slot == slots_.end() ? nullptr : slot->second.store.get();
+}
+
+/// Null unless this very replica belongs to a store that serves. Otherwise the record may be that
+/// of an earlier or later group with the same number, or the replica is about to be replaced.
+const registry::StoreRecord* WorkerStores::record_for(const registry::RegistryView& view,
+                                                      GroupId group, ReplicaId replica) const {
+  const registry::StoreRecord* const record = view.store(group);
+  if (record == nullptr || record->restoring) return nullptr;
+  const registry::GroupRecord& members = *view.group(group);
+  if (members.takeover && members.takeover->to != replica) return nullptr;
+  return members.member(replica) != nullptr ? record : nullptr;
+}
+
+void WorkerStores::follow_registry() {
+  if (lifetime_.ended()) return;
+  const auto view = context_.node.registry();
+  absl::btree_map<GroupId, Slot> former = std::exchange(slots_, {});
+  for (const auto& [port, group] : *view->stores()) {
+    if (context_.host.worker_of(group) != worker_ || view->store(group)->restoring) continue;
+    if (!has_member_on(*view->group(group), context_.node.id)) continue;
+    auto kept = former.extract(group);
+    slots_.emplace(group, kept ? std::move(kept.mapped()) : Slot());
+  }
+  for (auto& [group, slot] : former) {
+    if (slot.store) close(*slot.store);
+  }
+  for (auto& [group, slot] : slots_) {
+    if (slot.store) {
+      const registry::StoreRecord* const record = record_for(*view, group, slot.store->replica());
+      if (record == nullptr) {
+        close(*std::exchange(slot.store, nullptr));
+      } else if (*record != slot.store->standing().record) {
+        slot.store->set_record(*record);
+      }
+    }
+    if (!slot.store) open(group, slot);
+  }
+  if (!slots_.empty()) look_timer_.run_by(context_.now() + 2 * context_.node.election_ns);
+}
+
+void WorkerStores::open(GroupId group, Slot& slot) {
+  slot.has_news = slot.attempt != 0;
+  if (slot.has_news) return;
+  slot.attempt = ++attempts_;
+  auto inspect = [this, group, attempt = slot.attempt](const Result<host::ReplicaStatus>& status) {
+    const ReplicaId replica = status ? status->raft.id : ReplicaId();
+    context_.host.inspect(
+        group, if_alive(lifetime_, [this, group, attempt, replica](const host::ReadPermit& permit) {
+          finish_opening(group, attempt, replica, permit);
+        }));
+  };
+  context_.host.status(group, context_.executor, if_alive(lifetime_, inspect));
+}
+
+void WorkerStores::finish_opening(GroupId group, uint64_t attempt, ReplicaId replica,
+                                  const host::ReadPermit& permit) {
+  const auto found = slots_.find(group);
+  if (found == slots_.end() || found->second.attempt != attempt) return;
+  Slot& slot = found->second;
+  slot.attempt = 0;
+  const auto view = context_.node.registry();
+  const registry::StoreRecord* const record = record_for(*view, group, replica);
+  if (!permit.status || record == nullptr) {
+    if (slot.has_news) open(group, slot);
+    return;
+  }
+  // Drawn only now, so that a node without stores takes no random number.
+  while (context_.asker == 0) context_.asker = context_.env.random_u64();
+  slot.store = std::make_shared<Store>(context_, group, replica, *record,
+                                       kv::reader_of(*permit.state_machine));
+  const auto [leader, term] = slot.leadership.value_or(std::pair(permit.leader, permit.term));
+  slot.store->on_leadership(leader, term);
+  slot.store->set_stalled(is_stalled_);
+  slot.store->load();
+  if (context_.options.on_service) context_.options.on_service(group, slot.store.get());
+}
+
+void WorkerStores::close(Store& store) {
+  store.close();
+  if (context_.options.on_service) context_.options.on_service(store.group(), nullptr);
+}
+
+/// For what no event reports: a disk that hangs, and a replica that was created and hears nothing.
+void WorkerStores::look() {
+  is_stalled_ = context_.host.disk_stalled_ns() || context_.host.engine_stalled_ns();
+  for (auto& [group, slot] : slots_) {
+    slot.store ? slot.store->set_stalled(is_stalled_) : open(group, slot);
+  }
+  if (!slots_.empty()) look_timer_.run_by(context_.now() + 2 * context_.node.election_ns);
+}
+
+void WorkerStores::on_leadership(GroupId group, ReplicaId leader, Term term) {
+  const auto found = slots_.find(group);
+  if (found == slots_.end()) return;
+  Slot& slot = found->second;
+  slot.leadership = {leader, term};
+  slot.store ? slot.store->on_leadership(leader, term) : open(group, slot);
+}
+
+void WorkerStores::on_applied(GroupId group) {
+  const auto found = slots_.find(group);
+  if (found == slots_.end()) return;
+  Slot& slot = found->second;
+  slot.store ? slot.store->on_applied() : open(group, slot);
+}
+
+void WorkerStores::on_replaced(GroupId group) {
+  if (Store* const store = find(group)) store->on_replaced();
+}
+
+void WorkerStores::on_closed(GroupId group) {
+  const auto found = slots_.find(group);
+  if (found == slots_.end()) return;
+  Slot slot = std::exchange(found->second, {});
+  if (!slot.store) return;
+  // The host is destroying the replica, so what calls it has to wait.
+  closing_.push_back(std::move(slot.store));
+  context_.executor.post(if_alive(lifetime_, [this] {
+    for (const std::shared_ptr<Store>& store : std::exchange(closing_, {})) close(*store);
+  }));
+}
+
+void WorkerStores::stop() {
+  lifetime_.end();
+  look_timer_.stop();
+  for (auto& [group, slot] : std::exchange(slots_, {})) {
+    if (slot.store) closing_.push_back(std::move(slot.store));
+  }
+  for (const std::shared_ptr<Store>& store : std::exchange(closing_, {})) close(*store);
+}
+
+}  // namespace multiraft::etcd
