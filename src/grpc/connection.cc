@@ -153,6 +153,9 @@ class Http2Connection final : public Connection,
     set_callbacks(callbacks);
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
+    // etcd's client 3.4 sends a whole URL as the authority, which HTTP's rules for fields refuse.
+    // Fields are never passed on, and on_frame_received() checks those that matter.
+    nghttp2_option_set_no_http_messaging(options, 1);
     // Every ping is answered. The queue is limited by not reading.
     nghttp2_option_set_max_outbound_ack(options, kQueuedFramesMax + kLargeReadBytes);
     // A client may cancel all its calls at once. By default that would end the connection.
