@@ -7,3 +7,7 @@ mr_module(etcd_store FOLDER etcd/store
   DEPS mr_grpc_call mr_kv mr_env mr_base
   PRIVATE_DEPS mr_mvcc mr_etcd_api mr_backup mr_service mr_registry mr_host absl::btree
                absl::flat_hash_map absl::flat_hash_set absl::strings OpenSSL::Crypto)
+
+mr_test(etcd_store_test
+  SOURCES store_test.cc watchers_test.cc
+  DEPS mr_etcd_store mr_mvcc mr_etcd_api mr_service mr_registry mr_host_testing)

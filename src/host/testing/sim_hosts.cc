@@ -5,11 +5,13 @@
 namespace multiraft::host::testing {
 
 SimHosts::SimHosts(uint64_t seed, const HostOptions& base, GroupId group,
-                   std::function<kv::KvListeners(size_t)> listeners)
+                   std::function<kv::KvListeners(size_t)> listeners,
+                   std::function<HostListener&(size_t)> host_listeners)
     : seed_(seed),
       base_(base),
       group_(group),
       listeners_(std::move(listeners)),
+      host_listeners_(std::move(host_listeners)),
       listener_(std::make_unique<FailingListener>()),
       scheduler_(seed),
       network_(scheduler_, seed + 1) {
@@ -75,7 +77,8 @@ void SimHosts::start(size_t i) {
   options.log_writer = log::WriterKind::kPwrite;
   options.log_segment_bytes = limits::kLogSegmentBytesMin;
   options.engine = [&node](GroupId) -> StateMachineEngine& { return *node.engine; };
-  auto host = NodeHost::start(options, *node.env, *listener_);
+  HostListener& listener = host_listeners_ ? host_listeners_(i) : *listener_;
+  auto host = NodeHost::start(options, *node.env, listener);
   ASSERT_TRUE(host.is_ok()) << host.status().to_string();
   node.host = std::move(*host);
   for (size_t other = 0; other < kNodes; ++other) {

@@ -28,7 +28,8 @@ class SimHosts {
 
   /// Starts all three. All are members of `group`, and node 0 leads it.
   explicit SimHosts(uint64_t seed, const HostOptions& base = {}, GroupId group = kGroup,
-                    std::function<kv::KvListeners(size_t)> listeners = nullptr);
+                    std::function<kv::KvListeners(size_t)> listeners = nullptr,
+                    std::function<HostListener&(size_t)> host_listeners = nullptr);
   ~SimHosts();
 
   NodeHost& host(size_t i) { return *nodes_[i].host; }
@@ -85,6 +86,7 @@ class SimHosts {
   const HostOptions base_;
   const GroupId group_;
   const std::function<kv::KvListeners(size_t)> listeners_;
+  const std::function<HostListener&(size_t)> host_listeners_;
   std::unique_ptr<HostListener> listener_;
   env::SimScheduler scheduler_;
   env::SimNetwork network_;

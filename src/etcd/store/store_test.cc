@@ -1,0 +1,182 @@
+#include <string>
+#include <vector>
+
+#include "etcd/store/testing/sim_store.h"
+#include "etcd_api/lock.pb.h"
+
+namespace multiraft::etcd {
+namespace {
+
+using testing::Client;
+
+class Writes : public testing::SimStoreTest {};
+
+TEST_F(Writes, ThroughAFollower_AreThereWhenTheyAreAnswered) {
+  for (int64_t version = 1; version <= 5; ++version) {
+    EXPECT_EQ(put(1, "k"), version + 1);
+    EXPECT_EQ(version_of(1, "k"), version);
+  }
+}
+
+TEST_F(Writes, LostWithTheirLeader_AreRepeatedForTheNext) {
+  isolate(0, true);
+  EXPECT_EQ(outcome(start_put(1, "k")), "");
+  isolate(0, false);
+  pass_s(10);
+  for (size_t i = 0; i < 3; ++i) EXPECT_EQ(version_of(i, "k"), 1);
+}
+
+TEST_F(Writes, WhereverTheLeaderIsCutOff_AreAppliedOnce) {
+  for (int round = 0; round < 30; ++round) {
+    const size_t leader = at(0).leader().node().value - 1;
+    const size_t asker = (leader + 1) % 3;
+    const std::string key = std::to_string(round);
+    const Client client = start_put(asker, key);
+    int steps = 0;
+    hosts_.until([&] { return ++steps > 2 * round; });
+    isolate(leader, true);
+    EXPECT_EQ(outcome(client), "") << round;
+    pass_s(3);
+    isolate(leader, false);
+    pass_s(5);
+    EXPECT_EQ(version_of(asker, key), 1) << round;
+  }
+}
+
+TEST_F(Writes, ThatWaitForALeader_AreAppliedOnce) {
+  isolate(0, true);
+  isolate(1, true);
+  pass_s(5);
+  const Client client = start_put(1, "k");
+  hosts_.cut(1, 2, false);
+  EXPECT_EQ(outcome(client), "");
+  pass_s(5);
+  EXPECT_EQ(version_of(1, "k"), 1);
+}
+
+TEST_F(Writes, WithoutAMajority_SayWhetherTheyMayBeApplied) {
+  isolate(0, true);
+  Client strict(at(0), "/etcdserverpb.KV/Put", true);
+  etcdserverpb::PutRequest request;
+  request.set_key("k");
+  strict.send(request);
+  const Client stream(at(0), "/etcdserverpb.Watch/Watch", true);
+  EXPECT_EQ(outcome(start_put(0, "k")), etcd_api::kTimedOut.text);
+  EXPECT_EQ(outcome(strict), etcd_api::kTimedOut.text);
+  EXPECT_EQ(outcome(stream), etcd_api::kNoLeader.text);
+  EXPECT_EQ(outcome(start_put(0, "k")), etcd_api::kNoLeader.text);
+}
+
+TEST_F(Writes, BeyondTheStoresMemory_AreRefused) {
+  std::vector<Client> clients;
+  while (clients.empty() || !clients.back().call->has_ended()) {
+    clients.push_back(start_put(1, "k", std::string(1 << 20, 'v')));
+  }
+  EXPECT_EQ(clients.size(), options_.bytes_max / 4 >> 20);
+  EXPECT_EQ(outcome(clients.back()), etcd_api::kTooManyRequests.text);
+}
+
+class Leases : public testing::SimStoreTest {
+ protected:
+  int64_t renew(size_t i, int64_t lease) {
+    etcdserverpb::LeaseKeepAliveRequest request;
+    request.set_id(lease);
+    const Client client = start(i, "/etcdserverpb.Lease/LeaseKeepAlive", request);
+    return next<etcdserverpb::LeaseKeepAliveResponse>(client).ttl();
+  }
+  Client start_lock(size_t i, int64_t lease) {
+    v3lockpb::LockRequest request;
+    request.set_name("door");
+    request.set_lease(lease);
+    return start(i, "/v3lockpb.Lock/Lock", request);
+  }
+};
+
+TEST_F(Leases, EndAfterTheirLastRenewal_InAGroupThatHibernates) {
+  const int64_t lease = grant(1, 30);
+  put(1, "k", "", lease);
+  put(1, "long", "", grant(1, 9'000'000'000));
+  pass_s(20);
+  EXPECT_EQ(renew(2, lease), 30);
+  pass_s(29.5);
+  EXPECT_EQ(hosts_.stats(0).groups_hibernating, 1U);
+  EXPECT_EQ(version_of(0, "k"), 1);
+  pass_s(1);
+  EXPECT_EQ(version_of(2, "k"), 0);
+  EXPECT_EQ(version_of(2, "long"), 1);
+  EXPECT_EQ(renew(2, lease), 0);
+}
+
+TEST_F(Leases, AfterAnOutage_GetTimeToBeRenewed) {  // etcd-io/etcd#2660
+  put(1, "k", "", grant(1, 10));
+  isolate(0, true);
+  isolate(1, true);
+  pass_s(30);
+  isolate(0, false);
+  isolate(1, false);
+  ASSERT_TRUE(hosts_.until([&] { return static_cast<bool>(at(1).leader()); }));
+  pass_s(9);
+  EXPECT_EQ(version_of(1, "k"), 1);
+  pass_s(3);
+  EXPECT_EQ(version_of(1, "k"), 0);
+}
+
+TEST_F(Leases, ALock_GoesToTheNextWaiterThatHasNotGivenUp) {
+  EXPECT_EQ(outcome(start_lock(0, grant(0, 10))), "");
+  Client impatient = start_lock(1, grant(1, 100));
+  const Client expiring = start_lock(1, grant(1, 3));
+  pass_s(1);
+  const Client patient = start_lock(2, grant(2, 100));
+  pass_s(1);
+  impatient.cancel();
+  pass_s(7);
+  EXPECT_EQ(outcome(expiring), "mutex: session is expired");
+  EXPECT_FALSE(patient.call->has_ended());
+  EXPECT_EQ(outcome(patient), "");
+}
+
+TEST_F(Leases, AWaiterThatGivesUpLate_DoesNotRemoveItsOwnNewerClaim) {
+  const int64_t lease = grant(1, 100);
+  EXPECT_EQ(outcome(start_lock(0, grant(0, 5))), "");
+  Client abandoned = start_lock(1, lease);
+  pass_s(1);
+  const Client again = start_lock(2, lease);
+  pass_s(1);
+  abandoned.cancel();
+  EXPECT_EQ(outcome(again), "");
+}
+
+class Settings : public testing::SimStoreTest {
+ protected:
+  void publish() {
+    ++record_.version;
+    for (size_t i = 0; i < 3; ++i) at(i).set_record(record_);
+  }
+};
+
+TEST_F(Settings, ANewEpoch_IsNotServedBeforeTheJump) {
+  const int64_t before = put(0, "k");
+  ++record_.epoch;
+  publish();
+  EXPECT_FALSE(at(1).standing().is_current());
+  ASSERT_TRUE(until_current());
+  EXPECT_EQ(put(1, "k"), before + mvcc::kRevisionJump + 1);
+}
+
+TEST_F(Settings, History_IsCompactedAndSweptByAge_ButNotEarlier) {
+  record_.settings.compact_after_s = 100;
+  publish();
+  const int64_t old = put(0, "k");
+  pass_s(50);
+  const int64_t recent = put(0, "k");
+  pass_s(49);
+  EXPECT_EQ(at(1).standing().meta.compacted, 0);
+  pass_s(12);
+  EXPECT_EQ(at(1).standing().meta.compacted, old);
+  pass_s(50);
+  EXPECT_EQ(at(1).standing().meta.compacted, recent);
+  EXPECT_FALSE(at(1).standing().meta.needs_sweep());
+}
+
+}  // namespace
+}  // namespace multiraft::etcd
