@@ -1,5 +1,7 @@
 #include "etcd/port/ports.h"
 
+#include <google/protobuf/stubs/logging.h>
+
 #include <map>
 #include <utility>
 
@@ -159,6 +161,8 @@ class NodePorts final : public Ports {
 }  // namespace
 
 std::unique_ptr<Ports> Ports::create(env::Environment& env, PortOptions options) {
+  // Otherwise any client could fill standard error, by strings that are not UTF-8.
+  google::protobuf::SetLogHandler(nullptr);
   return std::make_unique<NodePorts>(env, std::move(options));
 }
 

@@ -1,0 +1,306 @@
+"""The ports of etcd stores: malformed input, limits, the relay, and refusals by TLS."""
+
+import http.client
+import json
+import signal
+import socket
+import ssl
+import struct
+
+import hpack
+import pytest
+
+import http_client
+import stores
+from harness import PORTS, eventually
+from stores import Store, Tenant, b64, etcd_host
+
+DATA, HEADERS, SETTINGS, PING, GOAWAY = 0, 1, 4, 6, 7
+END_STREAM, END_HEADERS = 1, 4
+PUT = "/etcdserverpb.KV/Put"
+PUT_KEY = b"\x0a\x03key"
+VERSION = b"GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+
+
+def connect(store, node_id=1):
+    return socket.create_connection((etcd_host(node_id), store.port), timeout=20)
+
+
+def exchange(connection, request):
+    """All that comes back until the end of the connection."""
+    answer = b""
+    with connection:
+        try:
+            connection.sendall(request)
+            while more := connection.recv(65536):
+                answer += more
+        except (ConnectionError, ssl.SSLError):
+            pass
+    return answer
+
+
+def mark(group):
+    return b"\0mrrelay" + struct.pack("<Q", group)
+
+
+def message(body, flag=0):
+    return struct.pack(">BI", flag, len(body)) + body
+
+
+def problems(node):
+    return node.request("GET", "/v1/health").text()
+
+
+class RawGrpc:
+    """A client that sends whatever it is given."""
+
+    def __init__(self, connection):
+        self.connection, self.reader = connection, connection.makefile("rb")
+        self.encoder, self.decoder, self.stream = hpack.Encoder(), hpack.Decoder(), -1
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+        self.send(SETTINGS, 0, 0, b"")
+
+    def send(self, kind, flags, stream, payload):
+        head = struct.pack(">IBBI", len(payload), kind, flags, stream)[1:]
+        self.connection.sendall(head + payload)
+
+    def receive(self):
+        size, kind, flags, stream = struct.unpack(">IBBI", b"\0" + self.reader.read(9))
+        payload = self.reader.read(size)
+        fields = dict(self.decoder.decode(payload)) if kind == HEADERS else {}
+        return kind, stream, fields
+
+    def begin(self, path, data, flags=END_STREAM):
+        self.stream += 2
+        fields = [(":method", "POST"), (":scheme", "http"), (":authority", "x"), (":path", path)]
+        head = self.encoder.encode([*fields, ("content-type", "application/grpc")])
+        self.send(HEADERS, END_HEADERS, self.stream, head)
+        self.send(DATA, flags, self.stream, data)
+
+    def call(self, path, data):
+        """Its status and text."""
+        self.begin(path, data)
+        while True:
+            _, stream, fields = self.receive()
+            if stream == self.stream and "grpc-status" in fields:
+                return int(fields["grpc-status"]), fields.get("grpc-message", "")
+
+    def wait_for(self, kind, stream):
+        while self.receive()[:2] != (kind, stream):
+            pass
+
+
+def open_watch(store, node_id, key):
+    connection = store.connect(node_id)
+    connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64(key)}}))
+    lines = connection.getresponse()
+    created = json.loads(lines.readline())["result"]
+    assert created["created"]
+    return lines, int(created["header"]["member_id"])
+
+
+def has_ended(lines):
+    try:
+        return b'"result"' not in lines.readline()
+    except (ConnectionError, http.client.IncompleteRead):
+        return True
+
+
+def test_MalformedMessages_GetErrorsOfGrpc_AndHarmNoOtherStream(store):
+    client = RawGrpc(connect(store))
+    client.begin("/etcdserverpb.Watch/Watch", message(b"\x0a\x05" + PUT_KEY), flags=0)
+    client.wait_for(DATA, 1)
+    for data, status in [
+        (message(PUT_KEY, flag=1), 13),
+        (b"\0\xff\xff\xff\xff", 8),
+        (message(PUT_KEY)[:-1], 13),
+        (message(b"\x0a\x7fcut"), 13),
+        (b"", 13),
+    ]:
+        assert client.call(PUT, data)[0] == status, data
+    assert client.call("/no.Such/Call", message(b""))[0] == 12
+    assert store.put("key", "first") == 2
+    client.wait_for(DATA, 1)
+    client.send(PING, 0, 0, b"short")
+    client.wait_for(GOAWAY, 0)
+    assert store.get("key") == b"first"
+
+
+def test_Gateway_RefusesBadRequestsClearly(store):
+    def post(path, body, fields=b""):
+        head = b"POST %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n" % path
+        return head + (fields or b"Content-Length: %d\r\n" % len(body)) + b"\r\n" + body
+
+    chunked = b"Transfer-Encoding: chunked\r\n"
+    for request, status in [
+        (post(b"/v3/kv/put", b'{"key":"YQ=="'), 400),
+        (post(b"/v3/kv/put", b'{"key":"YQ=="}{"key":"Yg=="}'), 400),
+        (post(b"/v3/kv/put", b"[1]"), 400),
+        (post(b"/v3/kv/put", b'{"key":"\xff"}'), 400),
+        (post(b"/v3/kv/txn", b'{"compare":[{"key":"YQ==","target":"VALEU"}]}'), 400),
+        (post(b"/v3/kv/txn", b'{"success":[{"request_txn":' * 5000), 400),
+        (post(b"/v3/kv/put", bytes(4 << 20)), 413),
+        (post(b"/v3/kv/put", b"zz\r\n", chunked), 400),
+        (post(b"/v3/kv/put", b"", b"X: " + b"x" * 20_000 + b"\r\n"), 431),
+        (post(b"/v3/kv/nothing", b"{}"), 404),
+        (post(b"/v3/auth/enable", b"{}"), 501),
+        (VERSION.replace(b"/version", b"/v3/kv/range"), 405),
+        (b"\x16\x03\x01\x02\x00\x01", 400),
+    ]:
+        head, body = exchange(connect(store), request).split(b"\r\n\r\n", 1)
+        assert int(head.split()[1]) == status and json.loads(body)["error"], request[:80]
+    pieces = b'7\r\n{"key":\r\n7\r\n"YQ=="}\r\n0\r\n\r\n'
+    two = post(b"/v3/kv/put", pieces, chunked).replace(b"Connection: close\r\n", b"") + VERSION
+    answers = exchange(connect(store), two)
+    assert answers.count(b"HTTP/1.1 200") == 2 and b'"revision":"2"' in answers
+
+
+def test_Rate_IsLimitedPerStore_ButNotForWatchesAndHealth(store_cluster, store):
+    limited = Store.create(store_cluster, requests_per_s=2)
+    client = RawGrpc(connect(limited))
+    refusal = (8, "etcdserver: too many requests")
+    eventually(lambda: client.call(PUT, message(PUT_KEY)) == refusal, "a refusal")
+    open_watch(limited, 1, "key")
+    assert b" 200 " in exchange(connect(limited), VERSION.replace(b"/version", b"/health"))
+    assert {store.post("kv/range", {"key": b64("a")})[0] for _ in range(10)} == {200}
+    eventually(lambda: client.call(PUT, message(PUT_KEY))[0] == 0, "the next call")
+
+
+def test_PortInUse_IsReported_AndBoundLater(store_cluster):
+    port = PORTS.take()
+    store = Store(store_cluster, port, port, [1, 2, 3])
+    group = {"id": port, "members": store.nodes, "etcd": {"port": port}}
+    with socket.create_server((etcd_host(2), port)):
+        assert store_cluster[1].ask("POST", "/v1/groups", group).status in (200, 201)
+        eventually(lambda: "cannot open the port" in problems(store_cluster[2]), "the problem")
+        store.wait([1, 3])
+    store.wait()
+    eventually(lambda: "cannot open the port" not in problems(store_cluster[2]), "its end")
+
+
+def test_GreedyTenant_MeetsItsLimits_AndItsNeighbourGoesOn(new_cluster):
+    cluster = new_cluster(flags=["-memory_mb=512"])
+    stores.start_with_stores(cluster, 1)
+    node, greedy, neighbour = cluster[1], Store.create(cluster), Store.create(cluster)
+    limit = node.metric("multiraft_etcd_port_memory_limit_bytes")
+
+    client = RawGrpc(connect(greedy))
+    for _ in range(4000):
+        client.begin(PUT, message(bytes(10_000))[:-1], flags=0)
+    status, text = client.call(PUT, message(bytes(16_000)))
+    assert status == 14 and "memory" in text
+    assert limit / 3 < node.metric("multiraft_etcd_port_memory_bytes") <= limit / 2
+    neighbour.put("key", "value")
+    client.connection.shutdown(socket.SHUT_RDWR)
+    eventually(lambda: node.metric("multiraft_etcd_port_memory_bytes") == 0, "the memory is free")
+
+    # Silent connections give way to others; those that are served do not.
+    silent = [connect(greedy) for _ in range(500)]
+    assert greedy.put("key", "value") == 2
+    assert node.metric("multiraft_etcd_connections_refused_total") > 0
+    for connection in silent:
+        connection.close()
+    served = []
+
+    def is_refused():
+        served.append(connect(greedy))
+        try:
+            served[-1].sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
+            return not served[-1].recv(1000)
+        except ConnectionError:
+            return True
+
+    assert any(is_refused() for _ in range(500)) and len(served) > 400
+    neighbour.put("key", "value")
+    for connection in served:
+        connection.close()
+    greedy.wait()
+
+
+def test_Relay_LeavesAFrozenMember_AndEndsWhenTheReplicaComes(new_cluster):
+    cluster = stores.start_with_stores(new_cluster(), 4)
+    store = Store.create(cluster, [1, 2, 3]).wait([4])
+    assert store.etcdctl("put", "key", "x" * 100_000, nodes=[4]) == "OK\n"
+    assert exchange(connect(store, 4), mark(store.group) + VERSION) == b""
+    assert b" 200 " in exchange(connect(store, 1), mark(store.group) + VERSION)
+    assert b" 400 " in exchange(connect(store, 1), mark(store.group + 1) + VERSION)
+
+    lines, member = open_watch(store, 4, "key")
+    cluster[member].signal(signal.SIGSTOP)
+    assert has_ended(lines)
+    store.put("key", "while frozen", 4)
+    cluster[member].signal(signal.SIGCONT)
+
+    store.wait()
+    lines, member = open_watch(store, 4, "key")
+    assert cluster[1].ask("PUT", f"/v1/groups/{store.group}/members", [1, 2, 3, 4]).status == 200
+    assert has_ended(lines)
+    lines, member = open_watch(store.wait([4]), 4, "key")
+    assert member == 4
+    assert cluster[1].ask("PUT", f"/v1/groups/{store.group}/members", [1, 2, 3]).status == 200
+    assert has_ended(lines)
+    assert store.wait([4]).get("key", 4) == b"while frozen"
+
+
+@pytest.fixture(scope="module")
+def secure_cluster(new_shared_cluster):
+    return stores.start_with_stores(new_shared_cluster(security="strict"), 2)
+
+
+def connect_tls(store, node_id, tenant, protocols=()):
+    context = ssl.create_default_context(cafile=store.cluster.security.ca_file)
+    if tenant:
+        context.load_cert_chain(tenant.certificate, tenant.key)
+    if protocols:
+        context.set_alpn_protocols(protocols)
+    return context.wrap_socket(connect(store, node_id), server_hostname=etcd_host(node_id))
+
+
+def test_Tls_AdmitsOnlyTheTenant_OnAMemberAndThroughTheRelay(secure_cluster, tmp_path):
+    tenant, other = Tenant(tmp_path / "tenant"), Tenant(tmp_path / "other")
+    store = Store.create(secure_cluster, [1], tenant).wait([2])
+    Store.create(secure_cluster, [1], other)
+    for node_id in (1, 2):
+        assert store.etcdctl("put", "key", "value", nodes=[node_id]) == "OK\n"
+        for offered, chosen in [(["h2"], "h2"), (["h2", "http/1.1"], "http/1.1")]:
+            with connect_tls(store, node_id, tenant, offered) as connection:
+                assert connection.selected_alpn_protocol() == chosen
+        for start in (b"", mark(store.group)):
+            for stranger in (None, other):
+                assert exchange(connect_tls(store, node_id, stranger), start + VERSION) == b""
+            plain = exchange(connect(store, node_id), start + VERSION)
+            assert b" 401 " in plain and b"client_ca" in plain
+        assert RawGrpc(connect(store, node_id)).call(PUT, message(PUT_KEY))[0] == 16
+    secure_cluster[1].wait_logged("the store's client_ca does not cover it")
+
+    watches = [open_watch(store, node_id, "key")[0] for node_id in (1, 2)]
+    change = {"etcd": {"client_ca": other.authority.read_text()}}
+    assert secure_cluster[1].ask("PATCH", f"/v1/groups/{store.group}", change).status == 200
+    assert all(has_ended(lines) for lines in watches)
+    store.tenant = other
+    store.wait([1, 2])
+    for node_id in (1, 2):
+        assert exchange(connect_tls(store, node_id, tenant), VERSION) == b""
+        assert store.get("key", node_id) == b"value"
+
+
+def test_StoreThatDoesNotFitTheSecurityOfItsNode_AdmitsNobody(new_cluster, tmp_path):
+    cluster = stores.start_with_stores(new_cluster(security="permissive"), 1)
+    node = cluster[1]
+    plain, secure = Store.create(cluster), Store.create(cluster, tenant=Tenant(tmp_path / "a"))
+
+    def expect_refusal(store, why):
+        node.start().wait_ready()
+        eventually(lambda: why in problems(node), "the problem")
+        answer = exchange(connect(store), mark(store.group) + VERSION)
+        assert b" 401 " in answer and why.encode() in answer
+
+    node.stop()
+    node.secure(cluster.security, "strict")
+    expect_refusal(plain, "needs the setting client_ca")
+    secure.wait()
+    node.stop()
+    node.security = None
+    del http_client.SECURE_PORTS[node.api_port]
+    expect_refusal(secure, "has no -security_dir")
+    plain.wait()
