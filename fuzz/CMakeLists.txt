@@ -41,7 +41,7 @@ else()
   add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
   target_link_libraries(fuzz_seeds PRIVATE
     mr_fuzz_support mr_backup mr_log_testing mr_host mr_kv mr_cluster mr_raft mr_transport
-    mr_keyspace multiraft::rocksdb mr_flags)
+    mr_keyspace mr_mvcc multiraft::rocksdb mr_flags)
 endif()
 
 add_subdirectory(api)
@@ -56,6 +56,7 @@ add_subdirectory(keyspace)
 add_subdirectory(kv)
 add_subdirectory(legacy)
 add_subdirectory(log)
+add_subdirectory(mvcc)
 add_subdirectory(nodes)
 add_subdirectory(raft)
 add_subdirectory(registry)

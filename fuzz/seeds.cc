@@ -31,6 +31,8 @@
 #include "kv/stored_value.h"
 #include "kv/txn/step.h"
 #include "log/testing/simulated_log.h"
+#include "mvcc/command.h"
+#include "mvcc/rows.h"
 #include "nodes/gossip/messages.h"
 #include "nodes/gossip/packet.h"
 #include "nodes/node_facts.h"
@@ -198,6 +200,7 @@ void kv_command_seeds() {
   command("step_commit", kv::encode_step({.kind = Step::kCommit, .id = id, .decision = decision}));
   command("step_finish", kv::encode_step({.kind = Step::kFinish, .id = id, .decision = decision}));
   command("step_abort", kv::encode_step({.kind = Step::kAbort, .id = id}));
+  command("store", mvcc::encode_sweep({1, 2, 3}));
   command("expire", kv::encode_expire({{now, "key"}}));
   command("checkpoint", kv::encode_checkpoint());
   command("report", kv::encode_report({LogIndex(7), NodeId(2), 99}));
@@ -570,6 +573,55 @@ void backup_seeds() {
   put("backup/corpus/archive", "whole", 0, list.substr(0, list.rfind("crc32c")));
 }
 
+void mvcc_seeds() {
+  std::string input;
+  const auto step = [&](uint8_t kind, std::string_view bytes) {
+    ByteWriter out(input);
+    out.u8(kind);
+    out.u16(static_cast<uint16_t>(bytes.size()));
+    out.bytes(bytes);
+  };
+  const auto command = [&](const SharedBytes& payload) {
+    step(0, payload.view().substr(kv::begin_store_command(false, {}).size()));
+  };
+  const auto call = [&](mvcc::Kind kind, auto request) {
+    command(mvcc::encode_request(kind, {1, 1}, request));
+  };
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(5);
+  call(mvcc::Kind::kLeaseGrant, grant);
+  etcdserverpb::TxnRequest txn;
+  txn.add_compare()->set_key("a");
+  auto& write = *txn.add_success()->mutable_request_put();
+  write.set_key("a");
+  write.set_lease(5);
+  auto& range = *txn.add_failure()->mutable_request_range();
+  range.set_key("a");
+  range.set_range_end("z");
+  txn.add_failure()->mutable_request_delete_range()->set_key("b");
+  call(mvcc::Kind::kTxn, txn);
+  write.set_key("b");
+  call(mvcc::Kind::kPut, write);
+  call(mvcc::Kind::kTxn, txn);
+  step(1, range.SerializeAsString());
+  put("mvcc/corpus/store", "keys", input);
+  const mvcc::Lease lease{5, 2, 1};
+  command(mvcc::encode_expire({}, {&lease, 1}));
+  command(mvcc::encode_renew({}, {&lease.id, 1}));
+  command(mvcc::encode_configure({}, {2, 2, 2, 500}, 1));
+  command(mvcc::encode_sweep({}));
+  put("mvcc/corpus/store", "jump", input);
+  step(2, "\2kb" + mvcc::encode_head({{9, 0}, 50, 9, 1, 5}));
+  call(mvcc::Kind::kPut, write);
+  step(1, range.SerializeAsString());
+  put("mvcc/corpus/store", "damaged", input);
+  input.clear();
+  step(0, "\7" + std::string(16, '\0') + "\n\1u");
+  step(0, "\14" + std::string(16, '\0') + "\n\1r");
+  step(0, "\12" + std::string(16, '\0') + "\n\1u\22\1r");
+  put("mvcc/corpus/store", "users", input);
+}
+
 int main(int argc, char** argv) {
   if (argc != 2) {
     std::fprintf(stderr, "usage: fuzz_seeds FUZZ_DIRECTORY\n");
@@ -588,6 +640,7 @@ int main(int argc, char** argv) {
   meta_seeds();
   backup_seeds();
   server_seeds();
+  mvcc_seeds();
   std::printf("%zu seeds\n", g_written);
   return 0;
 }

@@ -35,3 +35,5 @@ mr_module(etcd_api
   SOURCES validation.cc
   DEPS mr_etcd_messages
   PRIVATE_DEPS absl::btree)
+
+mr_test(etcd_api_test SOURCES validation_test.cc DEPS mr_etcd_api mr_base)

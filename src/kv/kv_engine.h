@@ -179,7 +179,7 @@ struct KvListeners {
   ChangeFeed* changes = nullptr;
   CheckpointSink* checkpoints = nullptr;
   TxnTables* transactions = nullptr;
-  StoreMachine* stores = nullptr;  ///< Without one a replica stops before a command of a store.
+  StoreMachine* stores = nullptr;  ///< If null, replicas stop before commands of stores.
 };
 
 struct RocksOptions {

@@ -4,3 +4,5 @@ mr_module(mvcc
           state.cc txn.cc users.cc writer.cc
   DEPS mr_etcd_api mr_kv
   PRIVATE_DEPS absl::inlined_vector)
+
+mr_test(mvcc_test SOURCES model_test.cc store_test.cc DEPS mr_mvcc mr_kv_testing)

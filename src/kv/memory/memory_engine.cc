@@ -1,3 +1,6 @@
+// This file is long because the engine, its state machine and its snapshot writer share private
+// types.
+
 #include <absl/container/flat_hash_map.h>
 
 #include <algorithm>
