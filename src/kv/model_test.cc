@@ -160,6 +160,7 @@ class Reference {
       case CommandKind::kCancelMerge:
       case CommandKind::kThaw:
       case CommandKind::kStep:
+      case CommandKind::kStore:
         return outcome(ResultCode::kApplied);
     }
     return {};
