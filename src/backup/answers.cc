@@ -151,6 +151,15 @@ Result<std::vector<NodeId>> ask_live_nodes(client::Client& client) {
   return live;
 }
 
+Result<GroupKind> ask_group_kind(client::Client& client, GroupId group) {
+  const auto answer = get(client, "/v1/groups/" + to_string(group));
+  if (answer.status().code() == StatusCode::kNotFound) return GroupKind::kMissing;
+  if (!answer) return answer.status();
+  const json::value* store = field(*answer, "etcd");
+  if (store == nullptr) return GroupKind::kNative;
+  return field(*store, "restoring") != nullptr ? GroupKind::kRestoringStore : GroupKind::kOpenStore;
+}
+
 Result<PlacementAnswer> ask_placement(client::Client& client) {
   const auto answer = get(client, "/v1/placement");
   if (!answer) return answer.status();

@@ -40,6 +40,9 @@ Result<std::vector<NodeId>> ask_live_nodes(client::Client& client);
 Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
                                std::string_view start = {}, std::string_view end = {});
 
+enum class GroupKind : uint8_t { kMissing, kNative, kRestoringStore, kOpenStore };
+Result<GroupKind> ask_group_kind(client::Client& client, GroupId group);
+
 struct PlacementAnswer {
   bool is_paused = false;
   uint64_t moves = 0;         ///< Replicas that are being moved.

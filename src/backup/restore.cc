@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <map>
 
@@ -28,18 +29,6 @@ constexpr int kLookupsMax = 150;
 constexpr int64_t kLookupPauseNs = 200 * env::kMillisecond;
 constexpr size_t kGroupsAtOnce = 100;
 constexpr size_t kBordersAtOnce = 20;
-
-std::vector<NodeId> nodes_of(const registry::GroupRecord& group, bool voters) {
-  std::vector<NodeId> nodes;
-  for (const registry::MemberRecord& member : group.members) {
-    if (member.voter == voters && !member.leaving) nodes.push_back(member.replica.node());
-  }
-  return nodes;
-}
-
-bool contains(const std::vector<NodeId>& nodes, NodeId node) {
-  return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
-}
 
 /// Older versions have stored rules with labels that no node can have. A node would refuse them.
 class LabelFilter {
@@ -80,33 +69,6 @@ Status not_found_in_time(GroupId group) {
 
 }  // namespace
 
-// -- Where groups go.
-
-Placer::Placer(const std::vector<NodeId>& nodes) {
-  for (const NodeId node : nodes) load_.emplace_back(0, node);
-}
-
-std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
-                                  const std::vector<NodeId>& taken) {
-  std::vector<NodeId> chosen;
-  const auto take = [&](std::pair<size_t, NodeId>& node) {
-    if (chosen.size() == former.size() || contains(chosen, node.second)) return;
-    if (contains(taken, node.second)) return;
-    chosen.push_back(node.second);
-    ++node.first;
-  };
-  for (auto& node : load_) {
-    if (contains(former, node.second)) take(node);
-  }
-  std::vector<std::pair<size_t, NodeId>*> emptiest_first;
-  for (auto& node : load_) emptiest_first.push_back(&node);
-  std::sort(emptiest_first.begin(), emptiest_first.end(),
-            [](const auto* a, const auto* b) { return *a < *b; });
-  for (auto* node : emptiest_first) take(*node);
-  std::sort(chosen.begin(), chosen.end());
-  return chosen;
-}
-
 // -- The cluster.
 
 Restorer::Restorer(client::Client& client, env::Environment& env, Options options)
@@ -125,7 +87,9 @@ Status Restorer::run() {
   MR_RETURN_IF_ERROR(
       read_file(env_.file_system(), options_.directory, archive_.files.front(), registry_reader));
   const registry::RegistryView& former = registry_reader.registry();
+  MR_RETURN_IF_ERROR(find_stores(former));
   MR_RETURN_IF_ERROR(is_part() ? restore_part(former) : restore_all(former));
+  for (const auto& store : stores_) MR_RETURN_IF_ERROR(open_store(store.first));
   options_.progress("");
   return Status::ok();
 }
@@ -289,6 +253,7 @@ std::vector<GroupId> Restorer::explicit_groups() const {
   for (const GroupId group : archive_.missing) {
     if (!is_range_group(group)) groups.push_back(group);
   }
+  std::erase_if(groups, [this](GroupId group) { return stores_.contains(group); });
   return groups;
 }
 
@@ -308,16 +273,12 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
     if (group == nullptr) continue;
     // In a cluster that is in use the group may exist, with other members.
     if (is_part() && ask_key_count(client_, "/v1/groups/" + to_string(id))) continue;
-    const std::vector<NodeId> voters = placer.place(nodes_of(*group, true), {});
-    json::array members;
-    for (const NodeId node : voters) members.emplace_back(node.value);
-    for (const NodeId node : placer.place(nodes_of(*group, false), voters)) {
-      members.push_back(json::object{{"id", node.value}, {"type", "learner"}});
-    }
-    groups.push_back(json::object{{"id", group->id.value}, {"members", std::move(members)}});
+    groups.push_back(
+        json::object{{"id", id.value}, {"members", json::parse(placer.members_json(*group))}});
     if (groups.size() == kGroupsAtOnce) MR_RETURN_IF_ERROR(create());
   }
-  return create();
+  MR_RETURN_IF_ERROR(create());
+  return create_stores(former, placer);
 }
 
 Status Restorer::check_empty(const std::string& keyspace, const Span& keys) {
@@ -421,10 +382,8 @@ Status Restorer::call(std::string target, std::string body, std::string method) 
 
 // -- Keys.
 
-Status Restorer::load(const ArchiveFile& file, const Span& keys) {
-  const bool is_range = file.name.starts_with("range-");
-  const GroupId group = is_range ? GroupId() : file.group;
-  StateReader reader([&](const kv::Record& record) -> Status {
+RecordSink Restorer::sender_to(GroupId group, const Span& keys) {
+  return [this, group, keys](const kv::Record& record) -> Status {
     if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
     if (record.key < keys.start || (!keys.end.empty() && record.key >= keys.end)) {
       return Status::ok();
@@ -433,7 +392,13 @@ Status Restorer::load(const ArchiveFile& file, const Span& keys) {
     row_bytes_ += record.key.size() + record.stored.size();
     const bool full = row_bytes_ >= kPieceBytes || rows_.size() == limits::kTransactionItemsMax;
     return full ? send(group) : Status::ok();
-  });
+  };
+}
+
+Status Restorer::load(const ArchiveFile& file, const Span& keys) {
+  const bool is_range = file.name.starts_with("range-");
+  const GroupId group = is_range ? GroupId() : file.group;
+  StateReader reader(sender_to(group, keys));
   MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, file, reader));
   return rows_.empty() ? Status::ok() : send(group);
 }

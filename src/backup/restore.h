@@ -3,6 +3,7 @@
 // the keys must still be empty.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 
 #include "backup/archive.h"
 #include "backup/patient_client.h"
+#include "backup/placer.h"
 #include "backup/save.h"
 #include "backup/state_reader.h"
 #include "env/env.h"
@@ -21,19 +23,6 @@
 #include "multiraft/status.h"
 
 namespace multiraft::backup {
-
-/// Where the groups of a former cluster are to be in this one: on the same nodes where these are
-/// there, else on those with the fewest groups, and never on more nodes than there are.
-class Placer {
- public:
-  /// Ids ascend; one at least.
-  explicit Placer(const std::vector<NodeId>& nodes);
-  /// Voters or learners that were on `former`, besides those on `taken`.
-  std::vector<NodeId> place(const std::vector<NodeId>& former, const std::vector<NodeId>& taken);
-
- private:
-  std::vector<std::pair<size_t, NodeId>> load_;  ///< Replicas given to each node.
-};
 
 /// Every key comes back with its value, its revision and its time to live. Later revisions of a
 /// group are above all that the former cluster can have given out: a client that has seen an ETag
@@ -66,6 +55,16 @@ class Restorer {
   /// already, or is the one that was saved and gets all of the backup, or the backup is partial.
   Status run();
 
+  /// The backup of a single etcd store, and the new group that gets it.
+  struct StoreFile {
+    std::string path;
+    GroupId group;
+    std::vector<NodeId> voters;
+    std::string settings_json;  ///< An object with the settings that replace those of the file.
+  };
+  /// Of the options it only uses `goes_on` and `progress`. kConflict: the group exists.
+  Status run(const StoreFile& file);
+
  private:
   /// A file of a range, and those of its keys that are restored.
   struct RangePart {
@@ -83,7 +82,7 @@ class Restorer {
   Status await_moves();
   Status pause_placement(bool paused);
   Status check_empty(const std::string& keyspace, const Span& keys = {});
-  /// The explicit groups of the backup, also those that it lacks.
+  /// The explicit groups of the backup, also those that it lacks. Without the stores.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
   Status raise_ranges();
@@ -91,6 +90,15 @@ class Restorer {
   Status set_users(const auth::UserTable& users);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
   Status load(const ArchiveFile& file, const Span& keys = {});
+  /// Gathers the rows with these keys, and sends them to `group` whenever they fill a piece.
+  RecordSink sender_to(GroupId group, const Span& keys);
+  // -- restore_stores.cc
+  /// Fills stores_, and drops from the archive the stores that need or can get no restoration.
+  Status find_stores(const registry::RegistryView& former);
+  /// False if an interrupted restoration has completed the store; an error if the group is in use.
+  Result<bool> needs_restoration(GroupId store);
+  Status create_stores(const registry::RegistryView& former, Placer& placer);
+  Status open_store(GroupId store);
   /// Sends the rows that have gathered.
   Status send(GroupId group);
   /// Sends the rows from `first` on that belong to one group, at least one if there are any.
@@ -107,6 +115,7 @@ class Restorer {
   const Options options_;
   Archive archive_;
   std::vector<RangePart> range_parts_;  ///< If only a part is restored.
+  std::map<GroupId, registry::StoreSettings> stores_;
   kv::Revision floor_;
   std::vector<std::pair<std::string, std::string>> rows_;  ///< Keys and what is stored for them.
   size_t row_bytes_ = 0;

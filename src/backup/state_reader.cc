@@ -12,6 +12,10 @@ namespace {
 
 constexpr size_t kReadBytes = 1 * limits::kMiB;
 
+Status in_file(const std::string& path, const Status& status) {
+  return {status.code(), path + ": " + status.message()};
+}
+
 }  // namespace
 
 Status StateReader::append(std::string_view bytes) {
@@ -52,12 +56,7 @@ StateSummary StateReader::summary() const {
   return summary;
 }
 
-Status read_file(env::FileSystem& fs, const std::string& directory, const ArchiveFile& file,
-                 StateReader& reader) {
-  const std::string path = directory + "/" + file.name;
-  const auto named = [&](const Status& status) {
-    return Status(status.code(), path + ": " + status.message());
-  };
+Result<uint64_t> read_path(env::FileSystem& fs, const std::string& path, StateReader& reader) {
   auto opened = fs.open(path, env::OpenMode::kRead);
   if (!opened) return opened.status();
   std::vector<char> buffer(kReadBytes);
@@ -67,16 +66,41 @@ Status read_file(env::FileSystem& fs, const std::string& directory, const Archiv
     if (!n) return n.status();
     if (*n == 0) break;
     offset += *n;
-    if (Status status = reader.append({buffer.data(), *n}); !status) return named(status);
+    if (Status status = reader.append({buffer.data(), *n}); !status) return in_file(path, status);
   }
-  if (Status status = reader.finish(); !status) return named(status);
+  if (Status status = reader.finish(); !status) return in_file(path, status);
+  return offset;
+}
+
+Result<StreamHeader> read_header(env::FileSystem& fs, const std::string& path) {
+  auto opened = fs.open(path, env::OpenMode::kRead);
+  if (!opened) return opened.status();
+  std::vector<char> buffer(4 * limits::kKiB);
+  StreamReader stream;
+  for (uint64_t offset = 0; stream.header() == nullptr;) {
+    auto n = (*opened)->read_at(offset, std::span(buffer));
+    if (!n) return n.status();
+    offset += *n;
+    const Status status =
+        *n == 0 ? stream.finish()
+                : stream.append({buffer.data(), *n}, [](std::string_view) { return Status::ok(); });
+    if (!status) return in_file(path, status);
+  }
+  return *stream.header();
+}
+
+Status read_file(env::FileSystem& fs, const std::string& directory, const ArchiveFile& file,
+                 StateReader& reader) {
+  const std::string path = directory + "/" + file.name;
+  const Result<uint64_t> bytes = read_path(fs, path, reader);
+  if (!bytes) return bytes.status();
   const StateSummary found = reader.summary();
-  if (offset != file.bytes || found.header.group != file.group ||
+  if (*bytes != file.bytes || found.header.group != file.group ||
       found.revision() != file.revision) {
-    return named(
-        {StatusCode::kCorruption,
-         "offset 0: it is not the file that the list of the backup names, but one of group " +
-             to_string(found.header.group) + " with " + std::to_string(offset) + " bytes"});
+    return in_file(
+        path, {StatusCode::kCorruption,
+               "offset 0: it is not the file that the list of the backup names, but one of group " +
+                   to_string(found.header.group) + " with " + std::to_string(*bytes) + " bytes"});
   }
   return Status::ok();
 }

@@ -55,6 +55,12 @@ class StateReader {
   std::optional<registry::RegistryView> registry_;
 };
 
+/// Reads the backup of one group into `reader`, to its end, and returns its length. An error names
+/// file and offset.
+Result<uint64_t> read_path(env::FileSystem& fs, const std::string& path, StateReader& reader);
+/// Reads only the beginning of such a file.
+Result<StreamHeader> read_header(env::FileSystem& fs, const std::string& path);
+
 /// Reads a file of a backup into `reader`, to its end. An error names file and offset; also where
 /// it is not as long as the list says, or another group's.
 Status read_file(env::FileSystem& fs, const std::string& directory, const ArchiveFile& file,

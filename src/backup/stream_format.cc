@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/field_codec.h"
 #include "base/limits.h"
 
 namespace multiraft::backup {
@@ -10,13 +11,19 @@ namespace {
 
 constexpr uint64_t kMagic = 0x4b434142544d524d;  // "MRMTBACK"
 constexpr uint32_t kVersion = 1;
+/// Adds the record of a store to the header. Other groups keep the version that older programs
+/// read.
+constexpr uint32_t kStoreVersion = 2;
 constexpr size_t kPreambleBytes = 8 + 4 + 4 + 4;  // Magic, version, length and checksum of a body.
-constexpr size_t kHeaderBytesMax = 4 * limits::kKiB;
+constexpr size_t kHeaderBytesMax = 4 * limits::kKiB + registry::StoreSettings::kClientCaBytesMax;
 constexpr size_t kFrameBytes = 4 + 4;  // Length and checksum.
 constexpr size_t kEndBytes = 8 + 8;
 /// A chunk is filled up to its target, and one more value may go beyond it.
 constexpr size_t kPieceBytesMax = 16 * limits::kMiB;
 static_assert(limits::kSnapshotChunkBytes + limits::kProposalBytesMax < kPieceBytesMax);
+/// etcdctl wants a snapshot to end with zeros up to a multiple of the first, and then a SHA-256.
+constexpr size_t kSectorBytes = 512;
+constexpr size_t kDigestBytes = 32;
 /// What was taken is dropped once it is so much.
 constexpr size_t kTakenBytesMax = 1 * limits::kMiB;
 
@@ -29,10 +36,14 @@ void StreamWriter::header(const StreamHeader& header, std::string& out) const {
   fields.u64(header.group.value);
   fields.u64(header.index.value);
   fields.u64(header.term.value);
+  if (header.store) {
+    FieldEncoder io{fields};
+    registry::fields(io, *header.store);
+  }
   std::string preamble;
   ByteWriter to(preamble);
   to.u64(kMagic);
-  to.u32(kVersion);
+  to.u32(header.store ? kStoreVersion : kVersion);
   to.u32(static_cast<uint32_t>(body.size()));
   to.u32(crc32c(body, crc32c(preamble)));
   out += preamble;
@@ -84,7 +95,7 @@ Status StreamReader::take(const Sink& sink) {
   if (!header_) MR_RETURN_IF_ERROR(take_header());
   while (header_ && has(1)) {
     const uint64_t offset = offset_ + at_;
-    if (ended_) return corrupt(offset, "bytes after the end");
+    if (ended_) return has(trailer_bytes() + 1) ? corrupt(offset, "bytes after the end") : Status();
     if (!has(kFrameBytes)) return Status::ok();
     ByteReader frame(std::string_view(buffer_).substr(at_, kFrameBytes));
     const size_t size = frame.u32();
@@ -119,7 +130,7 @@ Status StreamReader::take_header() {
   if (crc32c(all.substr(kPreambleBytes, size), crc32c(all.substr(0, kPreambleBytes - 4))) != crc) {
     return corrupt(0, "the header fails its checksum");
   }
-  if (version != kVersion) {
+  if (version != kVersion && version != kStoreVersion) {
     return at_offset(8, Status(StatusCode::kUnsupported,
                                "version " + std::to_string(version) +
                                    " of the format was written by a newer version of multiraft"));
@@ -130,6 +141,10 @@ Status StreamReader::take_header() {
   header.group = GroupId(body.u64());
   header.index = LogIndex(body.u64());
   header.term = Term(body.u64());
+  if (version == kStoreVersion) {
+    FieldDecoder io{body};
+    registry::fields(io, header.store.emplace());
+  }
   if (!body.complete()) return corrupt(kPreambleBytes, "the header is malformed");
   header_ = header;
   at_ = kPreambleBytes + size;
@@ -149,9 +164,15 @@ Status StreamReader::take_end(std::string_view body) {
   return Status::ok();
 }
 
+/// The checksums of the pieces cover all that is used, so the trailer only has to have its length.
+size_t StreamReader::trailer_bytes() const {
+  if (!header_->store) return 0;
+  return (kSectorBytes - (offset_ + at_) % kSectorBytes) % kSectorBytes + kDigestBytes;
+}
+
 Status StreamReader::finish() const {
   MR_RETURN_IF_ERROR(error_);
-  if (ended_) return Status::ok();
+  if (ended_ && (!has(1) || has(trailer_bytes()))) return Status::ok();
   return corrupt(offset_ + buffer_.size(), "the backup is cut off here");
 }
 

@@ -10,6 +10,7 @@
 
 #include "multiraft/status.h"
 #include "multiraft/types.h"
+#include "registry/store.h"
 
 namespace multiraft::backup {
 
@@ -18,6 +19,7 @@ struct StreamHeader {
   GroupId group;
   LogIndex index;  ///< Where the state stands in the group's log.
   Term term;
+  std::optional<registry::StoreRecord> store = {};  ///< If the group is a store.
   friend bool operator==(const StreamHeader&, const StreamHeader&) = default;
 };
 
@@ -55,6 +57,8 @@ class StreamReader {
   Status take(const Sink& sink);
   Status take_header();
   Status take_end(std::string_view body);
+  /// What may follow the end: the padding and digest that `etcdctl snapshot save` keeps.
+  size_t trailer_bytes() const;
   /// Whether `size` bytes are here from the present offset on.
   bool has(size_t size) const { return buffer_.size() - at_ >= size; }
   Status at_offset(uint64_t offset, const Status& status) const;

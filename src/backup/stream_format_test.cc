@@ -13,7 +13,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
-constexpr StreamHeader kHeader{ClusterId(0x11), GroupId(7), LogIndex(9), Term(2)};
+const StreamHeader kHeader{ClusterId(0x11), GroupId(7), LogIndex(9), Term(2)};
 
 std::string sample() {
   std::string bytes;
@@ -70,6 +70,26 @@ TEST(BackupStream, AnyByteFlippedOrMissing_IsCorruption) {
   }
   EXPECT_THAT(read(bytes + "x", 7).message(), HasSubstr("after the end"));
   EXPECT_THAT(read(bytes.substr(0, 70), 7).message(), StartsWith("offset 70: "));
+}
+
+TEST(BackupStream, OfAStore_HasItsSettings_AndMayHaveTheTrailerOfEtcdctl) {
+  StreamHeader header = kHeader;
+  header.store = {.settings = {.port = 2379, .client_ca = std::string(60'000, 'c')}, .id = 5};
+  std::string bytes;
+  StreamWriter writer;
+  writer.header(header, bytes);
+  writer.piece("rows", bytes);
+  writer.end(bytes);
+  EXPECT_EQ(bytes[8], 2);
+  StreamReader reader;
+  ASSERT_TRUE(reader.append(bytes, [](std::string_view) { return Status::ok(); }).is_ok());
+  EXPECT_TRUE(reader.finish().is_ok());
+  EXPECT_EQ(*reader.header(), header);
+
+  bytes.resize((bytes.size() + 511) / 512 * 512 + 32);
+  EXPECT_TRUE(read(bytes, 7).is_ok());
+  EXPECT_THAT(read(bytes + "x", 7).message(), HasSubstr("after the end"));
+  EXPECT_THAT(read(bytes.substr(0, bytes.size() - 1), 7).message(), HasSubstr("cut off"));
 }
 
 }  // namespace

@@ -1,0 +1,135 @@
+// The part of Restorer for etcd stores. A store is created closed, gets its rows like any group,
+// and is opened at the end. It has a new id then, and so its revision jumps before it serves.
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
+#include "backup/answers.h"
+#include "backup/restore.h"
+#include "kv/revision_floor.h"
+
+namespace multiraft::backup {
+namespace {
+
+/// For a store that a partial backup lacks: above what its clients can have seen, unless it had
+/// jumped more often than this itself.
+constexpr uint64_t kLostStoreRevisions = uint64_t{64} << 40;
+
+boost::json::object closed_store_json(const registry::StoreSettings& settings) {
+  return {{"port", settings.port},
+          {"quota_bytes", settings.quota_bytes},
+          {"compact_after_s", settings.compact_after_s},
+          {"progress_s", settings.progress_s},
+          {"first_revision", settings.first_revision},
+          {"requests_per_s", settings.requests_per_s},
+          {"client_ca", settings.client_ca},
+          {"restoring", true}};
+}
+
+std::string new_store_json(GroupId group, boost::json::value members, boost::json::object store) {
+  return boost::json::serialize(boost::json::object{
+      {"id", group.value}, {"members", std::move(members)}, {"etcd", std::move(store)}});
+}
+
+/// The answer comes before the client gives up; the leader may come later.
+constexpr const char* kNewStoreTarget = "/v1/groups?wait=500ms";
+
+}  // namespace
+
+Status Restorer::find_stores(const registry::RegistryView& former) {
+  for (const ArchiveFile& file : archive_.files) {
+    if (!file.name.starts_with("group-")) continue;
+    const auto header = read_header(env_.file_system(), options_.directory + "/" + file.name);
+    if (!header) return header.status();
+    if (!header->store) continue;
+    stores_[file.group] = header->store->settings;
+    if (header->store->restoring) {
+      options_.warn("store " + to_string(file.group) + " was saved during its own restoration");
+    }
+  }
+  for (const GroupId group : archive_.missing) {
+    const registry::StoreRecord* store = former.store(group);
+    if (store == nullptr) continue;
+    registry::StoreSettings& settings = stores_[group] = store->settings;
+    settings.first_revision = std::min(settings.first_revision + kLostStoreRevisions,
+                                       registry::StoreSettings::kFirstRevisionMax);
+  }
+  std::vector<GroupId> skipped;
+  for (const auto& [group, settings] : stores_) {
+    if (settings.port == 0) {
+      options_.warn("store " + to_string(group) +
+                    " has no port: restore its file with multiraftctl group restore --etcd-port");
+    }
+    const Result<bool> is_needed = settings.port == 0 ? false : needs_restoration(group);
+    if (!is_needed) return is_needed.status();
+    if (!*is_needed) skipped.push_back(group);
+  }
+  for (const GroupId group : skipped) {
+    stores_.erase(group);
+    std::erase(archive_.missing, group);
+    std::erase_if(archive_.files, [group](const ArchiveFile& file) { return file.group == group; });
+  }
+  return Status::ok();
+}
+
+Result<bool> Restorer::needs_restoration(GroupId store) {
+  const Result<GroupKind> kind = ask_group_kind(client_, store);
+  if (!kind) return kind.status();
+  if (*kind == GroupKind::kMissing) return true;
+  if (options_.goes_on && *kind != GroupKind::kNative) return *kind == GroupKind::kRestoringStore;
+  return Status(StatusCode::kConflict,
+                "group " + to_string(store) + " exists, but an etcd store needs a new one. " +
+                    (*kind == GroupKind::kRestoringStore
+                         ? "Where its restoration was interrupted, go on with --continue"
+                         : "Delete it, or choose another number with multiraftctl group restore"));
+}
+
+Status Restorer::create_stores(const registry::RegistryView& former, Placer& placer) {
+  for (const auto& [id, settings] : stores_) {
+    const registry::GroupRecord* group = former.group(id);
+    const Result<GroupKind> kind = ask_group_kind(client_, id);
+    if (!kind) return kind.status();
+    if (group == nullptr || *kind != GroupKind::kMissing) continue;
+    MR_RETURN_IF_ERROR(
+        call(kNewStoreTarget, new_store_json(id, boost::json::parse(placer.members_json(*group)),
+                                             closed_store_json(settings))));
+  }
+  return Status::ok();
+}
+
+Status Restorer::open_store(GroupId store) {
+  return call("/v1/groups/" + to_string(store), R"({"etcd":{"restoring":false}})", "PATCH");
+}
+
+Status Restorer::run(const StoreFile& file) {
+  options_.progress("checks " + file.path);
+  StateReader checked;
+  MR_RETURN_IF_ERROR(read_path(env_.file_system(), file.path, checked).status());
+  const StateSummary summary = checked.summary();
+  if (!summary.header.store) {
+    return {StatusCode::kInvalidArgument,
+            file.path + " is the backup of a group that is no etcd store"};
+  }
+  floor_ = kv::revision_floor(summary.revision(), now_ms());
+  // A user who has mistyped the endpoint should not have to wait.
+  MR_RETURN_IF_ERROR(ask_cluster(impatient_client_).status());
+  const Result<bool> is_needed = needs_restoration(file.group);
+  if (!is_needed || !*is_needed) return is_needed.status();
+
+  boost::json::object store = closed_store_json(summary.header.store->settings);
+  const boost::json::value given = boost::json::parse(file.settings_json);
+  for (const auto& setting : given.as_object()) store[setting.key()] = setting.value();
+  boost::json::array voters;
+  for (const NodeId node : file.voters) voters.emplace_back(node.value);
+  MR_RETURN_IF_ERROR(
+      call(kNewStoreTarget, new_store_json(file.group, std::move(voters), std::move(store))));
+  StateReader reader(sender_to(file.group, {}));
+  MR_RETURN_IF_ERROR(read_path(env_.file_system(), file.path, reader).status());
+  if (!rows_.empty()) MR_RETURN_IF_ERROR(send(file.group));
+  options_.progress("");
+  return open_store(file.group);
+}
+
+}  // namespace multiraft::backup
