@@ -1,6 +1,9 @@
 #include "api/change_body.h"
 
 #include <boost/json/value.hpp>
+#include <limits>
+#include <optional>
+#include <utility>
 
 #include "api/json_document.h"
 #include "base/limits.h"
@@ -65,6 +68,65 @@ std::string take_members(const json::value& value, std::vector<service::MemberPl
   return {};
 }
 
+template <class Number>
+std::string take_setting(const json::key_value_pair& field, std::optional<Number>& setting) {
+  const json::value& value = field.value();
+  if (!value.is_uint64() && !(value.is_int64() && value.get_int64() >= 0)) {
+    return quoted_name(view(field.key())) + " is not a whole number of 0 or more";
+  }
+  const auto number = value.to_number<uint64_t>();
+  if (number > std::numeric_limits<Number>::max()) {
+    return quoted_name(view(field.key())) + " is too large";
+  }
+  setting = static_cast<Number>(number);
+  return {};
+}
+
+/// The fields of "etcd", as they were given.
+struct StoreFields {
+  service::StoreChange change;
+  std::optional<uint64_t> first_revision;
+  std::optional<bool> restoring;
+};
+
+std::string take_store_field(const json::key_value_pair& field, StoreFields& store) {
+  const std::string_view name = view(field.key());
+  if (name == "port") return take_setting(field, store.change.port);
+  if (name == "quota_bytes") return take_setting(field, store.change.quota_bytes);
+  if (name == "compact_after_s") return take_setting(field, store.change.compact_after_s);
+  if (name == "progress_s") return take_setting(field, store.change.progress_s);
+  if (name == "requests_per_s") return take_setting(field, store.change.requests_per_s);
+  if (name == "first_revision") return take_setting(field, store.first_revision);
+  if (name == "client_ca") {
+    if (!field.value().is_string()) return "\"client_ca\" is not a string";
+    store.change.client_ca = std::string(view(field.value().get_string()));
+  } else if (name == "restoring") {
+    if (!field.value().is_bool()) return "\"restoring\" is neither true nor false";
+    store.restoring = field.value().get_bool();
+  } else {
+    return "\"etcd\" has the unknown field " + quoted_name(name);
+  }
+  return {};
+}
+
+std::string take_store_fields(const json::value& value, StoreFields& store) {
+  if (!value.is_object()) return "\"etcd\" is an object, such as {\"port\":2379}";
+  for (const auto& field : value.get_object()) {
+    if (std::string wrong = take_store_field(field, store); !wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+std::string take_store(const json::value& value, service::StoreRecord& store) {
+  StoreFields given;
+  if (std::string wrong = take_store_fields(value, given); !wrong.empty()) return wrong;
+  if (!given.change.port) return "\"etcd\" has no \"port\"";
+  given.change.apply_to(store.settings);
+  store.settings.first_revision = given.first_revision.value_or(store.settings.first_revision);
+  store.restoring = given.restoring.value_or(false);
+  return fault_of(store.settings);
+}
+
 std::string take_group(const json::value& value, service::NewGroup& group) {
   if (!value.is_object()) return "a group is an object with \"id\" and \"members\"";
   for (const auto& field : value.get_object()) {
@@ -74,6 +136,8 @@ std::string take_group(const json::value& value, service::NewGroup& group) {
       if (!wrong.empty()) wrong = "the \"id\" of a group " + wrong;
     } else if (field.key() == "members") {
       wrong = take_members(field.value(), group.members);
+    } else if (field.key() == "etcd") {
+      wrong = take_store(field.value(), group.store.emplace());
     } else {
       wrong = "a group has the unknown field " + quoted_name(view(field.key()));
     }
@@ -98,6 +162,22 @@ std::string parse_new_groups_body(std::string_view text, NewGroupsBody& out) {
     std::string wrong = take_group(element, out.groups.emplace_back());
     if (!wrong.empty()) return "group " + std::to_string(out.groups.size()) + ": " + wrong;
   }
+  return {};
+}
+
+std::string parse_store_change_body(std::string_view text, service::StoreChange& change) {
+  json::value document;
+  if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
+  const json::object* body = document.if_object();
+  if (body == nullptr || body->size() != 1 || !body->contains("etcd")) {
+    return "the body must be like {\"etcd\":{\"quota_bytes\":1000000}}";
+  }
+  StoreFields given;
+  if (std::string wrong = take_store_fields(body->at("etcd"), given); !wrong.empty()) return wrong;
+  if (given.first_revision) return "\"first_revision\" cannot be changed";
+  if (given.restoring.value_or(false)) return "only a new store can be restored";
+  change = std::move(given.change);
+  change.ends_restoration = given.restoring.has_value();
   return {};
 }
 

@@ -20,6 +20,8 @@ inline constexpr std::string_view kSelfReportQuery = "\xf3";
 
 struct SelfReport {
   static constexpr size_t kLeaderlessMax = 4'096;
+  static constexpr size_t kStoreProblemsMax = 8;
+  static constexpr size_t kStoreProblemBytesMax = 1'024;
 
   uint64_t wall_ns = 0;    ///< The clock of its machine.
   uint64_t agreed_ns = 0;  ///< Its ClusterClock at the same moment; 0: that is not settled.
@@ -30,6 +32,9 @@ struct SelfReport {
   uint64_t replicas_stopped = 0;  ///< Replicas that serve nobody any more.
   /// Groups whose replica on the node knows no leader, ascending. At most the first kLeaderlessMax.
   std::vector<GroupId> leaderless;
+  // -- Of each of these lists only the first kStoreProblemsMax are sent.
+  std::vector<GroupId> full_stores = {};        ///< Stores that have used up their quota.
+  std::vector<std::string> port_problems = {};  ///< Ports of stores that do not work, and why.
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

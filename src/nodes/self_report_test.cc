@@ -15,7 +15,8 @@ SelfReport sample_report() { return {1, 2, true, false, true, false, 3, {GroupId
 TEST(SelfReport, Bytes_AreGolden) {
   using std::string_literals::operator""s;
   const std::string golden =
-      "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"s;
+      "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"
+      "\0\0"s;
   EXPECT_EQ(encode(sample_report()), golden);
   EXPECT_EQ(decode_self_report(golden + "a later field"), sample_report());
   for (size_t size = 0; size < golden.size(); ++size) {
@@ -30,6 +31,15 @@ TEST(SelfReport, ImpossibleTimeOrOrder_IsRefused) {
   report = sample_report();
   report.leaderless.emplace_back(7);
   EXPECT_FALSE(decode_self_report(encode(report)));
+}
+
+TEST(SelfReport, ProblemsOfStores_AreSentUpToTheirLimit) {
+  SelfReport report = sample_report();
+  report.full_stores.assign(SelfReport::kStoreProblemsMax + 1, GroupId(7));
+  report.port_problems = {"port 2379 is in use"};
+  const std::optional<SelfReport> received = decode_self_report(encode(report));
+  report.full_stores.pop_back();
+  EXPECT_EQ(received, report);
 }
 
 TEST(SelfReport, FullList_SaysNothingOfLaterGroups) {

@@ -12,6 +12,7 @@
 #include "rest/listing.h"
 #include "rest/operation_text.h"
 #include "rest/request_state.h"
+#include "security/client_authority.h"
 
 namespace multiraft::rest {
 namespace {
@@ -31,6 +32,21 @@ std::vector<service::MemberInfo> members_after_change(const service::GroupInfo& 
   }
   std::ranges::sort(members, {}, &service::MemberInfo::id);
   return members;
+}
+
+/// Says why a store with this `client_ca` would admit nobody here, or everybody; or nothing.
+std::string judge_client_ca(const std::string& pem, const security::Policy* policy) {
+  const security::Mode mode = policy ? policy->mode() : security::Mode::kOff;
+  if (pem.empty()) {
+    if (mode != security::Mode::kStrict) return {};
+    return "on a secure cluster a store needs \"client_ca\", the authority of its clients: "
+           "multiraftctl security tenant DIR makes one";
+  }
+  if (mode == security::Mode::kOff) {
+    return "\"client_ca\" needs TLS, and this node runs without -security_dir";
+  }
+  const Status usable = security::check_client_authority(pem);
+  return usable ? std::string() : "\"client_ca\" " + usable.message();
 }
 
 }  // namespace
@@ -96,6 +112,12 @@ void AdminHandler::create_groups(Call& call) {
                   "with an Idempotency-Key every group needs its \"id\", because a repetition "
                   "would create another group otherwise");
   }
+  for (const service::NewGroup& group : request.groups) {
+    // A backup may come from a cluster with other security. Its data matters more than its port.
+    if (!group.store || group.store->restoring) continue;
+    std::string wrong = judge_client_ca(group.store->settings.client_ca, security_);
+    if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
+  }
   change(std::move(call.exchange), call.query, service::CreateGroups{std::move(request.groups)},
          [this, is_list = request.is_list](http::ExchangePtr made,
                                            const service::ChangeAnswer& answer) {
@@ -112,6 +134,19 @@ void AdminHandler::create_groups(Call& call) {
          });
 }
 
+void AdminHandler::change_store(Call& call) {
+  service::ChangeStore request{call.path.group, {}};
+  std::string wrong = api::parse_store_change_body(call.body, request.change);
+  if (wrong.empty() && request.change.client_ca) {
+    wrong = judge_client_ca(*request.change.client_ca, security_);
+  }
+  if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
+  change(std::move(call.exchange), call.query, std::move(request),
+         [this, group = call.path.group](http::ExchangePtr changed, const service::ChangeAnswer&) {
+           answer_group(std::move(changed), group, &group_text);
+         });
+}
+
 void AdminHandler::delete_group(Call& call) {
   change(std::move(call.exchange), call.query, service::DeleteGroup{call.path.group},
          [](http::ExchangePtr deleted, const service::ChangeAnswer&) {
@@ -121,11 +156,18 @@ void AdminHandler::delete_group(Call& call) {
 }
 
 void AdminHandler::answer_members(http::ExchangePtr exchange, GroupId group) {
-  service_.group_info(group, [this, exchange = std::move(exchange)](
+  answer_group(std::move(exchange), group, [](const service::GroupInfo& info) {
+    return v1_members_text(members_after_change(info));
+  });
+}
+
+void AdminHandler::answer_group(http::ExchangePtr exchange, GroupId group,
+                                std::string (*text_of)(const service::GroupInfo&)) {
+  service_.group_info(group, [this, text_of, exchange = std::move(exchange)](
                                  service::Reply<service::GroupInfo> reply) mutable {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) return fail(*exchange, reply.error());
-    fill_text(*exchange, kJsonType, v1_members_text(members_after_change(reply.value())));
+    fill_text(*exchange, kJsonType, text_of(reply.value()));
     exchange->finish();
   });
 }

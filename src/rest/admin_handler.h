@@ -9,6 +9,7 @@
 #include "api/query.h"
 #include "http/connection_set.h"
 #include "rest/routes/route.h"
+#include "security/policy.h"
 #include "service/administration.h"
 
 namespace multiraft::rest {
@@ -19,10 +20,15 @@ class AdminHandler {
   /// Answers with an error, or redirects to another node.
   using Fail = std::function<void(http::Exchange&, const service::Error&, NodeId leader)>;
 
-  AdminHandler(service::Service& service, Fail fail)
-      : service_(service), admin_(service.administration()), fail_(std::move(fail)) {}
+  /// `security` is null if that is off.
+  AdminHandler(service::Service& service, const security::Policy* security, Fail fail)
+      : service_(service),
+        admin_(service.administration()),
+        security_(security),
+        fail_(std::move(fail)) {}
 
   void create_groups(Call& call);
+  void change_store(Call& call);
   void delete_group(Call& call);
   /// PUT: sets all members. POST: adds one.
   void change_members(Call& call);
@@ -61,11 +67,14 @@ class AdminHandler {
   void change_place(http::ExchangePtr exchange, const api::Query& query, GroupId group,
                     service::MemberPlace member);
   void answer_members(http::ExchangePtr exchange, GroupId group);
+  void answer_group(http::ExchangePtr exchange, GroupId group,
+                    std::string (*text_of)(const service::GroupInfo&));
   void show_operation(http::ExchangePtr exchange, service::OperationId id, int64_t wait_ns);
   void fail(http::Exchange& exchange, const service::Error& error) const;
 
   service::Service& service_;
   service::Administration& admin_;
+  const security::Policy* const security_;
   const Fail fail_;
 };
 

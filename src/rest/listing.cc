@@ -84,10 +84,28 @@ json::object member_json(const service::MemberInfo& member) {
   return out;
 }
 
+json::object store_json(const service::GroupInfo& group) {
+  const registry::StoreRecord& store = *group.store;
+  const registry::StoreSettings& settings = store.settings;
+  json::object out{{"port", settings.port},
+                   {"quota_bytes", settings.quota_bytes},
+                   {"compact_after_s", settings.compact_after_s},
+                   {"progress_s", settings.progress_s},
+                   {"first_revision", settings.first_revision},
+                   {"requests_per_s", settings.requests_per_s}};
+  if (!settings.client_ca.empty()) out["client_ca"] = settings.client_ca;
+  if (store.restoring) out["restoring"] = true;
+  out["endpoints"] = json::array(group.endpoints.begin(), group.endpoints.end());
+  if (group.store_revision) out["revision"] = std::to_string(*group.store_revision);
+  if (group.store_bytes) out["used_bytes"] = *group.store_bytes;
+  return out;
+}
+
 json::object group_json(const service::GroupInfo& group) {
   json::object out;
   out["id"] = api::group_id_json(group.id);
-  out["kind"] = is_range_group(group.id) ? "range" : "explicit";
+  out["kind"] = is_range_group(group.id) ? "range" : group.store ? "etcd" : "explicit";
+  if (group.store) out["etcd"] = store_json(group);
   out["hosted"] = group.hosted;
   out["state"] = group.state;
   if (group.hosted) {

@@ -73,25 +73,26 @@ void RecoveryHandler::backup(Call& call) {
   }
   // The exchange owns the stream that owns the backup, so it is there whenever that wakes it.
   Task wake = [stream = &*call.exchange] { stream->resume(); };
-  admin_.backup(call.caller, call.path.group, view, std::move(wake),
-                [this, group = call.path.group, exchange = std::move(call.exchange)](
-                    service::Reply<service::BackupAnswer> reply) mutable {
-                  if (exchange->is_abandoned()) return;
-                  if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
-                      state_of(*exchange).forward) {
-                    return relay_stream(forwarder_, std::move(exchange), reply.error().members);
-                  }
-                  if (!reply.is_ok()) return fail(*exchange, reply.error(), reply.position.leader);
-                  auto& answer = std::get<service::BackupAnswer>(reply.result);
-                  http::Response& response = exchange->response;
-                  response.content_type = "application/octet-stream";
-                  response.add_header("Multiraft-Index", answer.index.value);
-                  response.headers.append("Cache-Control: no-store\r\n");
-                  response.stream = std::make_unique<BackupStream>(
-                      backup::StreamHeader{answer.cluster, group, answer.index, answer.term},
-                      std::move(answer.backup));
-                  exchange->finish();
-                });
+  admin_.backup(
+      call.caller, call.path.group, view, std::move(wake),
+      [this, group = call.path.group,
+       exchange = std::move(call.exchange)](service::Reply<service::BackupAnswer> reply) mutable {
+        if (exchange->is_abandoned()) return;
+        if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
+            state_of(*exchange).forward) {
+          return relay_stream(forwarder_, std::move(exchange), reply.error().members);
+        }
+        if (!reply.is_ok()) return fail(*exchange, reply.error(), reply.position.leader);
+        auto& answer = std::get<service::BackupAnswer>(reply.result);
+        http::Response& response = exchange->response;
+        response.content_type = "application/octet-stream";
+        response.add_header("Multiraft-Index", answer.index.value);
+        response.headers.append("Cache-Control: no-store\r\n");
+        response.stream = std::make_unique<BackupStream>(
+            backup::StreamHeader{answer.cluster, group, answer.index, answer.term, answer.store},
+            std::move(answer.backup));
+        exchange->finish();
+      });
 }
 
 void RecoveryHandler::load(Call& call) {

@@ -61,7 +61,7 @@ class RestHandler final : public http::Handler {
         service_(router.service()),
         forwarder_(forwarder),
         failures_(env),
-        admin_(service_, failer()),
+        admin_(service_, config_.security, failer()),
         recovery_(service_, forwarder, failer()),
         watches_(service_, router.watches(), forwarder, failer()),
         reports_(service_.administration(), config_.process_problems),

@@ -31,6 +31,7 @@ using cluster::RecoveryRequest;
 using registry::AddToken;
 using registry::CancelOperation;
 using registry::ChangeMembers;
+using registry::ChangeStore;
 using registry::CreateGroups;
 using registry::DeleteGroup;
 using registry::DeleteRule;
@@ -52,10 +53,13 @@ using registry::RegistryCode;
 using registry::RemoveNode;
 using registry::RevokeToken;
 using registry::status_of;
+using registry::StoreChange;
+using registry::StoreRecord;
 
-using Change = std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode,
-                            CancelOperation, PutRule, DeleteRule, PausePlacement, MoveReplica,
-                            MergeRanges, KeepBorders, PutUser, DeleteUser, AddToken, RevokeToken>;
+using Change =
+    std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
+                 PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders,
+                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 
@@ -81,6 +85,7 @@ struct BackupAnswer {
   LogIndex index;  ///< Where the state stands in the group's log.
   Term term;
   std::unique_ptr<GroupBackup> backup;
+  std::optional<StoreRecord> store = {};
 };
 
 /// A state that a node has kept at a cut (keyspace::Router::cut()).

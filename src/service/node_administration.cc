@@ -15,6 +15,7 @@
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/reported_facts.h"
+#include "service/store_guard.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_wait.h"
 
@@ -70,16 +71,43 @@ Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
   return kv::without_transactions(std::move(*state));
 }
 
+/// The backup of a store has its settings. A rebuilt registry may know the group without them: then
+/// they are the defaults, without a port.
+Status find_store(const registry::RegistryView& view, GroupId group, const host::ReadPermit& permit,
+                  std::optional<StoreRecord>& store) {
+  if (const StoreRecord* record = view.store(group)) {
+    store = *record;
+  } else if (group != registry::kRegistryGroup && holds_store(permit)) {
+    if (!view.group(group)) {
+      return {StatusCode::kUnavailable, "this node does not know the settings of the store yet"};
+    }
+    store.emplace();
+  }
+  return Status::ok();
+}
+
 template <class... Kinds>
 bool is_one_of(const Change& change) {
   return (std::holds_alternative<Kinds>(change) || ...);
 }
 
+/// Whoever chooses the authority of a store can read its keys, and only admins restore backups.
+bool reaches_keys_of_stores(const Change& change) {
+  if (const auto* store = std::get_if<ChangeStore>(&change)) {
+    return store->change.client_ca || store->change.ends_restoration;
+  }
+  const auto* creation = std::get_if<CreateGroups>(&change);
+  return creation && std::ranges::any_of(creation->groups, [](const NewGroup& group) {
+           return group.store && group.store->restoring;
+         });
+}
+
 /// A new kind of change needs an admin until it is listed here.
 auth::Role role_for(const Change& change) {
+  if (reaches_keys_of_stores(change)) return auth::Role::kAdmin;
   const bool is_for_operators =
-      is_one_of<CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation, PutRule,
-                DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
+      is_one_of<ChangeStore, CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
+                PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
   return is_for_operators ? auth::Role::kOperator : auth::Role::kAdmin;
 }
 
@@ -131,6 +159,14 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
                        std::move(result.groups)},
           {}});
   };
+  if (std::holds_alternative<ChangeStore>(change)) {
+    // The caller shows the new settings, which the registry here may not have yet.
+    answer = [this, then = std::move(answer)](cluster::ChangeResult result) mutable {
+      refresh_registry([then = std::move(then), result = std::move(result)]() mutable {
+        then(std::move(result));
+      });
+    };
+  }
   std::visit([&](auto& c) { start(std::move(c), options, std::move(answer)); }, change);
 }
 
@@ -390,12 +426,17 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
                done = std::move(done)](const host::ReadPermit& permit) mutable {
     Result<std::unique_ptr<SnapshotReader>> reader = std::move(kept);
     if (*reader == nullptr) reader = current_state(group, permit);
+    std::optional<StoreRecord> store;
+    if (reader && permit.state_machine != nullptr) {
+      const Status known = find_store(*context_.controller->view(), group, permit, store);
+      if (!known) reader = known;
+    }
     on(executor_, [this, group, place = std::move(place), wake = std::move(wake),
-                   done = std::move(done), reader = std::move(reader), term = permit.term,
-                   leader = permit.leader]() mutable {
+                   store = std::move(store), done = std::move(done), reader = std::move(reader),
+                   term = permit.term, leader = permit.leader]() mutable {
       if (reader) {
         BackupAnswer answer{context_.controller->view()->cluster(), (*reader)->applied_index(),
-                            (*reader)->applied_term(), nullptr};
+                            (*reader)->applied_term(), nullptr, std::move(store)};
         answer.backup = std::make_unique<GroupBackup>(std::move(*reader), context_.host->pool(),
                                                       executor_, std::move(wake), std::move(place));
         const Position position{term, answer.index, leader.node()};

@@ -13,6 +13,7 @@
 #include "service/index_wait.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/store_guard.h"
 #include "service/txn/lock_wait.h"
 
 namespace multiraft::service {
@@ -74,31 +75,16 @@ size_t bytes_of(const WriteAnswer& answer) {
 template <class T>
 void NodeService::refuse_moved(GroupId range, const Position& position,
                                Callback<void(Reply<T>)> done) {
+  if (!is_range_group(range)) {
+    // Only a store refuses the keys of an explicit group.
+    return on(executor_, [range, position, done = std::move(done)]() mutable {
+      done(failure<T>(is_a_store(range), position));
+    });
+  }
   learn_borders(range, kDescendantsMax, range_moved(),
                 [position, done = std::move(done)](Error error) mutable {
                   done(failure<T>(std::move(error), position));
                 });
-}
-
-void NodeService::learn_borders(GroupId range, int more, Error error, Callback<void(Error)> done) {
-  context_.host->read(
-      range, host::ReadMode::kLocal,
-      [this, range, more, error = std::move(error),
-       done = std::move(done)](const host::ReadPermit& permit) mutable {
-        kv::RangeDescriptor borders;
-        if (permit.status) borders = kv::reader_of(*permit.state_machine)->descriptor();
-        on(executor_, [this, range, more, borders = std::move(borders), error = std::move(error),
-                       done = std::move(done)]() mutable {
-          if (borders.version == 0) return done(std::move(error));
-          error.detail +=
-              "; range " + to_string(range) + " is at version " + std::to_string(borders.version);
-          ranges_.learn({range, borders.version, std::move(borders.start), std::move(borders.end)});
-          const GroupId heir = borders.frozen ? borders.frozen->into : borders.last_child;
-          if (borders.frozen) error.detail += " and being merged";
-          if (more == 0 || !heir) return done(std::move(error));
-          learn_borders(heir, more - 1, std::move(error), std::move(done));
-        });
-      });
 }
 
 // -- Writes.
@@ -107,6 +93,9 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
                         Callback<void(Reply<WriteAnswer>)> done) {
   if (Refusal refused = judge_command(caller, group, command)) {
     return done({std::move(*refused), {}});
+  }
+  if (is_closed_store(*context_.controller, group, kv::is_load(command.view()))) {
+    return done({is_a_store(group), {}});
   }
   // Commands that every supported version has need no check of the registry.
   if (const uint32_t needed = kv::version_needed(command.view()); needed > kSupportedVersions.min) {
@@ -260,6 +249,7 @@ void NodeService::read(const Caller& caller, GroupId group, std::string key,
   if (Refusal refused = judge(caller, group, auth::Interval::key(auth::Role::kReader, key))) {
     return done({std::move(*refused), {}});
   }
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
   permit(group, options,
          [this, group, options, key = std::move(key),
           done = std::move(done)](const host::ReadPermit& permit) mutable {
@@ -430,6 +420,7 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   if (Refusal refused = judge(caller, group, {auth::Role::kReader, query.start, query.end})) {
     return done({std::move(*refused), {}});
   }
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
@@ -467,6 +458,7 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
   if (Refusal refused = judge_command(caller, group, command)) {
     return done({std::move(*refused), {}});
   }
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
   if (is_range_group(group)) done = or_through_log(group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.

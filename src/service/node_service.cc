@@ -75,7 +75,13 @@ GroupInfo NodeService::describe(const registry::RegistryView& view,
     m.leaving = member.leaving;
     set_addresses(view, m);
     info.members.push_back(std::move(m));
+    const registry::NodeRecord* node = view.node(member.replica.node());
+    if (group.store && node && !node->etcd_host.empty() && !member.leaving) {
+      info.endpoints.push_back(registry::store_url(*node, *group.store));
+    }
   }
+  info.store = group.store;
+  if (info.store) context_.describe_store(info);
   return info;
 }
 

@@ -62,6 +62,8 @@ struct NodeServiceContext {
       [](GroupId, const kv::Transaction&) {};
   /// Whether a range refuses to grow until it is split. Any thread.
   std::function<bool(GroupId)> is_range_full = [](GroupId) { return false; };
+  /// Adds what the replica here knows about a store. Any thread.
+  std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
   std::vector<std::unique_ptr<ReadSlices>> read_slices;  ///< One per worker of the host.
   std::vector<std::shared_ptr<LockQueue>> lock_queues;   ///< The same.
   std::shared_ptr<KeptViews> kept_views;

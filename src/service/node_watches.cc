@@ -8,6 +8,7 @@
 #include "service/authorization.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/store_guard.h"
 #include "service/watch/contact_probe.h"
 
 namespace multiraft::service {
@@ -72,6 +73,7 @@ void NodeService::watch(const Caller& caller, GroupId group, WatchRequest reques
           judge(caller, group, {auth::Role::kReader, request.key, request.keys_end()})) {
     return done({std::move(*refused), {}});
   }
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
   find_watch(group, std::move(request), std::move(wake), std::move(done));
 }
 
@@ -110,6 +112,11 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
   std::shared_ptr<const kv::KvReader> reader;
   if (group) reader = kv::reader_of(*permit.state_machine);
   const kv::RangeDescriptor range = reader ? reader->descriptor() : kv::RangeDescriptor();
+  if (range.kind == kv::RangeDescriptor::Kind::kStore) {
+    return on(executor_, [group, done = std::move(done)]() mutable {
+      done(failure<WatchAnswer>(is_a_store(group)));
+    });
+  }
   const kv::Revision revision = range.revision_at(permit.applied_index);
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
   if (is_range_group(group)) {

@@ -1,12 +1,60 @@
 #include "service/reported_facts.h"
 
+#include <algorithm>
 #include <cstdlib>
+#include <set>
 #include <string_view>
 
 #include "env/clock.h"
 #include "service/name_list.h"
 
 namespace multiraft::service {
+namespace {
+
+constexpr size_t kPortProblemsShownMax = 16;
+
+void add_store_problems(const nodes::ReportTable& reports, const registry::RegistryView& view,
+                        std::vector<std::string>& problems) {
+  std::set<GroupId> full;
+  size_t port_problems = 0;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto entry = reports.find(node.id);
+    if (!entry) continue;
+    full.insert(entry->report.full_stores.begin(), entry->report.full_stores.end());
+    for (const std::string& problem : entry->report.port_problems) {
+      if (++port_problems > kPortProblemsShownMax) break;
+      problems.push_back("node " + to_string(node.id) + ": " + problem);
+    }
+  }
+  NameList names;
+  for (const GroupId group : full) names.add(group);
+  if (names.count() > 0) {
+    problems.push_back(
+        "etcd stores that have used up their quota and refuse puts: " + names.text() +
+        ". Delete keys and compact, or: multiraftctl group set GROUP --quota-bytes N");
+  }
+  NameList unreachable;
+  NameList restoring;
+  for (const auto& [port, id] : *view.stores()) {
+    const registry::GroupRecord& group = *view.group(id);
+    const bool has_port = std::ranges::any_of(group.members, [&](const auto& member) {
+      const registry::NodeRecord* node = view.node(member.replica.node());
+      return node && !node->etcd_host.empty();
+    });
+    if (!has_port) unreachable.add(id);
+    if (group.store->restoring) restoring.add(id);
+  }
+  if (unreachable.count() > 0) {
+    problems.push_back("etcd stores that no client can reach: " + unreachable.text() +
+                       ". Start their members with -etcd HOST");
+  }
+  if (restoring.count() > 0) {
+    problems.push_back("etcd stores that are closed until their restoration ends: " +
+                       restoring.text() + ". If it was interrupted, repeat it with --continue");
+  }
+}
+
+}  // namespace
 
 std::optional<bool> is_reported_as_led(const nodes::ReportTable& reports,
                                        const registry::RegistryView& view,
@@ -60,6 +108,7 @@ std::vector<std::string> reported_problems(const nodes::ReportTable& reports,
        "Their logs say why; see docs/operate/failures.md");
   tell("nodes whose clock differs from the cluster's time", clocks,
        "Set the clocks: see \"Clocks\" in docs/operate/monitor.md");
+  add_store_problems(reports, view, problems);
   return problems;
 }
 

@@ -28,6 +28,7 @@
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
+#include "registry/store.h"
 #include "service/range_directory.h"
 #include "service/watch/watch.h"
 
@@ -160,6 +161,10 @@ struct GroupInfo {
   uint64_t age_ms = 0;
   /// The members according to the registry, if `members` are those that the replica here knows.
   std::vector<MemberInfo> registered;
+  std::optional<registry::StoreRecord> store;  ///< If it speaks the etcd v3 API.
+  std::vector<std::string> endpoints;          ///< The URLs of that store at its members.
+  /// Of that store, as far as the replica here has applied it.
+  std::optional<uint64_t> store_revision, store_bytes;
 };
 
 /// A part of the list of groups, sorted by id.

@@ -35,7 +35,7 @@ enum class Access : uint8_t {
 enum class Body : uint8_t {
   kNone,
   kJson,
-  kJsonList,    ///< May describe thousands of groups.
+  kJsonList,    ///< May describe thousands of groups, or hold certificates.
   kJsonValues,  ///< Contains keys and values.
   kValue,       ///< The bytes of one value.
   kValueOrJson,

@@ -147,6 +147,8 @@ std::span<const Route> RouteTable::rows() {
        Guard::kRepeatable},
       {kGet, "/v1/groups/{group:any}", kMonitor, kLists, Body::kNone, "node", Body::kJson, "200",
        "The state of a group", run<&RestHandler::show_group>},
+      {kPatch, "/v1/groups/{group:any}", kOperator, kLists, Body::kJsonList, "", Body::kJson,
+       "200 409", "Changes the settings of an etcd store", run<&AdminHandler::change_store>},
       {kDelete, "/v1/groups/{group:any}", kAdmin, kLists, Body::kNone, "wait", Body::kNone,
        "202 204 409", "Deletes a group and all of its data", run<&AdminHandler::delete_group>},
       {kGet, "/v1/groups/{group}/members", kMonitor, kManagement, Body::kNone, "", Body::kJson,

@@ -47,6 +47,7 @@ std::string text_of(const service::KeepBorders& c) {
 std::string text_of(const service::PutUser& c) { return "put user " + c.name; }
 std::string text_of(const service::DeleteUser& c) { return "delete user " + c.name; }
 std::string text_of(const service::AddToken& c) { return "add token of " + c.user; }
+std::string text_of(const service::ChangeStore& c) { return "change store " + to_string(c.group); }
 std::string text_of(const service::RevokeToken& c) { return "revoke token of " + c.user; }
 std::string text_of(const service::MoveReplica& c) {
   return "move " + to_string(c.group) + " " + to_string(c.from) + ">" + to_string(c.to);
