@@ -411,6 +411,32 @@ void add_process(const MetricsInput& input, Families& f) {
             number(input.log_lines_lost));
 }
 
+void add_stores(const MetricsInput& input, Families& f) {
+  const etcd::StoresStats& stores = input.stores;
+  f.gauge("multiraft_etcd_stores", "Stores whose replica on this node takes calls",
+          number(stores.stores));
+  f.gauge("multiraft_etcd_stores_full", "Those that have used up their quota",
+          number(input.stores_full));
+  f.gauge("multiraft_etcd_watchers", "Watchers of stores on this node", number(stores.watchers));
+  f.gauge("multiraft_etcd_watchers_behind", "Those that read the history or wait for their client",
+          number(stores.watchers_behind));
+  f.gauge("multiraft_etcd_leases", "Leases in the replicas on this node", number(stores.leases));
+  f.gauge("multiraft_etcd_store_memory_bytes", "Memory of watchers and waiting calls",
+          number(stores.bytes_held));
+  f.counter("multiraft_etcd_calls_total", "Calls that stores have taken", number(stores.calls));
+  f.counter("multiraft_etcd_calls_refused_total", "Calls, watchers and grants that met a limit",
+            number(stores.calls_refused));
+  f.counter("multiraft_etcd_proposals_total", "Commands that stores have proposed",
+            number(stores.proposals));
+  f.counter("multiraft_etcd_proposals_repeated_total", "Those that were repeated for a new leader",
+            number(stores.proposals_repeated));
+  f.counter("multiraft_etcd_proposals_timed_out_total", "Those whose outcome stayed unknown",
+            number(stores.proposals_timed_out));
+  f.counter("multiraft_etcd_events_total", "Events sent to watchers", number(stores.events_sent));
+  f.counter("multiraft_etcd_leases_expired_total", "Leases that this node has ended as the leader",
+            number(stores.leases_expired));
+}
+
 }  // namespace
 
 std::string render_metrics(const MetricsInput& input) {
@@ -424,6 +450,7 @@ std::string render_metrics(const MetricsInput& input) {
   add_log(input.host.log, families);
   add_transport(input.host.transport, families);
   add_engine(input.kv.engine, families);
+  add_stores(input, families);
   if (input.gossip) add_gossip(*input.gossip, families);
   return families.text();
 }

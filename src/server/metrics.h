@@ -7,6 +7,7 @@
 
 #include "cluster/common/merge_meter.h"
 #include "cluster/placer/placement_board.h"
+#include "etcd/store/stores.h"
 #include "host/node_host.h"
 #include "node/kv_node.h"
 #include "nodes/gossip/agent.h"
@@ -18,6 +19,8 @@ struct MetricsInput {
   NodeId node;
   host::HostStats host;
   node::KvNodeStats kv;
+  etcd::StoresStats stores;
+  uint64_t stores_full = 0;
   uint64_t ranges = 0;
   uint64_t range_splits = 0;
   cluster::MergeStats merges;

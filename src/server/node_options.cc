@@ -53,6 +53,7 @@ cluster::ControllerOptions controller_options(const ServerOptions& flags) {
   cluster::ControllerOptions options;
   options.raft_address = flags.advertise_raft.to_string();
   options.api_address = flags.advertise_api.to_string();
+  options.etcd_host = flags.advertise_etcd;
   options.join = flags.join;
   options.replaces_lost_disk = flags.replace_lost_disk;
   options.force_new_registry = flags.force_new_registry;

@@ -30,6 +30,10 @@ ABSL_FLAG(std::string, advertise_raft, "",
           "address under which other nodes reach -raft; default: the same");
 ABSL_FLAG(std::string, advertise_api, "",
           "address under which clients reach -api; default: the same");
+ABSL_FLAG(std::string, etcd, "",
+          "host on which the port of every etcd store is opened; default: no such ports");
+ABSL_FLAG(std::string, advertise_etcd, "",
+          "host under which clients and other nodes reach -etcd; default: the same");
 ABSL_FLAG(uint64_t, id, 0, "number of this node, 1 to 4294967294; different for every node");
 ABSL_FLAG(std::string, join, "",
           "raft addresses of some nodes of the cluster, comma-separated: to join the cluster, or "
@@ -150,6 +154,8 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "api",
                                    "advertise_raft",
                                    "advertise_api",
+                                   "etcd",
+                                   "advertise_etcd",
                                    "id",
                                    "join",
                                    "replace_lost_disk",
@@ -359,6 +365,43 @@ Status one_of(const char* name, const std::string& value,
   return usage("-" + std::string(name) + ": \"" + value + "\" is not one of " + list);
 }
 
+/// An IPv6 address may have brackets. Empty text leaves `host` as it is.
+Status read_host(const char* name, std::string_view text, std::string& host) {
+  const std::string typed(trim_blanks(text));
+  if (typed.empty()) return Status::ok();
+  const auto colons = std::count(typed.begin(), typed.end(), ':');
+  const bool is_bare_ipv6 = colons > 1 && !typed.starts_with('[');
+  env::Address address;
+  if ((colons == 1 || typed.find("]:") != std::string::npos ||
+       typed.find('/') != std::string::npos) ||
+      !read_address(name, (is_bare_ipv6 ? "[" + typed + "]" : typed) + ":1", address)) {
+    return usage("-" + std::string(name) + ": \"" + typed +
+                 "\" is not a host. Leave out scheme and port: each store has a port of its own");
+  }
+  host = address.host;
+  return Status::ok();
+}
+
+bool is_wildcard(const std::string& host) {
+  return host.empty() || host == "0.0.0.0" || host == "::";
+}
+
+Status read_etcd_hosts(ServerOptions& o) {
+  MR_RETURN_IF_ERROR(read_host("etcd", absl::GetFlag(FLAGS_etcd), o.etcd));
+  MR_RETURN_IF_ERROR(
+      read_host("advertise_etcd", absl::GetFlag(FLAGS_advertise_etcd), o.advertise_etcd));
+  if (o.etcd.empty()) {
+    return o.advertise_etcd.empty() ? Status::ok() : usage("-advertise_etcd needs -etcd");
+  }
+  if (o.advertise_etcd.empty()) {
+    for (const std::string& host : {o.etcd, o.advertise_api.host, o.advertise_raft.host}) {
+      if (is_wildcard(o.advertise_etcd)) o.advertise_etcd = host;
+    }
+  }
+  if (!is_wildcard(o.advertise_etcd)) return Status::ok();
+  return usage("-etcd " + o.etcd + " needs -advertise_etcd with a host that others can reach");
+}
+
 Status read_known_nodes(ServerOptions& o) {
   MR_RETURN_IF_ERROR(read_address("raft", absl::GetFlag(FLAGS_raft), o.raft));
   MR_RETURN_IF_ERROR(read_address("api", absl::GetFlag(FLAGS_api), o.api));
@@ -370,6 +413,7 @@ Status read_known_nodes(ServerOptions& o) {
   if (const std::string text = absl::GetFlag(FLAGS_advertise_api); !text.empty()) {
     MR_RETURN_IF_ERROR(read_address("advertise_api", text, o.advertise_api));
   }
+  MR_RETURN_IF_ERROR(read_etcd_hosts(o));
   const std::string join = absl::GetFlag(FLAGS_join);
   for (const std::string_view address : typed_list(join)) {
     MR_RETURN_IF_ERROR(read_address("join", address, o.join.emplace_back()));

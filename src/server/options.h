@@ -21,6 +21,8 @@ struct ServerOptions {
   env::Address api;
   env::Address advertise_raft;  ///< For other nodes; default: the listen address.
   env::Address advertise_api;
+  std::string etcd;  ///< The host for the ports of stores. Empty: none are opened.
+  std::string advertise_etcd;
   NodeId id;
   std::vector<env::Address> join;
   bool replace_lost_disk = false;

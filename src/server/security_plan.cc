@@ -24,7 +24,7 @@ security::NodeSecurityOptions security_options(const ServerOptions& flags,
   options.directory = flags.security_dir;
   options.is_permissive = flags.security_permissive;
   options.hosts = {flags.advertise_api.host, flags.advertise_raft.host, flags.api.host,
-                   env::host_name()};
+                   env::host_name(),         flags.advertise_etcd,      flags.etcd};
   options.hosts.insert(options.hosts.end(), flags.tls_names.begin(), flags.tls_names.end());
   options.peer_names = flags.peer_names;
   options.pending_connections_max = pending_per_port(descriptors_max);

@@ -24,6 +24,7 @@
 #include "server/process_watch.h"
 #include "server/restore_job.h"
 #include "server/security_plan.h"
+#include "server/store_ports.h"
 #include "state_dir/repair.h"
 
 namespace multiraft::server {
@@ -57,10 +58,12 @@ class ServerImpl final : public Server {
   Status open_state();
   uint32_t worker_count() const;
   DescriptorPlan descriptors(uint32_t workers) const {
-    return plan_for_descriptors(descriptors_max_, workers, options_.engine_files);
+    return plan_for_descriptors(descriptors_max_, workers, options_.engine_files,
+                                !options_.etcd.empty());
   }
   Status check_engine();
   Status wait_until_addresses_are_there();
+  void open_store_ports();
   Status start_node();
   Status start_rest();
   Status prepare_restore();
@@ -84,6 +87,7 @@ class ServerImpl final : public Server {
   const std::unique_ptr<env::Environment> raft_env_ = security_->environment(security::Port::kRaft);
   const std::unique_ptr<env::Environment> api_env_ = security_->environment(security::Port::kApi);
   NodeReporter reporter_;
+  StorePorts store_ports_;
   node::KvNode kv_node_;
   node::Node& node_ = kv_node_.node();
   std::unique_ptr<kv::KvEngine> kv_;  ///< From open_state() until the node takes it.
@@ -112,6 +116,7 @@ Status ServerImpl::start() {
   MR_RETURN_IF_ERROR(start_security());
   MR_RETURN_IF_ERROR(open_state());
   MR_RETURN_IF_ERROR(wait_until_addresses_are_there());
+  if (!options_.etcd.empty()) open_store_ports();
   MR_RETURN_IF_ERROR(start_node());
   MR_RETURN_IF_ERROR(start_rest());
   return Status::ok();
@@ -123,7 +128,8 @@ Status ServerImpl::start_security() {
     log_event(Severity::kWarn, "security is permissive: anybody can still read, write and join",
               {{"advice", "once all nodes and clients use TLS, remove -security_mode"}});
   } else if (!is_secure() &&
-             (is_beyond_loopback(options_.raft) || is_beyond_loopback(options_.api))) {
+             (is_beyond_loopback(options_.raft) || is_beyond_loopback(options_.api) ||
+              (!options_.etcd.empty() && is_beyond_loopback({options_.etcd})))) {
     log_event(Severity::kWarn, "security is off: anybody on the network can read, write and join",
               {{"advice", "use -security_dir (docs/security.md), or listen on 127.0.0.1"}});
   }
@@ -178,6 +184,8 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.compare_interval_ns = options_.compare_interval_ns;
   options.held_bytes_max = memory_.http_bytes;
   options.held_bytes_per_worker_max = memory_.http_bytes_per_worker;
+  options.stores.bytes_max = memory_.etcd_bytes / 3;
+  store_ports_.connect(options.stores);
   options.process.version = MULTIRAFT_VERSION;
   options.process.events = &event_history();
   options.process.leaders = [this] { return watch_->leaders(); };
@@ -274,6 +282,15 @@ Status ServerImpl::prepare_restore() {
   return Status::ok();
 }
 
+void ServerImpl::open_store_ports() {
+  etcd::PortOptions options;
+  options.host = options_.etcd;
+  options.security = security_.get();
+  options.descriptors_max = descriptors(worker_count()).etcd_descriptors_max;
+  options.bytes_max = memory_.etcd_bytes;
+  store_ports_.open(env_, node_, options_.id, std::move(options));
+}
+
 Status ServerImpl::start_node() {
   node::NodeOptions options;
   options.id = options_.id;
@@ -295,6 +312,10 @@ Status ServerImpl::start_node() {
     options.gossip.current_keys = [this] { return security_->gossip_keys(); };
     options.gossip.has_former_nodes = options_.security_permissive;
   }
+  options.describe = [this](nodes::SelfReport& report) {
+    report.full_stores = kv_node_.stores().full();
+    report.port_problems = store_ports_.problems();
+  };
   return kv_node_.start(std::move(options), std::move(kv_));
 }
 
@@ -354,7 +375,9 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
   input.range_splits = node_.controller().range_splits();
   input.merges = node_.controller().merge_stats();
   input.placement = node_.controller().placement_stats();
-  return render_metrics(input) + security_->metrics();
+  input.stores = kv_node_.stores().stats();
+  input.stores_full = kv_node_.stores().full().size();
+  return render_metrics(input) + security_->metrics() + store_ports_.metrics();
 }
 
 void ServerImpl::on_ready() {
@@ -375,6 +398,7 @@ void ServerImpl::stop() {
   stopped_ = true;
   // First transfer leaderships, so that clients find new leaders while this node still answers.
   kv_node_.drain();
+  store_ports_.stop();
   if (rest_) {
     rest_->begin_drain();
     rest_->stop();
