@@ -6,7 +6,7 @@ mr_module(cli
           range_commands.cc session.cc tool_commands.cc unsafe_commands.cc watch_commands.cc
           placement_commands.cc credentials.cc security_commands.cc user_commands.cc
           suggestion.cc rows/line_reader.cc rows/row.cc rows/csv.cc rows/transfer.cc rows/export.cc
-          rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc
+          rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc
   DEPS mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings
                absl::time)

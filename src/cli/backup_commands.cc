@@ -1,5 +1,6 @@
 // backup: the state of a whole cluster in a directory, and back.
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
@@ -13,6 +14,7 @@
 #include "backup/state_reader.h"
 #include "base/typed_text.h"
 #include "cli/session.h"
+#include "cli/store_options.h"
 #include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
@@ -177,6 +179,28 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   return restored ? Exit::kOk : explain_remote(session, restored);
 }
 
+Exit run_restore_store(Session& session, const Arguments& arguments) {
+  backup::Restorer::StoreFile file;
+  file.path = arguments.text("FILE");
+  file.group = GroupId(parse_number(arguments.text("GROUP")).value_or(0));
+  for (const std::string_view item : typed_list(arguments.text("NODES"))) {
+    file.voters.emplace_back(parse_number(item).value_or(0));
+  }
+  if (!file.group || file.voters.empty() || std::ranges::count(file.voters, NodeId()) > 0) {
+    return session.refuse_usage("as in: group restore 7 1,2,3 snapshot.db");
+  }
+  const Result<json::object> settings = read_store_options(arguments);
+  if (!settings) return session.refuse_usage(settings.status().message());
+  file.settings_json = json::serialize(*settings);
+  backup::Restorer::Options options;
+  options.goes_on = arguments.has("continue");
+  options.progress = progress_of(session);
+  const auto env = env::make_posix_environment();
+  const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run(file);
+  if (!restored) return explain_remote(session, restored);
+  return show_endpoints(session, to_string(file.group));
+}
+
 }  // namespace
 
 std::vector<Command> backup_commands() {
@@ -202,6 +226,13 @@ std::vector<Command> backup_commands() {
         {"partial", "", "accept a partial backup: what it lacks stays empty"},
         {"yes", "", "do not ask"}},
        run_restore},
+      {"group restore",
+       "Creates an etcd store from a file, with the settings in that file unless others are given.",
+       {{"GROUP", "the number of the new group"},
+        {"NODES", "its voters, such as 1,2,3"},
+        {"FILE", "from `etcdctl snapshot save`, or a store's file of a backup"}},
+       store_options({{"continue", "", "the restoration was interrupted"}}),
+       run_restore_store},
   };
 }
 

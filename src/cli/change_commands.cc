@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "cli/session.h"
+#include "cli/store_options.h"
 
 namespace multiraft::cli {
 namespace {
@@ -128,15 +129,37 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
   const auto group = parse_number(arguments.text("GROUP"));
   const auto members = parse_members(arguments.text("NODES"));
   if (!group || !members) return session.refuse_usage("as in: group create 7 1,2,3:learner");
+  const Result<json::object> store = read_store_options(arguments);
+  if (!store) return session.refuse_usage(store.status().message());
+  if (!store->empty() && !store->contains("port")) {
+    return session.refuse_usage("these options are for an etcd store: add --etcd-port");
+  }
+  json::object body{{"id", *group}, {"members", *members}};
+  if (!store->empty()) body["etcd"] = *store;
   client::Request request;
   request.method = "POST";
   request.target = "/v1/groups?" + session.wait_parameter();
-  request.body = json::serialize(json::object{{"id", *group}, {"members", *members}});
+  request.body = json::serialize(body);
   request.content_type = "application/json";
   const Answer answer = session.call(std::move(request));
-  if (!answer || answer.response.status != 202) return answer.exit;
-  session.complain("group " + std::to_string(*group) + " exists, but has no leader yet");
-  return Exit::kUnknown;
+  if (!answer) return answer.exit;
+  if (answer.response.status == 202) {
+    session.complain("group " + std::to_string(*group) + " exists, but has no leader yet");
+    return Exit::kUnknown;
+  }
+  return store->empty() ? Exit::kOk : show_endpoints(session, std::to_string(*group));
+}
+
+Exit run_group_set(Session& session, const Arguments& arguments) {
+  const Result<json::object> store = read_store_options(arguments);
+  if (!store) return session.refuse_usage(store.status().message());
+  if (store->empty()) return session.refuse_usage("as in: group set 7 --quota-bytes 1000000");
+  client::Request request;
+  request.method = "PATCH";
+  request.target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
+  request.body = json::serialize(json::object{{"etcd", *store}});
+  request.content_type = "application/json";
+  return session.call(std::move(request)).exit;
 }
 
 Exit run_group_delete(Session& session, const Arguments& arguments) {
@@ -288,10 +311,15 @@ std::vector<Command> change_commands() {
   const ArgumentSpec nodes = {"NODES", "such as 1,2,3 or 1,2,3:learner"};
   return {
       {"group create",
-       "Creates a group and waits for its leader.",
+       "Creates a group and waits for its leader. For an etcd store it prints the endpoints.",
        {kGroup, nodes},
-       {},
+       store_options({{"first-revision", "N", "the revision of the empty store (1)"}}),
        run_group_create},
+      {"group set",
+       "Changes the settings of an etcd store.",
+       {kGroup},
+       store_options(),
+       run_group_set},
       {"group delete",
        "Deletes a group and all of its keys.",
        {kGroup},

@@ -58,21 +58,36 @@ Exit run_group_list(Session& session, const Arguments&) {
     const json::value* next = page.as_object().if_contains("next_page_token");
     token = next != nullptr ? std::string(next->as_string()) : "";
   } while (!token.empty());
+  bool has_stores = false;
   for (json::value& group : groups) {
+    has_stores |= group.as_object().contains("etcd");
     json::array nodes;
     if (const json::value* members = group.as_object().if_contains("members")) {
       for (const json::value& member : members->as_array()) nodes.push_back(member.at("id"));
     }
     group.as_object()["nodes"] = std::move(nodes);
   }
-  session.show_rows({{"GROUP", "id"},
-                     {"NODES", "nodes"},
-                     {"LEADER", "leader"},
-                     {"ROLE HERE", "role"},
-                     {"TERM", "term"},
-                     {"APPLIED", "applied"}},
-                    json::object{{"groups", std::move(groups)}}, "groups");
+  std::vector<Column> columns = {{"GROUP", "id"},       {"NODES", "nodes"}, {"LEADER", "leader"},
+                                 {"ROLE HERE", "role"}, {"TERM", "term"},   {"APPLIED", "applied"}};
+  if (has_stores) columns.push_back({"ETCD PORT", "etcd.port"});
+  session.show_rows(columns, json::object{{"groups", std::move(groups)}}, "groups");
   return Exit::kOk;
+}
+
+void show_store(Session& session, json::value store) {
+  store.as_object()["tls"] = store.as_object().contains("client_ca");
+  session.write("\n");
+  session.show_card({{"endpoints", "endpoints"},
+                     {"port", "port"},
+                     {"client certificates", "tls"},
+                     {"revision", "revision"},
+                     {"used", "used_bytes"},
+                     {"quota", "quota_bytes"},
+                     {"compact after (s)", "compact_after_s"},
+                     {"progress (s)", "progress_s"},
+                     {"requests per second", "requests_per_s"},
+                     {"restoring", "restoring"}},
+                    store);
 }
 
 Exit run_group_show(Session& session, const Arguments& arguments) {
@@ -93,6 +108,8 @@ Exit run_group_show(Session& session, const Arguments& arguments) {
                      {"stopped", "stopped"}},
                     group);
   if (session.options().format == Format::kTable) {
+    if (const json::value* store = group.as_object().if_contains("etcd"))
+      show_store(session, *store);
     session.write("\n");
     session.show_rows(member_columns(), group, "members");
   }

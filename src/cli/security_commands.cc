@@ -1,6 +1,7 @@
 // The commands for a security directory. They need no server.
 
 #include <boost/json/object.hpp>
+#include <optional>
 #include <string>
 
 #include "cli/session.h"
@@ -11,6 +12,13 @@ namespace multiraft::cli {
 namespace {
 
 constexpr uint64_t kCertificateDaysMax = 3'650;
+constexpr const char* kWrongDays = "--days must be a number from 1 to 3650";
+
+std::optional<int64_t> certificate_days(const Arguments& arguments) {
+  const auto days = arguments.has("days") ? parse_number(arguments.text("days")) : 365;
+  if (!days || *days == 0 || *days > kCertificateDaysMax) return std::nullopt;
+  return static_cast<int64_t>(*days);
+}
 
 Exit explain_security_failure(Session& session, const Status& status) {
   session.complain(status.message());
@@ -34,17 +42,36 @@ Exit run_security_cert(Session& session, const Arguments& arguments) {
   const std::string& user = arguments.text("user");
   const std::string& folder = arguments.text("out");
   if (user.empty() || folder.empty()) return session.refuse_usage("give --user and --out");
-  const auto days = arguments.has("days") ? parse_number(arguments.text("days")) : 365;
-  if (!days || *days == 0 || *days > kCertificateDaysMax) {
-    return session.refuse_usage("--days must be a number from 1 to 3650");
-  }
-  const auto expires =
-      security::issue_client_certificate(*env::make_posix_environment(), arguments.text("DIR"),
-                                         {user, folder, static_cast<int64_t>(*days)});
+  const std::optional<int64_t> days = certificate_days(arguments);
+  if (!days) return session.refuse_usage(kWrongDays);
+  const auto expires = security::issue_client_certificate(
+      *env::make_posix_environment(), arguments.text("DIR"), {user, folder, *days});
   if (!expires) return explain_security_failure(session, expires.status());
   session.show_card({{"certificate", "certificate"}, {"key", "key"}, {"expires", "expires"}},
                     boost::json::object{{"certificate", folder + "/" + user + ".crt"},
                                         {"key", folder + "/" + user + ".key"},
+                                        {"expires", *expires}});
+  return Exit::kOk;
+}
+
+Exit run_security_tenant(Session& session, const Arguments& arguments) {
+  const std::string& directory = arguments.text("DIR");
+  if (directory.empty()) return session.refuse_usage("DIR is empty");
+  const std::optional<int64_t> days = certificate_days(arguments);
+  if (!days) return session.refuse_usage(kWrongDays);
+  const auto env = env::make_posix_environment();
+  const Status made = security::create_tenant_directory(*env, directory);
+  if (!made) return explain_security_failure(session, made);
+  const auto expires =
+      security::issue_client_certificate(*env, directory, {"client", directory, *days});
+  if (!expires) return explain_security_failure(session, expires.status());
+  session.show_card({{"authority", "authority"},
+                     {"certificate", "certificate"},
+                     {"key", "key"},
+                     {"expires", "expires"}},
+                    boost::json::object{{"authority", directory + "/client-ca.crt"},
+                                        {"certificate", directory + "/client.crt"},
+                                        {"key", directory + "/client.key"},
                                         {"expires", *expires}});
   return Exit::kOk;
 }
@@ -97,6 +124,11 @@ std::vector<Command> security_commands() {
         {"out", "FOLDER", "where NAME.crt and NAME.key are written"},
         {"days", "N", "how long it is valid (365)"}},
        run_security_cert},
+      {"security tenant",
+       "Creates an authority for the clients of one etcd store, and a first certificate.",
+       {{"DIR", "a new directory; `security cert` issues further certificates from it"}},
+       {{"days", "N", "how long the certificate is valid (365)"}},
+       run_security_tenant},
       {"security rotate",
        "Takes the next of three steps that replace authority, gossip key and admin token.",
        {directory},

@@ -105,17 +105,30 @@ Result<RotationStep> parse_step_after(std::string_view text) {
   return Status(StatusCode::kInvalidArgument, "does not name step 1 or 2 of a rotation");
 }
 
-}  // namespace
-
-Status create_directory(env::Environment& env, const std::string& directory) {
-  env::FileSystem& fs = env.file_system();
+/// `other_verb` is what the operator may have meant if it is not empty.
+Status create_empty(env::FileSystem& fs, const std::string& directory, const char* other_verb) {
   MR_RETURN_IF_ERROR(fs.create_directories(directory));
   const auto present = fs.list(directory);
   if (!present) return present.status();
-  if (!present->empty()) {
-    return {StatusCode::kAlreadyExists,
-            directory + " is not empty. Name a new directory, or use `security rotate`"};
-  }
+  if (present->empty()) return Status::ok();
+  return {StatusCode::kAlreadyExists,
+          directory + " is not empty. Name a new directory, or use `security " + other_verb + "`"};
+}
+
+}  // namespace
+
+Status create_tenant_directory(env::Environment& env, const std::string& directory) {
+  MR_RETURN_IF_ERROR(create_empty(env.file_system(), directory, "cert"));
+  const Result<Identity> authority = new_authority("tenant", seconds_now(env));
+  if (!authority) return authority.status();
+  return write_all(env.file_system(), directory,
+                   {{kClientAuthorityKeyFile, to_pem(authority->key)},
+                    {kClientAuthorityFile, to_pem(authority->chain.front())}});
+}
+
+Status create_directory(env::Environment& env, const std::string& directory) {
+  env::FileSystem& fs = env.file_system();
+  MR_RETURN_IF_ERROR(create_empty(fs, directory, "rotate"));
   const Result<Identity> of_nodes = new_authority("nodes", seconds_now(env));
   if (!of_nodes) return of_nodes.status();
   const Result<Identity> of_clients = new_authority("clients", seconds_now(env));

@@ -14,6 +14,10 @@ namespace multiraft::security {
 /// missing or empty.
 Status create_directory(env::Environment& env, const std::string& directory);
 
+/// Creates only an authority of clients, for one store. issue_client_certificate() works with such
+/// a directory. kAlreadyExists unless it is missing or empty.
+Status create_tenant_directory(env::Environment& env, const std::string& directory);
+
 struct ClientCertificateRequest {
   std::string user;
   std::string folder;  ///< Gets USER.crt and USER.key; created if it is missing.

@@ -1,0 +1,71 @@
+#include "cli/store_options.h"
+
+#include <array>
+#include <boost/json/array.hpp>
+#include <utility>
+
+#include "cli/input.h"
+#include "cli/session.h"
+
+namespace multiraft::cli {
+
+std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
+  std::vector<OptionSpec> options = {
+      {"etcd-port", "PORT", "the port on which the group speaks the etcd v3 API"},
+      {"quota-bytes", "N", "the store refuses to grow beyond this size (2147483648)"},
+      {"compact-after", "SECONDS", "the store compacts history of this age (0: never)"},
+      {"progress", "SECONDS", "interval of the store's progress notifications (600)"},
+      {"rate", "N", "requests per second that each node serves for the store (0: any number)"},
+      {"client-ca", "FILE", "the store speaks TLS, and admits only clients of this authority"}};
+  options.insert(options.end(), more.begin(), more.end());
+  return options;
+}
+
+Result<boost::json::object> read_store_options(const Arguments& arguments) {
+  constexpr std::array<std::pair<const char*, const char*>, 6> kFieldOfOption = {
+      {{"etcd-port", "port"},
+       {"quota-bytes", "quota_bytes"},
+       {"compact-after", "compact_after_s"},
+       {"progress", "progress_s"},
+       {"rate", "requests_per_s"},
+       {"first-revision", "first_revision"}}};
+  boost::json::object store;
+  for (const auto& [option, field] : kFieldOfOption) {
+    if (!arguments.has(option)) continue;
+    const std::optional<uint64_t> number = parse_number(arguments.text(option));
+    if (!number) {
+      return Status(StatusCode::kInvalidArgument, std::string("--") + option + " takes a number");
+    }
+    store[field] = *number;
+  }
+  if (arguments.has("client-ca")) {
+    const Result<std::string> pem = read_input(arguments.text("client-ca"));
+    if (!pem) return pem.status();
+    store["client_ca"] = *pem;
+  }
+  return store;
+}
+
+Exit show_endpoints(Session& session, const std::string& group) {
+  const Answer answer = session.get("/v1/groups/" + client::percent_encode(group));
+  if (!answer) return answer.exit;
+  const boost::json::value document = answer.json();
+  if (session.options().format != Format::kTable) {
+    session.show_card({}, document);
+    return Exit::kOk;
+  }
+  boost::system::error_code missing;
+  const boost::json::value* endpoints = document.find_pointer("/etcd/endpoints", missing);
+  if (endpoints == nullptr || !endpoints->is_array() || endpoints->as_array().empty()) {
+    session.complain("the store has no endpoints yet: start its members with -etcd HOST");
+    return Exit::kOk;
+  }
+  std::string line;
+  for (const boost::json::value& url : endpoints->as_array()) {
+    if (url.is_string()) line.append(line.empty() ? "" : ",").append(url.as_string().c_str());
+  }
+  session.write(printable(line) + "\n");
+  return Exit::kOk;
+}
+
+}  // namespace multiraft::cli
