@@ -6,12 +6,13 @@ import signal
 import pytest
 
 # Their assertions are shown in full, like those of the tests themselves. Before the first import.
-pytest.register_assert_rewrite("harness", "load", "contents", "aging", "settings")
+pytest.register_assert_rewrite("harness", "load", "contents", "aging", "settings", "stores")
 
 import http_client  # noqa: E402
 import openapi  # noqa: E402
 import scratch  # noqa: E402
 import settings  # noqa: E402
+import stores  # noqa: E402
 from harness import BIN, STEADY, Cluster  # noqa: E402
 from networks import Network  # noqa: E402
 from scratch import small_disk  # noqa: E402
@@ -89,6 +90,18 @@ def cluster(shared_cluster):
     for node in shared_cluster:
         assert node.is_alive(), node.tail()
         assert node.put(1, "still-serving", "yes").status == 204
+
+
+@pytest.fixture(scope="module")
+def store_cluster(new_shared_cluster):
+    """Three nodes with ports for etcd stores, shared by the tests of a file."""
+    return stores.start_with_stores(new_shared_cluster(flags=STEADY))
+
+
+@pytest.fixture
+def store(store_cluster):
+    """A new etcd store on these nodes."""
+    return stores.Store.create(store_cluster)
 
 
 @pytest.fixture

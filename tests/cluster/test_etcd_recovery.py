@@ -1,0 +1,133 @@
+"""etcd stores through backups, moves, lost disks and lost majorities. No revision comes twice."""
+
+import shutil
+import subprocess
+
+from harness import BIN, PORTS, eventually
+from stores import Store, add_node, b64, start_with_stores
+
+FLAGS = ("-election_ms=500", "-heartbeat_ms=50")
+JUMP = 1 << 40
+STATE = {"endpoints", "revision", "used_bytes"}
+
+
+def ctl(node, *arguments, status=0):
+    command = [BIN / "multiraftctl", "--endpoints", node.url, *map(str, arguments)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == status, done
+    return done.stdout + done.stderr
+
+
+def settings_of(node, group):
+    settings = node.ask("GET", f"/v1/groups/{group}").json()["etcd"]
+    return {name: settings[name] for name in settings.keys() - STATE}
+
+
+def assert_has_jumped(store, former_revision, jumps=1):
+    assert jumps * JUMP < store.put("after", "1") < (jumps + 1) * JUMP
+    old = store.post("kv/range", {"key": b64("k"), "revision": former_revision})[1]
+    assert "has been compacted" in old["message"]
+
+
+def test_TheBackupOfACluster_KeepsSettingsKeysAndLeases(new_cluster, tmp_path):
+    cluster = start_with_stores(new_cluster(flags=FLAGS), 1)
+    store = Store.create(cluster, quota_bytes=50_000_000, progress_s=7)
+    lease = store.call("lease/grant", {"TTL": 600})["ID"]
+    store.call("kv/put", {"key": b64("k"), "value": b64("saved"), "lease": lease})
+    largest = "L" * 4_000
+    store.put(largest, b"x" * 1_500_000)
+    cluster[1].write(1, "native", "too")
+    settings = settings_of(cluster[1], store.group)
+    ctl(cluster[1], "backup", "save", tmp_path / "backup")
+    ctl(cluster[1], "backup", "verify", tmp_path / "backup")
+    lost = store.put("k", "lost")
+
+    only = ["backup", "restore", tmp_path / "backup", "--only", store.group, "--yes"]
+    assert "needs a new one" in ctl(cluster[1], *only, status=4)
+    ctl(cluster[1], "group", "delete", store.group, "--yes")
+    ctl(cluster[1], *only)
+    assert store.wait().get("k") == b"saved"
+    assert_has_jumped(store, lost)
+    ctl(cluster[1], *only, "--continue")
+    assert store.get("after") == b"1"
+    assert cluster[1].stop() == 0
+
+    second = new_cluster(flags=FLAGS)
+    add_node(second, 1).start(["-restore", str(tmp_path / "backup")]).wait_ready()
+    restored = Store(second, store.group, store.port, [1]).wait()
+    assert settings_of(second[1], store.group) == settings
+    assert (restored.get("k"), len(restored.get(largest))) == (b"saved", 1_500_000)
+    assert second[1].read(1, "native").body == b"too\n"
+    assert restored.call("lease/timetolive", {"ID": lease, "keys": True})["keys"] == [b64("k")]
+    assert_has_jumped(restored, lost)
+
+
+def test_TheSnapshotOfEtcdctl_BecomesANewStore(new_cluster, tmp_path):
+    cluster = start_with_stores(new_cluster(flags=FLAGS), 1)
+    node, store = cluster[1], Store.create(cluster, progress_s=7)
+    revision = store.put("k", "saved")
+    file, cut = tmp_path / "snapshot.db", tmp_path / "cut.db"
+    store.etcdctl("snapshot", "save", file)
+    cut.write_bytes(file.read_bytes()[:-1])
+    assert "cut off" in ctl(node, "group", "restore", 8, "1", cut, status=1)
+    assert "choose another port" in ctl(node, "group", "restore", 8, "1", file, status=4)
+
+    copy = Store(cluster, 8, PORTS.take(), [1])
+    assert copy.urls()[0] in ctl(node, "group", "restore", 8, "1", file, "--etcd-port", copy.port)
+    assert copy.wait().get("k") == b"saved"
+    assert settings_of(node, 8) == {**settings_of(node, store.group), "port": copy.port}
+    assert_has_jumped(copy, revision)
+    assert store.put("k", "goes on") == revision + 1
+
+    # A second generation, from the route for any group.
+    file.write_bytes(node.ask("GET", "/v1/groups/8/backup").body)
+    third = Store(cluster, 9, PORTS.take(), [1])
+    ctl(node, "group", "restore", 9, "1", file, "--etcd-port", third.port)
+    assert_has_jumped(third.wait(), revision, jumps=2)
+
+
+def test_AStoreInRestoration_IsClosed_AlsoAfterARestart(new_cluster):
+    cluster = start_with_stores(new_cluster(flags=FLAGS), 1)
+    node, store = cluster[1], Store(cluster, 8, PORTS.take(), [1])
+    body = {"id": 8, "members": [1], "etcd": {"port": store.port, "restoring": True}}
+    assert node.ask("POST", "/v1/groups", body).status == 201
+    assert node.ask("POST", "/v1/groups/0/snapshot").status == 200
+    node.kill()
+    node.start().wait_ready()
+    assert "--continue" in node.request("GET", "/v1/health").text()
+    assert not store.serves(1)
+    assert node.ask("PUT", "/v1/groups/8/kv/k", b"v").status == 409
+    assert node.ask("PATCH", "/v1/groups/8", {"etcd": {"restoring": False}}).status == 200
+    assert store.wait().put("k", "v") == 2
+
+
+def test_MovesAndANewDiskKeepTheRevision_ButATakeoverJumps(new_cluster):
+    cluster = start_with_stores(new_cluster(flags=FLAGS))
+    one, store = cluster[1], Store.create(cluster, [2, 3])
+    revision = store.put("k", "old")
+    assert one.ask("PUT", f"/v1/groups/{store.group}/members", [1, 2, 3]).status == 200
+    store.nodes = [1, 2, 3]
+    assert one.ask("GET", f"/v1/groups/{store.group}").json()["etcd"]["endpoints"] == store.urls()
+
+    cluster[3].kill()
+    shutil.rmtree(cluster[3].state_dir)
+    cluster[3].start(["-replace_lost_disk"]).wait_ready()
+    cluster.wait_voters(store.group, [1, 2, 3])
+    cluster.wait_registry(3)
+    assert store.wait().put("k", "new", 3) == revision + 1
+    assert store.get("k", 1) == b"new"
+
+    cluster[2].kill()
+    cluster[3].kill()
+    eventually(
+        lambda: not one.request("GET", "/v1/cluster").json()["registry_leader"],
+        "the registry has lost its leader",
+    )
+    ctl(one, "unsafe", "recover", "--lost", "2,3", "--yes")
+    assert store.wait([1]).get("k") == b"new"
+    assert_has_jumped(store, revision)
+
+    one.kill()
+    one.start(["-force_new_cluster"]).wait_ready()
+    assert store.wait([1]).get("k") == b"new"
+    assert_has_jumped(store, revision, jumps=2)
