@@ -27,7 +27,7 @@ export async function eventually(condition, what) {
 /** Below the ports of outgoing connections, and of tests/cluster. */
 let nextPort = 10_000 + (process.pid % 50) * 40;
 
-async function freePort() {
+export async function freePort() {
   for (;;) {
     const port = nextPort++;
     const probe = net.createServer().listen(port, "127.0.0.1");

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Tab, startBrowser } from "./browser.js";
-import { Cluster, eventually } from "./cluster.js";
+import { Cluster, eventually, freePort } from "./cluster.js";
 
 const HOSTILE = `<img src=x onerror=alert(1)>"'&amp;\u202e`;
 
@@ -12,7 +12,7 @@ describe("an open cluster", () => {
   let cluster, node, browser, tab, page;
   before(async () => {
     cluster = await Cluster.start(3, { flags: ["-election_ms=4000"] });
-    await cluster.add();
+    await cluster.add(["-etcd=127.0.0.1"]);
     [node] = cluster.nodes;
     browser = await startBrowser();
   });
@@ -163,6 +163,22 @@ describe("an open cluster", () => {
     tab.expected = /404.*groups\/7/; // A request for it may be under way.
     await tab.act(null, { confirm: "group 7" });
     await tab.sees("2 groups");
+  });
+
+  test("an etcd store is created, shown and changed", async () => {
+    const port = await freePort();
+    await tab.go("#/groups");
+    await tab.act("Create an etcd store", { Number: "9", Nodes: "3, 4", Port: String(port) });
+    await tab.sees(`etcd, port ${port}`);
+    await page.getByRole("link", { name: "Group 9" }).click();
+    await tab.sees(`http://127.0.0.1:${port}`);
+    assert.equal(await page.getByRole("link", { name: "Browse its keys" }).count(), 0);
+    await tab.act("Change the limits", { "Compact after seconds": "300" });
+    await tab.sees("after 5 min");
+    await tab.inspect("store");
+    assert.equal((await node.ask("GET", "/v1/groups/9")).etcd.compact_after_s, 300);
+    await tab.go("#/groups");
+    await node.ask("DELETE", "/v1/groups/9");
   });
 
   test("an operation is shown and cancelled; events are filtered", async () => {

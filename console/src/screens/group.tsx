@@ -8,6 +8,7 @@ import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton } from "../parts/action";
 import { Badge, Card, Facts, Loaded, Notice, Screen, Table } from "../parts/basics";
+import { StoreCard } from "./etcd_store";
 
 type Group = Api["Group"];
 type Member = Api["Member"];
@@ -116,6 +117,7 @@ function Details({ group }: { group: Group }) {
         "Age of these facts": group.age_ms ? duration(group.age_ms) : undefined,
       }} />
     </Card>
+    {group.etcd && <StoreCard id={group.id} store={group.etcd} />}
     <Card title="Members" actions={mayChange && others.length > 0 &&
       <ActionButton label="Add a member" action={() => add(group, others)} />}>
       <Table label="members" titles={["Node", "Role", "Replication", "#Lag in entries", ""]}>
@@ -133,7 +135,7 @@ export function GroupScreen({ id }: { id: string }) {
   const polled = usePoll(async () => (isGone ? undefined : getGroup(id)), 2_000, `${id} ${isGone}`);
   const group = polled.data;
   return <Screen title={`Group ${id}`} actions={group && id !== "0" && <>
-    {user.prefixes("reader", id).length > 0 &&
+    {!group.etcd && user.prefixes("reader", id).length > 0 &&
       <a class="button" href={href("keys", { group: id })}>Browse its keys</a>}
     {user.is("admin") &&
       <ActionButton label="Delete the group" tone="danger"

@@ -6,8 +6,9 @@ import { count, listOf, plural, wholeNumber, words } from "../lib/format";
 import { href } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
-import { type Action, ActionButton } from "../parts/action";
+import { type Action, ActionButton, type Field } from "../parts/action";
 import { Badge, Card, Empty, Filter, Loaded, Screen, Titles } from "../parts/basics";
+import { createStore } from "./etcd_store";
 
 type Group = Api["Group"];
 
@@ -15,14 +16,16 @@ type Group = Api["Group"];
 const ROW_HEIGHT = 40;
 const ROWS_BEYOND_VIEW = 10;
 
+const groupFields = (nodes: Api["Node"][]): Field[] => [
+  { name: "id", label: "Number", hint: "Leave it empty to let the cluster choose." },
+  { name: "members", label: "Nodes", hint: "Their numbers, separated by commas.",
+    value: nodes.filter((n) => n.state === "live").slice(0, 3).map((n) => n.id).join(", ") },
+];
+
 const create = (nodes: Api["Node"][]): Action => ({
   title: "Create a group",
   plan: ["An explicit group has its own keys, is never split, and stays on the nodes you name."],
-  fields: [
-    { name: "id", label: "Number", hint: "Leave it empty to let the cluster choose." },
-    { name: "members", label: "Nodes", hint: "Their numbers, separated by commas.",
-      value: nodes.filter((n) => n.state === "live").slice(0, 3).map((n) => n.id).join(", ") },
-  ],
+  fields: groupFields(nodes),
   run: ({ id, members }) => change("POST", "/v1/groups", {
     id: id?.trim() ? wholeNumber(id, "The number") : undefined,
     members: listOf(members).map((member) => wholeNumber(member, "A node")),
@@ -32,6 +35,7 @@ const create = (nodes: Api["Node"][]): Action => ({
 function matches(group: Group, filter: string): boolean {
   const node = /^node (\d+)$/.exec(filter)?.[1];
   if (node !== undefined) return group.members.some(({ id }) => id === Number(node));
+  if (filter === "etcd") return group.etcd !== undefined;
   return String(group.id).startsWith(filter) || words(group.state).includes(filter);
 }
 
@@ -40,6 +44,7 @@ function Row({ group, index }: { group: Group; index: number }) {
     <td>
       <a href={href("groups", { id: String(group.id) })}>Group {group.id}</a>{" "}
       {group.id === 0 && <span class="muted">registry</span>}
+      {group.etcd && <span class="muted">etcd, port {group.etcd.port}</span>}
     </td>
     <td><Badge state={group.state} /></td>
     <td>{group.leader === null ? "–" : `Node ${group.leader}`}</td>
@@ -88,8 +93,10 @@ export function Groups() {
   const groups = usePoll(
     async () => (await getAll<Api["Groups"]>("/v1/groups")).flatMap((page) => page.groups), 3_000);
   const nodes = usePoll(getNodes, 30_000).data;
-  return <Screen title="Groups" actions={useUser().is("operator") && nodes &&
-    <ActionButton label="Create a group" tone="primary" action={() => create(nodes)} />}>
+  return <Screen title="Groups" actions={useUser().is("operator") && nodes && <>
+    <ActionButton label="Create an etcd store" action={() => createStore(groupFields(nodes))} />
+    <ActionButton label="Create a group" tone="primary" action={() => create(nodes)} />
+  </>}>
     <Loaded from={groups}>{(all) => <List groups={all} />}</Loaded>
   </Screen>;
 }

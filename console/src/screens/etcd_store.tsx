@@ -1,0 +1,71 @@
+// What is special about a group that speaks the etcd v3 API.
+
+import { type Api, change, send } from "../lib/api";
+import { count, duration, listOf, size, wholeNumber } from "../lib/format";
+import { useUser } from "../lib/user";
+import { type Action, ActionButton, type Field, type Values } from "../parts/action";
+import { Card, Facts, Notice } from "../parts/basics";
+
+type Settings = Api["Store"];
+
+const limitFields = (now?: Settings): Field[] => [
+  { name: "quota_bytes", label: "Quota in bytes", value: String(now?.quota_bytes ?? 2 ** 31) },
+  { name: "compact_after_s", label: "Compact after seconds",
+    value: String(now?.compact_after_s ?? 0), hint: "0: only its clients compact the history." },
+  { name: "requests_per_s", label: "Requests per second", value: String(now?.requests_per_s ?? 0),
+    hint: "At each node. 0: any number." },
+];
+
+const limitsOf = (values: Values) => ({
+  quota_bytes: wholeNumber(values.quota_bytes, "The quota"),
+  compact_after_s: wholeNumber(values.compact_after_s, "The age for compaction"),
+  requests_per_s: wholeNumber(values.requests_per_s, "The number of requests"),
+});
+
+/** `groupFields` ask for the number and the members. */
+export const createStore = (groupFields: Field[]): Action => ({
+  title: "Create an etcd store",
+  plan: ["A store is a group that speaks the etcd v3 API on a port of its own."],
+  fields: [
+    ...groupFields,
+    { name: "port", label: "Port", hint: "Every node that runs with -etcd opens it." },
+    ...limitFields(),
+    { name: "client_ca", label: "Authority of its clients", lines: 4,
+      hint: "A certificate in PEM. Needed on a secure cluster; otherwise leave it empty." },
+  ],
+  run: (values) => change("POST", "/v1/groups", {
+    id: values.id?.trim() ? wholeNumber(values.id, "The number") : undefined,
+    members: listOf(values.members).map((member) => wholeNumber(member, "A node")),
+    etcd: {
+      port: wholeNumber(values.port, "The port"),
+      ...limitsOf(values),
+      client_ca: values.client_ca?.trim() ? values.client_ca : undefined,
+    },
+  } satisfies Api["NewGroup"]),
+});
+
+const changeLimits = (id: Api["Group"]["id"], now: Settings): Action => ({
+  title: `Change the limits of store ${id}`,
+  fields: limitFields(now),
+  run: async (values) => void await send("PATCH", `/v1/groups/${id}`,
+    { json: { etcd: limitsOf(values) } satisfies Api["GroupChange"] }),
+});
+
+export function StoreCard({ id, store }: { id: Api["Group"]["id"]; store: Settings }) {
+  return <Card title="etcd store" actions={useUser().is("operator") &&
+    <ActionButton label="Change the limits" action={() => changeLimits(id, store)} />}>
+    {store.restoring && <Notice tone="bad">It is closed until its restoration ends.</Notice>}
+    <Facts of={{
+      Endpoints: store.endpoints.length === 0 ? "none: start its members with -etcd"
+        : store.endpoints.map((url) => <div class="mono">{url}</div>),
+      Port: String(store.port),
+      Clients: store.client_ca ? "with a certificate of its authority" : "anybody",
+      Revision: store.revision,
+      Used: store.used_bytes === undefined ? undefined : size(store.used_bytes),
+      Quota: size(store.quota_bytes),
+      Compaction:
+        store.compact_after_s ? `after ${duration(store.compact_after_s * 1000)}` : "by clients",
+      "Requests per second": store.requests_per_s ? count(store.requests_per_s) : "any number",
+    }} />
+  </Card>;
+}
