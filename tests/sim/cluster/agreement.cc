@@ -39,6 +39,7 @@ std::string Agreement::applied(GroupId id, const Command& command) {
 /// an index has seen all earlier ones.
 std::string Agreement::remember(GroupId id, Group& group, const Command& command) {
   ++commands_;
+  if (id == kStoreGroup) return "";
   kv::CommandView view;
   if (kv::decode_command(command.data, view) != kv::ResultCode::kApplied) return "";
   if (is_range_group(id)) return key_space_.apply(id, command);

@@ -19,6 +19,9 @@
 
 namespace multiraft::sim {
 
+/// The group that is a store, in the runs that have one. Its clients judge it (store_history.h).
+inline constexpr GroupId kStoreGroup{1000};
+
 /// Each check returns a description of the violation, which begins with its kind, or an empty
 /// string if everything is right.
 class Agreement {

@@ -88,6 +88,7 @@ uint64_t Chaos::any_node() {
 }
 
 GroupId Chaos::any_group() {
+  if (settings_.store && random_.chance(0.4)) return kStoreGroup;
   // Prefer the first groups, because clients use them most.
   const size_t among = random_.chance(0.7) ? std::min<size_t>(3, operators_.groups().size())
                                            : operators_.groups().size();

@@ -26,6 +26,11 @@ constexpr const char* kRequiredPoints[] = {
     "sim: answers to heartbeats arrive late and out of order",
     "sim: partition while a node has not applied two changes",
     "sim: quorum of a commit checked",
+    // Stores.
+    "sim: a lease of the store ends",
+    "sim: a transaction of the store succeeds",
+    "sim: the store is compacted",
+    "sim: history of the store gone for a watcher",
     // Snapshots.
     "snapshot installed",
     "snapshot stream resumed",

@@ -37,6 +37,9 @@ Machines::Machines(const Settings& settings, Trace trace)
     operations.reset();
   };
   watch_.ends = [this] { attention_ = true; };
+  watch_.store_ends = [this](NodeId id) {
+    if (store_ends_) store_ends_(id.value);
+  };
   for (uint64_t id = 1; id <= settings.nodes; ++id) {
     ids_.push_back(id);
     machines_[id].node = std::make_unique<SimNode>(scheduler_, network_, node_settings(id),
@@ -295,6 +298,7 @@ void Machines::stall_engine(uint64_t id, int64_t ns) {
 void Machines::set_clock_rate(uint64_t id, int64_t permille) {
   say(id, "has a clock that goes at " + std::to_string(permille) + "/1000");
   node(id).environment().set_clock_rate(permille);
+  fastest_clock_ = std::max(fastest_clock_, permille);
 }
 
 void Machines::cut(uint64_t from, uint64_t to, int64_t ns) {

@@ -70,6 +70,8 @@ class Machines {
   /// Its engine takes no batch.
   void stall_engine(uint64_t id, int64_t ns);
   void set_clock_rate(uint64_t id, int64_t permille);
+  /// The highest rate that any clock has had, in thousandths.
+  int64_t fastest_clock() const { return fastest_clock_; }
   /// Cuts one direction of a connection for a while.
   void cut(uint64_t from, uint64_t to, int64_t ns);
   /// Cuts the node off from all others.
@@ -105,6 +107,8 @@ class Machines {
   // -- What happens.
   void on_process_start(std::function<void(uint64_t id)> notice) { started_ = std::move(notice); }
   void on_process_end(std::function<void(uint64_t id)> notice) { ended_ = std::move(notice); }
+  /// The node is about to lose its replica of the store, or to end.
+  void on_store_end(std::function<void(uint64_t id)> notice) { store_ends_ = std::move(notice); }
   void say(uint64_t node, std::string_view text) const;
   bool traces() const { return trace_ != nullptr; }
   void violate(const std::string& what);
@@ -138,6 +142,7 @@ class Machines {
 
   const Settings& settings_;
   const Trace trace_;
+  std::function<void(uint64_t)> store_ends_;  ///< Outlives the nodes, which call it.
   mutable env::SimScheduler scheduler_;
   env::SimNetwork network_;
   NodeWatch watch_;
@@ -149,6 +154,7 @@ class Machines {
   std::multimap<env::MonotonicTime, std::function<void()>> due_;
   std::function<void(uint64_t)> started_;
   std::function<void(uint64_t)> ended_;
+  int64_t fastest_clock_ = 1000;
   uint64_t favourite_ = 0;
   uint64_t damaged_ = 0;
   uint64_t moved_ = 0;

@@ -101,7 +101,17 @@ bool Operators::found_cluster() {
       service.create_group({}, group, nodes, as_status<service::Done>(answered));
     });
   }
-  return machines_.wait([&] { return made == settings_.groups; }, limit_ns);
+  return machines_.wait([&] { return made == settings_.groups; }, limit_ns) &&
+         (!settings_.store || create_store(limit_ns));
+}
+
+bool Operators::create_store(int64_t limit_ns) {
+  service::NewGroup wanted{kStoreGroup, {}};
+  for (const NodeId node : some_nodes()) wanted.members.push_back({node, service::Place::kVoter});
+  wanted.store.emplace().settings.port = 2379;
+  change("create the store", service::CreateGroups{{std::move(wanted)}});
+  return machines_.wait([&] { return open_questions_.empty() && view()->store(kStoreGroup); },
+                        limit_ns);
 }
 
 GroupId Operators::create_group() {

@@ -100,6 +100,7 @@ class Operators {
     uint64_t hash = 0;
   };
 
+  bool create_store(int64_t limit_ns);
   void ask(const std::string& what, Question question);
   void ask_to_remove(GroupId group, uint64_t id);
   void change(const std::string& what, service::Change change, bool force = false);

@@ -373,6 +373,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   divide(prng, s);
   draw_upkeep(prng, s);
   if (!prng.chance(kLargeRuns)) make_small(prng, s);
+  s.store = prng.chance(0.3) && schedule != Schedule::kBrokenClocks;
   s.nodes = std::max<uint64_t>(s.nodes, 4);  // Replicas can only move if there is a spare node.
   return s;
 }

@@ -154,6 +154,8 @@ struct Settings {
   bool merges_all = false;       ///< All ranges are small enough for placement to merge them.
   double repeatable_writes = 0;  ///< Share of writes with an idempotency key.
 
+  bool store = false;  ///< There is a store, with clients of the etcd API.
+
   // -- The faults.
   uint64_t chaos_elections = 30;  ///< Duration of the faults, in election timeouts.
   uint64_t faults = 20;           ///< Number of faults.

@@ -76,6 +76,9 @@ node::KvNodeOptions SimNode::kv_node_options() const {
   options.measure_interval_ns = 2 * settings_.election_ns;
   options.measure_idle_interval_ns = 6 * settings_.election_ns;
   options.balance_interval_ns = 10 * settings_.election_ns;
+  options.stores.on_service = [this](GroupId, grpc::Service* service) {
+    if (service == nullptr && watch_.store_ends) watch_.store_ends(settings_.id);
+  };
   if (settings_.compares) options.compare_interval_ns = 72 * settings_.election_ns;
   return options;
 }
@@ -194,6 +197,7 @@ Status SimNode::give_up_replicas() {
 
 void SimNode::destroy() {
   running_ = false;
+  if (node_ && watch_.store_ends) watch_.store_ends(settings_.id);
   node_.reset();
   engine_ = nullptr;
 }

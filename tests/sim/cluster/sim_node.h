@@ -51,6 +51,8 @@ struct NodeWatch {
   std::function<void(NodeId)> born;
   /// Called when the process must end; SimNode knows the reason. May be null.
   std::function<void()> ends;
+  /// Called before a store goes, as its port would be. May be null.
+  std::function<void(NodeId)> store_ends;
 };
 
 /// A machine that outlives the processes on it. Call it only from outside of the scheduler's tasks.
@@ -111,6 +113,7 @@ class SimNode final : public node::NodeListener {
   void post(Callback<void(service::Service&)> task);
   /// Use it only on the executor of that worker.
   keyspace::Router& router(uint32_t worker) { return node_->router(worker); }
+  etcd::Stores& stores() { return node_->stores(); }
   /// Delivers changes to clients that watch keys.
   service::WatchFeed& feed() { return node_->watch_feed(); }
 

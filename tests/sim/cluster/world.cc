@@ -12,6 +12,7 @@
 #include "placement_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
+#include "store_clients.h"
 #include "voter_judge.h"
 #include "watchers.h"
 #include "write_probe.h"
@@ -44,6 +45,7 @@ class World {
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
         key_watchers_(machines_, settings),
+        store_clients_(machines_, settings),
         chaos_(machines_, operators_, probe_, wiretap_, settings),
         drill_(machines_, operators_, voter_judge_, settings) {
     machines_.on_process_start([this](uint64_t id) { node_judge_.process_started(id); });
@@ -101,6 +103,7 @@ class World {
                       static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns());
     watchers_.begin(operators_.groups());
     key_watchers_.begin();
+    store_clients_.begin();
     watch_deadlines();
     chaos_.run();
   }
@@ -146,6 +149,7 @@ class World {
     clients_.end();
     range_clients_.end();
     key_watchers_.calm_down();
+    store_clients_.end();
     missing = "a request is not answered";
     if (!machines_.wait([&] { return clients_.idle() && range_clients_.idle(); }, limit_ns))
       return stuck("clients wait");
@@ -156,6 +160,9 @@ class World {
     range_clients_.begin_probes();
     if (!machines_.wait([&] { return range_clients_.probes_succeeded(missing); }, limit_ns)) {
       return stuck("a router does not reach all ranges");
+    }
+    if (!machines_.wait([&] { return store_clients_.are_done(missing); }, limit_ns)) {
+      return stuck("the store does not recover");
     }
     if (!probe_.write_everywhere(limit_ns, missing)) {
       return stuck("a group takes no writes");
@@ -202,6 +209,7 @@ class World {
   RangeJudge range_judge_;
   Watchers watchers_;
   KeyWatchers key_watchers_;
+  StoreClients store_clients_;
   Chaos chaos_;
   PlacementDrill drill_;
 };
