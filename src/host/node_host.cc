@@ -45,7 +45,9 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
              Callback<void(WriteResult)> done) override;
   void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) override;
   void inspect(GroupId group, Callback<void(ReadPermit)> done) override {
-    pass_read(group, ReadMode::kLocal, std::move(done));
+    on_owner(group, [group, done = std::move(done)](Worker& worker) mutable {
+      worker.read(group, ReadMode::kLocal, std::move(done), /*is_inspection=*/true);
+    });
   }
   void serve_until(env::MonotonicTime until, const std::vector<GroupId>& barred) override {
     gate_->open_until(until, barred);
@@ -392,7 +394,7 @@ void NodeHostImpl::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)>
 
 void NodeHostImpl::pass_read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
   on_owner(group, [group, mode, done = std::move(done)](Worker& worker) mutable {
-    worker.read(group, mode, std::move(done));
+    worker.read(group, mode, std::move(done), /*is_inspection=*/false);
   });
 }
 

@@ -82,6 +82,7 @@ class NodeHost {
   /// thread of the GROUP'S worker, where the state machine may be read.
   virtual void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) = 0;
   /// Like a read with ReadMode::kLocal, for the node's own housekeeping: see serve_until().
+  /// It does not make a follower that applies in sweeps catch up.
   virtual void inspect(GroupId group, Callback<void(ReadPermit)> done) {
     read(group, ReadMode::kLocal, std::move(done));
   }

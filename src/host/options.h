@@ -86,6 +86,10 @@ struct HostOptions {
   /// Sees each client's command that this node proposes as leader, on the group's worker. May be
   /// null.
   std::function<void(GroupId, std::string_view payload)> on_propose;
+  /// Whether somebody waits for each change of this state, as a watcher does. If not, a busy
+  /// follower applies in sweeps (replica/apply_pace.h); reads end that by themselves. Called once
+  /// per tick, on the group's worker. Null: always. Not called for group 0.
+  std::function<bool(GroupId, StateMachine&)> is_awaited;
 
   uint64_t worker_buffer_bytes() const {
     return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);

@@ -158,7 +158,8 @@ void GroupState::relocate(uint64_t from, uint64_t to, LogIndex low,
   count_memory();
 }
 
-bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max) {
+bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max,
+                               const EntryView* scanned) {
   const uint64_t index = entry.index.value;
   if (log_start_ && index <= log_start_->index.value) return true;  // Compacted since.
   // Entries between the start of the log and the first one seen come later; if not,
@@ -173,6 +174,7 @@ bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64
     first_ = index;
   } else if (index > end()) {
     if (index - end() > holes_max) return false;
+    drop_cached_front(cache_.size());
     while (end() < index) {
       terms_.append(end(), 0);
       segments_.append(end(), 0);
@@ -181,8 +183,10 @@ bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64
   }
   if (index == end()) {
     place(entry, location);
+    cache_scanned(scanned);
     return true;
   }
+  if (index >= cache_begin()) drop_cached_front(index + 1 - cache_begin());
   drop_live(index, index + 1);
   refs_[index - first_] = {location.offset, entry};
   terms_.assign(index, index + 1, end(), entry.term.value);
@@ -191,6 +195,21 @@ bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64
   count_entry(entry.data_bytes);
   context_.segments.add_live(location.segment, live_size(entry.data_bytes));
   return true;
+}
+
+/// After a restart every replica applies the end of its log again. Thousands of them would wait for
+/// their reads, and meanwhile could not hibernate.
+void GroupState::cache_scanned(const EntryView* scanned) {
+  if (scanned == nullptr) return drop_cached_front(cache_.size());
+  const auto fits = [&] {
+    return context_.cache_bytes + scanned->data.size() + sizeof(Cached) <=
+           context_.scan_cache_bytes;
+  };
+  while (!fits() && !cache_.empty()) drop_cached_front(1);
+  if (!fits()) return;
+  Cached cached{SharedBytes::copy_of(scanned->data), scanned->checksum};
+  context_.cache_bytes += cached.memory_bytes();
+  cache_.push_back(std::move(cached));
 }
 
 Status GroupState::finish_recovery() {

@@ -57,6 +57,8 @@ class OldEntries;
 struct GroupContext {
   SegmentTable segments;
   uint64_t cache_bytes = 0;
+  /// Recovery keeps the newest entries that it reads while `cache_bytes` is below this.
+  uint64_t scan_cache_bytes = 0;
   uint64_t cache_misses = 0;
   /// Sum of GroupState::memory_bytes(). Adding up ten thousand groups would pause the worker.
   uint64_t index_bytes = 0;
@@ -136,7 +138,10 @@ class GroupState final : public GroupLog {
   // -- Recovery. Records may contain entries whose predecessors come in later records, so the index
   // may have gaps until finish_recovery() (docs/formats/log.md, "Rewriting").
   /// Like append() and relocate(), but gaps are allowed. False: the index is impossible.
-  bool recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max);
+  /// With `scanned`, the whole entry, it stays in the cache if GroupContext::scan_cache_bytes
+  /// allows.
+  bool recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max,
+                     const EntryView* scanned = nullptr);
   /// For a group whose creation lies before the recovered records.
   void set_replica(ReplicaId replica) { replica_ = replica; }
   /// Applies the summary of one segment. False if it is impossible.
@@ -197,6 +202,8 @@ class GroupState final : public GroupLog {
   /// The entry at `index` was replaced: updates the list of configuration changes.
   void note_type(uint64_t index, raft::EntryType type);
   void place(const EntryMeta& entry, Location location);
+  /// The entry that was just placed at the end.
+  void cache_scanned(const EntryView* scanned);
   void count_entry(uint32_t data_bytes);
   /// Updates GroupContext::index_bytes. Call it after memory_bytes() may have changed.
   void count_memory();

@@ -69,6 +69,7 @@ Status LogImpl::start() {
   auto lock = files.lock(options_.directory + "/LOCK");
   if (!lock) return lock.status();
   lock_ = std::move(*lock);
+  context_.scan_cache_bytes = options_.cache_bytes / 2;
   Recovery recovery(files, options_.directory, options_.full_scan_bytes, context_, groups_);
   Result<RecoveredLog> found = recovery.run();
   if (!found) return found.status();

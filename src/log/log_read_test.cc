@@ -56,6 +56,20 @@ class LogReadTest : public ::testing::Test {
   std::vector<uint64_t> ready_;
 };
 
+TEST_F(LogReadTest, AfterARestart_TheNewestEntriesAreCached_WithinTheLimit) {
+  h_.create(1);
+  h_.append(1, 1, 300, 1);
+  h_.append(1, 298, 3, 2);
+  h_.settle();
+  h_.close();
+  h_.options.cache_bytes = 4000;
+  open();
+  expect_entries(1, 298, 301, 2);
+  expect_entries(1, 295, 298, 1);
+  EXPECT_LE(h_.log().stats().cache_bytes, 4000U);
+  EXPECT_EQ(ask(1, 1, 2), StatusCode::kUnavailable);
+}
+
 TEST_F(LogReadTest, OldEntries_AreReadByAnotherThread_AndTheGroupIsNotified) {
   h_.create(1);
   h_.append(1, 1, 5, 1);

@@ -267,7 +267,7 @@ bool Recovery::replay_entries(GroupState& group, uint64_t id, uint64_t batch_off
     const EntryMeta meta{entry.index, entry.term, entry.type,
                          static_cast<uint32_t>(entry.data.size())};
     const Location location{id, static_cast<uint32_t>(batch_offset + entry.offset)};
-    if (!group.recover_entry(meta, location, holes_max_)) return false;
+    if (!group.recover_entry(meta, location, holes_max_, &entry)) return false;
   }
   return true;
 }

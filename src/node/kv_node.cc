@@ -68,6 +68,9 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.engine = [this](GroupId) -> StateMachineEngine& { return *engine_; };
   host.engines = {engine_.get()};
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
+  host.is_awaited = [this](GroupId group, StateMachine&) {
+    return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
+  };
   host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, engine_.get());
   host.on_propose = std::bind_front(&upkeep::RangeMeter::see_command, &ranges_.meter());
   options.cluster.flush_engine = std::bind_front(&KvNode::flush_in_background, this);

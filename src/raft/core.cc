@@ -69,6 +69,7 @@ Status Core::step_checked(Message message) {
   if (config_.liveness != nullptr) wake_for(message);
   switch (message.type) {
     case MessageType::kWake:
+      end_patience(message.from);
       return Status::ok();
     case MessageType::kStorageApplyResp:
       handle_storage_apply_resp(message);
@@ -314,6 +315,7 @@ void Core::become_leader() {
 void Core::tick() {
   ++ticks_;
   log_.retry_reads();
+  free_buffers();
   if (hibernates_) return;
   if (leader_role()) {
     tick_leader();
@@ -321,7 +323,6 @@ void Core::tick() {
     tick_election();
   }
   expire_reads();
-  log_.shrink();
 }
 
 void Core::tick_election() {
@@ -401,6 +402,7 @@ size_t Core::memory_bytes() const {
   }
   bytes +=
       (messages_.capacity() + after_append_.capacity() + on_advance_.capacity()) * sizeof(Message);
+  bytes += spare_messages_.capacity() * sizeof(Message) + spare_entries_.capacity() * sizeof(Entry);
   bytes += read_states_.capacity() * sizeof(ReadState);
   return bytes + log_.memory_bytes();
 }

@@ -38,6 +38,7 @@ class Core {
   Status step(Message message);
   void tick();
   void campaign();
+  void campaign_first() { start_campaign(Campaign::kVote); }
   Result<ProposalPosition> propose(std::vector<Entry> entries);
   /// Makes an entry that has no position in the log yet, with the checksum of its payload.
   Entry make_entry(EntryType type, SharedBytes data) const;
@@ -55,6 +56,7 @@ class Core {
     if (!electable) wake();
   }
   void hold_applying(bool hold) { log_.hold_applying(hold); }
+  void set_patient(bool patient);
   void retry_reads();
   void announce_commit();
   bool commit_is_news() const;
@@ -62,6 +64,8 @@ class Core {
   void report_snapshot(ReplicaId member, bool ok);
   bool has_ready() const;
   Ready ready();
+  void recycle(std::vector<Message> used);
+  void recycle(std::vector<Entry> used);
   void advance();
 
   ReplicaId id() const { return config_.id; }
@@ -169,6 +173,7 @@ class Core {
   void handle_rejection(Progress& member, const Message& message);
   void handle_acceptance(LeaderRole& leader, Progress& member, LogIndex index);
   void handle_heartbeat_response(const Message& message);
+  void end_patience(ReplicaId id_of_member);
   bool maybe_commit(LeaderRole& leader);
 
   // -- follower.cc
@@ -186,7 +191,8 @@ class Core {
   void maybe_leave_joint();
 
   // -- read_index.cc
-  void leader_read(LeaderRole& leader, ReplicaId from, ReadId id, ReadMode mode);
+  void leader_read(LeaderRole& leader, ReplicaId from, ReadId id, ReadMode mode, Term asked_in);
+  bool request_confirms(const PendingRead& read) const;
   void answer_read(ReplicaId from, ReadId id, LogIndex index);
   void refuse_read(ReplicaId from, ReadId id);
   void confirm_read(LeaderRole& leader, PendingRead read);
@@ -215,6 +221,7 @@ class Core {
   // -- ready.cc
   std::optional<StorageAppend> take_append();
   std::optional<StorageApply> take_apply();
+  void free_buffers();
   void keep_for_advance(const StorageAppend* append, const StorageApply* apply);
   Message append_response(const std::shared_ptr<const Snapshot>& snapshot) const;
   Message apply_response(const std::vector<Entry>& entries) const;
@@ -235,6 +242,7 @@ class Core {
   uint64_t promised_until_tick_ = 0;
   bool electable_ = true;    ///< See Raft::set_electable().
   bool hibernates_ = false;  ///< Only a leader, or a follower that has one.
+  bool patient_ = false;     ///< See Raft::set_patient().
   Prng random_;
 
   std::vector<Message> messages_;
@@ -243,6 +251,9 @@ class Core {
   /// Synchronous mode only: messages to process in advance().
   std::vector<Message> on_advance_;
   std::vector<ReadState> read_states_;
+  // Empty; see Raft::recycle().
+  std::vector<Message> spare_messages_;
+  std::vector<Entry> spare_entries_;
 
   // The state in the last Ready.
   SoftState reported_soft_state_;

@@ -28,6 +28,7 @@ Status Core::handle_append(Message message) {
   Message answer;
   answer.type = MessageType::kAppResp;
   answer.to = message.from;
+  answer.patient = patient_;
   if (message.index < log_.committed()) {
     // An old message: all that can be said is that committed entries match.
     answer.index = log_.committed();
@@ -59,6 +60,20 @@ Status Core::handle_append(Message message) {
   }
   send(std::move(answer));
   return Status::ok();
+}
+
+void Core::set_patient(bool patient) {
+  if (!std::exchange(patient_, patient) || patient) return;
+  // Otherwise nothing is missing, and the answer to the next append tells the leader.
+  if (following() == nullptr || leader() == kNoReplica || log_.committed() == log_.last_index()) {
+    return;
+  }
+  Message call;
+  call.type = MessageType::kWake;
+  call.from = id();
+  call.to = leader();
+  // Behind the answers that still call this replica patient.
+  after_append_.push_back(std::move(call));
 }
 
 Status Core::handle_heartbeat(const Message& message) {

@@ -52,6 +52,7 @@ Raft::Raft(Raft&&) noexcept = default;
 Status Raft::step(Message message) { return core_->step(std::move(message)); }
 void Raft::tick() { core_->tick(); }
 void Raft::campaign() { core_->campaign(); }
+void Raft::campaign_first() { core_->campaign_first(); }
 
 Result<ProposalPosition> Raft::propose(std::vector<Payload> payloads) {
   MR_ASSERT_MSG(!payloads.empty(), "a proposal of nothing");
@@ -103,6 +104,7 @@ void Raft::wake() { core_->wake(); }
 void Raft::step_down() { core_->step_down(); }
 void Raft::set_electable(bool electable) { core_->set_electable(electable); }
 void Raft::hold_applying(bool hold) { core_->hold_applying(hold); }
+void Raft::set_patient(bool patient) { core_->set_patient(patient); }
 void Raft::retry_reads() { core_->retry_reads(); }
 void Raft::announce_commit() { core_->announce_commit(); }
 void Raft::report_unreachable(ReplicaId member) { core_->report_unreachable(member); }
@@ -110,6 +112,8 @@ void Raft::report_snapshot(ReplicaId member, bool ok) { core_->report_snapshot(m
 
 bool Raft::has_ready() const { return core_->has_ready(); }
 Ready Raft::ready() { return core_->ready(); }
+void Raft::recycle(std::vector<Message> used) { core_->recycle(std::move(used)); }
+void Raft::recycle(std::vector<Entry> used) { core_->recycle(std::move(used)); }
 void Raft::advance() { core_->advance(); }
 
 ReplicaId Raft::id() const { return core_->id(); }

@@ -108,6 +108,10 @@ struct Config {
   /// and show to watchers, only what they know to be committed.
   bool announce_commits = true;
 
+  /// With three voters, the read request of a follower confirms the leader by itself, without a
+  /// round of heartbeats (read_index.cc). It takes effect between members that both set it.
+  bool quick_reads = false;
+
   // -- Leases: the leader answers reads without asking other members (thesis 6.4.1, lease.h).
 
   /// If not 0, each answer to a heartbeat promises that this replica neither votes nor campaigns
@@ -273,6 +277,8 @@ class Raft {
   void tick();
   /// Starts an election.
   void campaign();
+  /// The same without a pre-vote, for the first election of a group: it has no leader to disturb.
+  void campaign_first();
   /// Appends entries at the leader and returns the position of the first one. kUnavailable: no
   /// leader is known, leadership is being transferred, or this replica has left the group;
   /// kOverloaded: too much is uncommitted. After an error nothing was appended. A follower with
@@ -314,6 +320,10 @@ class Raft {
   /// True: no Ready contains entries to apply, because the state machine accepts none at present.
   /// Committed entries wait in the log. False at the start.
   void hold_applying(bool hold);
+  /// True: this follower is content to learn commit indexes with the next append or heartbeat, so
+  /// they are no news for it (commit_is_news()). The leader hears of each change. False at the
+  /// start.
+  void set_patient(bool patient);
   /// Storage now has entries that were not in memory when the core asked for them. The core asks
   /// again: at once for members that lag, at the next Ready for entries to apply.
   void retry_reads();
@@ -326,6 +336,9 @@ class Raft {
 
   bool has_ready() const;
   Ready ready();
+  /// Gives back a vector of a Ready, whose memory then serves later ones until the next tick.
+  void recycle(std::vector<Message> used);
+  void recycle(std::vector<Entry> used);
   /// Synchronous mode only: everything in the last Ready has been done.
   void advance();
 

@@ -23,7 +23,7 @@ namespace multiraft::raft {
 void Core::read_index(ReadId read, ReadMode mode) {
   wake();
   if (LeaderRole* leader = leading()) {
-    leader_read(*leader, id(), read, mode);
+    leader_read(*leader, id(), read, mode, Term());
     return;
   }
   FollowerRole* follower = following();
@@ -38,20 +38,23 @@ void Core::read_index(ReadId read, ReadMode mode) {
   message.to = follower->leader;
   message.read_id = read;
   message.lease = mode == ReadMode::kLease;
+  // Not in `term`: members without quick reads refuse a request that has one.
+  if (config_.quick_reads) message.log_term = term_;
   send(std::move(message));
 }
 
 void Core::handle_read_request(const Message& message) {
   if (LeaderRole* leader = leading()) {
     leader_read(*leader, message.from, message.read_id,
-                message.lease ? ReadMode::kLease : ReadMode::kConfirmed);
+                message.lease ? ReadMode::kLease : ReadMode::kConfirmed, message.log_term);
   } else {
     // With an answer the sender need not wait for its timeout (trap 14).
     refuse_read(message.from, message.read_id);
   }
 }
 
-void Core::leader_read(LeaderRole& leader, ReplicaId from, ReadId read, ReadMode mode) {
+void Core::leader_read(LeaderRole& leader, ReplicaId from, ReadId read, ReadMode mode,
+                       Term asked_in) {
   const size_t pending = leader.reads.held.size() + leader.reads.waiting.size();
   // More rounds of heartbeats would delay the election of a slow target (trap 19), and a lease may
   // be about to end (trap 18).
@@ -60,7 +63,7 @@ void Core::leader_read(LeaderRole& leader, ReplicaId from, ReadId read, ReadMode
     refuse_read(from, read);
     return;
   }
-  PendingRead waiting{read, from, mode, LogIndex(), 0, ticks_ + config_.election_ticks};
+  PendingRead waiting{read, from, mode, LogIndex(), 0, ticks_ + config_.election_ticks, asked_in};
   if (!committed_in_term()) {
     // An earlier leader may have committed and acknowledged more than this one knows to be
     // committed. It learns how much with the first entry of its own term (trap 13).
@@ -71,8 +74,21 @@ void Core::leader_read(LeaderRole& leader, ReplicaId from, ReadId read, ReadMode
   release_confirmed_reads(leader);
 }
 
+/// A request leaves its follower after the read began, so it says what an answer to a heartbeat
+/// would: this member had not moved on to a later term by then. Neither has the leader, and two of
+/// three voters are a quorum (docs/adr/0045-followers-do-less.md).
+bool Core::request_confirms(const PendingRead& read) const {
+  if (!config_.quick_reads || read.asked_in != term_) return false;
+  if (conf_.voters.size() != 3 || is_joint(conf_)) return false;
+  return is_voter(conf_, read.from) && is_voter(conf_, id());
+}
+
 void Core::confirm_read(LeaderRole& leader, PendingRead read) {
   read.index = log_.committed();
+  if (request_confirms(read)) {
+    MR_COVERAGE("raft: read confirmed by its request");
+    return answer_read(read.from, read.id, read.index);
+  }
   const bool alone = conf_.voters.size() == 1 && conf_.voters[0] == id() && !is_joint(conf_);
   if (alone || (read.mode == ReadMode::kLease && lease_holds(leader))) {
     answer_read(read.from, read.id, read.index);
@@ -142,6 +158,10 @@ void Core::answer_read(ReplicaId from, ReadId read, LogIndex index) {
   message.to = from;
   message.read_id = read;
   message.index = index;
+  // Without a heartbeat, nothing else tells the follower that it may apply this far.
+  if (config_.quick_reads) {
+    if (const Result<Term> term = log_.term(index)) message.log_term = *term;
+  }
   send(std::move(message));
 }
 
@@ -166,6 +186,10 @@ void Core::handle_read_response(const Message& message) {
   if (at == follower->reads.end()) return;  // Given up meanwhile.
   read_states_.push_back({message.read_id, message.index, message.reject});
   follower->reads.erase(at);
+  // If this log has the committed entry, both logs are equal up to there.
+  if (message.log_term && log_.matches({message.log_term, message.index})) {
+    log_.commit_to(message.index);
+  }
 }
 
 void Core::fail_reads() {

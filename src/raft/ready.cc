@@ -20,7 +20,7 @@ Ready Core::ready() {
     rd.soft_state = reported_soft_state_;
   }
   rd.read_states = std::exchange(read_states_, {});
-  rd.messages = std::exchange(messages_, {});
+  if (!messages_.empty()) rd.messages.swap(messages_);
   rd.append = take_append();
   rd.apply = take_apply();
   if (!config_.async_storage_writes) {
@@ -46,6 +46,7 @@ std::optional<StorageAppend> Core::take_append() {
   }
   if (unstable.has_next_snapshot()) append.snapshot = unstable.snapshot();
   const auto entries = unstable.next_entries();
+  if (!entries.empty()) append.entries.swap(spare_entries_);
   append.entries.assign(entries.begin(), entries.end());
   append.must_sync = append.must_sync || append.snapshot || !append.entries.empty();
 
@@ -54,7 +55,7 @@ std::optional<StorageAppend> Core::take_append() {
                    (async && !after_append_.empty());
   if (!any) return std::nullopt;
   if (async) {
-    append.responses = std::exchange(after_append_, {});
+    if (!after_append_.empty()) append.responses.swap(after_append_);
     if (!unstable.empty() || append.snapshot) {
       append.responses.push_back(append_response(append.snapshot));
     }
@@ -69,8 +70,30 @@ std::optional<StorageApply> Core::take_apply() {
   apply.entries = log_.next_committed(allow_unstable);
   if (apply.entries.empty()) return std::nullopt;
   log_.accept_applying(apply.entries, allow_unstable);
+  apply.responses.swap(spare_messages_);
   if (config_.async_storage_writes) apply.responses.push_back(apply_response(apply.entries));
   return apply;
+}
+
+void Core::recycle(std::vector<Message> used) {
+  used.clear();
+  for (std::vector<Message>* buffer : {&after_append_, &messages_, &spare_messages_}) {
+    if (buffer->capacity() == 0) return buffer->swap(used);
+  }
+}
+
+void Core::recycle(std::vector<Entry> used) {
+  used.clear();
+  if (used.capacity() > spare_entries_.capacity()) spare_entries_.swap(used);
+}
+
+/// Most of many groups are idle, and must not keep the memory of their last work.
+void Core::free_buffers() {
+  for (std::vector<Message>* buffer : {&after_append_, &messages_, &spare_messages_}) {
+    if (buffer->empty()) std::vector<Message>().swap(*buffer);
+  }
+  std::vector<Entry>().swap(spare_entries_);
+  log_.shrink();
 }
 
 Message Core::append_response(const std::shared_ptr<const Snapshot>& snapshot) const {

@@ -132,8 +132,17 @@ bool Core::commit_is_news() const {
 
 /// True for replicating members only: others learn the commit index with probes and snapshots.
 bool Core::is_news(const Progress& member) const {
+  if (member.patient) return false;
   return member.id != id() && member.state() == ProgressState::kReplicate && !member.paused() &&
          member.can_bump_commit(log_.committed());
+}
+
+void Core::end_patience(ReplicaId id_of_member) {
+  LeaderRole* leader = leading();
+  if (leader == nullptr) return;
+  Progress* member = find_progress(leader->progress, id_of_member);
+  if (member == nullptr || !std::exchange(member->patient, false)) return;
+  if (is_news(*member)) send_append(*member, true);
 }
 
 void Core::retry_reads() {
@@ -227,6 +236,7 @@ void Core::handle_append_response(const Message& message) {
   if (leader == nullptr) return;
   Progress* member = find_progress(leader->progress, message.from);
   if (member == nullptr) return;
+  member->patient = message.patient;
   member->recent_active = true;
   if (message.reject) {
     handle_rejection(*member, message);

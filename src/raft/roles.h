@@ -44,6 +44,7 @@ struct PendingRead {
   LogIndex index;      ///< The commit index when the read was requested.
   uint64_t round = 0;  ///< Confirmed by a quorum for this or a later round.
   uint64_t deadline_tick = 0;
+  Term asked_in;  ///< The term of the follower when it asked; 0: it did not say.
 };
 
 /// Reads and rounds of heartbeats at the leader; see read_index.cc.

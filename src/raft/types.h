@@ -96,7 +96,7 @@ enum class MessageType : uint8_t {
   kTimeoutNow = 26,     ///< The leader hands over: campaign now (thesis 3.10).
   kReadIndex = 27,      ///< A follower asks for the index that a read needs (thesis 6.4).
   kReadIndexResp = 28,  ///< `reject`: the read failed; ask again with a new id.
-  kWake = 29,           ///< A follower misses heartbeats: a leader that hibernates wakes.
+  kWake = 29,           ///< A follower misses heartbeats, or a commit index: the leader wakes.
 };
 
 /// "MsgApp" and so on, as in the literature and in scenario files.
@@ -121,10 +121,11 @@ enum class ReadMode : uint8_t {
 ///   VoteResp, ...                     term there      with reject: the voter's commit index
 ///   Heartbeat                                         leader's         read_id: its round
 ///   HeartbeatResp                                                      read_id, promise_ms
-///   ReadIndex        read_id, lease            ReadIndexResp           read_id, index
+///   ReadIndex                         sender's term                    read_id, lease
+///   ReadIndexResp    of the read      term there                       read_id
 ///
 /// A rejected AppResp repeats the refused `index`. `reject_hint` and `log_term` say where the two
-/// logs may agree.
+/// logs may agree. In ReadIndex and its answer `log_term` is 0 without Config::quick_reads.
 struct Message {
   MessageType type = MessageType::kApp;
   bool reject = false;
@@ -133,6 +134,7 @@ struct Message {
   bool lease = false;  ///< ReadMode::kLease is sufficient.
   /// On a heartbeat: the leader offers to hibernate. On its answer: the member does.
   bool hibernate = false;
+  bool patient = false;  ///< On an AppResp: see Raft::set_patient().
   /// How long the member promises to stay with this leader, in ms: Config::promise_ms.
   uint32_t promise_ms = 0;
   ReplicaId from;

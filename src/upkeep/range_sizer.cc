@@ -101,11 +101,19 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
       waiting_.pop_front();
       ++visits_;
       const bool active = meter_.has_traffic(id) || meter_.is_full(id);
-      host_.read(id, host::ReadMode::kLocal,
-                 [self = shared_from_this(), id, active](const host::ReadPermit& permit) {
-                   self->measure(id, active, permit);
-                 });
+      host_.inspect(id, [self = shared_from_this(), id, active](const host::ReadPermit& permit) {
+        self->inspected(id, active, permit);
+      });
     }
+  }
+  /// On the thread of the range's worker. A read would make a follower apply at once; but a leader
+  /// acts on what it finds, so it must pass the checks of a read (NodeHost::serve_until()).
+  void inspected(GroupId id, bool active, const host::ReadPermit& permit) {
+    if (!permit.status || permit.leader.node() != options_.node) return measure(id, active, permit);
+    host_.read(id, host::ReadMode::kLocal,
+               [self = shared_from_this(), id, active](const host::ReadPermit& checked) {
+                 self->measure(id, active, checked);
+               });
   }
   void end_visit() {
     --visits_;

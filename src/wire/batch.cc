@@ -67,9 +67,11 @@ void BatchEncoder::add(const GroupMessage& message) {
   MessageRecord record;
   record.record = kMessageRecord;
   record.type = static_cast<uint8_t>(m.type);
+  // One flag for both: programs that do not know the second meaning ignore it on an AppResp.
+  const bool calm = m.type == raft::MessageType::kAppResp ? m.patient : m.hibernate;
   record.flags = static_cast<uint8_t>((m.reject ? kReject : 0) |
                                       (m.leadership_transfer ? kLeadershipTransfer : 0) |
-                                      (m.lease ? kLease : 0) | (m.hibernate ? kHibernate : 0));
+                                      (m.lease ? kLease : 0) | (calm ? kHibernate : 0));
   record.zero = 0;
   record.entries_or_promise_ms = m.type == raft::MessageType::kHeartbeatResp
                                      ? m.promise_ms

@@ -75,7 +75,9 @@ BatchReader::Item BatchReader::read_message() {
   m.reject = (record.flags & kReject) != 0;
   m.leadership_transfer = (record.flags & kLeadershipTransfer) != 0;
   m.lease = (record.flags & kLease) != 0;
-  m.hibernate = (record.flags & kHibernate) != 0;
+  const bool calm = (record.flags & kHibernate) != 0;
+  m.patient = calm && m.type == raft::MessageType::kAppResp;
+  m.hibernate = calm && !m.patient;
   m.from = ReplicaId(record.from);
   m.to = ReplicaId(record.to);
   m.term = Term(record.term);

@@ -19,10 +19,10 @@ bool same(const GroupMessage& a, const GroupMessage& b) {
   const bool snapshots = !x.snapshot ? !y.snapshot : y.snapshot && *x.snapshot == *y.snapshot;
   return snapshots && a.group == b.group && x.type == y.type && x.reject == y.reject &&
          x.leadership_transfer == y.leadership_transfer && x.lease == y.lease &&
-         x.hibernate == y.hibernate && x.promise_ms == y.promise_ms && x.from == y.from &&
-         x.to == y.to && x.term == y.term && x.log_term == y.log_term && x.index == y.index &&
-         x.commit == y.commit && x.reject_hint == y.reject_hint && x.read_id == y.read_id &&
-         x.entries == y.entries;
+         x.hibernate == y.hibernate && x.patient == y.patient && x.promise_ms == y.promise_ms &&
+         x.from == y.from && x.to == y.to && x.term == y.term && x.log_term == y.log_term &&
+         x.index == y.index && x.commit == y.commit && x.reject_hint == y.reject_hint &&
+         x.read_id == y.read_id && x.entries == y.entries;
 }
 bool same(const Request& a, const Request& b) {
   return a.id == b.id && a.kind == b.kind && a.group == b.group && a.payload == b.payload &&
@@ -109,7 +109,7 @@ GroupMessage any_message() {
       *rc::gen::suchThat(rc::gen::inRange(17, 30), [](int type) { return type != 23; }));
   m.reject = *rc::gen::arbitrary<bool>();
   m.leadership_transfer = *rc::gen::arbitrary<bool>();
-  m.hibernate = *rc::gen::arbitrary<bool>();
+  (m.type == raft::MessageType::kAppResp ? m.patient : m.hibernate) = *rc::gen::arbitrary<bool>();
   m.lease = *rc::gen::arbitrary<bool>();
   if (m.type == raft::MessageType::kHeartbeatResp) m.promise_ms = static_cast<uint32_t>(any_u64());
   m.from = any_replica();

@@ -35,9 +35,11 @@ std::vector<ReadQueue::Round> ReadQueue::start_rounds(env::MonotonicTime now) {
   if (rounds_.size() >= kRoundsMax) return started;
   std::vector<PendingRead> gathered = std::exchange(gathered_, {});
   for (const raft::ReadMode mode : {raft::ReadMode::kLease, raft::ReadMode::kConfirmed}) {
+    const auto fits = [mode](const PendingRead& read) { return read.mode == mode; };
     std::vector<PendingRead> reads;
+    if (std::all_of(gathered.begin(), gathered.end(), fits)) reads.swap(gathered);
     for (PendingRead& read : gathered) {
-      if (read.mode == mode) reads.push_back(std::move(read));
+      if (fits(read)) reads.push_back(std::move(read));
     }
     if (reads.empty()) continue;
     const raft::ReadId id(next_id_++);

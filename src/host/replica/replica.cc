@@ -86,7 +86,19 @@ void Replica::step(raft::Message message) {
   const raft::MessageType type = message.type;
   const Term term = message.term;
   const LogIndex committed = message.reject_hint;
+  size_t bytes = 0;
+  for (const raft::Entry& entry : message.entries) {
+    bytes += raft::entry_bytes(entry);
+    // A replica with an unapplied change of the configuration cannot campaign.
+    if (entry.type != raft::EntryType::kNormal) hurry();
+  }
   const Status stepped = core_->step(std::move(message));
+  if (bytes > 0) {
+    apply_pace_.appended(bytes, core_->commit_index());
+  } else {
+    // A heartbeat, or a commit that the leader announces even to patient members, like a split's.
+    apply_pace_.sweep(core_->commit_index());
+  }
   if (type == raft::MessageType::kHeartbeat && committed && from == core_->leader() &&
       term == core_->term()) {
     contact_.heard(services_.now(), committed, readable_index());
@@ -108,6 +120,8 @@ void Replica::tick() {
   core_->set_electable(!stalled && !stopped());
   if (stalled) handle_disk_stall();
   core_->tick();
+  tick_pace();
+  writes_.shrink();
   // Most of ten thousand groups have nobody waiting.
   if (busy() || !reads_.empty()) expire(now);
   if (!stalled) announced_.yielded = false;
@@ -116,6 +130,7 @@ void Replica::tick() {
 }
 
 bool Replica::needs_ticks() const {
+  if (apply_pace_.patient()) return true;  // The next write may be a lone one.
   return core_->needs_ticks() || scheduling.active || !idle() || busy() || !reads_.empty();
 }
 
@@ -253,6 +268,13 @@ bool Replica::campaign() {
   return core_->role() != raft::Role::kFollower;
 }
 
+/// A pre-vote would protect nobody: any leader has at least the term in which this one campaigns.
+void Replica::campaign_first() {
+  if (core_->term() != kOffspringTerm || core_->role() != raft::Role::kFollower) return;
+  core_->campaign_first();
+  services_.activate(*this);
+}
+
 bool Replica::busy() const {
   return writes_.size() > 0 || writes_.applied_any() || reads_.unconfirmed();
 }
@@ -266,10 +288,12 @@ void Replica::begin_turn() {
 
 void Replica::process_ready() {
   if (restarting_) return;
+  if (core_->leader() != known_leader() || retirement_) hurry();
   // While the engine refuses batches, or its disk is read, entries taken out of the core would pile
   // up here without a common limit.
   core_->hold_applying((stopped() && !retirement_) || to_apply_.reading() ||
-                       (lane != nullptr && lane->refusing()));
+                       (lane != nullptr && lane->refusing()) ||
+                       apply_pace_.defers(core_->applied_index()));
   for (int round = 0; round < kReadyRoundsPerTurn; ++round) {
     if (!core_->has_ready()) break;
     if (lease_) lease_->about_to_send(*core_);
@@ -277,6 +301,7 @@ void Replica::process_ready() {
     if (ready.soft_state && !retirement_) handle_soft_state(*ready.soft_state);
     for (const raft::ReadState& state : ready.read_states) handle_read_state(state);
     for (raft::Message& message : ready.messages) handle_message(std::move(message));
+    core_->recycle(std::move(ready.messages));
     if (ready.append) handle_append(std::move(*ready.append));
     if (ready.apply) to_apply_.add(std::move(*ready.apply));
   }
@@ -352,6 +377,7 @@ void Replica::handle_append(raft::StorageAppend append) {
   }
   std::vector<raft::Message> responses = std::move(append.responses);
   stage(append, std::move(responses));
+  core_->recycle(std::move(append.entries));
 }
 
 void Replica::hold(raft::StorageAppend append) {
@@ -420,6 +446,7 @@ void Replica::release(std::vector<raft::Message> responses) {
       services_.send(id(), std::move(message));
     }
   }
+  core_->recycle(std::move(responses));
   services_.activate(*this);
 }
 
@@ -467,6 +494,7 @@ void Replica::fail_all(const Status& not_applied) {
 void Replica::fail_waiting(const Status& not_applied) {
   writes_.fail_all(not_applied);
   fail_reads(reads_.take_all(), not_applied);
+  fail_reads(std::exchange(commit_wait_.reads, {}), not_applied);
   if (conf_change_) {
     PendingConfChange change = std::move(*conf_change_);
     conf_change_.reset();

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "host/replica/append_tracker.h"
+#include "host/replica/apply_pace.h"
 #include "host/replica/apply_queue.h"
 #include "host/replica/core_log.h"
 #include "host/replica/leader_contact.h"
@@ -89,6 +90,8 @@ class Replica {
   bool needs_ticks() const;
   /// Starts an election unless there is a leader or an election is under way. True if it did.
   bool campaign();
+  /// Starts the first election of a group that a split has created, unless another member has.
+  void campaign_first();
   /// True if clients are waiting for it.
   bool busy() const;
   /// The leader that was last reported to the worker.
@@ -228,6 +231,9 @@ class Replica {
   void restart_from_disk_when_durable();
   void abort_install(const raft::Snapshot& snapshot, const Status& why);
 
+  /// Ends the patience of a follower for a while; see ApplyPace.
+  void hurry();
+  void tick_pace();
   void postpone_apply();
   /// Returns the size of the results.
   size_t apply_entries(std::span<const raft::Entry> entries);
@@ -241,6 +247,8 @@ class Replica {
   void deliver_births();
   void apply_conf_change(const raft::Entry& entry);
   void resolve_conf_change(const raft::Entry& entry);
+  void await_commit_news(PendingRead read);
+  void end_commit_wait();
   void serve_reads();
   void serve(PendingRead read);
   void fail_read(PendingRead read, StatusCode code, std::string_view why);
@@ -290,10 +298,17 @@ class Replica {
   std::optional<PendingConfChange> conf_change_;
 
   ReadQueue reads_;
+  /// Local reads that have just ended the patience of a follower, and wait a moment for `index`.
+  struct CommitWait {
+    LogIndex index;
+    std::vector<PendingRead> reads;
+  };
+  CommitWait commit_wait_;
   LeaderContact contact_;
 
   AppendTracker appends_;
 
+  ApplyPace apply_pace_;
   ApplyQueue to_apply_;
   bool apply_postponed_ = false;  ///< The next command waits for the state of another group.
   struct Batch {

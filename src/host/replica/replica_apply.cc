@@ -11,6 +11,25 @@
 
 namespace multiraft::host {
 
+void Replica::hurry() {
+  const bool was_patient = apply_pace_.patient();
+  apply_pace_.hurry();
+  if (!was_patient) return;
+  MR_COVERAGE("patient follower hurries");
+  core_->set_patient(false);
+  services_.activate(*this);
+}
+
+void Replica::tick_pace() {
+  const bool deferred = apply_pace_.defers(core_->applied_index());
+  apply_pace_.tick(core_->commit_index(), [this] {
+    const auto& is_awaited = services_.options().is_awaited;
+    return !is_awaited || id() == GroupId{} || is_awaited(id(), *state_machine_);
+  });
+  core_->set_patient(apply_pace_.patient());
+  if (deferred && !apply_pace_.defers(core_->applied_index())) services_.activate(*this);
+}
+
 bool Replica::begin_apply() {
   if (to_apply_.empty() || to_apply_.reading()) return false;
   Task reads = to_apply_.prepare(*state_machine_);
@@ -157,9 +176,9 @@ void Replica::resolve_conf_change(const raft::Entry& entry) {
 }
 
 void Replica::finish_apply() {
-  for (raft::Message& response : to_apply_.take_responses()) {
-    (void)core_->step(std::move(response));
-  }
+  std::vector<raft::Message> responses = to_apply_.take_responses();
+  for (raft::Message& response : responses) (void)core_->step(std::move(response));
+  core_->recycle(std::move(responses));
   const size_t bytes_done = writes_.committed(core_->leader());
   if (bytes_done > 0) write_pace_.finished(bytes_done, services_.now());
   serve_reads();
@@ -186,7 +205,13 @@ void Replica::read(ReadMode mode, PendingRead read) {
               "this node's replica of the group has not received its state yet");
     return;
   }
+  // Periodic housekeeping would keep every follower from being patient.
+  if (read.is_inspection) return serve(std::move(read));
+  const bool lacks_news = apply_pace_.patient() && core_->commit_index() < core_->last_index();
+  // Even a local read sees the sweep, because clients are answered at the end of the next turn.
+  hurry();
   if (mode == ReadMode::kLocal) {
+    if (lacks_news || !commit_wait_.reads.empty()) return await_commit_news(std::move(read));
     serve(std::move(read));
     return;
   }
@@ -227,7 +252,23 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   }
 }
 
+/// Without this, the first local read or watch after a burst of writes would miss the last of them
+/// for up to a heartbeat interval. It must not depend on the leader, so the wait is short.
+void Replica::await_commit_news(PendingRead read) {
+  if (commit_wait_.reads.empty()) {
+    commit_wait_.index = core_->last_index();
+    services_.run_later(id(), replica(), services_.options().heartbeat_ns / 10,
+                        [](Replica& self) { self.end_commit_wait(); });
+  }
+  commit_wait_.reads.push_back(std::move(read));
+}
+
+void Replica::end_commit_wait() {
+  for (PendingRead& read : std::exchange(commit_wait_.reads, {})) serve(std::move(read));
+}
+
 void Replica::serve_reads() {
+  if (state_machine_->applied_index() >= commit_wait_.index) end_commit_wait();
   for (PendingRead& read : reads_.take_ready(state_machine_->applied_index())) {
     serve(std::move(read));
   }

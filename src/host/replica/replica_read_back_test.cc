@@ -23,6 +23,8 @@ class GroupReadBackTest : public ReplicaTest {
     create({1}, {2});
     write(40, 100);
     ASSERT_GE(log().last_index(), LogIndex(40));
+    // The cache holds only the last few entries.
+    options_.buffer_bytes = options_.worker_buffer_bytes_min = 1000;
     ASSERT_TRUE(reopen());
   }
   /// Flips a bit in the first client's entry.

@@ -70,6 +70,7 @@ Status Replica::recover() {
   config.election_ticks = static_cast<uint32_t>(options.election_ns / options.heartbeat_ns);
   config.heartbeat_ticks = 1;
   config.announce_commits = false;
+  config.quick_reads = true;
   // Group 0 controls all others: there an extra round is better than trusting clocks.
   const int64_t promise_ms =
       raft::promise_ns(config.election_ticks, options.heartbeat_ns) / env::kMillisecond;

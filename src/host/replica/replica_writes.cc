@@ -118,6 +118,7 @@ void Replica::propose_gathered() {
         services_.forward(id(), leader.node(), std::move(write));
       }
     }
+    writes_.recycle(std::move(writes));
     return;
   }
   if (stalled()) {

@@ -32,6 +32,7 @@ struct PendingRead {
   env::MonotonicTime deadline;
   Callback<void(ReadPermit)> done;
   Admission::Ticket ticket = {};
+  bool is_inspection = false;  ///< See NodeHost::inspect().
 };
 
 }  // namespace multiraft::host

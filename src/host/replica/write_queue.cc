@@ -67,6 +67,17 @@ void WriteQueue::proposed(std::vector<PendingWrite> writes, LogIndex index, Term
     ++index;
     proposed_.push_back(std::move(write));
   }
+  recycle(std::move(writes));
+}
+
+void WriteQueue::recycle(std::vector<PendingWrite> used) {
+  used.clear();
+  if (waiting_.capacity() == 0) waiting_.swap(used);
+}
+
+void WriteQueue::shrink() {
+  if (waiting_.empty()) decltype(waiting_)().swap(waiting_);
+  if (applied_.empty()) decltype(applied_)().swap(applied_);
 }
 
 void WriteQueue::lost(PendingWrite write) {
@@ -109,7 +120,8 @@ void WriteQueue::skipped_to(LogIndex index) {
 
 size_t WriteQueue::committed(ReplicaId leader) {
   size_t bytes = 0;
-  for (auto& [write, applied] : std::exchange(applied_, {})) {
+  auto answered = std::exchange(applied_, {});
+  for (auto& [write, applied] : answered) {
     bytes += write.command.size();
     WriteResult result;
     result.result = std::move(applied);
@@ -118,6 +130,8 @@ size_t WriteQueue::committed(ReplicaId leader) {
     result.leader = leader;
     write.done(std::move(result));
   }
+  answered.clear();
+  if (applied_.empty()) applied_.swap(answered);
   return bytes;
 }
 

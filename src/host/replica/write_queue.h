@@ -38,6 +38,9 @@ class WriteQueue {
   std::vector<PendingWrite> take_waiting() { return std::exchange(waiting_, {}); }
   /// As many as fit, oldest first. `one_at_least`: the oldest even if it does not fit.
   std::vector<PendingWrite> take_waiting(size_t bytes_max, bool one_at_least);
+  /// Gives back what take_waiting() returned. Its memory serves later writes until shrink().
+  void recycle(std::vector<PendingWrite> used);
+  void shrink();
 
   /// `writes` were appended to the leader's log in `term`, the first of them at `index`.
   void proposed(std::vector<PendingWrite> writes, LogIndex index, Term term);

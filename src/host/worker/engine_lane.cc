@@ -97,7 +97,7 @@ Status EngineLane::commit(env::MonotonicTime now) {
 }
 
 void EngineLane::finish() {
-  finishing_ = std::exchange(applied_, {});
+  finishing_.swap(applied_);
   for (Replica* group : finishing_) group->scheduling.applying = false;
   // Callbacks may destroy replicas of this list.
   for (size_t i = 0; i < finishing_.size(); ++i) {  // NOLINT(modernize-loop-convert)

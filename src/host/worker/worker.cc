@@ -164,7 +164,10 @@ void Worker::turn() {
   note_pause(began);
 }
 
-void Worker::note_pause(env::MonotonicTime since) { counts_.pauses.note(now() - since, now()); }
+void Worker::note_pause(env::MonotonicTime since) {
+  const env::MonotonicTime ended = now();
+  counts_.pauses.note(ended - since, ended);
+}
 
 void Worker::apply_phase() {
   if (!lanes_.has_work() && !lanes_.retry_at()) return;

@@ -60,7 +60,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   /// `checksum` is raft::payload_checksum() of the command.
   void write(GroupId group, SharedBytes command, uint32_t checksum,
              Callback<void(WriteResult)> done);
-  void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done);
+  void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done, bool is_inspection);
   void change_membership(GroupId group, Term term, raft::ConfChange change,
                          Callback<void(Status)> done);
   void propose_admin(GroupId group, Term term, SharedBytes command, uint32_t checksum,
@@ -267,7 +267,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   // Requests.
   void write_now(GroupId group, SharedBytes command, uint32_t checksum,
                  Callback<void(WriteResult)> done);
-  void read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done);
+  void read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done, bool is_inspection);
 
   // Replicas created by splits.
   /// True if a split is creating the replica of the group, which does not exist yet.

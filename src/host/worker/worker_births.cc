@@ -111,6 +111,8 @@ void Worker::start_newborn(GroupId group) {
   });
   schedule_.turn_soon();
   deliver_early(group);
+  // The vote then shares its write with the start of the log.
+  if (newborn.leads) replicas_.find(group)->campaign_first();
   release_held(group);
 }
 

@@ -80,7 +80,8 @@ void Worker::deliver(NodeId from, wire::GroupMessage message) {
     MR_COVERAGE("entries dropped while the disk hangs");
     return;  // The leader repeats them when this disk works again.
   }
-  if (!arrival_.accept(from, message, now())) return;
+  // The time only spaces warnings, which is not worth a look at the clock for each message.
+  if (!arrival_.accept(from, message, schedule_.tick_time())) return;
   to->step(std::move(inner));
 }
 
@@ -153,7 +154,7 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
     answer(std::move(result));
     return;
   }
-  if (!arrival_.accept(from.node, request, now())) {
+  if (!arrival_.accept(from.node, request, schedule_.tick_time())) {
     WriteResult result;
     result.status = Status(StatusCode::kUnavailable, "the command failed its checksum on arrival");
     answer(std::move(result));

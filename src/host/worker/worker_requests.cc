@@ -45,14 +45,16 @@ void Worker::write_now(GroupId group, SharedBytes command, uint32_t checksum,
   replica->write(std::move(write));
 }
 
-void Worker::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
-  if (!is_unborn(group)) return read_now(group, mode, std::move(done));
-  hold_until_born(group, [this, group, mode, done = std::move(done)]() mutable {
-    read_now(group, mode, std::move(done));
+void Worker::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done,
+                  bool is_inspection) {
+  if (!is_unborn(group)) return read_now(group, mode, std::move(done), is_inspection);
+  hold_until_born(group, [this, group, mode, is_inspection, done = std::move(done)]() mutable {
+    read_now(group, mode, std::move(done), is_inspection);
   });
 }
 
-void Worker::read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
+void Worker::read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done,
+                      bool is_inspection) {
   Replica* const replica = replicas_.find(group);
   if (!replica) {
     ReadPermit permit;
@@ -61,6 +63,7 @@ void Worker::read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> d
   }
   ++counts_.sums.reads;
   PendingRead read;
+  read.is_inspection = is_inspection;
   read.deadline = now() + options().request_timeout_ns;
   read.done = [this, group, id = replica->replica(),
                done = std::move(done)](ReadPermit permit) mutable {

@@ -117,6 +117,11 @@ std::shared_ptr<GroupFeed> WatchFeed::find(GroupId group) const {
   return it == feeds_.end() ? nullptr : it->second;
 }
 
+bool WatchFeed::is_watched(GroupId group) const {
+  const std::shared_ptr<GroupFeed> feed = find(group);
+  return feed && feed->has_listeners();
+}
+
 std::shared_ptr<GroupFeed> WatchFeed::open(GroupId group, kv::Revision applied) {
   const MutexLock lock(mutex_);
   std::shared_ptr<GroupFeed>& feed = feeds_[group];

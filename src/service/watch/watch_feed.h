@@ -43,6 +43,7 @@ class GroupFeed {
   /// The state machine no longer exists, so there will be no more changes.
   bool closed() const { return closed_.load(std::memory_order_acquire); }
   void close();
+  bool has_listeners() const { return listeners_.load() > 0; }
   /// Notifies all listeners. Very cheap if there are none.
   void notify();
 
@@ -107,6 +108,8 @@ class WatchFeed final : public kv::ChangeFeed {
 
   /// Must be called on the thread of the group's worker, with the state at `applied`.
   std::shared_ptr<GroupFeed> open(GroupId group, kv::Revision applied);
+  /// True if somebody on this node waits for changes of the group.
+  bool is_watched(GroupId group) const;
   /// Memory of all histories.
   size_t history_bytes() const { return budget_->used(); }
 

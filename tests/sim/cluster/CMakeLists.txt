@@ -16,7 +16,7 @@ mr_binary(multiraft_sim
           watchers.cc wiretap.cc world.cc write_probe.cc placement_rules.cc
           answer_judge.cc serial_judge.cc backups.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
-  DEPS mr_sim_nodes mr_etcd mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)
+  DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
 set(seeds 200)

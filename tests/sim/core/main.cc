@@ -34,6 +34,8 @@ constexpr const char* kRequiredMarks[] = {
     "raft: both halves of a joint quorum needed",
     "raft: a full window was lost",
     "raft: lease refused",
+    "raft: read confirmed by its request",
+    "read through a leader that was replaced",
     "raft: elected before the own vote is durable",
     "figure 8",
     "slow log writer over changes of leader",

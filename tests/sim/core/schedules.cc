@@ -23,6 +23,8 @@ void World::steer(uint64_t step) {
       return steer_read_pause(step);
     case Schedule::kLease:
       return steer_lease(step);
+    case Schedule::kMinorityRead:
+      return steer_minority_read(step);
     case Schedule::kSwarm:
     case Schedule::kCrashEveryWrite:
       return;
@@ -202,6 +204,47 @@ void World::steer_lease(uint64_t step) {
     heal_network();
   }
   ask_read(victim);
+}
+
+/// A leader and one member are cut off, in the middle of a change of the membership. The others
+/// elect a leader and write, if they can, while that member asks the old leader for reads.
+void World::steer_minority_read(uint64_t step) {
+  for (int i = 0; i < 6; ++i) {
+    deliver_one();
+    complete_append(random_node());
+    complete_apply(random_node());
+  }
+  const uint64_t at = step % 40;
+  Node* now = leader();
+  if (at == 0) {
+    heal_network();
+    victim_ = ReplicaId{};
+    for (auto& node : nodes_) restart(*node);
+  }
+  if (at < 16) {
+    for (auto& node : nodes_) tick(*node);
+    if (now != nullptr && at % 5 == 0) propose_change(*now);
+  }
+  if (at >= 16 && at < 22 && victim_ == ReplicaId{} && now != nullptr && prng_.chance(0.5)) {
+    victim_ = random_node().id();
+    const auto stays = [&](const Node& node) { return &node == now || node.id() == victim_; };
+    for (auto& from : nodes_) {
+      for (auto& to : nodes_) cut(from->id(), to->id(), stays(*from) != stays(*to));
+      if (from->alive() && !stays(*from)) from->core().forget_leader();
+    }
+  }
+  if (victim_ == ReplicaId{}) return;
+  Node& other = random_node();
+  if (other.alive() && blocked(victim_, other.id()) && other.core().leader() == ReplicaId{} &&
+      other.core().role() == Role::kFollower) {
+    other.core().campaign();
+    take_ready(other, true);
+  }
+  if (now != nullptr && blocked(victim_, now->id())) {
+    MR_COVERAGE("read through a leader that was replaced");
+    propose(*now);
+  }
+  ask_read(*nodes_[victim_.value - 1]);
 }
 
 }  // namespace multiraft::sim

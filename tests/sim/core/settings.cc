@@ -6,8 +6,8 @@ namespace multiraft::sim {
 namespace {
 
 constexpr std::array<std::string_view, kSchedules> kNames = {
-    "swarm",      "figure8",           "aba",  "reconfiguration", "swizzle", "lagging",
-    "read-pause", "crash-every-write", "lease"};
+    "swarm",      "figure8",           "aba",   "reconfiguration", "swizzle", "lagging",
+    "read-pause", "crash-every-write", "lease", "minority-read"};
 
 /// A random rate between 0.5 % and 30 %, distributed logarithmically.
 double rate(Prng& prng) {
@@ -96,6 +96,10 @@ Settings Settings::of(uint64_t seed, Schedule schedule) {
       s.check_quorum = true;
       s.clocks = true;
       s.weight_read = 10;
+      break;
+    case Schedule::kMinorityRead:
+      s.weight_conf_change = 1;
+      s.voters = static_cast<uint32_t>(prng.between(3, s.nodes));
       break;
   }
   return s;

@@ -24,8 +24,9 @@ enum class Schedule : uint8_t {
   kReadPause,        ///< A leader pauses with open reads; answers are repeated and reordered.
   kCrashEveryWrite,  ///< Crashes between any two writes.
   kLease,            ///< Reads by lease while leaders pause and members restart and campaign.
+  kMinorityRead,     ///< A member reads through a leader that the majority has replaced.
 };
-inline constexpr size_t kSchedules = 9;
+inline constexpr size_t kSchedules = 10;
 
 std::string_view schedule_name(Schedule schedule);
 std::optional<Schedule> schedule_by_name(std::string_view name);

@@ -349,6 +349,7 @@ void World::ask_read(Node& node) {
   const uint64_t id = node.next_read++;
   node.reads[id] = checker_.max_commit();
   note(to_string(node.id()) + " asks read " + std::to_string(id));
+  node.core().set_patient(id % 2 == 0);
   const bool by_lease = settings_.leases && prng_.chance(0.7);
   node.core().read_index(raft::ReadId(id),
                          by_lease ? raft::ReadMode::kLease : raft::ReadMode::kConfirmed);

@@ -64,6 +64,7 @@ class World {
   void steer_lagging(uint64_t step);
   void steer_read_pause(uint64_t step);
   void steer_lease(uint64_t step);
+  void steer_minority_read(uint64_t step);
 
   // -- Progress.
   bool converge();
