@@ -14,7 +14,7 @@ mr_module(host
           worker/schedule.cc worker/state_remover.cc worker/worker.cc worker/worker_births.cc
           worker/worker_count.cc worker/worker_elections.cc worker/worker_messages.cc
           worker/worker_replicas.cc worker/worker_requests.cc worker/worker_snapshots.cc
-          worker/worker_takeovers.cc request_gate.cc
+          worker/worker_takeovers.cc request_gate.cc replica/replica_log.cc
   DEPS mr_raft mr_log mr_transport mr_env mr_base
   PRIVATE_DEPS mr_wire mr_nodes)
 
