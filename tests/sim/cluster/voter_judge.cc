@@ -157,8 +157,12 @@ void VoterJudge::look() {
   std::erase_if(under_way_, [&](const Replacement& move) {
     const registry::GroupRecord* const range = view->group(move.range);
     const registry::MemberRecord* const to = range ? range->member(move.to) : nullptr;
-    if (!to || !to->confirmed || range->member(move.from)) return false;
-    if (move.cause == Cause::kDrain && view->node(move.from.node())) return false;
+    const bool has_moved = to && to->confirmed && !range->member(move.from);
+    // A drain lasts until its node has left. By then the range may have been merged into another.
+    const bool is_complete = move.cause == Cause::kDrain
+                                 ? (has_moved || !range) && !view->node(move.from.node())
+                                 : has_moved;
+    if (!is_complete) return false;
     if (completed_.insert(move.cause).second) count(move.cause);
     return true;
   });
