@@ -65,7 +65,7 @@ void StoreClients::ask(const std::string& method, const std::string& request,
         if (code == grpc::Code::kOk && response.ParseFromString(text)) {
           take(response);
         } else if (text == etcd_api::kNoLeader.text || text == etcd_api::kTooManyRequests.text ||
-                   text == etcd_api::kLeaseNotFound.text) {
+                   text == etcd_api::kLeaseNotFound.text || text == etcd_api::kNoSpace.text) {
           if (!value.empty()) history_.refused(value);
         } else if (code != grpc::Code::kUnavailable && code != grpc::Code::kDeadlineExceeded &&
                    text != etcd_api::kCompacted.text) {
