@@ -13,6 +13,7 @@ namespace multiraft::etcd {
 
 /// Passes on a limited number of calls per second, and saves up those of one second. Watches and
 /// keep-alives are never refused: clients would give up the first, and lose leases by the second.
+/// Health checks are answered here, and are not counted either.
 class RateLimit final : public grpc::Service {
  public:
   RateLimit(const env::Clock& clock, std::atomic<uint64_t>& refused)

@@ -9,6 +9,7 @@
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "etcd/port/gateway_request.h"
+#include "etcd/port/json_converter.h"
 #include "etcd/port/json_mapping.h"
 #include "etcd_api/cluster.pb.h"
 #include "etcd_api/rpc.pb.h"
@@ -27,6 +28,12 @@ constexpr int64_t kGatewayLingerNs = 2 * env::kSecond;
 constexpr size_t kGatewayReadBytes = 8 * limits::kKiB;
 /// Output up to this size is a part of grpc::kConnectionBytes.
 constexpr size_t kGatewayOutputBytes = 16 * limits::kKiB;
+constexpr std::string_view kJsonType = "application/json";
+
+/// Of a conversion that has failed. `code`: if the input is at fault.
+Outcome outcome_of(const Status& status, Code code) {
+  return {status.code() == StatusCode::kUnavailable ? Code::kUnavailable : code, status.message()};
+}
 
 std::string with_prefix(const std::string& message) {
   std::string bytes;
@@ -45,9 +52,10 @@ class GatewayConnection final : public grpc::Connection,
                                 public std::enable_shared_from_this<GatewayConnection> {
  public:
   GatewayConnection(const grpc::CallContext& context, grpc::Service& probed,
-                    std::unique_ptr<env::Stream> stream)
+                    env::Executor& json_thread, std::unique_ptr<env::Stream> stream)
       : context_(context),
         probe_context_{context.executor, context.clock, probed, context.memory},
+        converter_(context.executor, json_thread, context.memory),
         output_memory_(context.memory),
         socket_(std::move(stream)) {}
 
@@ -69,13 +77,14 @@ class GatewayConnection final : public grpc::Connection,
     }
     socket_->close();
     set_timer(0);
+    converter_.abandon();
     end_call();
     if (on_closed_) std::exchange(on_closed_, nullptr)();
   }
 
  private:
   enum class Phase : uint8_t { kIdle, kReading, kAnswering, kAnswered, kLingering };
-  using OnAnswer = Callback<void(const Outcome&, const std::string& message)>;
+  using OnAnswer = Callback<void(const Outcome&, std::string message)>;
 
   // -- Reading.
 
@@ -135,7 +144,8 @@ class GatewayConnection final : public grpc::Connection,
 
   void dispatch() {
     const std::string path = request_->target.substr(0, request_->target.find('?'));
-    const bool is_probe = path == "/version" || path == "/health";
+    const bool is_probe =
+        path == "/version" || path == "/health" || path == "/livez" || path == "/readyz";
     const Result<JsonRoute> route = JsonRoute::find(path);
     if (!route && !is_probe) {
       const bool is_known = route.status().code() == StatusCode::kUnsupported;
@@ -145,17 +155,39 @@ class GatewayConnection final : public grpc::Connection,
       return respond(405, json_error(Code::kUnimplemented, "Method Not Allowed"),
                      is_probe ? "Allow: GET, HEAD\r\n" : "Allow: POST\r\n");
     }
-    if (is_probe) return path == "/version" ? report_version() : check_alarms();
-    const Result<std::string> requests = route->requests_of(request_->body());
-    if (!requests) return fail({Code::kInvalidArgument, requests.status().message()});
-    route_ = *route;
-    begin_call(context_, route->grpc_method(), *requests,
-               [this](const Outcome& outcome, const std::string& message) {
+    if (path == "/version") return report_version();
+    if (path == "/health") return check_alarms();
+    if (is_probe) return report_read(/*is_serializable=*/path == "/livez");
+    converter_.parse(*route, request_->body(),
+                     [this, found = *route](const Result<std::string>& requests) {
+                       requests ? call_route(found, *requests)
+                                : fail(outcome_of(requests.status(), Code::kInvalidArgument));
+                       attend_soon();
+                     });
+  }
+
+  void call_route(JsonRoute route, std::string_view requests) {
+    route_ = route;
+    begin_call(context_, route.grpc_method(), requests,
+               [this](const Outcome& outcome, std::string message) {
                  if (outcome.code != Code::kOk) return fail(outcome);
-                 if (is_stream()) return end_stream();
-                 const Result<std::string> json = route_->answer_of(message);
-                 json ? respond(200, *json) : fail({Code::kInternal, json.status().message()});
+                 is_stream() ? end_stream() : send_answer(std::move(message));
                });
+  }
+
+  void send_answer(std::string message) {
+    converter_.print(*route_, std::move(message), [this](const Result<std::string>& json) {
+      if (!json) {
+        // Later messages of a stream must not follow a lost one.
+        fail(outcome_of(json.status(), Code::kInternal));
+        end_call();
+      } else if (is_stream()) {
+        send_line(200, R"({"result":)" + *json + "}");
+      } else {
+        respond(200, *json);
+      }
+      attend_soon();
+    });
   }
 
   void report_version() {
@@ -170,11 +202,13 @@ class GatewayConnection final : public grpc::Connection,
                });
   }
 
-  void check_alarms() {
+  void set_probe_metadata(bool is_serializable) {
     request_->metadata = {{"grpc-timeout", "5S"}};
-    if (!has_parameter(request_->target, "serializable=true")) {
-      request_->metadata.emplace_back("hasleader", "true");
-    }
+    if (!is_serializable) request_->metadata.emplace_back("hasleader", "true");
+  }
+
+  void check_alarms() {
+    set_probe_metadata(has_parameter(request_->target, "serializable=true"));
     begin_call(probe_context_, "/etcdserverpb.Maintenance/Alarm", with_prefix({}),
                [this](const Outcome&, const std::string& message) {
                  // If this call has failed, the read will tell why.
@@ -191,17 +225,30 @@ class GatewayConnection final : public grpc::Connection,
   }
 
   void check_read() {
+    begin_read(has_parameter(request_->target, "serializable=true"), [this](const Outcome& outcome,
+                                                                            const std::string&) {
+      report_health(outcome.code == Code::kOk             ? ""
+                    : outcome.text.ends_with("no leader") ? "RAFT NO LEADER"
+                                                          : "RANGE ERROR:" + outcome.text);
+    });
+  }
+
+  void report_read(bool is_serializable) {
+    set_probe_metadata(is_serializable);
+    begin_read(is_serializable, [this](const Outcome& outcome, const std::string&) {
+      const bool is_ok = outcome.code == Code::kOk;
+      respond(is_ok ? 200 : 503, is_ok ? "ok\n" : "[-]read failed: " + outcome.text + "\n", {},
+              "text/plain; charset=utf-8");
+    });
+  }
+
+  void begin_read(bool is_serializable, OnAnswer on_answer) {
     etcdserverpb::RangeRequest read;
     read.set_key("health");
     read.set_count_only(true);
-    read.set_serializable(has_parameter(request_->target, "serializable=true"));
+    read.set_serializable(is_serializable);
     begin_call(probe_context_, "/etcdserverpb.KV/Range", with_prefix(read.SerializeAsString()),
-               [this](const Outcome& outcome, const std::string&) {
-                 report_health(outcome.code == Code::kOk ? ""
-                               : outcome.text.ends_with("no leader")
-                                   ? "RAFT NO LEADER"
-                                   : "RANGE ERROR:" + outcome.text);
-               });
+               std::move(on_answer));
   }
 
   void report_health(const std::string& fault) {
@@ -217,9 +264,7 @@ class GatewayConnection final : public grpc::Connection,
   void begin_call(const grpc::CallContext& context, std::string_view method,
                   std::string_view requests, OnAnswer on_answer) {
     on_answer_ = std::move(on_answer);
-    call_ = std::make_shared<grpc::ServedCall>(context, [this] {
-      context_.executor.defer(if_alive(weak_from_this(), [this] { attend(); }));
-    });
+    call_ = std::make_shared<grpc::ServedCall>(context, [this] { attend_soon(); });
     call_->set_method(method);
     for (const auto& [name, value] : request_->metadata) call_->add_metadata(name, value);
     call_->open();
@@ -227,21 +272,28 @@ class GatewayConnection final : public grpc::Connection,
     call_->receive_half_close();
   }
 
+  void attend_soon() {
+    if (std::exchange(is_attend_due_, true)) return;
+    context_.executor.defer(if_alive(weak_from_this(), [this] {
+      is_attend_due_ = false;
+      attend();
+    }));
+  }
+
   void attend() {
     if (call_) call_->deliver();
     if (is_closed_) return;
     while (is_stream() && call_ && call_->unsent_bytes() > 0 && written_.empty() &&
-           output_.size() < kGatewayOutputBytes) {
-      const Result<std::string> json = route_->answer_of(call_->take_message());
-      json ? send_line(200, R"({"result":)" + *json + "}")
-           : call_->finish(Code::kInternal, json.status().message());
+           output_.size() < kGatewayOutputBytes && !converter_.is_busy()) {
+      send_answer(call_->take_message());
     }
-    if (call_ && call_->outcome() && (!is_stream() || call_->unsent_bytes() == 0)) {
+    if (call_ && call_->outcome() && !converter_.is_busy() &&
+        (!is_stream() || call_->unsent_bytes() == 0)) {
       const Outcome outcome = *call_->outcome();
-      const std::string message = call_->unsent_bytes() > 0 ? call_->take_message() : "";
+      std::string message = call_->unsent_bytes() > 0 ? call_->take_message() : "";
       end_call();
       if (is_closed_) return;
-      std::exchange(on_answer_, nullptr)(outcome, message);
+      std::exchange(on_answer_, nullptr)(outcome, std::move(message));
     }
     advance();
   }
@@ -252,14 +304,16 @@ class GatewayConnection final : public grpc::Connection,
 
   // -- Writing.
 
-  void append_head(uint16_t status, std::string_view fields) {
+  void append_head(uint16_t status, std::string_view fields, std::string_view type = kJsonType) {
     output_.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
-    output_.append(http::reason_phrase(status)).append("\r\nContent-Type: application/json\r\n");
+    output_.append(http::reason_phrase(status)).append("\r\n");
+    output_.append("Content-Type: ").append(type).append("\r\n");
     output_.append(fields).append(request_->keeps_alive ? "\r\n" : "Connection: close\r\n\r\n");
   }
 
-  void respond(uint16_t status, const std::string& body, const std::string& fields = {}) {
-    append_head(status, fields + "Content-Length: " + std::to_string(body.size()) + "\r\n");
+  void respond(uint16_t status, const std::string& body, const std::string& fields = {},
+               std::string_view type = kJsonType) {
+    append_head(status, fields + "Content-Length: " + std::to_string(body.size()) + "\r\n", type);
     if (request_->method != http::Method::kHead) output_.append(body);
     phase_ = Phase::kAnswered;
   }
@@ -322,6 +376,7 @@ class GatewayConnection final : public grpc::Connection,
   std::optional<JsonRoute> route_;
   std::shared_ptr<grpc::ServedCall> call_;
   OnAnswer on_answer_;
+  JsonConverter converter_;
 
   std::string output_;
   std::string written_;  ///< Not empty while a write is under way.
@@ -329,6 +384,7 @@ class GatewayConnection final : public grpc::Connection,
   const std::unique_ptr<env::Stream> socket_;
 
   bool is_reading_ = false;
+  bool is_attend_due_ = false;
   bool has_stream_head_ = false;
   bool is_closed_ = false;
 };
@@ -337,8 +393,9 @@ class GatewayConnection final : public grpc::Connection,
 
 std::shared_ptr<grpc::Connection> make_gateway_connection(const grpc::CallContext& context,
                                                           grpc::Service& probed,
+                                                          env::Executor& json_thread,
                                                           std::unique_ptr<env::Stream> stream) {
-  return std::make_shared<GatewayConnection>(context, probed, std::move(stream));
+  return std::make_shared<GatewayConnection>(context, probed, json_thread, std::move(stream));
 }
 
 }  // namespace multiraft::etcd

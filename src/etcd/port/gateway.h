@@ -1,5 +1,5 @@
 #pragma once
-// A connection in HTTP/1.1: `POST /v3/...` in JSON, `GET /version` and `GET /health`.
+// A connection in HTTP/1.1: `POST /v3/...` in JSON, `GET /version`, and probes of health.
 //
 // It does not use http::Server, whose connections are checked by a timer that ticks, and whose
 // handlers do not learn at once that a client has gone, as the waiter for a lock must.
@@ -11,9 +11,11 @@
 
 namespace multiraft::etcd {
 
-/// `probed` answers the calls behind /version and /health, and must live as long as the service.
+/// `probed` answers the calls behind /version and the probes, and must live as long as the service.
+/// `json_thread` converts large requests and answers.
 std::shared_ptr<grpc::Connection> make_gateway_connection(const grpc::CallContext& context,
                                                           grpc::Service& probed,
+                                                          env::Executor& json_thread,
                                                           std::unique_ptr<env::Stream> stream);
 
 }  // namespace multiraft::etcd

@@ -1,6 +1,7 @@
 #include "etcd/port/json_mapping.h"
 
 #include <google/protobuf/descriptor.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/type_resolver.h>
 #include <google/protobuf/util/type_resolver_util.h>
@@ -152,11 +153,31 @@ Status append_json_request(const protobuf::Descriptor& type, std::string_view js
   return Status::ok();
 }
 
+/// A message that ends early when it is abandoned.
+class AbandonableInput final : public protobuf::io::ZeroCopyInputStream {
+ public:
+  AbandonableInput(std::string_view message, const std::atomic<bool>& is_abandoned)
+      : input_(message.data(), static_cast<int>(message.size()), kBlockBytes),
+        is_abandoned_(is_abandoned) {}
+
+  bool Next(const void** data, int* size) override {
+    return !is_abandoned_ && input_.Next(data, size);
+  }
+  void BackUp(int count) override { input_.BackUp(count); }
+  bool Skip(int count) override { return input_.Skip(count); }
+  int64_t ByteCount() const override { return input_.ByteCount(); }
+
+ private:
+  static constexpr int kBlockBytes = 1 << 20;
+  protobuf::io::ArrayInputStream input_;
+  const std::atomic<bool>& is_abandoned_;
+};
+
 }  // namespace
 
 Result<JsonRoute> JsonRoute::find(std::string_view path) {
   static const MethodsByPath kMethods = find_methods();
-  for (const std::string_view prefix : {"/v3/", "/v3beta/"}) {
+  for (const std::string_view prefix : {"/v3/", "/v3beta/", "/v3alpha/"}) {
     if (!path.starts_with(prefix)) continue;
     const std::string_view rest = path.substr(prefix.size());
     if (const auto found = kMethods.find(rest); found != kMethods.end()) {
@@ -191,12 +212,16 @@ Result<std::string> JsonRoute::requests_of(std::string_view body) const {
   return requests;
 }
 
-Result<std::string> JsonRoute::answer_of(const std::string& message) const {
+Result<std::string> JsonRoute::answer_of(std::string_view message,
+                                         const std::atomic<bool>& is_abandoned) const {
   protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;
-  const auto status = protobuf::util::BinaryToJsonString(
-      type_resolver(), "/" + method_->output_type()->full_name(), message, &json, options);
+  AbandonableInput input(message, is_abandoned);
+  protobuf::io::StringOutputStream output(&json);
+  const auto status = protobuf::util::BinaryToJsonStream(
+      type_resolver(), "/" + method_->output_type()->full_name(), &input, &output, options);
+  if (is_abandoned) return Status(StatusCode::kUnavailable, "the client has gone");
   if (!status.ok()) return Status(StatusCode::kInvalidArgument, std::string(status.message()));
   return json;
 }

@@ -1,6 +1,7 @@
 #pragma once
 // How the calls of the etcd API look in JSON over HTTP: pure functions.
 
+#include <atomic>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -27,8 +28,9 @@ class JsonRoute {
   /// The messages in `body`, each with gRPC's prefix. An empty body is an empty message. Only a
   /// call with a stream of requests may have several. kInvalidArgument says what is wrong.
   Result<std::string> requests_of(std::string_view body) const;
-  /// One line of JSON, without its end.
-  Result<std::string> answer_of(const std::string& message) const;
+  /// One line of JSON, without its end. Gives up soon after another thread sets `is_abandoned`.
+  Result<std::string> answer_of(std::string_view message,
+                                const std::atomic<bool>& is_abandoned) const;
 
  private:
   explicit JsonRoute(const google::protobuf::MethodDescriptor& method) : method_(&method) {}

@@ -27,6 +27,7 @@ struct PortCommons {
       options.security != nullptr ? options.security->mode() : security::Mode::kOff;
   /// Null with Mode::kOff, and after all ports are closed.
   std::unique_ptr<security::TenantGate> gate;
+  const std::unique_ptr<env::Executor> json_thread = env.start_blocking_executor("etcd-json");
   const std::shared_ptr<grpc::Supply> descriptors =
       std::make_shared<grpc::Supply>(options.descriptors_max);
   const std::shared_ptr<grpc::Supply> memory = std::make_shared<grpc::Supply>(options.bytes_max);

@@ -108,6 +108,7 @@ class NodePorts final : public Ports {
       worker.first->run_and_wait([ports = worker.second] { ports->stop(); });
     }
     commons_.gate.reset();
+    commons_.json_thread->stop();
     MutexLock lock(mutex_);
     is_stopped_ = true;
   }

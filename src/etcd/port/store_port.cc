@@ -231,7 +231,7 @@ void StorePort::serve(Arrival arrival, bool is_admitted) {
   auto connection = arrival.first.starts_with(grpc::kPrefaceStart)
                         ? grpc::make_connection(context, std::move(arrival.stream))
                         : make_gateway_connection(context, is_admitted ? *service_ : refusal_,
-                                                  std::move(arrival.stream));
+                                                  *commons_.json_thread, std::move(arrival.stream));
   add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first,
              is_admitted ? 0 : kArrivalNs);
 }
