@@ -15,6 +15,7 @@ if(MULTIRAFT_PROGRAMS)
   find_package(prometheus-cpp REQUIRED)
   find_package(CLI11 REQUIRED)
   pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+  pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
   if(NOT MR_SANITIZED) # Sanitizers bring their own allocator.
     pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
     set(MR_ALLOCATOR PkgConfig::JEMALLOC)

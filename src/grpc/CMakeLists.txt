@@ -6,12 +6,12 @@ if(NOT MULTIRAFT_PROGRAMS)
   return()
 endif()
 
-# nghttp2 is in connection.cc only.
+# nghttp2 is in connection.cc only, zlib in gzip.cc.
 mr_module(grpc
   PUBLIC call.h connection.h served_call.h share.h
-  SOURCES connection.cc served_call.cc
+  SOURCES connection.cc served_call.cc request_head.cc gzip.cc
   DEPS mr_env mr_base
-  PRIVATE_DEPS PkgConfig::NGHTTP2)
+  PRIVATE_DEPS PkgConfig::NGHTTP2 PkgConfig::ZLIB)
 
 mr_test(grpc_test
   SOURCES connection_test.cc

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/lifetime.h"
+#include "grpc/request_head.h"
 
 namespace multiraft::grpc {
 namespace {
@@ -84,9 +85,9 @@ class Http2Connection final : public Connection,
  private:
   struct Stream {
     std::shared_ptr<ServedCall> call;
+    RequestHead head;
+    uint64_t body_bytes = 0;
     size_t withheld_bytes = 0;  ///< Received, but not yet returned to the client's window.
-    bool is_post = false;
-    bool is_grpc = false;
     bool has_head = false;
     bool is_half_closed = false;
     bool is_answered = false;  ///< The head of the answer is submitted.
@@ -153,8 +154,7 @@ class Http2Connection final : public Connection,
     set_callbacks(callbacks);
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
-    // etcd's client 3.4 sends a whole URL as the authority, which HTTP's rules for fields refuse.
-    // Fields are never passed on, and on_frame_received() checks those that matter.
+    // RequestHead checks the fields instead.
     nghttp2_option_set_no_http_messaging(options, 1);
     // Every ping is answered. The queue is limited by not reading.
     nghttp2_option_set_max_outbound_ack(options, kQueuedFramesMax + kLargeReadBytes);
@@ -244,22 +244,15 @@ class Http2Connection final : public Connection,
   void on_field(int32_t id, std::string_view name, std::string_view value) {
     Stream* stream = find(id);
     if (stream == nullptr || stream->has_head) return;
-    if (name == ":path") {
-      stream->call->set_method(value);
-    } else if (name == ":method") {
-      stream->is_post = value == "POST";
-    } else if (name == "content-type") {
-      stream->is_grpc = value == "application/grpc" || value.starts_with("application/grpc+") ||
-                        value.starts_with("application/grpc;");
-    } else if (!name.starts_with(':') && name != "te" && name != "user-agent") {
-      stream->call->add_metadata(name, value);
-    }
+    if (name == ":path") stream->call->set_method(value);
+    if (stream->head.add(name, value)) stream->call->add_metadata(name, value);
   }
 
   void on_data(int32_t id, std::string_view bytes) {
     // At once, so that a stream whose handler waits does not hold up the others.
     nghttp2_session_consume_connection(session_.get(), bytes.size());
     if (Stream* stream = find(id)) {
+      stream->body_bytes += bytes.size();
       stream->withheld_bytes += bytes.size();
       stream->call->receive(bytes);
     }
@@ -274,13 +267,19 @@ class Http2Connection final : public Connection,
     }
     Stream* stream = is_head || frame.hd.type == NGHTTP2_DATA ? find(frame.hd.stream_id) : nullptr;
     if (stream == nullptr) return;
+    const bool is_last = (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
     if (!std::exchange(stream->has_head, true)) {
-      if (!stream->is_post || !stream->is_grpc) {
-        stream->call->finish(Code::kInternal, "grpc: a call is a POST of application/grpc");
+      if (const auto refusal = stream->head.refusal()) {
+        stream->call->finish(Code::kInternal, refusal->text);
       }
       stream->call->open();
+    } else if (is_head && !is_last) {
+      stream->call->finish(Code::kInternal, "grpc: a second HEADERS frame must end the stream");
     }
-    if ((frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+    if (!stream->head.allows_body(stream->body_bytes, is_last)) {
+      stream->call->finish(Code::kInternal, "grpc: the data do not match content-length");
+    }
+    if (is_last) {
       stream->is_half_closed = true;
       stream->call->receive_half_close();
     }
@@ -308,16 +307,21 @@ class Http2Connection final : public Connection,
       write();
       attend();
       is_scheduled_ = false;
+      unpacked_bytes_ = 0;
       if (is_closed_) return;
-      if (!is_writing_ && nghttp2_session_want_write(session_.get()) != 0 && is_fed_) schedule();
+      const bool can_write = !is_writing_ && nghttp2_session_want_write(session_.get()) != 0;
+      if (!woken_.empty() || (can_write && is_fed_)) schedule();
       read_more();
     }));
   }
 
   void attend() {
+    size_t done = 0;
     // Handlers may add to the list.
-    for (size_t i = 0; i < woken_.size() && !is_closed_; ++i) attend_to(woken_[i]);
-    woken_.clear();
+    while (done < woken_.size() && !is_closed_ && unpacked_bytes_ < kUnpackedBytesPerTurn) {
+      attend_to(woken_[done++]);
+    }
+    woken_.erase(woken_.begin(), woken_.begin() + static_cast<ptrdiff_t>(done));
   }
 
   void attend_to(int32_t id) {
@@ -326,6 +330,7 @@ class Http2Connection final : public Connection,
     if (stream->is_gone) return streams_.extract(id).mapped().call->release();
     stream->call->deliver();
     if (is_closed_ || !stream->has_head) return;
+    unpacked_bytes_ += stream->call->unpacked_bytes();
     if (!stream->is_half_closed && stream->withheld_bytes > 0 && stream->call->wants_input()) {
       nghttp2_session_consume_stream(session_.get(), id, std::exchange(stream->withheld_bytes, 0));
     }
@@ -373,12 +378,12 @@ class Http2Connection final : public Connection,
     const ServedCall::Outcome& outcome = *stream.call->outcome();
     const std::string code = std::to_string(static_cast<int>(outcome.code));
     const std::string text = percent_encoded(outcome.text);
-    const std::array fields{field(":status", !stream.is_post  ? "405"
-                                             : stream.is_grpc ? "200"
-                                                              : "415"),
+    const auto refusal = stream.head.refusal();
+    const std::array fields{field(":status", refusal ? refusal->http_status : "200"),
                             field("content-type", "application/grpc"), field("grpc-status", code),
-                            field("grpc-message", text)};
-    const size_t count = text.empty() ? 3 : 4;
+                            field("grpc-message", text), field("grpc-accept-encoding", "gzip")};
+    // gRPC demands the last field where an encoding is refused.
+    const size_t count = outcome.code == Code::kUnimplemented ? 5 : text.empty() ? 3 : 4;
     if (is_whole_answer) {
       nghttp2_submit_response(session_.get(), id, fields.data(), count, nullptr);
     } else {
@@ -452,6 +457,7 @@ class Http2Connection final : public Connection,
   const std::unique_ptr<env::Stream> socket_;
 
   size_t priorities_ = 0;
+  size_t unpacked_bytes_ = 0;  ///< In this turn.
   bool is_reading_ = false;
   bool is_writing_ = false;
   bool is_scheduled_ = false;

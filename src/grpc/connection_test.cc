@@ -248,7 +248,8 @@ TEST_F(GrpcTest, MalformedCalls_GetTheirErrors_AndHarmNoOther) {
   const std::string compressed = "\1" + framed("x").substr(1);
   const std::map<int32_t, std::string> expected{
       {ask("/echo", compressed), "13"},
-      {ask("/echo", compressed, {{"grpc-encoding", "gzip"}}), "12"},
+      {ask("/echo", compressed, {{"grpc-encoding", "gzip"}}), "13"},
+      {ask("/echo", compressed, {{"grpc-encoding", "snappy"}}), "12"},
       {ask("/echo", framed(std::string(2 * kMiB + 1, 'x'))), "8"},
       {ask("/echo", std::string("\0\xff\xff\xff\xff", 5), {}, /*ends=*/false), "8"},
       {ask("/echo", framed("cut").substr(0, 7)), "13"},

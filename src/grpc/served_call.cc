@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "grpc/gzip.h"
 
 namespace multiraft::grpc {
 namespace {
@@ -123,6 +124,7 @@ void ServedCall::deliver() {
   const std::shared_ptr<ServedCall> self = shared_from_this();
   // The transport looks at everything afterwards, so nothing in here needs to wake it.
   is_woken_ = true;
+  unpacked_bytes_ = 0;
   if (is_open_ && !handler_ && !has_ended()) {
     handler_ = context_.service.start(self);
     MR_ASSERT(handler_ || has_ended());
@@ -135,6 +137,7 @@ void ServedCall::deliver() {
   drop_delivered_input();
   if (has_ended()) end_handler();
   is_woken_ = false;
+  if (unpacked_bytes_ >= kUnpackedBytesPerTurn) wake();
 }
 
 /// False if there is nothing more for now.
@@ -143,23 +146,40 @@ bool ServedCall::deliver_input(CallHandler& handler) {
   if (rest.size() >= kPrefixBytes) {
     const size_t size = size_in_prefix(rest);
     const std::string_view encoding = rest[0] == 0 ? "" : metadata("grpc-encoding");
-    if (rest[0] == 1 && !encoding.empty() && encoding != "identity") {
-      finish(Code::kUnimplemented, "grpc: compressed messages are not supported");
-    } else if (rest[0] != 0) {
+    const bool is_compressed = rest[0] == 1;
+    if (rest[0] != 0 && !is_compressed) {
+      finish(Code::kInternal, "grpc: the first byte of a message is neither 0 nor 1");
+    } else if (is_compressed && (encoding.empty() || encoding == "identity")) {
       finish(Code::kInternal, "grpc: compressed flag set with identity or empty encoding");
+    } else if (is_compressed && encoding != "gzip") {
+      finish(Code::kUnimplemented, "grpc: the only supported grpc-encoding is gzip");
     } else if (size > kReceivedMessageBytesMax) {
       finish(Code::kResourceExhausted, "grpc: received message larger than max (" +
                                            std::to_string(size) + " vs. " +
                                            std::to_string(kReceivedMessageBytesMax) + ")");
     } else if (rest.size() >= kPrefixBytes + size) {
       delivered_bytes_ += kPrefixBytes + size;
-      handler.on_message(rest.substr(kPrefixBytes, size));
+      const std::string_view message = rest.substr(kPrefixBytes, size);
+      is_compressed ? deliver_compressed(handler, message) : handler.on_message(message);
       return true;
     }
   }
   if (has_ended() || !std::exchange(is_half_close_due_, false)) return false;
   rest.empty() ? handler.on_half_close() : finish(Code::kInternal, "grpc: a message is cut short");
   return false;
+}
+
+void ServedCall::deliver_compressed(CallHandler& handler, std::string_view compressed) {
+  const std::optional<std::string> message = gunzip(compressed, kReceivedMessageBytesMax);
+  // A damaged message may have been long, too.
+  unpacked_bytes_ += message ? message->size() : kUnpackedBytesPerTurn;
+  if (!message) return finish(Code::kInternal, "grpc: failed to decompress the received message");
+  if (message->size() > kReceivedMessageBytesMax) {
+    return finish(Code::kResourceExhausted,
+                  "grpc: received message after decompression larger than max (" +
+                      std::to_string(kReceivedMessageBytesMax) + ")");
+  }
+  if (claim_memory(message->size())) handler.on_message(*message);
 }
 
 void ServedCall::drop_delivered_input() {

@@ -21,6 +21,9 @@ namespace multiraft::grpc {
 /// Before each message: one byte that says whether it is compressed, and four for its size.
 inline constexpr size_t kPrefixBytes = 5;
 inline constexpr size_t kReceivedMessageBytesMax = size_t{2} << 20;
+/// One read can hold dozens of compressed messages of the largest size. After unpacking this much,
+/// a call or connection lets others have the worker.
+inline constexpr size_t kUnpackedBytesPerTurn = size_t{256} << 10;
 
 void append_prefix(size_t message_bytes, std::string& to);
 
@@ -56,6 +59,8 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
 
   /// Makes the callbacks that are due. Afterwards the transport looks at output and outcome.
   void deliver();
+  /// What the last deliver() has decompressed.
+  size_t unpacked_bytes() const { return unpacked_bytes_; }
   /// The transport is done with the call, which ends now if it has not. Must be called once.
   void release();
 
@@ -81,8 +86,11 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   void set_reading(bool is_reading) override;
 
  private:
-  bool is_delivering() const { return is_reading_ && has_window(); }
+  bool is_delivering() const {
+    return is_reading_ && has_window() && unpacked_bytes_ < kUnpackedBytesPerTurn;
+  }
   bool deliver_input(CallHandler& handler);
+  void deliver_compressed(CallHandler& handler, std::string_view compressed);
   void drop_delivered_input();
   void end_handler();
   void set_deadline(std::string_view timeout);
@@ -101,6 +109,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
 
   std::string input_;
   size_t delivered_bytes_ = 0;  ///< At the start of input_.
+  size_t unpacked_bytes_ = 0;
 
   std::vector<std::string> output_;
   size_t first_unsent_ = 0;

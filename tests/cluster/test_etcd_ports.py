@@ -1,5 +1,6 @@
 """The ports of etcd stores: malformed input, limits, the relay, and refusals by TLS."""
 
+import gzip
 import http.client
 import json
 import signal
@@ -124,6 +125,122 @@ def test_MalformedMessages_GetErrorsOfGrpc_AndHarmNoOtherStream(store):
     client.send(PING, 0, 0, b"short")
     client.wait_for(GOAWAY, 0)
     assert store.get("key") == b"first"
+
+
+def outcome(client, fields, *frames):
+    """Sends a head and (kind, flags, payload) on a new stream. Returns the answer's fields."""
+    client.stream += 2
+    client.send(HEADERS, END_HEADERS, client.stream, client.encoder.encode(fields))
+    for kind, flags, payload in frames:
+        client.send(kind, flags, client.stream, payload)
+    found = {}
+    while "grpc-status" not in found:
+        _, stream, more = client.receive()
+        found.update(more if stream == client.stream else {})
+    return found
+
+
+def call_head(path):
+    pseudo = [(":method", "POST"), (":scheme", "http"), (":authority", "http://x:1")]
+    return [*pseudo, (":path", path), ("content-type", "application/grpc")]
+
+
+def test_MalformedHeads_AreRefused_AndHarmNoOtherStream(store):
+    client = RawGrpc(connect(store))
+    client.begin("/etcdserverpb.Watch/Watch", message(b"\x0a\x05" + PUT_KEY), flags=0)
+    client.wait_for(DATA, 1)
+    good, body = call_head(PUT), (DATA, END_STREAM, message(PUT_KEY))
+    for fields, status in [
+        *[(good[:i] + good[i + 1:], "400") for i in (0, 1, 3)],
+        *[([good[i], *good], "400") for i in range(4)],
+        ([], "400"),
+        (good[::-1], "400"),
+        ([(":status", "200"), *good], "400"),
+        (call_head(""), "400"),
+        ([*good, ("Upper", "x")], "400"),
+        ([*good, ("", "x")], "400"),
+        ([*good, ("x", "y\nhasleader:true")], "400"),
+        ([*good, ("connection", "close")], "400"),
+        ([*good, ("content-length", "-1")], "400"),
+        ([*good, ("content-length", "9")], "200"),
+        ([*good, ("content-length", "11")], "200"),
+        ([(":method", "GET"), *good[1:]], "405"),
+        (good[:-1], "415"),
+        ([*good[:-1], ("content-type", "application/grpc-web")], "415"),
+    ]:
+        answer = outcome(client, fields, body)
+        assert (answer[":status"], answer["grpc-status"]) == (status, "13"), fields
+    assert outcome(client, good, (HEADERS, END_HEADERS, b""))["grpc-status"] == "13"
+    assert store.get("key") is None
+
+    assert store.put("key", "first") == 2
+    client.wait_for(DATA, 1)
+    assert outcome(client, [*good, ("content-length", "10")], body)["grpc-status"] == "0"
+    # Data before a head break the framing, so that connection ends.
+    client.send(DATA, 0, client.stream + 2, message(PUT_KEY))
+    client.wait_for(GOAWAY, 0)
+    assert store.get("key") == b""
+
+
+def test_Gzip_IsAccepted_WithinTheLimitOfAMessage(store):
+    client = RawGrpc(connect(store))
+    packed = gzip.compress(PUT_KEY + b"\x12\x80\x80\x40" + b"v" * (1 << 20))
+
+    def put(data, encoding="gzip"):
+        fields = [*call_head(PUT), ("grpc-encoding", encoding)]
+        return outcome(client, fields, (DATA, END_STREAM, message(data, flag=1)))
+
+    for data in (b"", packed[:-1], packed + b"x", packed[:-5] + b"wrong", PUT_KEY):
+        assert put(data)["grpc-status"] == "13"
+    assert put(gzip.compress(bytes((2 << 20) + 1)))["grpc-status"] == "8"
+    refused = put(packed, "snappy")
+    assert (refused["grpc-status"], refused["grpc-accept-encoding"]) == ("12", "gzip")
+    assert store.get("key") is None
+    assert put(packed)["grpc-status"] == "0"
+    assert store.get("key") == b"v" * (1 << 20)
+
+    # Each takes a turn of its own, because of an unknown field of 1 MiB. None may be forgotten.
+    renewal = message(gzip.compress(b"\x08\x01\x7a\x80\x80\x40" + bytes(1 << 20)), flag=1)
+    fields = [*call_head("/etcdserverpb.Lease/LeaseKeepAlive"), ("grpc-encoding", "gzip")]
+    assert outcome(client, fields, (DATA, END_STREAM, renewal * 10))["grpc-status"] == "0"
+
+
+def test_ProbesAndOldPaths_AnswerAsClientsExpect(store):
+    client, check = RawGrpc(connect(store)), "/grpc.health.v1.Health/Check"
+    for data, status in [(message(b""), 0), (message(PUT_KEY), 5), (message(b"x"), 13), (b"", 13)]:
+        assert client.call(check, data)[0] == status
+    for service, state in [(b"", b"\x08\x01"), (PUT_KEY, b"\x08\x03")]:
+        client.begin("/grpc.health.v1.Health/Watch", message(service))
+        client.wait_for(HEADERS, client.stream)
+        assert client.reader.read(16)[9:] == message(state)
+    for probe in (b"/livez", b"/readyz"):
+        answer = exchange(connect(store), VERSION.replace(b"/version", probe))
+        assert b" 200 " in answer and answer.endswith(b"\r\n\r\nok\n")
+    for prefix in (b"/v3", b"/v3beta", b"/v3alpha"):
+        request = VERSION.replace(b"GET /version", b"POST %s/maintenance/status" % prefix)
+        assert b'"version":"3.5' in exchange(connect(store), request)
+
+
+def test_LargeJson_KeepsItsOrder_AndMayBeAbandoned(store):
+    values = [b"%d" % i * (300_000 if i % 2 else 1) for i in range(8)]
+    lines, _ = open_watch(store, 1, "key")
+    for value in values:
+        store.put("key", value)
+    seen = []
+    while len(seen) < len(values):
+        seen += [event["kv"]["value"] for event in json.loads(lines.readline())["result"]["events"]]
+    assert seen == [b64(value) for value in values]
+    lines.close()
+
+    body = b'{"key":"%s"}' % b64("key").encode() + b" " * 100_000
+    read = b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body) + body
+    for _ in range(20):
+        with connect(store) as leaving:
+            leaving.sendall(read)
+    answers = exchange(connect(store), read + read.replace(b"}", b"]") + read + VERSION)
+    statuses = [answer[:3] for answer in answers.split(b"HTTP/1.1 ")[1:]]
+    assert statuses == [b"200", b"400", b"200", b"200"]
+    assert answers.count(b64(values[-1]).encode()) == 2
 
 
 def test_Gateway_RefusesBadRequestsClearly(store):
