@@ -24,6 +24,10 @@ end
 local requests = {}
 local in_order = false
 local position = 0
+-- wrk starts each thread before it prepares the next, and its clock only after the last. So many
+-- keys get no prepared requests, but are put between a head and a tail.
+local prepared_max = 10000
+local keys, head, tail
 
 -- A transaction of 32 puts to neighbouring keys, which lie in one range.
 local function puts_below(key, value)
@@ -76,18 +80,26 @@ function init(args)
     requests[1] = with_token(wrk.format("GET", operation))
     return
   end
-  local keys, value = tonumber(args[3]), string.rep("v", tonumber(args[4]))
+  keys = tonumber(args[3])
+  local value = string.rep("v", tonumber(args[4]))
   local groups = {}
   for group in (args[4 + thread_number] or "1"):gmatch("%d+") do groups[#groups + 1] = group end
+  math.randomseed(os.time() * 100 + thread_number)
+  local key_in_path = (system == "keyspace" or system == "v1") and #groups == 1
+  if keys > prepared_max and key_in_path and (operation == "put" or operation == "get") then
+    local pattern = with_token(request_for(system, operation, groups[1], "key-#", value))
+    head, tail = pattern:match("^(.-)#(.*)$")
+    return
+  end
   for i = 1, math.max(keys, #groups) do
     local key = string.format("key-%012d", i) -- 16 bytes.
     requests[i] = with_token(request_for(system, operation, groups[i % #groups + 1], key, value))
   end
   in_order = operation == "fill"
-  math.randomseed(os.time() + math.floor(os.clock() * 1e6))
 end
 
 function request()
+  if head then return string.format("%s%012d%s", head, math.random(keys), tail) end
   if in_order then
     position = position % #requests + 1
     return requests[position]
