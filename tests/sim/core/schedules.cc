@@ -206,11 +206,28 @@ void World::steer_lease(uint64_t step) {
   ask_read(victim);
 }
 
-/// A leader and one member are cut off, in the middle of a change of the membership. The others
-/// elect a leader and write, if they can, while that member asks the old leader for reads.
+void World::cut_off_with_victim(const Node& leader) {
+  victim_ = random_node().id();
+  const auto stays = [&](const Node& node) { return &node == &leader || node.id() == victim_; };
+  for (auto& from : nodes_) {
+    for (auto& to : nodes_) cut(from->id(), to->id(), stays(*from) != stays(*to));
+    if (from->alive() && !stays(*from)) from->core().forget_leader();
+  }
+}
+
+/// A leader and one member are cut off, often when only the leader knows that a change of the
+/// membership is committed. The others elect a leader and write, if they can, while that member
+/// asks the old leader for reads.
 void World::steer_minority_read(uint64_t step) {
   for (int i = 0; i < 6; ++i) {
+    const Node* const before = victim_ == ReplicaId{} ? leader() : nullptr;
+    const LogIndex committed = before != nullptr ? before->core().commit_index() : LogIndex();
     deliver_one();
+    if (before != nullptr && before->core().pending_conf_change() &&
+        before->core().committed_in_term() && before->core().commit_index() > committed &&
+        prng_.chance(0.5)) {
+      cut_off_with_victim(*before);
+    }
     complete_append(random_node());
     complete_apply(random_node());
   }
@@ -221,17 +238,15 @@ void World::steer_minority_read(uint64_t step) {
     victim_ = ReplicaId{};
     for (auto& node : nodes_) restart(*node);
   }
-  if (at < 16) {
+  // After the healing, the log of the member may differ from that of its new leader.
+  if (at < 4) ask_read(random_node());
+  if (at < 16 && victim_ == ReplicaId{}) {
     for (auto& node : nodes_) tick(*node);
     if (now != nullptr && at % 5 == 0) propose_change(*now);
   }
   if (at >= 16 && at < 22 && victim_ == ReplicaId{} && now != nullptr && prng_.chance(0.5)) {
-    victim_ = random_node().id();
-    const auto stays = [&](const Node& node) { return &node == now || node.id() == victim_; };
-    for (auto& from : nodes_) {
-      for (auto& to : nodes_) cut(from->id(), to->id(), stays(*from) != stays(*to));
-      if (from->alive() && !stays(*from)) from->core().forget_leader();
-    }
+    propose(*now);
+    cut_off_with_victim(*now);
   }
   if (victim_ == ReplicaId{}) return;
   Node& other = random_node();

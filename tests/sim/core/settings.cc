@@ -1,5 +1,6 @@
 #include "settings.h"
 
+#include <algorithm>
 #include <array>
 
 namespace multiraft::sim {
@@ -99,7 +100,9 @@ Settings Settings::of(uint64_t seed, Schedule schedule) {
       break;
     case Schedule::kMinorityRead:
       s.weight_conf_change = 1;
+      s.nodes = std::max(s.nodes, 4U);
       s.voters = static_cast<uint32_t>(prng.between(3, s.nodes));
+      s.step_down_on_removal = prng.chance(0.5);
       break;
   }
   return s;

@@ -65,6 +65,7 @@ class World {
   void steer_read_pause(uint64_t step);
   void steer_lease(uint64_t step);
   void steer_minority_read(uint64_t step);
+  void cut_off_with_victim(const Node& leader);
 
   // -- Progress.
   bool converge();
