@@ -17,13 +17,14 @@ constexpr size_t kLeader = 0, kFollower = 1, kOther = 2;
 
 class SplitTest : public ::testing::Test {
  protected:
-  explicit SplitTest(uint64_t seed = 1) : s_(seed, options(), kParent) {
+  explicit SplitTest(uint64_t seed = 1, bool leases = false) : s_(seed, options(leases), kParent) {
     write(kv::encode_claim("", ""));
     for (const char* key : {"a", "m", "z"}) EXPECT_TRUE(s_.put(kLeader, key, "1").is_ok());
   }
 
-  HostOptions options() {
+  HostOptions options(bool leases = false) {
     HostOptions options;
+    options.leases = leases;
     options.compaction.entries = 100;
     options.compaction.tail_entries = 10;
     options.snapshot_bytes_per_second = 100'000;
@@ -99,6 +100,19 @@ TEST_F(SplitTest, Split_MakesAGroupThatHasALeaderAtOnce) {
   EXPECT_EQ(write(kv::encode_put("m", "2")).result.code,
             static_cast<uint64_t>(kv::ResultCode::kNotInRange));
   EXPECT_EQ(write(kv::encode_put("m", "2"), kChild).result.code, 0u);
+}
+
+class SplitWithLeases : public SplitTest {
+ protected:
+  SplitWithLeases() : SplitTest(1, true) {}
+};
+
+TEST_F(SplitWithLeases, Child_HasALeaderAtOnce) {
+  const env::MonotonicTime before = s_.now();
+  split();
+  ASSERT_TRUE(s_.until([&] { return s_.leads(kLeader, kChild); }));
+  EXPECT_LT(s_.now() - before, 2 * SimHosts::kHeartbeatNs);
+  expect_whole();
 }
 
 class MergeTest : public SplitTest {

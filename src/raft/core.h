@@ -38,7 +38,7 @@ class Core {
   Status step(Message message);
   void tick();
   void campaign();
-  void campaign_first() { start_campaign(Campaign::kVote); }
+  void campaign_first();
   Result<ProposalPosition> propose(std::vector<Entry> entries);
   /// Makes an entry that has no position in the log yet, with the checksum of its payload.
   Entry make_entry(EntryType type, SharedBytes data) const;

@@ -35,6 +35,11 @@ bool has_granted(const Ballot& ballot, ReplicaId voter) {
 
 void Core::campaign() { start_campaign(config_.pre_vote ? Campaign::kPreVote : Campaign::kVote); }
 
+/// Members that have just started assume that they made a promise before. This campaign overrides
+/// that, like a transfer. Any leader that holds a promise has its term or a later one, so it
+/// deposes nobody.
+void Core::campaign_first() { start_campaign(Campaign::kTransfer); }
+
 bool Core::promotable() const {
   // Learners only receive the log (thesis 4.2.1). While a snapshot is being installed, neither log
   // nor configuration are complete.
