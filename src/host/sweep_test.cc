@@ -62,6 +62,15 @@ TEST_F(Sweeps, StateIsAwaited_FollowerKeepsUp) {
   EXPECT_LE(write_for(2 * SimHosts::kElectionNs), 2U);
 }
 
+TEST_F(Sweeps, ForwardedWrite_ItsAnswerBringsTheCommitIndex) {
+  awaited_ = true;
+  for (int i = 0; i < 10; ++i) {
+    const SimHosts::Write write = s_.start_write(1, kv::encode_put("k", "v"));
+    ASSERT_TRUE(s_.until([&] { return write->has_value(); }));
+    EXPECT_GE(s_.status(1).raft.hard_state.commit, (*write)->index);
+  }
+}
+
 TEST_F(Sweeps, LargeValues_DoNotPileUp) {
   fall_behind();
   write_for(SimHosts::kHeartbeatNs, ApplyPace::kSweepBytes);

@@ -181,15 +181,16 @@ void Core::refuse_read(ReplicaId from, ReadId read) {
 void Core::handle_read_response(const Message& message) {
   FollowerRole* follower = following();
   if (follower == nullptr || message.from != follower->leader) return;  // Not the one asked.
+  // If this log has the committed entry, both logs are equal up to there. That holds whether or not
+  // a read waits for the answer.
+  if (message.log_term && log_.matches({message.log_term, message.index})) {
+    log_.commit_to(message.index);
+  }
   const auto at = std::find_if(follower->reads.begin(), follower->reads.end(),
                                [&](const auto& read) { return read.id == message.read_id; });
   if (at == follower->reads.end()) return;  // Given up meanwhile.
   read_states_.push_back({message.read_id, message.index, message.reject});
   follower->reads.erase(at);
-  // If this log has the committed entry, both logs are equal up to there.
-  if (message.log_term && log_.matches({message.log_term, message.index})) {
-    log_.commit_to(message.index);
-  }
 }
 
 void Core::fail_reads() {

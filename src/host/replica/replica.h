@@ -62,6 +62,8 @@ class Replica {
   void write(PendingWrite write);
   /// Takes back a forwarded write that was not applied. It waits for the next tick or leader.
   void write_again(PendingWrite write);
+  /// The answer to a write that this replica has forwarded.
+  void applied_at_leader(const WriteResult& result);
   void read(ReadMode mode, PendingRead read);
   /// The worker was paused for a while. Reads by lease need another round first, and messages may
   /// have been waiting.

@@ -52,6 +52,21 @@ void Replica::write_again(PendingWrite write) {
   if (!scheduling.ticking) services_.activate(*this);
 }
 
+/// The leader would announce the commit only some ms later, and a client may wait for the state
+/// here. Its answer says what that to a read does: this entry is committed.
+void Replica::applied_at_leader(const WriteResult& result) {
+  if (apply_pace_.patient() || result.index <= core_->commit_index()) return;
+  raft::Message news;
+  news.type = raft::MessageType::kReadIndexResp;
+  // The core ignores anybody but its leader, such as that of a later group with the same number.
+  news.from = result.leader;
+  news.to = replica();
+  news.term = core_->term();
+  news.index = result.index;
+  news.log_term = result.term;
+  step(std::move(news));
+}
+
 bool Replica::refuse_if_stopped(PendingWrite& write) {
   if (!stopped()) return false;
   WriteResult result;

@@ -66,7 +66,9 @@ void RequestTable::answered(NodeId from, const wire::Response& response) {
     again_(pending.group, std::move(*pending.write));
     return;
   }
-  pending.write->done(decode_write_result(response.code, response.payload));
+  WriteResult result = decode_write_result(response.code, response.payload);
+  if (result.status && applied_) applied_(pending.group, result);
+  pending.write->done(std::move(result));
 }
 
 void RequestTable::refused(uint64_t id, const Status& why) {

@@ -33,8 +33,13 @@ class RequestTable {
   /// Called for writes that were certainly not applied and may be tried again.
   using Again = std::function<void(GroupId, PendingWrite)>;
 
-  RequestTable(uint32_t worker, uint64_t random, Again again)
-      : next_id_(first_request_id(worker, random)), again_(std::move(again)) {}
+  /// Sees the result of a write that its leader has applied, before the client does. May be null.
+  using Applied = std::function<void(GroupId, const WriteResult&)>;
+
+  RequestTable(uint32_t worker, uint64_t random, Again again, Applied applied = nullptr)
+      : next_id_(first_request_id(worker, random)),
+        again_(std::move(again)),
+        applied_(std::move(applied)) {}
 
   uint64_t add_write(GroupId group, NodeId node, PendingWrite write);
   uint64_t add_request(NodeId node, env::MonotonicTime deadline,
@@ -70,6 +75,7 @@ class RequestTable {
 
   uint64_t next_id_;
   Again again_;
+  Applied applied_;
   absl::flat_hash_map<uint64_t, Pending> pending_;
 };
 

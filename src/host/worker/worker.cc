@@ -44,17 +44,21 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
       starting_(node.options()),
       mail_(node.options().workers),
       arrival_([this](const std::string& text) { warn(text); }),
-      requests_(index, random_.next(),
-                [this](GroupId group, PendingWrite write) {
-                  if (Replica* replica = replicas_.find(group)) {
-                    replica->write_again(std::move(write));
-                  } else {
-                    WriteResult result;
-                    result.status =
-                        Status(StatusCode::kUnavailable, "the replica was removed from this node");
-                    write.done(std::move(result));
-                  }
-                }),
+      requests_(
+          index, random_.next(),
+          [this](GroupId group, PendingWrite write) {
+            if (Replica* replica = replicas_.find(group)) {
+              replica->write_again(std::move(write));
+            } else {
+              WriteResult result;
+              result.status =
+                  Status(StatusCode::kUnavailable, "the replica was removed from this node");
+              write.done(std::move(result));
+            }
+          },
+          [this](GroupId group, const WriteResult& result) {
+            if (Replica* replica = replicas_.find(group)) replica->applied_at_leader(result);
+          }),
       core_log_(node.listener()) {}
 
 Worker::~Worker() { lifetime_.end(); }
