@@ -172,7 +172,8 @@ Exit Session::explain(const client::Response& response, bool is_write) {
   const json::value problem = json::parse(response.body, error);
   const std::string_view code = field(problem, "code");
   if (options_.group.empty() && code == "no_such_path") {
-    complain("name a group with --group or MULTIRAFTCTL_GROUP");
+    complain("the node at " + response.endpoint + " is too old for this request: upgrade it. " +
+             "If it has no sharded keyspace, name a group with --group or MULTIRAFTCTL_GROUP");
     return Exit::kUsage;
   }
   std::string text(field(problem, "title"));

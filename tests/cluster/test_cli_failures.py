@@ -40,7 +40,7 @@ def progress(index):
     return f"id: {index}\nevent: progress\ndata: {{}}\n\n"
 
 
-def run(command, *answers, first="", out=subprocess.PIPE):
+def run(command, *answers, first="", out=subprocess.PIPE, group=("-g", "1")):
     """Answers one request after the other. Returns the ended process and the requests."""
     requests, left = [], iter(answers)
 
@@ -56,7 +56,7 @@ def run(command, *answers, first="", out=subprocess.PIPE):
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         try:
             ctl = [BIN / "multiraftctl", "--endpoints", f"{first}127.0.0.1:{server.server_port}"]
-            ctl += ["-g", "1", *command.split()]
+            ctl += [*group, *command.split()]
             done = subprocess.run(ctl, stdout=out, stderr=subprocess.PIPE, text=True, timeout=60)
             return done, requests
         finally:
@@ -181,6 +181,11 @@ def test_ControlCharacters_NeverReachTheTerminal():
     listed = json.loads(run("rule list -o json", rules)[0].stdout)
     assert listed["rules"][0]["constraints"] == [text]
     assert "share: 0.0\n" in run("rule list -o yaml", rules)[0].stdout
+
+
+def test_Command_ThatAnOldNodeDoesNotKnow_SaysToUpgrade():
+    done, _ = run("user list", problem(404, "no_such_path"), group=())
+    assert done.returncode == USAGE and "too old for this request: upgrade it" in done.stderr
 
 
 def test_Version_AsJson():
