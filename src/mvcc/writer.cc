@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/progress.h"
+
 namespace multiraft::mvcc {
 namespace {
 
@@ -39,6 +41,7 @@ void Writer::write(Version version, const Head& old) {
     state_.refuse(etcd_api::kTooManyKeys);
   }
   if (!state_.ok()) return;
+  Progress::note();
   Head& head = version.head;
   head.position = {meta().revision + 1, changes_++};
   version.before = old.position;

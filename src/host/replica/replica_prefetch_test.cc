@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "host/testing/one_group.h"
+#include "host/worker/engine_lane.h"
 
 namespace multiraft::host::testing {
 namespace {
@@ -20,6 +21,40 @@ class GroupPrefetchTest : public ReplicaTest {
     run();
   }
 };
+
+class UnusedEngine final : public StateMachineEngine {
+ public:
+  Result<std::unique_ptr<StateMachine>> open(GroupId) override {
+    return Status(StatusCode::kInternal, "unused");
+  }
+  Status destroy(std::span<const GroupId>) override { return Status::ok(); }
+  Status commit(uint32_t) override { return Status::ok(); }
+  void request_flush() override {}
+};
+
+TEST_F(GroupPrefetchTest, LongRead_IsAStallOnlyWithoutProgress) {
+  create({1});
+  UnusedEngine engine;
+  EngineLane lane(engine, {.stall_ns = 10, .retry_min_ns = 1, .retry_max_ns = 1});
+  env::MonotonicTime now{1};
+  const auto wait = [&](int64_t ns) {
+    now = now + ns;
+    lane.watch(now);
+  };
+  Task read = [&] {
+    for (int step = 0; step < 5; ++step) {
+      Progress::note();
+      wait(9);
+      EXPECT_FALSE(lane.stalled());
+    }
+    wait(11);
+    EXPECT_TRUE(lane.stalled());
+  };
+  lane.read_began(group(), now)->run(read);
+  lane.read_ended(group());
+  wait(1);
+  EXPECT_FALSE(lane.stalled());
+}
 
 TEST_F(GroupPrefetchTest, ColdKeys_AreReadBeforeTheirCommandsAreApplied) {
   create({1});

@@ -41,8 +41,9 @@ void EngineLane::forget(const Replica& group) {
   read_ended(group);
 }
 
-void EngineLane::read_began(const Replica& group, env::MonotonicTime now) {
-  reads_.push_back({&group, now});
+std::shared_ptr<Progress> EngineLane::read_began(const Replica& group, env::MonotonicTime now) {
+  reads_.push_back({&group, now, std::make_shared<Progress>()});
+  return reads_.back().progress;
 }
 
 void EngineLane::read_ended(const Replica& group) {
@@ -118,13 +119,18 @@ bool EngineLane::take_probe(env::MonotonicTime now) {
 }
 
 DiskStallDetector::Change EngineLane::watch(env::MonotonicTime now) {
+  for (Reading& read : reads_) {
+    if (read.progress->take()) read.since = now;
+  }
   return stall_.update(waiting_since(), now);
 }
 
 std::optional<env::MonotonicTime> EngineLane::waiting_since() const {
-  if (reads_.empty()) return refused_since_;
-  const env::MonotonicTime read = reads_.front().since;
-  return refused_since_ && *refused_since_ < read ? refused_since_ : read;
+  std::optional<env::MonotonicTime> oldest = refused_since_;
+  for (const Reading& read : reads_) {
+    if (!oldest || read.since < *oldest) oldest = read.since;
+  }
+  return oldest;
 }
 
 bool EngineLane::stall_lasts() const {

@@ -8,17 +8,19 @@
 // stops only its own lane. Meanwhile nothing more is applied, committed entries stay in the log,
 // and the commit is repeated at growing intervals. If no batch is accepted for an election timeout,
 // the engine counts as stalled, and its replicas give up leadership as they do when the log's disk
-// hangs. The same happens if a read that must precede apply() takes that long.
+// hangs. The same happens if a read that must precede apply() makes no progress for that long.
 //
 // Used on the worker's thread.
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/backoff.h"
+#include "base/progress.h"
 #include "env/clock.h"
 #include "host/disk/disk_stall_detector.h"
 #include "multiraft/state_machine.h"
@@ -47,7 +49,9 @@ class EngineLane {
   void forget(const Replica& group);
 
   /// The replica cannot apply more before a read from the engine's disk ends: read_ended().
-  void read_began(const Replica& group, env::MonotonicTime now);
+  /// Run the read through the result: a large command takes long on all replicas alike, so a new
+  /// leader would not help.
+  std::shared_ptr<Progress> read_began(const Replica& group, env::MonotonicTime now);
   void read_ended(const Replica& group);
 
   /// Repeats a refused commit if it is time, or else applies one piece of the waiting entries and
@@ -80,7 +84,8 @@ class EngineLane {
  private:
   struct Reading {
     const Replica* group;
-    env::MonotonicTime since;
+    env::MonotonicTime since;  ///< Its start, or its last progress.
+    std::shared_ptr<Progress> progress;
   };
   std::optional<env::MonotonicTime> waiting_since() const;
   /// Returns how many bytes of commands it applied.
@@ -93,8 +98,8 @@ class EngineLane {
   std::vector<Replica*> waiting_;    ///< In order of arrival.
   std::vector<Replica*> applied_;    ///< Their effects are in the engine's batch.
   std::vector<Replica*> finishing_;  ///< Null if the replica was destroyed meanwhile.
-  std::vector<Reading> reads_;       ///< In order of their start.
-  bool uncommitted_ = false;         ///< The batch is not empty; its replicas may be gone by now.
+  std::vector<Reading> reads_;
+  bool uncommitted_ = false;  ///< The batch is not empty; its replicas may be gone by now.
   bool resumed_ = false;
   std::optional<env::MonotonicTime> refused_since_;
   env::MonotonicTime retry_at_;

@@ -268,20 +268,19 @@ void Worker::run_later(GroupId group, ReplicaId id, int64_t delay_ns,
 }
 
 void Worker::run_blocking(Replica& replica, Task work, Callback<void(Replica&)> done) {
-  replica.lane->read_began(replica, now());
-  node_.pool().post(
-      env::BlockingPool::Lane::kUrgent,
-      [this, &executor = executor_, watch = lifetime_.watch(), group = replica.id(),
-       id = replica.replica(), work = std::move(work), done = std::move(done)]() mutable {
-        work();
-        executor.post([this, watch, group, id, done = std::move(done)]() mutable {
-          if (watch.ended() || closed_) return;
-          Replica* const waiting = find(group, id);
-          if (!waiting) return;
-          waiting->lane->read_ended(*waiting);
-          done(*waiting);
-        });
-      });
+  node_.pool().post(env::BlockingPool::Lane::kUrgent,
+                    [this, &executor = executor_, watch = lifetime_.watch(), group = replica.id(),
+                     id = replica.replica(), progress = replica.lane->read_began(replica, now()),
+                     work = std::move(work), done = std::move(done)]() mutable {
+                      progress->run(work);
+                      executor.post([this, watch, group, id, done = std::move(done)]() mutable {
+                        if (watch.ended() || closed_) return;
+                        Replica* const waiting = find(group, id);
+                        if (!waiting) return;
+                        waiting->lane->read_ended(*waiting);
+                        done(*waiting);
+                      });
+                    });
 }
 
 }  // namespace multiraft::host

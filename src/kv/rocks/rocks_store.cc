@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/progress.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_rows.h"
 #include "kv/store.h"
@@ -38,6 +39,7 @@ class CommittedStoreRows final : public StoreRows {
     if (!prefix_ || !valid_key(key)) return std::string_view();
     const rocksdb::Status read = get_row(state_.engine.db(), view_.options(tier_),
                                          DataKey(prefix_->view(), key).slice(), found_);
+    Progress::note();
     if (!allowance_.take(found_.size())) return allowance_.status();
     if (read.IsNotFound()) return std::string_view();
     MR_RETURN_IF_ERROR(read_status(read, state_.group));
@@ -56,6 +58,7 @@ class CommittedStoreRows final : public StoreRows {
     uint64_t found = 0;
     for (it->Seek(to_slice(span.begin)); it->Valid(); it->Next()) {
       ++found;
+      Progress::note();
       if (!allowance_.take(it->value().size())) return allowance_.status();
       const std::optional<StoredValue> stored = decode_stored(to_view(it->value()));
       if (!stored) return damaged_value(state_.group);
