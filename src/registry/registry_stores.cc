@@ -11,9 +11,20 @@ namespace multiraft::registry {
 RegistryOutcome Registry::judge_store(GroupId group, const StoreSettings& settings) const {
   if (std::string fault = fault_of(settings); !fault.empty()) return invalid(std::move(fault));
   const auto owner = view_->stores()->find(settings.port);
-  if (owner == view_->stores()->end() || owner->second == group) return nothing_to_do();
-  return conflict("port " + std::to_string(settings.port) + " belongs to the store of " +
-                  group_text(owner->second) + ": choose another port");
+  const std::string port = std::to_string(settings.port);
+  if (owner != view_->stores()->end()) {
+    if (owner->second == group) return nothing_to_do();
+    return conflict("port " + port + " belongs to the store of " + group_text(owner->second) +
+                    ": choose another port");
+  }
+  // Every node opens the port of every store, and could take this one while that node is down.
+  for (const NodeRecord& node : view_->nodes()) {
+    if (node.raft_address.ends_with(":" + port) || node.api_address.ends_with(":" + port)) {
+      return conflict("port " + port + " is the Raft or API port of " + node_text(node.id) +
+                      ": choose another port");
+    }
+  }
+  return nothing_to_do();
 }
 
 RegistryOutcome Registry::run(const ChangeStore& c) {

@@ -285,6 +285,7 @@ Status ServerImpl::prepare_restore() {
 void ServerImpl::open_store_ports() {
   etcd::PortOptions options;
   options.host = options_.etcd;
+  options.reserved_ports = {options_.raft.port, options_.api.port};
   options.security = security_.get();
   options.descriptors_max = descriptors(worker_count()).etcd_descriptors_max;
   options.bytes_max = memory_.etcd_bytes;

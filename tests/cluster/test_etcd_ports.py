@@ -295,6 +295,26 @@ def test_PortInUse_IsReported_AndBoundLater(store_cluster):
     eventually(lambda: "cannot open the port" not in problems(store_cluster[2]), "its end")
 
 
+def test_PortOfANode_IsNeverTakenByAStore(new_cluster):
+    cluster = stores.start_with_stores(new_cluster(), 1)
+    node, store = cluster[1], Store.create(cluster)
+    for port in (node.api_port, node.raft_port):
+        group = {"id": 7, "members": [1], "etcd": {"port": port}}
+        created = node.ask("POST", "/v1/groups", group)
+        changed = node.ask("PATCH", f"/v1/groups/{store.group}", {"etcd": {"port": port}})
+        for answer in (created, changed):
+            assert answer.status == 409 and "port of node 1" in answer.json()["detail"]
+    node.stop()
+    api_port, node.api_port = node.api_port, store.port
+    node.start().wait_ready()
+    eventually(lambda: "the node's -raft or -api port" in problems(node), "the problem")
+    assert node.ask("PATCH", f"/v1/groups/{store.group}", {"etcd": {"progress_s": 5}}).status == 200
+    node.stop()
+    node.api_port = api_port
+    node.start().wait_ready()
+    store.wait()
+
+
 def test_GreedyTenant_MeetsItsLimits_AndItsNeighbourGoesOn(new_cluster):
     cluster = new_cluster(flags=["-memory_mb=512"])
     stores.start_with_stores(cluster, 1)

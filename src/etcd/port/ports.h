@@ -32,6 +32,8 @@ struct PortSettings {
 
 struct PortOptions {
   std::string host;  ///< To listen on.
+  /// Those of the node's other listeners. A store never takes one, or the node might not start.
+  std::vector<uint16_t> reserved_ports;
   /// Null or with Mode::kOff: the node has no certificate, so a port with `client_ca` admits
   /// nobody.
   security::NodeSecurity* security = nullptr;

@@ -94,6 +94,10 @@ void StorePort::set_service(grpc::Service* service) {
 // -- The listener.
 
 void StorePort::listen() {
+  const std::vector<uint16_t>& reserved = commons_.options.reserved_ports;
+  if (std::find(reserved.begin(), reserved.end(), settings_.port) != reserved.end()) {
+    return report("this is the node's -raft or -api port; give the store or the node another one");
+  }
   Status status(StatusCode::kUnavailable, "no file descriptor is left; raise the node's limit");
   if (listener_descriptor_.resize(1)) {
     auto listener = commons_.env.network().listen(
