@@ -21,6 +21,8 @@ namespace multiraft::kv {
 namespace {
 
 constexpr size_t kBufferBytesPerBucket = 128;
+/// One batch may be many times larger than the buffer. Chains would then make it quadratic.
+constexpr size_t kKeysPerBucketMax = 2;
 
 /// `oldest` stands for a key. Returns its newest version up to the sequence number, or null.
 const MemtableRow* version_up_to(const MemtableRow& oldest, uint64_t sequence) {
@@ -137,9 +139,11 @@ class HashedMemtable final : public rocksdb::MemTableRep {
     std::atomic<MemtableRow*>& bucket = buckets_[bucket_of(key)];
     MemtableRow* oldest = find(bucket, key);
     if (oldest == nullptr) {
+      keys_.add(*row);
+      if (is_crowded_.load(std::memory_order_relaxed)) return;
       row->next_in_bucket = bucket.load(std::memory_order_relaxed);
       bucket.store(row, std::memory_order_release);
-      keys_.add(*row);
+      if (++hashed_keys_ == kKeysPerBucketMax * buckets_.size()) is_crowded_ = true;
       return;
     }
     MemtableRow* newest = oldest->older.load(std::memory_order_relaxed);
@@ -178,14 +182,21 @@ class HashedMemtable final : public rocksdb::MemTableRep {
 
  private:
   size_t bucket_of(std::string_view key) const { return absl::HashOf(key) & (buckets_.size() - 1); }
-  static MemtableRow* find(const std::atomic<MemtableRow*>& bucket, std::string_view key) {
+  MemtableRow* find(const std::atomic<MemtableRow*>& bucket, std::string_view key) const {
+    if (is_crowded_.load(std::memory_order_acquire)) {
+      const MemtableRow* next = nullptr;
+      keys_.from(key, SortedKeys::Bound::kIncluded, {&next, 1});
+      return next != nullptr && next->key() == key ? const_cast<MemtableRow*>(next) : nullptr;
+    }
     MemtableRow* row = bucket.load(std::memory_order_acquire);
     while (row != nullptr && row->key() != key) row = row->next_in_bucket;
     return row;
   }
 
   std::vector<std::atomic<MemtableRow*>> buckets_;  ///< A power of two.
+  std::atomic<bool> is_crowded_ = false;            ///< From then on only `keys_` has all keys.
   SortedKeys keys_;
+  size_t hashed_keys_ = 0;
 };
 
 class MemtableFactory final : public rocksdb::MemTableRepFactory {

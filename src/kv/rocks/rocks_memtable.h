@@ -10,7 +10,8 @@ namespace multiraft::kv {
 ///
 /// Reading a key and writing it again take one lookup, without a lock. Only new keys are put in
 /// order (sorted_keys.h). The table takes a sixteenth of write_buffer_size, which RocksDB does not
-/// count. Range tombstones are not in it: RocksDB keeps them apart.
+/// count. If a huge batch overfills it, the sorted keys are searched instead. Range tombstones are
+/// not in it: RocksDB keeps them apart.
 void use_hashed_memtable(rocksdb::Options& options);
 
 }  // namespace multiraft::kv

@@ -9,6 +9,7 @@
 #include <map>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "base/prng.h"
@@ -108,6 +109,32 @@ TEST_F(RocksMemtable, EveryVersion_IsFoundInOrder_BeforeAndAfterAFlush) {
     expect_rows(snapshot, then);
     db_->ReleaseSnapshot(snapshot);
   }
+}
+
+TEST_F(RocksMemtable, MoreKeysThanTheTableTakes_AreFoundWithAllVersions) {
+  rocksdb::Options options;
+  options.env = memory_.get();
+  options.create_if_missing = true;
+  const size_t buffer_bytes = std::exchange(options.write_buffer_size, 4'096);
+  use_hashed_memtable(options);
+  options.write_buffer_size = buffer_bytes;
+  ASSERT_TRUE(open_rocks(options, "/crowded", db_).ok());
+  Rows rows;
+  const auto write = [&](int count) {
+    for (int i = 0; i < count; ++i) {
+      const std::string key = any_key(random_);
+      rows[key] = std::to_string(count + i);
+      ASSERT_TRUE(db_->Put({}, key, rows[key]).ok());
+    }
+  };
+  write(50);
+  const Rows early = rows;
+  const rocksdb::Snapshot* snapshot = db_->GetSnapshot();
+  write(2'000);
+  expect_rows(snapshot, early);
+  expect_rows(nullptr, rows);
+  db_->ReleaseSnapshot(snapshot);
+  EXPECT_TRUE(db_->Flush({}).ok());
 }
 
 // Each batch adds a key and counts it, so every snapshot says how many keys it must have.
