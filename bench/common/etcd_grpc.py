@@ -1,5 +1,6 @@
 """etcd 3.5, and load through gRPC for anything that speaks its protocol."""
 
+import contextlib
 import os
 import pathlib
 import re
@@ -7,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import load
@@ -88,11 +89,37 @@ def call_for(operation: str) -> tuple[str, bytes]:
     return ("Range", key) if operation == "get" else ("Put", key + value)
 
 
+def h2load_command(port: int, method: str, body: str, *flags: str) -> list[str]:
+    return ["h2load", *flags, "-d", body, "-H", "te: trailers",
+            "-H", "content-type: application/grpc",
+            f"http://127.0.0.1:{port}/etcdserverpb.KV/{method}"]
+
+
+@contextlib.contextmanager
+def body_file(message: bytes) -> Iterator[str]:
+    with tempfile.NamedTemporaryFile() as body:
+        body.write(b"\0" + len(message).to_bytes(4, "big") + message)
+        body.flush()
+        yield body.name
+
+
+@contextlib.contextmanager
+def steady_load(port: int, method: str, message: bytes, rate: int) -> Iterator[None]:
+    """Repeats one call in the background, `rate` times per second."""
+    with body_file(message) as body:
+        command = h2load_command(port, method, body, "-D3600", f"--rps={rate}", "-m16")
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+            try:
+                yield
+                if process.poll() is not None:
+                    sys.exit(f"`{' '.join(command)}` has ended early")
+            finally:
+                process.kill()
+
+
 def h2load(port: int, method: str, body: str, *flags: str) -> tuple[int, int]:
     """Returns the number of answers, and the bytes of their messages."""
-    text = output_of("h2load", *flags, "-d", body, "-H", "te: trailers",
-                     "-H", "content-type: application/grpc",
-                     f"http://127.0.0.1:{port}/etcdserverpb.KV/{method}")
+    text = output_of(*h2load_command(port, method, body, *flags))
     found = re.search(r"(\d+) succeeded.*\((\d+)\) data", text, re.DOTALL)
     if not found or "0" in found.groups():
         sys.exit(f"no call of {method} has succeeded:\n{text}")
@@ -108,13 +135,11 @@ def run_load(system: Any, ports: Sequence[int], seconds: int, calls: int, method
     ports = ports[:calls]
     connections = max(1, round(calls / CALLS_PER_CONNECTION / len(ports)))
     streams = round(calls / len(ports) / connections)
-    with tempfile.NamedTemporaryFile() as body:
-        body.write(b"\0" + len(message).to_bytes(4, "big") + message)
-        body.flush()
-        _, answer_bytes = h2load(ports[0], method, body.name, "-n1")
+    with body_file(message) as body:
+        _, answer_bytes = h2load(ports[0], method, body, "-n1")
         flags = (f"-D{seconds}", f"-c{connections}", f"-m{streams}")
         before = load.cpu_seconds(system.pids())
-        results = load.at_once(list(ports), lambda port: h2load(port, method, body.name, *flags))
+        results = load.at_once(list(ports), lambda port: h2load(port, method, body, *flags))
         cpu_s = load.cpu_seconds(system.pids()) - before
     answered, received = map(sum, zip(*results))
     # A refusal has the status 200 as well, but no message.
