@@ -11,9 +11,19 @@
 namespace multiraft::registry {
 namespace {
 
+/// A rebuilt registry knows a store only as a group. Then the id of the wanted store is a replica
+/// whose state the proposer has seen to be that of a store.
+bool is_forgotten_store(const GroupRecord& group, const NewGroup& wanted) {
+  return !group.store && wanted.store && group.member(ReplicaId(wanted.store->id)) != nullptr;
+}
+
 /// How a group differs from the wanted one, apart from its members; empty if it does not.
 std::string other_kind(const GroupRecord& group, const NewGroup& wanted) {
-  if (!group.store) return wanted.store ? "and is not an etcd store" : "";
+  if (!group.store && (!wanted.store || is_forgotten_store(group, wanted))) return {};
+  if (!group.store) {
+    return "and is not an etcd store. If the registry has forgotten that it is one, send this "
+           "request to one of its members";
+  }
   if (!wanted.store) return "as an etcd store";
   if (wanted.store->restoring && !group.store->restoring) {
     return "as a store that is in use: a backup can only fill a new one";
@@ -50,6 +60,13 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     const RegistryOutcome wrong = judge_store(wanted.group, wanted.store->settings);
     if (wrong.code != RegistryCode::kOk) return refused(wrong);
   }
+  const auto new_store = [&](ReplicaId unique) {
+    StoreRecord store = *wanted.store;
+    // Cluster ids are random, and serial numbers are never 0 and never used twice.
+    store.id = (view_->cluster().value << 32) | unique.serial();
+    store.epoch = store.version = new_version();
+    return store;
+  };
   if (const GroupRecord* group = view_->group(wanted.group); wanted.group && group) {
     if (std::string other = other_kind(*group, wanted); !other.empty()) {
       return refused(conflict(group_text(wanted.group) + " already exists " + other));
@@ -60,8 +77,15 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
             : std::all_of(members.begin(), members.end(), [&](const MemberPlace& member) {
                 return place_of(*group, member.node) == member.place;
               });
-    if (same) return {RegistryCode::kOk, false, wanted.group, {}};
-    return refused(conflict(group_text(wanted.group) + " already exists with other members"));
+    if (!same) {
+      return refused(conflict(group_text(wanted.group) + " already exists with other members"));
+    }
+    if (!is_forgotten_store(*group, wanted)) return {RegistryCode::kOk, false, wanted.group, {}};
+    if (!serials_left(1)) return refused(serials_used_up());
+    GroupRecord found = *group;
+    found.store = new_store(take_serial(voters.front()));
+    edit().put_group(std::move(found));
+    return {RegistryCode::kOk, true, wanted.group, {}};
   }
   if (const size_t left = view_->remaining_count(wanted.group); wanted.group && left > 0) {
     return refused(conflict(group_text(wanted.group) + " was deleted, but " + std::to_string(left) +
@@ -89,12 +113,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
   for (const NodeId node : voters) founders.push_back(take_serial(node));
   GroupRecord group = founded(id, std::move(founders));
   for (const NodeId node : learners) add_member(group, take_serial(node), false);
-  group.store = wanted.store;
-  if (group.store) {
-    // Cluster ids are random, and serial numbers are never 0 and never used twice.
-    group.store->id = (view_->cluster().value << 32) | group.founders.front().serial();
-    group.store->epoch = group.store->version = new_version();
-  }
+  if (wanted.store) group.store = new_store(group.founders.front());
   edit().put_group(std::move(group));
   return {RegistryCode::kOk, true, id, {}};
 }

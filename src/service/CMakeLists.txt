@@ -12,6 +12,7 @@ mr_module(service
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
           watch/contact_probe.cc authorization.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
+          forgotten_stores.cc
   DEPS mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test

@@ -10,6 +10,7 @@
 #include "kv/txn/backup_reader.h"
 #include "kv/txn/txn_table.h"
 #include "service/authorization.h"
+#include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"
@@ -121,6 +122,10 @@ std::string_view not_found_reason(const Change& change) {
   return of_node ? "no_such_node" : "";
 }
 
+ChangeAnswer answer_of(cluster::ChangeResult result) {
+  return {result.operation, result.state == OperationState::kRunning, std::move(result.groups)};
+}
+
 auto replying_to(Callback<void(Reply<PlacementStatus>)> done) {
   return [done = std::move(done)](Result<PlacementStatus> status) mutable {
     if (!status) return done(failure<PlacementStatus>(service::to_error(status.status())));
@@ -144,6 +149,19 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
 void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   if (Refusal refused = judge(caller, role_for(change))) return done({std::move(*refused), {}});
+  if (auto* creation = std::get_if<CreateGroups>(&change)) {
+    auto create = [this, caller, options, done = std::move(done)](CreateGroups found) mutable {
+      // Whoever chooses the port and the authority of a store can read its keys.
+      if (has_forgotten_stores(found)) {
+        if (Refusal no = judge(caller, auth::Role::kAdmin)) return done({std::move(*no), {}});
+      }
+      start(std::move(found), options, [this, done = std::move(done)](auto result) mutable {
+        if (!result.status) return done(failure<ChangeAnswer>(to_error(result, {}, {})));
+        done({answer_of(std::move(result)), {}});
+      });
+    };
+    return find_forgotten_stores(context_, executor_, std::move(*creation), std::move(create));
+  }
   const GroupId group = group_of(change);
   const std::string_view not_found = not_found_reason(change);
   const bool is_merge = std::holds_alternative<MergeRanges>(change);
@@ -155,9 +173,7 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
       if (is_merge && error.code == StatusCode::kNotFound) error.code = StatusCode::kNoSuchGroup;
       return done(failure<ChangeAnswer>(std::move(error)));
     }
-    done({ChangeAnswer{result.operation, result.state == OperationState::kRunning,
-                       std::move(result.groups)},
-          {}});
+    done({answer_of(std::move(result)), {}});
   };
   if (std::holds_alternative<ChangeStore>(change)) {
     // The caller shows the new settings, which the registry here may not have yet.

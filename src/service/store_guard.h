@@ -13,7 +13,7 @@ inline Error is_a_store(GroupId group) {
   return {StatusCode::kConflict,
           "group " + to_string(group) +
               " is an etcd store: use an etcd client at the endpoints that GET /v1/groups/" +
-              to_string(group) + " shows",
+              to_string(group) + " shows. If it shows none, create the store again",
           {}};
 }
 
