@@ -13,9 +13,12 @@
 namespace multiraft::backup {
 namespace {
 
-/// For a store that a partial backup lacks: above what its clients can have seen, unless it had
-/// jumped more often than this itself.
-constexpr uint64_t kLostStoreRevisions = uint64_t{64} << 40;
+/// For a store that a partial backup lacks: where it would jump to, had it been saved when empty.
+uint64_t first_revision_after_loss(uint64_t first_revision, uint64_t now_ms) {
+  const uint64_t by_clock = kv::revision_by_clock(now_ms).value;
+  return std::min(by_clock > first_revision ? by_clock : first_revision + kv::kRevisionsSkipped,
+                  registry::StoreSettings::kFirstRevisionMax);
+}
 
 boost::json::object closed_store_json(const registry::StoreSettings& settings) {
   return {{"port", settings.port},
@@ -53,8 +56,7 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
     const registry::StoreRecord* store = former.store(group);
     if (store == nullptr) continue;
     registry::StoreSettings& settings = stores_[group] = store->settings;
-    settings.first_revision = std::min(settings.first_revision + kLostStoreRevisions,
-                                       registry::StoreSettings::kFirstRevisionMax);
+    settings.first_revision = first_revision_after_loss(settings.first_revision, now_ms());
   }
   std::vector<GroupId> skipped;
   for (const auto& [group, settings] : stores_) {
@@ -78,7 +80,12 @@ Result<bool> Restorer::needs_restoration(GroupId store) {
   const Result<GroupKind> kind = ask_group_kind(client_, store);
   if (!kind) return kind.status();
   if (*kind == GroupKind::kMissing) return true;
-  if (options_.goes_on && *kind != GroupKind::kNative) return *kind == GroupKind::kRestoringStore;
+  if (options_.goes_on && *kind == GroupKind::kRestoringStore) return true;
+  if (options_.goes_on && *kind != GroupKind::kNative) {
+    options_.warn("store " + to_string(store) +
+                  " is in use, so nothing is loaded into it. To replace it, delete it first");
+    return false;
+  }
   return Status(StatusCode::kConflict,
                 "group " + to_string(store) + " exists, but an etcd store needs a new one. " +
                     (*kind == GroupKind::kRestoringStore

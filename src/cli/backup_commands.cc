@@ -151,6 +151,13 @@ std::string read_part(const Arguments& arguments, backup::Restorer::Options& opt
   return {};
 }
 
+auto warnings_of(Session& session) {
+  return [&session](const std::string& text) {
+    session.show_progress("");
+    session.complain(text);
+  };
+}
+
 Exit run_restore(Session& session, const Arguments& arguments) {
   const auto env = env::make_posix_environment();
   const std::string& directory = arguments.text("DIR");
@@ -171,10 +178,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   options.goes_on = arguments.has("continue");
   options.accepts_partial = arguments.has("partial");
   options.progress = progress_of(session);
-  options.warn = [&session](const std::string& text) {
-    session.show_progress("");
-    session.complain(text);
-  };
+  options.warn = warnings_of(session);
   const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run();
   return restored ? Exit::kOk : explain_remote(session, restored);
 }
@@ -195,6 +199,7 @@ Exit run_restore_store(Session& session, const Arguments& arguments) {
   backup::Restorer::Options options;
   options.goes_on = arguments.has("continue");
   options.progress = progress_of(session);
+  options.warn = warnings_of(session);
   const auto env = env::make_posix_environment();
   const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run(file);
   if (!restored) return explain_remote(session, restored);
