@@ -40,6 +40,11 @@ class Store {
     uint64_t bytes = 0;
     for (const auto& row : contents_) {
       if (row.first != "m" && !row.second.empty()) bytes += row.first.size() + row.second.size();
+      const auto at = row.first[0] == 'h' ? mvcc::position_of(row.first) : std::nullopt;
+      if (!at || *at < applied.meta.buried || *at >= applied.meta.released) continue;
+      const auto version = mvcc::decode_version(*at, row.second);
+      if (!version || version->head.exists()) continue;
+      bytes -= version->head.history_bytes + 1 + version->key.size() + mvcc::encode_head({}).size();
     }
     MR_ASSERT(is_damaged_ || applied.meta.bytes_used == bytes);
   }

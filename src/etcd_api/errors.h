@@ -91,6 +91,9 @@ inline constexpr Error kTooManyKeys{
     "etcdserver: request compares or changes too many keys: divide it into smaller ranges"};
 inline constexpr Error kAnswerTooLarge{
     Code::kResourceExhausted, "etcdserver: answer is too large: read in pages, with a limit"};
+inline constexpr Error kNoAnswerMemory{
+    Code::kUnavailable,
+    "etcdserver: this node is building too many large answers: try again, or read in pages"};
 inline constexpr Error kAppliedWithoutAnswer{
     Code::kUnknown, "etcdserver: request was applied, but its answer is too large or unreadable"};
 inline constexpr Error kTooManyLeases{Code::kResourceExhausted,

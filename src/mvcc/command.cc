@@ -42,10 +42,12 @@ SharedBytes encode_request(Kind kind, Origin origin, google::protobuf::Message& 
   });
 }
 
-SharedBytes encode_configure(Origin origin, const Settings& settings, int64_t first_revision) {
+SharedBytes encode_configure(Origin origin, const Settings& settings, int64_t first_revision,
+                             int64_t by_clock) {
   std::string bytes = begin_command(Kind::kConfigure, origin);
-  for (const uint64_t number : {settings.id, settings.epoch, settings.version, settings.quota_bytes,
-                                static_cast<uint64_t>(first_revision)}) {
+  for (const uint64_t number :
+       {settings.id, settings.epoch, settings.version, settings.quota_bytes,
+        static_cast<uint64_t>(first_revision), static_cast<uint64_t>(by_clock)}) {
     ByteWriter(bytes).u64(number);
   }
   return SharedBytes::copy_of(bytes);

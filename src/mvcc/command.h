@@ -53,9 +53,14 @@ inline constexpr int64_t kFirstRevisionMax = int64_t{1} << 62;
 /// Its unknown fields are dropped, because a later program might give them a meaning.
 SharedBytes encode_request(Kind kind, Origin origin, google::protobuf::Message& request);
 /// Makes a group a store at `first_revision`. If it is one, or has the rows of one, and `settings`
-/// have another id or a later epoch: raises the revision by kRevisionJump, compacts up to it
-/// and adopts them. Otherwise adopts them if their version is later.
-SharedBytes encode_configure(Origin origin, const Settings& settings, int64_t first_revision);
+/// have another id or a later epoch: jumps, compacts up to the new revision and adopts them.
+/// Otherwise adopts them if their version is later.
+///
+/// `by_clock` is the proposer's kv::revision_by_clock(), which rises faster than any store's
+/// revision. A jump goes exactly there, so a later one, from whatever state, goes higher. Only a
+/// store that is ahead of that clock jumps by kRevisionJump or more instead.
+SharedBytes encode_configure(Origin origin, const Settings& settings, int64_t first_revision,
+                             int64_t by_clock = 0);
 /// Applied::leases gets one item for each id, in this order.
 SharedBytes encode_renew(Origin origin, std::span<const int64_t> ids);
 /// Ends those leases whose `renewals` are still the same, each in a revision of its own. Stops

@@ -1,5 +1,6 @@
 #include "mvcc/machine.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/bytes.h"
@@ -40,10 +41,12 @@ void run_settings(Writer& writer, std::string_view body) {
   ByteReader in(body);
   const Settings settings{in.u64(), in.u64(), in.u64(), in.u64()};
   const auto first_revision = static_cast<int64_t>(in.u64());
-  if (!in.complete() || first_revision < 1 || first_revision > kFirstRevisionMax) {
+  const auto by_clock = static_cast<int64_t>(in.u64());
+  if (!in.complete() || first_revision < 1 || by_clock < 0 ||
+      std::max(first_revision, by_clock) > kFirstRevisionMax) {
     return writer.state().refuse(etcd_api::kMalformed);
   }
-  run_configure(writer, settings, first_revision);
+  run_configure(writer, settings, first_revision, by_clock);
 }
 
 void dispatch(Writer& writer, const CommandView& command) {
@@ -88,10 +91,11 @@ void dispatch(Writer& writer, const CommandView& command) {
 }  // namespace
 
 Result<std::unique_ptr<Applied>> execute(std::string_view command, kv::StoreRows& rows,
-                                         const kv::StoreInterest& interest) {
+                                         const kv::StoreInterest& interest,
+                                         const AnswerMemory& memory) {
   auto applied = std::make_unique<Applied>();
   applied->interest = interest;
-  Writer writer(rows, *applied);
+  Writer writer(rows, memory, *applied);
   if (const std::optional<CommandView> view = decode_command(command)) {
     applied->kind = view->kind;
     applied->origin = view->origin;
@@ -105,7 +109,7 @@ Result<std::unique_ptr<Applied>> execute(std::string_view command, kv::StoreRows
 
 Result<std::unique_ptr<kv::StoreEffect>> Machine::run(std::string_view command, kv::StoreRows& rows,
                                                       const kv::StoreInterest& interest) const {
-  Result<std::unique_ptr<Applied>> applied = execute(command, rows, interest);
+  Result<std::unique_ptr<Applied>> applied = execute(command, rows, interest, answer_memory_);
   if (!applied) return applied.status();
   return std::unique_ptr<kv::StoreEffect>(std::move(*applied));
 }

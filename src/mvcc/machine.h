@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kv/store.h"
@@ -28,9 +29,10 @@ struct Applied final : kv::StoreEffect {
   std::vector<mvccpb::Event> events{};
 };
 
-/// Errors are those of `rows`.
+/// Errors are those of `rows`. Without enough `memory` only the answer is lost.
 Result<std::unique_ptr<Applied>> execute(std::string_view command, kv::StoreRows& rows,
-                                         const kv::StoreInterest& interest);
+                                         const kv::StoreInterest& interest,
+                                         const AnswerMemory& memory = {});
 
 /// The base of what a node gives to its engine as KvListeners::stores.
 class Machine : public kv::StoreMachine {
@@ -39,6 +41,13 @@ class Machine : public kv::StoreMachine {
                                                const kv::StoreInterest& interest) const final;
   /// For the effects that committed() gets. Their parts may be moved away.
   static Applied& applied(kv::StoreEffect& effect) { return static_cast<Applied&>(effect); }
+
+ protected:
+  /// Before the first command.
+  void set_answer_memory(AnswerMemory memory) { answer_memory_ = std::move(memory); }
+
+ private:
+  AnswerMemory answer_memory_;
 };
 
 }  // namespace multiraft::mvcc

@@ -9,6 +9,7 @@
 
 #include "base/prng.h"
 #include "etcd_api/cluster.pb.h"
+#include "mvcc/rows.h"
 #include "mvcc/testing/plain_store.h"
 #include "mvcc/testing/test_replica.h"
 
@@ -181,11 +182,17 @@ class StoreModel : public ::testing::TestWithParam<uint64_t> {
   }
 
   void check_size(const TestReplica& replica) {
+    const Meta meta = replica.meta();
     uint64_t bytes = 0;
     for (const auto& row : replica.all_rows()) {
       if (row.first != "m") bytes += row.first.size() + row.second.size();
+      const auto at = row.first[0] == 'h' ? position_of(row.first) : std::nullopt;
+      if (!at || *at < meta.buried || *at >= meta.released) continue;
+      const Version version = decode_version(*at, row.second).value_or(Version());
+      if (version.head.exists()) continue;
+      bytes -= version.head.history_bytes + 1 + version.key.size() + encode_head({}).size();
     }
-    ASSERT_EQ(replica.meta().bytes_used, bytes);
+    ASSERT_EQ(meta.bytes_used, bytes);
   }
 
   Prng random_{GetParam()};

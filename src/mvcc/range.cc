@@ -11,9 +11,6 @@ namespace {
 
 using etcdserverpb::RangeRequest;
 
-/// A row that a range steps over counts like this much of its answer, which bounds the time too.
-constexpr size_t kStepBytes = 4;
-
 struct Match {
   std::string key;
   Head head;
@@ -75,7 +72,7 @@ void run_range(State& state, const RangeRequest& request, int64_t now, CountMemo
     state.count_answer(kItemBytes + key.size());
     return true;
   };
-  state.count_answer(kStepBytes * state.for_each_key(span, revision, take));
+  state.count_steps(state.for_each_key(span, revision, take));
   if (!state.ok()) return;
   response.set_count(known.value_or(count));
   if (counts && !known) counts->add(span, revision, count);
@@ -100,7 +97,7 @@ void run_range(State& state, const RangeRequest& request, int64_t now, CountMemo
   response.mutable_kvs()->Reserve(static_cast<int>(matches.size()));
   for (Match& match : matches) {
     mvccpb::KeyValue& item = *response.add_kvs();
-    describe(match.key, match.head, item);
+    describe(std::exchange(match.key, {}), match.head, item);
     if (!request.keys_only()) item.set_value(std::move(match.value));
   }
 }

@@ -16,15 +16,25 @@
 namespace multiraft::mvcc {
 namespace {
 
-Result<Answer> answered(kv::StoreRows& rows, absl::FunctionRef<void(State&, Answer&)> read) {
-  State state(rows);
+Result<Answer> answered(kv::StoreRows& rows, const AnswerMemory& memory,
+                        absl::FunctionRef<void(State&, Answer&)> read) {
+  State state(rows, &memory);
   if (state.meta.revision == 0) state.refuse(etcd_api::kNoLeader);
   Answer answer;
   if (state.ok()) read(state, answer);
   MR_RETURN_IF_ERROR(state.status());
   if (state.error()) return Answer{state.error()};
+  answer.charges = state.take_charges();
   return answer;
 }
+
+/// For answers that are always small.
+Result<Answer> answered(kv::StoreRows& rows, absl::FunctionRef<void(State&, Answer&)> read) {
+  return answered(rows, {}, read);
+}
+
+/// A watcher's event is encoded once by itself, and again as part of a message.
+size_t memory_of_event(size_t history_bytes) { return (kItemBytes + history_bytes) * 3 / 2; }
 
 /// For reads that only a damaged row can refuse.
 Status status_of(const State& state) {
@@ -73,8 +83,8 @@ Result<Meta> read_meta(kv::StoreRows& rows) {
 }
 
 Result<Answer> read_range(kv::StoreRows& rows, const etcdserverpb::RangeRequest& request,
-                          CountMemo* counts) {
-  return answered(rows, [&](State& state, Answer& answer) {
+                          CountMemo* counts, const AnswerMemory& memory) {
+  return answered(rows, memory, [&](State& state, Answer& answer) {
     state.refuse(etcd_api::validate(request));
     state.check_revision(request.revision());
     if (!state.ok()) return;
@@ -83,9 +93,10 @@ Result<Answer> read_range(kv::StoreRows& rows, const etcdserverpb::RangeRequest&
   });
 }
 
-Result<Answer> read_txn(kv::StoreRows& rows, const etcdserverpb::TxnRequest& request) {
+Result<Answer> read_txn(kv::StoreRows& rows, const etcdserverpb::TxnRequest& request,
+                        const AnswerMemory& memory) {
   MR_ASSERT(!etcd_api::writes(request));
-  return answered(rows, [&](State& state, Answer& answer) {
+  return answered(rows, memory, [&](State& state, Answer& answer) {
     state.refuse(etcd_api::validate(request));
     if (!state.ok()) return;
     run_reading_txn(state, request, answer.begin<etcdserverpb::TxnResponse>(state.meta.revision));
@@ -103,9 +114,9 @@ Result<Answer> read_hash(kv::StoreRows& rows, int64_t revision) {
   });
 }
 
-Result<Answer> read_lease(kv::StoreRows& rows,
-                          const etcdserverpb::LeaseTimeToLiveRequest& request) {
-  return answered(rows, [&](State& state, Answer& answer) {
+Result<Answer> read_lease(kv::StoreRows& rows, const etcdserverpb::LeaseTimeToLiveRequest& request,
+                          const AnswerMemory& memory) {
+  return answered(rows, memory, [&](State& state, Answer& answer) {
     auto& response = answer.begin<etcdserverpb::LeaseTimeToLiveResponse>(state.meta.revision);
     const std::optional<LeaseRow> row = state.lease(request.id());
     response.set_id(request.id());
@@ -113,6 +124,7 @@ Result<Answer> read_lease(kv::StoreRows& rows,
     response.set_grantedttl(row ? row->lease.ttl_s : 0);
     if (!row || !request.keys()) return;
     state.for_each_key_of(request.id(), [&](std::string_view key) {
+      state.count_answer(sizeof(std::string) + key.size());
       response.add_keys(key.data(), key.size());
       return true;
     });
@@ -145,12 +157,14 @@ Result<Answer> read_role(kv::StoreRows& rows, std::string_view name) {
 
 Result<Answer> read_roles(kv::StoreRows& rows) { return answered(rows, answer_roles); }
 
-Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request, WantsEvent wants) {
-  State state(rows);
+Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request, WantsEvent wants,
+                             const AnswerMemory& memory) {
+  State state(rows, &memory);
   const int64_t from = std::max<int64_t>(request.from, 1);
   History history{state.meta, from < state.meta.compacted, from};
   size_t changes = 0;
   size_t bytes = 0;
+  int64_t first = 0;
   int64_t last = 0;
   const auto take = [&](const Version& version) {
     const int64_t revision = version.head.position.revision;
@@ -160,15 +174,17 @@ Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request,
       return false;
     }
     last = revision;
-    ++changes;
+    if (changes++ == 0) first = revision;
     bytes += version.head.history_bytes;
     if (!wants(version.key, !version.head.exists())) return true;
+    state.count_answer(memory_of_event(version.head.history_bytes));
     mvccpb::Event& event = history.events.emplace_back();
     describe(version, event);
     if (!request.previous || version.before.revision == 0 || revision <= state.meta.compacted) {
       return true;
     }
     bytes += version.before_bytes;
+    state.count_answer(memory_of_event(version.before_bytes));
     const std::optional<Version> before = state.version_at(version.before);
     if (before && before->head.exists()) describe(*before, *event.mutable_prev_kv());
     return true;
@@ -177,7 +193,18 @@ Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request,
     history.next = state.meta.revision + 1;
     for_each_change(state, from, state.meta.revision, take);
   }
+  if (state.error() == etcd_api::kAnswerTooLarge || state.error() == etcd_api::kNoAnswerMemory) {
+    const etcd_api::Error error = state.take_error();
+    if (last == first && error == etcd_api::kNoAnswerMemory) {
+      return Status(StatusCode::kOverloaded, std::string(error.text));
+    }
+    history.is_too_large = last == first;
+    history.next = last;
+    std::erase_if(history.events,
+                  [&](const mvccpb::Event& event) { return event.kv().mod_revision() == last; });
+  }
   MR_RETURN_IF_ERROR(status_of(state));
+  history.charges = state.take_charges();
   return history;
 }
 

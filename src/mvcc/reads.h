@@ -17,15 +17,17 @@ namespace multiraft::mvcc {
 Result<Meta> read_meta(kv::StoreRows& rows);
 /// `counts` may be null.
 Result<Answer> read_range(kv::StoreRows& rows, const etcdserverpb::RangeRequest& request,
-                          CountMemo* counts);
+                          CountMemo* counts, const AnswerMemory& memory = {});
 /// Requires !etcd_api::writes(request).
-Result<Answer> read_txn(kv::StoreRows& rows, const etcdserverpb::TxnRequest& request);
+Result<Answer> read_txn(kv::StoreRows& rows, const etcdserverpb::TxnRequest& request,
+                        const AnswerMemory& memory = {});
 /// A HashKVResponse: of the keys at this revision (0: the current one), and of the changes between
 /// the compacted revision and it. It does not depend on how far the sweep is.
 Result<Answer> read_hash(kv::StoreRows& rows, int64_t revision);
 
 /// A LeaseTimeToLiveResponse, whose TTL is the granted one, or -1 for an unknown lease.
-Result<Answer> read_lease(kv::StoreRows& rows, const etcdserverpb::LeaseTimeToLiveRequest& request);
+Result<Answer> read_lease(kv::StoreRows& rows, const etcdserverpb::LeaseTimeToLiveRequest& request,
+                          const AnswerMemory& memory = {});
 Result<std::vector<Lease>> read_leases(kv::StoreRows& rows);
 
 /// The responses of UserGet, UserList, RoleGet and RoleList.
@@ -48,8 +50,13 @@ struct History {
   /// `events` has all that is wanted before this revision. Above meta.revision: there is no more.
   int64_t next = 0;
   std::vector<mvccpb::Event> events{};
+  /// The wanted events of the revision `next` do not fit into one answer, and there are no others.
+  bool is_too_large = false;
+  Charges charges{};
 };
 using WantsEvent = absl::FunctionRef<bool(std::string_view key, bool is_deletion)>;
-Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request, WantsEvent wants);
+/// kOverloaded: other answers take the memory that the first revision needs.
+Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request, WantsEvent wants,
+                             const AnswerMemory& memory = {});
 
 }  // namespace multiraft::mvcc

@@ -1,20 +1,36 @@
 #include "mvcc/state.h"
 
+#include <algorithm>
+
 namespace multiraft::mvcc {
 namespace {
 
-constexpr size_t kAnswerBytesMax = size_t{512} << 20;
+constexpr size_t kChargeStepBytes = size_t{1} << 20;
+constexpr uint64_t kAnswerStepsMax = 128'000'000;
 
 }  // namespace
 
-State::State(kv::StoreRows& rows) : rows_(rows) {
+State::State(kv::StoreRows& rows, const AnswerMemory* memory) : rows_(rows), memory_(memory) {
   const std::string_view row = find(row_key(Table::kMeta));
   if (!row.empty()) meta = intact(decode_meta(row)).value_or(Meta());
 }
 
 void State::count_answer(size_t bytes) {
   answer_bytes_ += bytes;
-  if (answer_bytes_ > kAnswerBytesMax) refuse(etcd_api::kAnswerTooLarge);
+  if (answer_bytes_ <= charged_bytes_ || !ok()) return;
+  if (answer_bytes_ > memory_->answer_bytes_max) return refuse(etcd_api::kAnswerTooLarge);
+  const size_t wanted = std::min(answer_bytes_ + kChargeStepBytes, memory_->answer_bytes_max);
+  if (memory_->budget) {
+    auto charge = MemoryCharge::take(memory_->budget, wanted - charged_bytes_);
+    if (!charge) return refuse(etcd_api::kNoAnswerMemory);
+    charges_.push_back(std::move(charge));
+  }
+  charged_bytes_ = wanted;
+}
+
+void State::count_steps(uint64_t rows) {
+  steps_ += rows;
+  if (steps_ > kAnswerStepsMax) refuse(etcd_api::kAnswerTooLarge);
 }
 
 void State::check_revision(int64_t revision) {

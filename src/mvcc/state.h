@@ -19,8 +19,9 @@ namespace multiraft::mvcc {
 /// at the end. A row that does not decode is a refusal and no Status, because all replicas have it.
 class State {
  public:
-  /// Reads the row of the store itself.
-  explicit State(kv::StoreRows& rows);
+  /// Reads the row of the store itself. `memory` is needed for count_answer(), and must outlive
+  /// this.
+  explicit State(kv::StoreRows& rows, const AnswerMemory* memory = nullptr);
 
   bool ok() const { return status_.is_ok() && !error_; }
   const Status& status() const { return status_; }
@@ -37,9 +38,13 @@ class State {
     if (!decoded) refuse(etcd_api::kDamaged);
     return decoded;
   }
-  /// Counts memory of the answer, and refuses the request if that is too much.
+  /// Counts memory of the answer, and refuses the request if that is too much for one answer or
+  /// for the node. So it depends on the node: a command calls it only in Writer::read_for_answer().
   void count_answer(size_t bytes);
   size_t answer_bytes() const { return answer_bytes_; }
+  Charges take_charges() { return std::move(charges_); }
+  /// Counts rows that were looked at for the answer, which bounds its time.
+  void count_steps(uint64_t rows);
   /// Refuses the request unless a read at this revision is possible. 0 or less: the current one.
   void check_revision(int64_t revision);
 
@@ -70,7 +75,11 @@ class State {
   kv::StoreRows& rows_;
   Status status_;
   etcd_api::Error error_;
+  const AnswerMemory* const memory_;
   size_t answer_bytes_ = 0;
+  size_t charged_bytes_ = AnswerMemory::kFreeBytes;
+  Charges charges_;
+  uint64_t steps_ = 0;
   /// The last result of newest(): most transactions compare the key that they write.
   std::string newest_key_;
   Head newest_;

@@ -60,6 +60,8 @@ TEST_P(StoreTest, CommandsAndRows_HaveTheirGoldenBytes) {
             "0100000000000000"
             "0200000000000000"
             "0a016b");
+  EXPECT_THAT(hex_of(encode_configure({}, {1, 2, 3, 4}, 5, 6)),
+              ::testing::EndsWith("040000000000000005000000000000000600000000000000"));
   grant(5);
   store_.one(put("k", "v", 5));
   std::string rows;
@@ -142,6 +144,52 @@ TEST_P(StoreTest, Configure_AfterATakeover_JumpsOnce) {
   EXPECT_THAT(store_.range("key: 'k'"), HasSubstr("value: \"v\""));
 }
 
+TEST_P(StoreTest, Jump_GoesToTheClock_UnlessThatIsBehind) {
+  Settings settings = kSettings;
+  const auto jump = [&](int64_t by_clock) {
+    ++settings.epoch;
+    return store_.one(encode_configure({}, settings, 1, by_clock)).meta.revision;
+  };
+  constexpr int64_t kNow = 800 * kRevisionJump + 7;
+  EXPECT_EQ(jump(kNow), kNow);
+  EXPECT_EQ(jump(kNow + 4'096), kNow + 4'096);
+  EXPECT_EQ(jump(kNow), kNow + 4'096 + kRevisionJump + 7);
+}
+
+TEST_P(StoreTest, LargeAnswers_ShareTheMemoryOfTheNode_ButWritesDoNotDependOnIt) {
+  const auto memory = AnswerMemory::of(size_t{8} << 20);
+  store_.set_answer_memory(memory);
+  fill(9, std::string(size_t{1} << 20, 'v'));
+  const auto list = [&](int limit) {
+    const std::string request = "key: '1' range_end: '2' limit: " + std::to_string(limit);
+    return std::move(
+        *read_range(*store_.rows(), parse<pb::RangeRequest>(request), nullptr, memory));
+  };
+  const auto history = [&](int64_t from, const std::string& end) {
+    const auto wants = [&](std::string_view key, bool) { return key < end; };
+    return read_history(*store_.rows(), {from, true, 500, SIZE_MAX}, wants, memory);
+  };
+  EXPECT_EQ(list(9).error, etcd_api::kAnswerTooLarge);
+  {
+    const Answer held = list(7);
+    EXPECT_FALSE(held.error);
+    EXPECT_EQ(list(7).error, etcd_api::kNoAnswerMemory);
+    EXPECT_FALSE(list(1).error);
+    const Applied applied = store_.one(command<pb::DeleteRangeRequest>(
+        Kind::kDeleteRange, "key: '1' range_end: '10007' prev_kv: true"));
+    EXPECT_EQ(applied.answer.error, etcd_api::kAppliedWithoutAnswer);
+    EXPECT_EQ(applied.meta.revision, 11);
+    EXPECT_EQ(history(11, "10004").status().code(), StatusCode::kOverloaded);
+  }
+  EXPECT_EQ(memory.budget->used(), 0U);
+  EXPECT_EQ(history(11, "10004")->events.size(), 4U);
+  EXPECT_TRUE(history(11, "2")->is_too_large);
+  const History before = *history(10, "2");
+  EXPECT_FALSE(before.is_too_large);
+  EXPECT_EQ(before.events.size(), 1U);
+  EXPECT_EQ(before.next, 11);
+}
+
 TEST_P(StoreTest, Configure_OnLoadedRows_MakesThemAStoreAndJumps) {
   store_.one(put("k", "v"));
   std::map<std::string, std::string> rows = store_.all_rows();
@@ -183,6 +231,19 @@ TEST_P(StoreTest, Quota_RefusesPutsAndGrants_UntilSpaceIsFreed) {
   EXPECT_TRUE(store_.meta().no_space());
   store_.sweep();
   EXPECT_FALSE(store_.one(put("l", "v")).answer.error);
+}
+
+TEST_P(StoreTest, Quota_IsFreedByOneCompaction_AlsoOfDeletionsAtItsRevision) {
+  store_.one(encode_configure({}, {.id = 1, .epoch = 1, .version = 2, .quota_bytes = 5'000}, 1));
+  fill(100, "");
+  EXPECT_FALSE(error_of<pb::DeleteRangeRequest>(Kind::kDeleteRange, "key: '1' range_end: '2'"));
+  compact();
+  store_.sweep();
+  EXPECT_EQ(store_.meta().bytes_used, 0U);
+  EXPECT_FALSE(store_.one(put("10000", "v")).answer.error);
+  compact();
+  store_.sweep();
+  EXPECT_EQ(store_.meta().bytes_used, 13 + 42 + 6 + 6 + 40U);
 }
 
 TEST_P(StoreTest, Expiry_OfALeaseThatWasRenewedOrGrantedAgain_DoesNothing) {

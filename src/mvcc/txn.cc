@@ -134,12 +134,16 @@ void Operations::put(const PutRequest& request, PutResponse* response) {
 
 void Operations::delete_range(const DeleteRangeRequest& request, DeleteRangeResponse* response) {
   std::vector<std::pair<std::string, Head>> found;
-  look_at(state_.for_each_key(etcd_api::KeySpan::of(request), now(),
-                              [&](std::string_view key, const Head& head) {
-                                found.emplace_back(key, head);
-                                return found.size() <= kChangedKeysMax;
-                              }));
-  if (found.size() > kChangedKeysMax) state_.refuse(etcd_api::kTooManyKeys);
+  size_t bytes = 0;
+  const auto take = [&](std::string_view key, const Head& head) {
+    found.emplace_back(key, head);
+    bytes += 2 * key.size();  // In the history, and in the row of the key.
+    if (found.size() > kChangedKeysMax || bytes > kChangedBytesMax) {
+      state_.refuse(etcd_api::kTooManyKeys);
+    }
+    return true;
+  };
+  look_at(state_.for_each_key(etcd_api::KeySpan::of(request), now(), take));
   for (const std::pair<std::string, Head>& each : found) {
     if (response != nullptr && request.prev_kv()) {
       writer_->read_for_answer([&] { answer_with(each.second, *response->add_prev_kvs()); });

@@ -7,6 +7,7 @@
 
 #include "etcd_api/errors.h"
 #include "etcd_api/rpc.pb.h"
+#include "mvcc/answer_memory.h"
 
 namespace multiraft::mvcc {
 
@@ -59,6 +60,7 @@ struct Answer {
   std::unique_ptr<google::protobuf::Message> response{};
   /// That of `response`. It has the revision; the caller adds the rest.
   etcdserverpb::ResponseHeader* header = nullptr;
+  Charges charges{};  ///< To be kept until the encoded response is handed to its connection.
 
   /// Sets an empty response, and returns it.
   template <class Response>

@@ -8,7 +8,6 @@
 namespace multiraft::mvcc {
 namespace {
 
-constexpr size_t kChangedBytesMax = size_t{512} << 20;
 /// With kChangedKeysMax, this lets every lease end within the limits of one command.
 constexpr size_t kLeaseKeyBytesMax = size_t{64} << 20;
 /// Beyond this, watchers read the events from the history.
@@ -18,8 +17,8 @@ constexpr std::string_view kAttachedRow = "\1";
 
 }  // namespace
 
-Writer::Writer(kv::StoreRows& rows, Applied& out)
-    : out_(out), rows_(rows, out.rows), state_(rows_), before_(state_.meta) {}
+Writer::Writer(kv::StoreRows& rows, const AnswerMemory& memory, Applied& out)
+    : out_(out), rows_(rows, out.rows), state_(rows_, &memory), before_(state_.meta) {}
 
 void Writer::read_for_answer(absl::FunctionRef<void()> read) {
   if (!state_.ok() || answer_lost_) return;
@@ -123,6 +122,7 @@ Status Writer::finish() {
   end_revision();
   out_.meta = meta();
   if (meta() != before_) out_.rows.insert_or_assign(row_key(Table::kMeta), encode_meta(meta()));
+  out_.answer.charges = state_.take_charges();
   if (answer_lost_) out_.answer = {etcd_api::kAppliedWithoutAnswer};
   if (out_.answer.header != nullptr) out_.answer.header->set_revision(meta().revision);
   out_.other_bytes = state_.answer_bytes() + event_bytes_ + out_.leases.size() * sizeof(Lease);

@@ -13,12 +13,13 @@
 namespace multiraft::mvcc {
 
 inline constexpr uint32_t kChangedKeysMax = 1'000'000;
+inline constexpr size_t kChangedBytesMax = size_t{512} << 20;
 
 /// Rows must not be written during a scan.
 class Writer {
  public:
   /// `out` has the origin and the interest.
-  Writer(kv::StoreRows& rows, Applied& out);
+  Writer(kv::StoreRows& rows, const AnswerMemory& memory, Applied& out);
 
   State& state() { return state_; }
   Meta& meta() { return state_.meta; }

@@ -5,9 +5,9 @@ import subprocess
 
 from harness import BIN, PORTS, eventually
 from stores import Store, add_node, b64, start_with_stores
+from test_lost_majority import has_registry_leader, reachable
 
 FLAGS = ("-election_ms=500", "-heartbeat_ms=50")
-JUMP = 1 << 40
 STATE = {"endpoints", "revision", "used_bytes"}
 
 
@@ -23,10 +23,13 @@ def settings_of(node, group):
     return {name: settings[name] for name in settings.keys() - STATE}
 
 
-def assert_has_jumped(store, former_revision, jumps=1):
-    assert jumps * JUMP < store.put("after", "1") < (jumps + 1) * JUMP
+def assert_has_jumped(store, former_revision):
+    """`former_revision` is the highest that any earlier store has given. Returns the new one."""
+    revision = store.put("after", "1")
+    assert former_revision + 1 < revision < 1 << 53
     old = store.post("kv/range", {"key": b64("k"), "revision": former_revision})[1]
     assert "has been compacted" in old["message"]
+    return revision
 
 
 def test_TheBackupOfACluster_KeepsSettingsKeysAndLeases(new_cluster, tmp_path):
@@ -47,8 +50,8 @@ def test_TheBackupOfACluster_KeepsSettingsKeysAndLeases(new_cluster, tmp_path):
     ctl(cluster[1], "group", "delete", store.group, "--yes")
     ctl(cluster[1], *only)
     assert store.wait().get("k") == b"saved"
-    assert_has_jumped(store, lost)
-    ctl(cluster[1], *only, "--continue")
+    lost = assert_has_jumped(store, lost)
+    assert "nothing is loaded" in ctl(cluster[1], *only, "--continue")
     assert store.get("after") == b"1"
     assert cluster[1].stop() == 0
 
@@ -75,15 +78,22 @@ def test_TheSnapshotOfEtcdctl_BecomesANewStore(new_cluster, tmp_path):
     copy = Store(cluster, 8, PORTS.take(), [1])
     assert copy.urls()[0] in ctl(node, "group", "restore", 8, "1", file, "--etcd-port", copy.port)
     assert copy.wait().get("k") == b"saved"
+    assert "nothing is loaded" in ctl(node, "group", "restore", 8, "1", file, "--continue")
     assert settings_of(node, 8) == {**settings_of(node, store.group), "port": copy.port}
-    assert_has_jumped(copy, revision)
+    jumped = assert_has_jumped(copy, revision)
     assert store.put("k", "goes on") == revision + 1
 
     # A second generation, from the route for any group.
-    file.write_bytes(node.ask("GET", "/v1/groups/8/backup").body)
+    later = tmp_path / "later.db"
+    later.write_bytes(node.ask("GET", "/v1/groups/8/backup").body)
     third = Store(cluster, 9, PORTS.take(), [1])
-    ctl(node, "group", "restore", 9, "1", file, "--etcd-port", third.port)
-    assert_has_jumped(third.wait(), revision, jumps=2)
+    ctl(node, "group", "restore", 9, "1", later, "--etcd-port", third.port)
+    jumped = assert_has_jumped(third.wait(), jumped)
+
+    # The first backup once more.
+    fourth = Store(cluster, 10, PORTS.take(), [1])
+    ctl(node, "group", "restore", 10, "1", file, "--etcd-port", fourth.port)
+    assert_has_jumped(fourth.wait(), jumped)
 
 
 def test_AStoreInRestoration_IsClosed_AlsoAfterARestart(new_cluster):
@@ -125,9 +135,36 @@ def test_MovesAndANewDiskKeepTheRevision_ButATakeoverJumps(new_cluster):
     )
     ctl(one, "unsafe", "recover", "--lost", "2,3", "--yes")
     assert store.wait([1]).get("k") == b"new"
-    assert_has_jumped(store, revision)
+    revision = assert_has_jumped(store, revision + 1)
 
     one.kill()
     one.start(["-force_new_cluster"]).wait_ready()
     assert store.wait([1]).get("k") == b"new"
-    assert_has_jumped(store, revision, jumps=2)
+    assert_has_jumped(store, revision)
+
+
+def test_AStoreThatTheRegistryHasForgotten_ServesOnceItIsCreatedAgain(new_cluster):
+    cluster = start_with_stores(new_cluster(flags=FLAGS))
+    one, two = cluster[1], cluster[2]
+    one.stop()
+    store = Store.create(cluster, [2])
+    revision = store.put("k", "v")
+    cluster.kill_all()
+    one.start(["-force_new_registry"])
+    eventually(lambda: reachable(one) and has_registry_leader(one), "a new registry")
+    two.start()
+    eventually(lambda: reachable(two) and has_registry_leader(two), "node 2 follows it")
+
+    def rebuilt():
+        ctl(one, "--timeout", "60", "unsafe", "rebuild-registry", "--yes")
+        return store.group in [g["id"] for g in two.ask("GET", "/v1/groups").json()["groups"]]
+
+    eventually(rebuilt, "the group is registered")
+    assert "create the store again" in two.ask("PUT", f"/v1/groups/{store.group}/kv/k", b"v").text()
+    create = ["group", "create", store.group, "2", "--etcd-port", store.port]
+    assert "one of its members" in ctl(one, *create, status=1)
+    assert store.urls()[0] in ctl(two, *create)
+    assert store.wait().get("k") == b"v"
+    revision = assert_has_jumped(store, revision)
+    ctl(two, *create)
+    assert store.put("k", "w") == revision + 1

@@ -80,7 +80,9 @@ class Contender : public UnaryHandler, private WatchSink {
     before.set_keys_only(true);
     read(
         host::ReadMode::kLocal, RowReader::Effort::kSmall,
-        [txn](kv::StoreRows& rows) { return mvcc::read_txn(rows, txn); },
+        [txn, memory = store().answer_memory()](kv::StoreRows& rows) {
+          return mvcc::read_txn(rows, txn, memory);
+        },
         [this](const mvcc::Answer& answer) { on_seen(answer); });
   }
 

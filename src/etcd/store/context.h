@@ -1,6 +1,7 @@
 #pragma once
 // What the stores of one worker share.
 
+#include <algorithm>
 #include <atomic>
 #include <map>
 #include <memory>
@@ -11,6 +12,7 @@
 #include "env/env.h"
 #include "etcd/store/stores.h"
 #include "host/node_host.h"
+#include "mvcc/answer_memory.h"
 
 namespace multiraft::etcd {
 
@@ -23,9 +25,15 @@ inline void count_down(Counter& gauge) { gauge.set(gauge.value() - 1); }
 
 /// What the stores of all workers share. Thread-safe.
 struct Commons {
-  explicit Commons(size_t bytes_max) : memory(bytes_max) {}
+  explicit Commons(size_t bytes_max)
+      : memory(bytes_max), answers(mvcc::AnswerMemory::of(bytes_max / 2 * 3)) {
+    answers.answer_bytes_max = std::min(answers.answer_bytes_max, bytes_max / 4 * 3);
+  }
 
   MemoryBudget memory;
+  /// In a server, as much as the port of one store has. One answer gets half of that, because the
+  /// port also pays for its connections. Never changes.
+  mvcc::AnswerMemory answers;
   std::atomic<int64_t> leases{0};
   /// Each running Snapshot call holds a copy.
   const std::shared_ptr<const int> snapshots = std::make_shared<const int>();

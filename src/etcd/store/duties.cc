@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "kv/revision_floor.h"
 
 namespace multiraft::etcd {
 namespace {
@@ -65,8 +66,11 @@ void Duties::configure() {
   const mvcc::Settings settings{record.id, record.epoch, record.version,
                                 record.settings.quota_bytes};
   const auto first_revision = static_cast<int64_t>(record.settings.first_revision);
-  propose(configuring_, [settings, first_revision](mvcc::Origin origin) {
-    return mvcc::encode_configure(origin, settings, first_revision);
+  const int64_t now_ms = std::max<int64_t>(context_.env.clock().wall_ns(), 0) / env::kMillisecond;
+  const auto by_clock =
+      static_cast<int64_t>(kv::revision_by_clock(static_cast<uint64_t>(now_ms)).value);
+  propose(configuring_, [settings, first_revision, by_clock](mvcc::Origin origin) {
+    return mvcc::encode_configure(origin, settings, first_revision, by_clock);
   });
 }
 

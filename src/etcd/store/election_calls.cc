@@ -40,10 +40,12 @@ void decide(Handler& handler, std::unique_ptr<etcdserverpb::TxnRequest> txn, Err
                   });
 }
 
-auto read_holder(const std::string& name) {
+auto read_holder(const Store& store, const std::string& name) {
   etcdserverpb::RangeRequest range;
   ask_for_contender(name, etcdserverpb::RangeRequest::ASCEND, range);
-  return [range](kv::StoreRows& rows) { return mvcc::read_range(rows, range, nullptr); };
+  return [range, memory = store.answer_memory()](kv::StoreRows& rows) {
+    return mvcc::read_range(rows, range, nullptr, memory);
+  };
 }
 
 std::string leader_response(Store& store, const mvccpb::KeyValue& holder, int64_t revision) {
@@ -73,7 +75,7 @@ class Observer final : public UnaryHandler, private WatchSink {
 
   void look(host::ReadMode mode) {
     release();
-    read(mode, RowReader::Effort::kSmall, read_holder(name_),
+    read(mode, RowReader::Effort::kSmall, read_holder(store(), name_),
          [this](const mvcc::Answer& answer) { on_seen(answer); });
   }
 
@@ -157,8 +159,8 @@ void serve_leader(Handler& handler, std::string_view message) {
   v3electionpb::LeaderRequest request;
   if (!handler.parse(message, request)) return;
   handler.read(
-      host::ReadMode::kLinearizable, RowReader::Effort::kSmall, read_holder(request.name()),
-      [&handler](const mvcc::Answer& answer) {
+      host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
+      read_holder(handler.store(), request.name()), [&handler](const mvcc::Answer& answer) {
         if (answer.error) return handler.fail(answer.error);
         const auto& found = answer.as<etcdserverpb::RangeResponse>();
         if (found.kvs().empty()) return handler.fail(etcd_api::kElectionNoLeader);

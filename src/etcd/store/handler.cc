@@ -18,7 +18,7 @@ Reply Reply::of(const mvcc::Answer& answer, const Signature& signature) {
   if (answer.error) return {answer.error, {}};
   if (!answer.response) return {etcd_api::kAppliedWithoutAnswer, {}};
   signature.sign(*answer.header);
-  return {{}, answer.response->SerializeAsString()};
+  return {{}, answer.response->SerializeAsString(), answer.charges};
 }
 
 Handler::Handler(std::shared_ptr<Store> store, std::shared_ptr<grpc::Call> call)

@@ -21,6 +21,7 @@ bool needs_leader(const grpc::Call& call);
 struct Reply {
   Error error;
   std::string message;
+  mvcc::Charges charges{};
 
   static Reply of(const mvcc::Answer& answer, const Signature& signature);
 };

@@ -1,5 +1,6 @@
 // The service KV.
 
+#include <algorithm>
 #include <utility>
 
 #include "etcd/store/methods.h"
@@ -9,8 +10,20 @@
 namespace multiraft::etcd {
 namespace {
 
-host::ReadMode mode_of(bool is_serializable) {
-  return is_serializable ? host::ReadMode::kLocal : host::ReadMode::kLinearizable;
+host::ReadMode mode_of(const Store& store, const etcdserverpb::RangeRequest& request) {
+  return request.serializable() ? store.mode_to_read(request.revision())
+                                : host::ReadMode::kLinearizable;
+}
+
+host::ReadMode mode_of(const Store& store, const etcdserverpb::TxnRequest& request) {
+  if (!etcd_api::is_serializable(request)) return host::ReadMode::kLinearizable;
+  int64_t revision = 0;
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const etcdserverpb::RequestOp& operation : *branch) {
+      revision = std::max(revision, operation.request_range().revision());
+    }
+  }
+  return store.mode_to_read(revision);
 }
 
 /// Null if the call has failed.
@@ -56,12 +69,12 @@ class Compaction final : public UnaryHandler {
 void serve_range(Handler& handler, std::string_view message) {
   auto request = parse_valid<etcdserverpb::RangeRequest>(handler, message);
   if (!request) return;
-  const host::ReadMode mode = mode_of(request->serializable());
-  handler.answer(
-      mode, RowReader::Effort::kSmall,
-      [request = std::move(request), counts = handler.store().counts()](kv::StoreRows& rows) {
-        return mvcc::read_range(rows, *request, counts.get());
-      });
+  const host::ReadMode mode = mode_of(handler.store(), *request);
+  handler.answer(mode, RowReader::Effort::kSmall,
+                 [request = std::move(request), counts = handler.store().counts(),
+                  memory = handler.store().answer_memory()](kv::StoreRows& rows) {
+                   return mvcc::read_range(rows, *request, counts.get(), memory);
+                 });
 }
 
 void serve_put(Handler& handler, std::string_view message) {
@@ -80,11 +93,10 @@ void serve_txn(Handler& handler, std::string_view message) {
   auto request = parse_valid<etcdserverpb::TxnRequest>(handler, message);
   if (!request) return;
   if (etcd_api::writes(*request)) return write(handler, mvcc::Kind::kTxn, std::move(request));
-  const host::ReadMode mode = mode_of(etcd_api::is_serializable(*request));
+  const host::ReadMode mode = mode_of(handler.store(), *request);
   handler.answer(mode, RowReader::Effort::kSmall,
-                 [request = std::move(request)](kv::StoreRows& rows) {
-                   return mvcc::read_txn(rows, *request);
-                 });
+                 [request = std::move(request), memory = handler.store().answer_memory()](
+                     kv::StoreRows& rows) { return mvcc::read_txn(rows, *request, memory); });
 }
 
 std::shared_ptr<Handler> start_compact(std::shared_ptr<Store> store,

@@ -81,7 +81,9 @@ void serve_time_to_live(Handler& handler, std::string_view message) {
   if (!handler.parse(message, request)) return;
   handler.read(
       host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
-      [request](kv::StoreRows& rows) { return mvcc::read_lease(rows, request); },
+      [request, memory = handler.store().answer_memory()](kv::StoreRows& rows) {
+        return mvcc::read_lease(rows, request, memory);
+      },
       [&handler, id = request.id()](const mvcc::Answer& answer) {
         Store& store = handler.store();
         if (!answer.error) {

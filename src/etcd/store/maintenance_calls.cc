@@ -120,7 +120,7 @@ void serve_hash(Handler& handler, std::string_view message) {
 void serve_hash_kv(Handler& handler, std::string_view message) {
   etcdserverpb::HashKVRequest request;
   if (!handler.parse(message, request)) return;
-  handler.answer(host::ReadMode::kLocal, RowReader::Effort::kWhole,
+  handler.answer(handler.store().mode_to_read(request.revision()), RowReader::Effort::kWhole,
                  [revision = request.revision()](kv::StoreRows& rows) {
                    return mvcc::read_hash(rows, revision);
                  });

@@ -75,6 +75,13 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   Signature signature() const { return {standing_.record.id, context_.node.id.value, term_.value}; }
   /// With the revision that this replica has applied.
   void fill(etcdserverpb::ResponseHeader& header) const;
+  /// For a read that may be stale. Its client may have the revision from another member, so this
+  /// one catches up before it calls that a future revision.
+  host::ReadMode mode_to_read(int64_t revision) const {
+    return revision > standing_.meta.revision ? host::ReadMode::kLinearizable
+                                              : host::ReadMode::kLocal;
+  }
+  const mvcc::AnswerMemory& answer_memory() const { return context_.commons->answers; }
   Allowance& allowance() { return allowance_; }
   Proposals& proposals() { return proposals_; }
   Renewals& renewals() { return renewals_; }

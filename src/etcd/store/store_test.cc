@@ -3,6 +3,7 @@
 
 #include "etcd/store/testing/sim_store.h"
 #include "etcd_api/lock.pb.h"
+#include "kv/revision_floor.h"
 
 namespace multiraft::etcd {
 namespace {
@@ -74,6 +75,22 @@ TEST_F(Writes, BeyondTheStoresMemory_AreRefused) {
   }
   EXPECT_EQ(clients.size(), options_.bytes_max / 4 >> 20);
   EXPECT_EQ(outcome(clients.back()), etcd_api::kTooManyRequests.text);
+}
+
+TEST_F(Writes, ReadByTheirRevision_AreAwaitedByAMemberThatLags) {
+  isolate(2, true);
+  etcdserverpb::TxnRequest txn;
+  etcdserverpb::RangeRequest& range = *txn.add_success()->mutable_request_range();
+  range.set_key("k");
+  range.set_serializable(true);
+  range.set_revision(put(0, "k"));
+  const Client alone = start(2, "/etcdserverpb.KV/Range", range);
+  const Client within = start(2, "/etcdserverpb.KV/Txn", txn);
+  isolate(2, false);
+  EXPECT_EQ(next<etcdserverpb::RangeResponse>(alone).count(), 1);
+  EXPECT_EQ(outcome(within), "");
+  range.set_revision(range.revision() + 1);
+  EXPECT_EQ(outcome(start(2, "/etcdserverpb.KV/Range", range)), etcd_api::kFutureRevision.text);
 }
 
 class Leases : public testing::SimStoreTest {
@@ -155,12 +172,14 @@ class Settings : public testing::SimStoreTest {
 };
 
 TEST_F(Settings, ANewEpoch_IsNotServedBeforeTheJump) {
-  const int64_t before = put(0, "k");
+  put(0, "k");
+  const auto now_ms =
+      static_cast<uint64_t>(hosts_.machine(0).clock().wall_ns() / env::kMillisecond);
   ++record_.epoch;
   publish();
   EXPECT_FALSE(at(1).standing().is_current());
   ASSERT_TRUE(until_current());
-  EXPECT_EQ(put(1, "k"), before + mvcc::kRevisionJump + 1);
+  EXPECT_GT(put(1, "k"), static_cast<int64_t>(kv::revision_by_clock(now_ms).value));
 }
 
 TEST_F(Settings, History_IsCompactedAndSweptByAge_ButNotEarlier) {

@@ -18,7 +18,9 @@ class NodeStores final : public Stores, private mvcc::Machine {
   NodeStores(env::Environment& env, StoresOptions options)
       : env_(env),
         options_(std::move(options)),
-        commons_(std::make_shared<Commons>(options_.bytes_max)) {}
+        commons_(std::make_shared<Commons>(options_.bytes_max)) {
+    set_answer_memory(commons_->answers);
+  }
 
   kv::StoreMachine& machine() override { return *this; }
 

@@ -42,7 +42,7 @@ class WatchStream final : public Handler, private WatchSink {
   void on_message(std::string_view message) override {
     etcdserverpb::WatchRequest request;
     if (has_ended() || !parse(message, request)) return;
-    if (request.has_create_request()) return create(terms_of(request.create_request()));
+    if (request.has_create_request()) return begin(terms_of(request.create_request()));
     if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id());
     if (!request.has_progress_request()) return;
     owes_progress_ = true;
@@ -68,6 +68,22 @@ class WatchStream final : public Handler, private WatchSink {
     return response;
   }
   void send(const WatchResponse& response) { call().send(response.SerializeAsString()); }
+
+  /// A follower hears of a commit some milliseconds after the writer has. It catches up first, or a
+  /// watcher "from now on" would often get that write. If it cannot, it is as stale as etcd may be.
+  void begin(WatchTerms terms) {
+    if (terms.start_revision != 0 || store().standing().leads || !store().leader()) {
+      return create(std::move(terms));
+    }
+    call().set_reading(false);
+    store().context().host.read(
+        store().group(), host::ReadMode::kLinearizable,
+        [self = shared<WatchStream>(), terms = std::move(terms)](const host::ReadPermit&) mutable {
+          if (self->has_ended()) return;
+          self->create(std::move(terms));
+          self->call().set_reading(true);
+        });
+  }
 
   void create(WatchTerms terms) {
     if (!terms.filter.span().ends_after(terms.filter.start)) {

@@ -208,7 +208,10 @@ std::vector<WatcherPtr> Watchers::choose_readers() {
     const int64_t ahead = readers.empty() ? 0 : watcher->next_ - readers.front()->next_;
     if (!watcher->sink_->has_window()) {
       watcher->sink_->stalled_.push_back(watcher);
-    } else if (ahead >= 0 && ahead < reach) {
+    } else if (watcher->reads_alone_ && readers.empty()) {
+      watcher->reads_alone_ = false;
+      return {std::move(watcher)};
+    } else if (ahead >= 0 && ahead < reach && !watcher->reads_alone_) {
       readers.push_back(std::move(watcher));
     } else {
       passed.push_back(std::move(watcher));
@@ -231,10 +234,12 @@ void Watchers::read_history() {
   is_reading_ = true;
   rows_.read(
       RowReader::Effort::kSmall,
-      [request, filters = std::move(filters)](kv::StoreRows& rows) {
-        return mvcc::read_history(rows, request, [&](std::string_view key, bool deletes) {
+      [request, filters = std::move(filters),
+       memory = context_.commons->answers](kv::StoreRows& rows) {
+        const auto wants = [&](std::string_view key, bool deletes) {
           return std::ranges::any_of(filters, [&](auto& each) { return each.wants(key, deletes); });
-        });
+        };
+        return mvcc::read_history(rows, request, wants, memory);
       },
       [this, readers = std::move(readers)](Result<mvcc::History> history) {
         on_history(readers, std::move(history));
@@ -246,7 +251,9 @@ void Watchers::on_history(const std::vector<WatcherPtr>& readers, Result<mvcc::H
   for (const WatcherPtr& watcher : readers) {
     WatchSink* const sink = watcher->sink_;
     if (sink == nullptr) continue;
-    if (history) {
+    if (history && history->is_too_large) {
+      meet_too_large(watcher, history->next, readers.size() == 1);
+    } else if (history) {
       catch_up(watcher, page, *history);
     } else if (history.status().code() == StatusCode::kCorruption) {
       remove(watcher);
@@ -275,6 +282,18 @@ void Watchers::catch_up(const WatcherPtr& watcher, EventPage& page, const mvcc::
     }
   }
   deliver(watcher, page, through);
+}
+
+/// A revision cannot be divided. Clients know how to recover from a compaction: they list again.
+void Watchers::meet_too_large(const WatcherPtr& watcher, int64_t revision, bool was_alone) {
+  if (!was_alone) {
+    watcher->reads_alone_ = true;
+    return enqueue(watcher);
+  }
+  WatchSink& sink = *watcher->sink_;
+  remove(watcher);
+  context_.counters.calls_refused.add();
+  sink.on_compacted(*watcher, revision + 1);
 }
 
 // -- Notifications.

@@ -63,6 +63,7 @@ class Watcher {
   /// Unless it is behind, it also has everything up to the store's revision.
   int64_t next_ = 0;
   bool is_behind_ = false;
+  bool reads_alone_ = false;       ///< A page that it shared with others was too large.
   bool is_quiet_ = true;           ///< No event since the last round of notifications.
   std::vector<uint32_t> matches_;  ///< Only during a delivery.
 };
@@ -77,7 +78,8 @@ class WatchSink {
   virtual bool has_window() const { return true; }
   /// All matching events of one or more revisions.
   virtual void on_events(Watcher& watcher, EventPage& page, std::span<const uint32_t> events) = 0;
-  /// The watcher is removed, because the history that it needs begins only at this revision.
+  /// The watcher is removed, because the history that it needs begins only at this revision, or
+  /// because its events of the revision before do not fit into an answer.
   virtual void on_compacted(Watcher& watcher, int64_t revision) = 0;
   /// The watcher is removed, because the history cannot be read.
   virtual void on_failure(Error error) = 0;
@@ -127,6 +129,7 @@ class Watchers {
   void read_history();
   void on_history(const std::vector<WatcherPtr>& readers, Result<mvcc::History> history);
   void catch_up(const WatcherPtr& watcher, EventPage& page, const mvcc::History& history);
+  void meet_too_large(const WatcherPtr& watcher, int64_t revision, bool was_alone);
   void notify_quiet();
 
   Context& context_;

@@ -23,7 +23,7 @@ class Watches : public testing::SimStoreTest {
   }
   testing::Client watch(size_t i, int64_t from = 0, bool notifications = false) {
     testing::Client client = start(i, "/etcdserverpb.Watch/Watch", creation(from, notifications));
-    EXPECT_TRUE(client.take<WatchResponse>().created());
+    EXPECT_TRUE(next<WatchResponse>(client).created());
     return client;
   }
   static void ask_for_progress(const testing::Client& client) {
@@ -60,6 +60,13 @@ TEST_F(Watches, AClientThatDoesNotRead_HasNothingQueued_AndMissesNothing) {
   const Revisions written = put_many(700);
   EXPECT_EQ(client.call->received.size(), 2U);
   EXPECT_EQ(events_until_progress(client), written);  // etcd-io/etcd#15220
+}
+
+TEST_F(Watches, FromNowOn_AtAFollower_BeginAfterTheLastAnsweredWrite) {
+  put(0, "k");
+  const testing::Client client = watch(2);
+  const Revisions written = put_many(1);
+  EXPECT_EQ(next<WatchResponse>(client).events(0).kv().mod_revision(), written[0]);
 }
 
 TEST_F(Watches, AClientThatIsOvertakenByACompaction_IsToldSo) {

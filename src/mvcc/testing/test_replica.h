@@ -53,6 +53,7 @@ class TestReplica final : public Machine {
     open();
   }
 
+  using Machine::set_answer_memory;
   kv::StoreInterest interest(GroupId) override { return wanted; }
   void committed(GroupId, std::span<const std::unique_ptr<kv::StoreEffect>> effects) override {
     for (const auto& effect : effects) reported_.push_back(std::move(applied(*effect)));
