@@ -176,7 +176,12 @@ class GatewayConnection final : public grpc::Connection,
   }
 
   void send_answer(std::string message) {
-    converter_.print(*route_, std::move(message), [this](const Result<std::string>& json) {
+    converter_.print(*route_, std::move(message), [this](Result<std::string> json) {
+      if (json && json->size() > 2 * kGatewayOutputBytes &&
+          !grpc::Claim(context_.memory).resize(json->size())) {
+        json = Status(StatusCode::kUnavailable,
+                      "this port has too little memory left for the answer in JSON: read in pages");
+      }
       if (!json) {
         // Later messages of a stream must not follow a lost one.
         fail(outcome_of(json.status(), Code::kInternal));
