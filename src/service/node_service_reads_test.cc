@@ -26,11 +26,22 @@ namespace {
 constexpr GroupId kGroup{7};
 constexpr size_t kLarge = ReadSlices::kBytesPerRound * 3 / 4;
 
+/// A controller whose index has the whole keyspace in one range, and never hears of a split.
+struct OldIndex {
+  OldIndex() {
+    cluster.node(1).versions = {1, 2};
+    EXPECT_TRUE(cluster.start(1, cluster::testing::StartOptions{}));
+    EXPECT_TRUE(cluster.run_until([&] { return controller()->view()->ranges().size() == 1; }));
+  }
+  cluster::Controller* controller() { return cluster.node(1).controller.get(); }
+  cluster::testing::FakeCluster cluster;
+};
+
 /// One node that leads one group. Its only worker also sends the requests, so an answer arrives in
 /// the same task that reads the value.
-class NodeServiceReadsTest : public ::testing::Test {
+class NodeServiceReadsTest : private OldIndex, public ::testing::Test {
  protected:
-  explicit NodeServiceReadsTest(cluster::Controller* controller = nullptr)
+  NodeServiceReadsTest()
       : env_(scheduler_, std::make_unique<env::SimFileSystem>(), 1, network_.attach("node")) {
     (void)env_.disk().create_directories("/state");
     host::HostOptions options;
@@ -46,7 +57,7 @@ class NodeServiceReadsTest : public ::testing::Test {
     host_ = std::move(*host);
     context_.host = host_.get();
     context_.clock = &env_.clock();
-    context_.controller = controller;
+    context_.controller = controller();
     context_.watch_feed = &feed_;
     context_.read_slices.push_back(std::make_unique<ReadSlices>(worker()));
     service_ = std::make_unique<NodeService>(context_, worker());
@@ -197,23 +208,12 @@ TEST_F(NodeServiceReadsTest, Watch_SeesWhatIsWritten) {
   EXPECT_EQ(batch.changes[1].value, "2");
 }
 
-/// A controller whose index has the whole keyspace in one range, and never hears of a split.
-struct OldIndex {
-  OldIndex() {
-    cluster.node(1).versions = {1, 2};
-    EXPECT_TRUE(cluster.start(1, cluster::testing::StartOptions{}));
-    EXPECT_TRUE(cluster.run_until([&] { return controller()->view()->ranges().size() == 1; }));
-  }
-  cluster::Controller* controller() { return cluster.node(1).controller.get(); }
-  cluster::testing::FakeCluster cluster;
-};
-
-class NodeServiceHintsTest : private OldIndex, public NodeServiceReadsTest {
+class NodeServiceHintsTest : public NodeServiceReadsTest {
  protected:
   static constexpr GroupId kParent = kFirstRangeGroup;
   static constexpr GroupId kChild{kParent.value + 1};
 
-  NodeServiceHintsTest() : NodeServiceReadsTest(controller()) {
+  NodeServiceHintsTest() {
     create(kParent, 2);
     EXPECT_TRUE(write(kParent, kv::encode_claim("", "")).is_ok());
     EXPECT_TRUE(write(kParent, kv::encode_put("z", "1")).is_ok());
