@@ -1,5 +1,8 @@
 // The commands for a security directory. They need no server.
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <boost/json/object.hpp>
 #include <optional>
 #include <string>
@@ -7,6 +10,7 @@
 #include "cli/session.h"
 #include "env/posix/posix_env.h"
 #include "security/authority.h"
+#include "security/directory.h"
 
 namespace multiraft::cli {
 namespace {
@@ -90,6 +94,12 @@ boost::json::object describe_rotation(security::RotationStep step) {
   return {{"step", static_cast<int>(step)}, {"done", done}, {"next", next}};
 }
 
+/// A new file would belong to the caller, and the nodes could not read it.
+bool belongs_to_another_user(const std::string& file) {
+  struct stat status {};
+  return ::stat(file.c_str(), &status) == 0 && status.st_uid != ::geteuid();
+}
+
 Exit run_security_rotate(Session& session, const Arguments& arguments) {
   const std::string& directory = arguments.text("DIR");
   const auto env = env::make_posix_environment();
@@ -98,6 +108,12 @@ Exit run_security_rotate(Session& session, const Arguments& arguments) {
   const std::string number = std::to_string(static_cast<int>(*step));
   if (arguments.has("step") && arguments.text("step") != number) {
     session.complain("the next step of " + directory + " is " + number + "; nothing was changed");
+    return Exit::kPrecondition;
+  }
+  if (belongs_to_another_user(directory + "/" + security::kAuthorityKeyFile)) {
+    session.complain("the files in " + directory +
+                     " belong to another user; nothing was changed. Run this as that user, for "
+                     "example with `sudo -u multiraft`");
     return Exit::kPrecondition;
   }
   const Status taken = security::take_rotation_step(*env, directory);
