@@ -16,7 +16,7 @@ import stores
 from harness import PORTS, eventually
 from stores import Store, Tenant, b64, etcd_host
 
-DATA, HEADERS, SETTINGS, PING, GOAWAY = 0, 1, 4, 6, 7
+DATA, HEADERS, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 4, 6, 7, 8
 END_STREAM, END_HEADERS = 1, 4
 PUT = "/etcdserverpb.KV/Put"
 PUT_KEY = b"\x0a\x03key"
@@ -58,16 +58,21 @@ class RawGrpc:
     def __init__(self, connection):
         self.connection, self.reader = connection, connection.makefile("rb")
         self.encoder, self.decoder, self.stream = hpack.Encoder(), hpack.Decoder(), -1
+        self.window = 65_535
         connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
         self.send(SETTINGS, 0, 0, b"")
 
     def send(self, kind, flags, stream, payload):
         head = struct.pack(">IBBI", len(payload), kind, flags, stream)[1:]
         self.connection.sendall(head + payload)
+        if kind == DATA:
+            self.window -= len(payload)
 
     def receive(self):
         size, kind, flags, stream = struct.unpack(">IBBI", b"\0" + self.reader.read(9))
         payload = self.reader.read(size)
+        if (kind, stream) == (WINDOW_UPDATE, 0):
+            self.window += int.from_bytes(payload, "big")
         fields = dict(self.decoder.decode(payload)) if kind == HEADERS else {}
         return kind, stream, fields
 
@@ -324,6 +329,8 @@ def test_GreedyTenant_MeetsItsLimits_AndItsNeighbourGoesOn(new_cluster):
     client = RawGrpc(connect(greedy))
     for _ in range(4000):
         client.begin(PUT, message(bytes(10_000))[:-1], flags=0)
+        while client.window < 20_000:
+            client.receive()
     status, text = client.call(PUT, message(bytes(16_000)))
     assert status == 14 and "memory" in text
     assert limit / 3 < node.metric("multiraft_etcd_port_memory_bytes") <= limit / 2
