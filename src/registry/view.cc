@@ -140,6 +140,10 @@ bool RegistryView::is_removed(GroupId id, ReplicaId replica) const {
   if (empty() || replica.serial() == 0 || replica.serial() >= next_serial_) return false;
   const GroupRecord* record = group(id);
   if (record && (record->member(replica) || record->takeover)) return false;
+  // Also with a lost serial number: a rebuilt registry has learned of such replicas.
+  if (std::binary_search(remaining_->begin(), remaining_->end(), RemainingReplica{id, replica})) {
+    return true;
+  }
   return std::none_of(lost_serials_.begin(), lost_serials_.end(), [&](const SerialRange& lost) {
     return replica.serial() >= lost.first && replica.serial() <= lost.last;
   });
