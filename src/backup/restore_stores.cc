@@ -15,7 +15,7 @@ namespace {
 
 /// For a store that a partial backup lacks: where it would jump to, had it been saved when empty.
 uint64_t first_revision_after_loss(uint64_t first_revision, uint64_t now_ms) {
-  const uint64_t by_clock = kv::revision_by_clock(now_ms).value;
+  const uint64_t by_clock = kv::store_revision_by_clock(now_ms).value;
   return std::min(by_clock > first_revision ? by_clock : first_revision + kv::kRevisionsSkipped,
                   registry::StoreSettings::kFirstRevisionMax);
 }

@@ -20,6 +20,13 @@ inline Revision revision_by_clock(uint64_t now_ms) {
   return Revision((now_ms - std::min(now_ms, kYear2020Ms)) * kRevisionsPerMs);
 }
 
+/// The same for an etcd store, which is written to more slowly. Its revisions keep 14 digits until
+/// 2051: some clients, such as those in Lua, send no more of a number.
+inline Revision store_revision_by_clock(uint64_t now_ms) {
+  constexpr uint64_t kStoreRevisionsPerMs = 100;
+  return Revision(revision_by_clock(now_ms).value / kRevisionsPerMs * kStoreRevisionsPerMs);
+}
+
 /// The revision above which a restored cluster continues. It rises with the clock, so it is also
 /// above the revisions of every earlier restoration. `highest`: of the backup.
 inline Revision revision_floor(Revision highest, uint64_t now_ms) {

@@ -56,7 +56,7 @@ SharedBytes encode_request(Kind kind, Origin origin, google::protobuf::Message& 
 /// have another id or a later epoch: jumps, compacts up to the new revision and adopts them.
 /// Otherwise adopts them if their version is later.
 ///
-/// `by_clock` is the proposer's kv::revision_by_clock(), which rises faster than any store's
+/// `by_clock` is the proposer's kv::store_revision_by_clock(), which rises faster than any store's
 /// revision. A jump goes exactly there, so a later one, from whatever state, goes higher. Only a
 /// store that is ahead of that clock jumps by kRevisionJump or more instead.
 SharedBytes encode_configure(Origin origin, const Settings& settings, int64_t first_revision,

@@ -102,7 +102,7 @@ void run_configure(Writer& writer, const Settings& settings, int64_t first_revis
   } else if (settings.id != meta.settings.id || settings.epoch > meta.settings.epoch) {
     meta.revision = revision_after_jump(meta.revision, by_clock);
     meta.compacted = meta.revision;
-  } else if (settings.epoch < meta.settings.epoch || settings.version <= meta.settings.version) {
+  } else if (settings.version <= meta.settings.version) {
     return;
   }
   meta.settings = settings;

@@ -271,6 +271,12 @@ RegistryOutcome Registry::run(const RestoreRegistry& c) {
   view.put_group(founded(kRegistryGroup, {c.replica}));
   GroupRecord registry = *view.group(kRegistryGroup);
   if (c.new_cluster) become_cluster(c);
+  // A store may have other settings from the lost registry. It now gets those that this one shows.
+  for (const auto stores = view.stores(); const auto& [port, id] : *stores) {
+    GroupRecord group = *view.group(id);
+    group.store->version = new_store_version();
+    view.put_group(std::move(group));
+  }
   for (const NodeRecord& node : view.nodes()) {
     if (node.id != c.node) add_member(registry, take_serial(node.id), false);
   }

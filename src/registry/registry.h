@@ -141,6 +141,10 @@ class Registry {
   LogIndex index_;  ///< Index of the current command.
   /// The version that the current command gives the registry.
   uint64_t new_version() const { return view_->version_base_ + index_.value; }
+  /// The same for a store, which remembers the versions of a lost registry too. This one is higher.
+  uint64_t new_store_version() const {
+    return (uint64_t{view_->restorations()} << 48) + new_version();
+  }
 
   /// The state for changing; copied first if other threads may have it.
   RegistryView& edit();

@@ -64,7 +64,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     StoreRecord store = *wanted.store;
     // Cluster ids are random, and serial numbers are never 0 and never used twice.
     store.id = (view_->cluster().value << 32) | unique.serial();
-    store.epoch = store.version = new_version();
+    store.epoch = store.version = new_store_version();
     return store;
   };
   if (const GroupRecord* group = view_->group(wanted.group); wanted.group && group) {

@@ -42,7 +42,7 @@ RegistryOutcome Registry::run(const ChangeStore& c) {
       wrong.code != RegistryCode::kOk) {
     return wrong;
   }
-  group.store->version = new_version();
+  group.store->version = new_store_version();
   edit().put_group(std::move(group));
   return done();
 }

@@ -36,7 +36,7 @@ struct StoreSettings {
 /// may lack acknowledged writes, and its revision jumps before it serves again.
 struct StoreRecord {
   StoreSettings settings;
-  /// etcd's cluster id. Never 0, and another one for each store that is created or restored.
+  /// Part of etcd's cluster id. Never 0, and new for each store that is created or restored.
   uint64_t id = 0;
   uint64_t epoch = 0;    ///< The registry's version at the creation or the last takeover.
   uint64_t version = 0;  ///< The registry's version at the last change of this record.

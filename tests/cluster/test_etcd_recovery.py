@@ -26,7 +26,7 @@ def settings_of(node, group):
 def assert_has_jumped(store, former_revision):
     """`former_revision` is the highest that any earlier store has given. Returns the new one."""
     revision = store.put("after", "1")
-    assert former_revision + 1 < revision < 1 << 53
+    assert former_revision + 1 < revision < 10**14
     old = store.post("kv/range", {"key": b64("k"), "revision": former_revision})[1]
     assert "has been compacted" in old["message"]
     return revision
@@ -126,6 +126,7 @@ def test_MovesAndANewDiskKeepTheRevision_ButATakeoverJumps(new_cluster):
     cluster.wait_registry(3)
     assert store.wait().put("k", "new", 3) == revision + 1
     assert store.get("k", 1) == b"new"
+    cluster_id = store.call("maintenance/status", {})["header"]["cluster_id"]
 
     cluster[2].kill()
     cluster[3].kill()
@@ -136,6 +137,7 @@ def test_MovesAndANewDiskKeepTheRevision_ButATakeoverJumps(new_cluster):
     ctl(one, "unsafe", "recover", "--lost", "2,3", "--yes")
     assert store.wait([1]).get("k") == b"new"
     revision = assert_has_jumped(store, revision + 1)
+    assert store.call("maintenance/status", {})["header"]["cluster_id"] != cluster_id
 
     one.kill()
     one.start(["-force_new_cluster"]).wait_ready()
@@ -168,3 +170,29 @@ def test_AStoreThatTheRegistryHasForgotten_ServesOnceItIsCreatedAgain(new_cluste
     revision = assert_has_jumped(store, revision)
     ctl(two, *create)
     assert store.put("k", "w") == revision + 1
+
+    ctl(two, "group", "delete", store.group, "--yes")
+    ctl(two, *create)
+    assert store.wait().put("k", "another store") == 2
+
+
+def test_AQuotaOfALostRegistry_GivesWayToThatOfTheNewOne(new_cluster):
+    cluster = start_with_stores(new_cluster(flags=FLAGS))
+    one, two = cluster[1], cluster[2]
+    store = Store.create(cluster, [2])
+    path, put = f"/v1/groups/{store.group}", {"key": b64("k"), "value": b64("v")}
+    store.put("k", "v")
+    eventually(lambda: one.ask("GET", path).status == 200, "node 1 knows the store")
+    one.stop()
+    for quota in range(1, 40):
+        assert two.ask("PATCH", path, {"etcd": {"quota_bytes": quota}}).status == 200
+    eventually(lambda: store.post("kv/put", put)[0] != 200, "the store is full")
+    cluster.kill_all()
+    one.start(["-force_new_registry"])
+    eventually(lambda: reachable(one) and has_registry_leader(one), "a new registry")
+    two.start()
+    eventually(lambda: reachable(two) and has_registry_leader(two), "node 2 follows it")
+
+    eventually(lambda: store.wait().post("kv/put", put)[0] == 200, "the quota that is shown")
+    assert two.ask("PATCH", path, {"etcd": {"quota_bytes": 1}}).status == 200
+    eventually(lambda: store.post("kv/put", put)[0] != 200, "the changed quota")

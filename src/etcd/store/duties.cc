@@ -68,7 +68,7 @@ void Duties::configure() {
   const auto first_revision = static_cast<int64_t>(record.settings.first_revision);
   const int64_t now_ms = std::max<int64_t>(context_.env.clock().wall_ns(), 0) / env::kMillisecond;
   const auto by_clock =
-      static_cast<int64_t>(kv::revision_by_clock(static_cast<uint64_t>(now_ms)).value);
+      static_cast<int64_t>(kv::store_revision_by_clock(static_cast<uint64_t>(now_ms)).value);
   propose(configuring_, [settings, first_revision, by_clock](mvcc::Origin origin) {
     return mvcc::encode_configure(origin, settings, first_revision, by_clock);
   });

@@ -72,7 +72,12 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   bool is_closed() const { return lifetime_.ended(); }
   const Lifetime& lifetime() const { return lifetime_; }
   const Standing& standing() const { return standing_; }
-  Signature signature() const { return {standing_.record.id, context_.node.id.value, term_.value}; }
+  /// A takeover gives another cluster id, because it may take the term back. Patroni would take
+  /// every later answer of the same cluster for a stale one.
+  Signature signature() const {
+    const uint64_t cluster_id = standing_.record.id + standing_.record.epoch * 0x9E3779B97F4A7C15;
+    return {cluster_id, context_.node.id.value, term_.value};
+  }
   /// With the revision that this replica has applied.
   void fill(etcdserverpb::ResponseHeader& header) const;
   /// For a read that may be stale. Its client may have the revision from another member, so this

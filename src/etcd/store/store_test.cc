@@ -179,7 +179,7 @@ TEST_F(Settings, ANewEpoch_IsNotServedBeforeTheJump) {
   publish();
   EXPECT_FALSE(at(1).standing().is_current());
   ASSERT_TRUE(until_current());
-  EXPECT_GT(put(1, "k"), static_cast<int64_t>(kv::revision_by_clock(now_ms).value));
+  EXPECT_GT(put(1, "k"), static_cast<int64_t>(kv::store_revision_by_clock(now_ms).value));
 }
 
 TEST_F(Settings, History_IsCompactedAndSweptByAge_ButNotEarlier) {
