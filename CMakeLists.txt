@@ -35,6 +35,7 @@ if(MULTIRAFT_TESTS)
   enable_testing()
 endif()
 add_subdirectory(src)
+include(MultiraftTuning)  # for scripts/build_tuned
 include(MultiraftLibrary) # multiraft::multiraft
 if(MULTIRAFT_INSTALL)
   include(MultiraftInstall)
