@@ -37,7 +37,7 @@ mr_test(host_test REBINDS_PORTS
           snapshot/state_saver_test.cc worker/arrival_check_test.cc worker/birth_recovery_test.cc
           worker/campaign_queue_test.cc worker/engine_stall_test.cc worker/flush_pacer_test.cc
           worker/nursery_test.cc worker/slow_engine_test.cc worker/state_remover_test.cc
-          worker/worker_count_test.cc
+          worker/worker_count_test.cc replica/write_pace_test.cc
   DEPS mr_host_testing)
 
 # Whole hosts on simulated machines, whose processes end and start again.

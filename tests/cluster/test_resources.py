@@ -6,6 +6,7 @@ import os
 import resource
 import socket
 import subprocess
+import threading
 
 import pytest
 from harness import BIN, PORTS, eventually
@@ -126,6 +127,33 @@ def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     assert 429 in answers
     assert answers <= {429, 503, 504}
     assert cluster[1].request("GET", "/livez").status == 200
+
+
+def test_LargestValues_BetweenSmallWrites_AreNotTakenForAnOverload(new_cluster):
+    cluster = new_cluster().start(3)
+    leader = cluster[
+        eventually(lambda: cluster[1].ask("GET", "/v1/groups/1").json()["leader"], "a leader")
+    ]
+    written = threading.Semaphore(0)
+    done = threading.Event()
+
+    def write_small():
+        while not done.is_set():
+            leader.request("PUT", "/v1/groups/1/kv/small", b"v")
+            written.release()
+
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        writers = [pool.submit(write_small) for _ in range(8)]
+        try:
+            for _ in range(6):
+                for _ in range(300):
+                    assert written.acquire(timeout=30)
+                answer = leader.request("PUT", "/v1/groups/1/kv/large", bytes(8 << 20), timeout=30)
+                assert answer.status == 204, answer
+        finally:
+            done.set()
+    for writer in writers:
+        writer.result()
 
 
 def test_SmallMemory_RefusesWaitingWritesEarlier(new_cluster):

@@ -201,7 +201,7 @@ class Replica {
   bool silent() const { return stopped() && !stop_.handing_over; }
   const Status& stop_status() const { return stop_.why; }
   bool refuse_if_stopped(PendingWrite& write);
-  Status admit_backlog(size_t bytes);
+  Status admit_backlog();
   /// Fails all requests except writes that are applied but not committed to the engine.
   void fail_waiting(const Status& not_applied);
   /// True if each member of this group shares its node with a member of `offspring` in its role.

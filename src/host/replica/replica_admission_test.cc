@@ -132,7 +132,7 @@ TEST_F(GroupAdmissionTest, WritesThatWouldWaitForSeconds_AreRefusedAtOnce) {
   run();
   ASSERT_EQ(answers_.size(), 1u);
   EXPECT_TRUE(answers_[0]);
-  for (int i = 0; i < 3; ++i) put(256 * limits::kKiB);
+  for (int i = 0; i < 4; ++i) put(256 * limits::kKiB);
   EXPECT_EQ(answers_.size(), 1u);
   put(256 * limits::kKiB);
   ASSERT_EQ(answers_.size(), 2u);
@@ -141,9 +141,9 @@ TEST_F(GroupAdmissionTest, WritesThatWouldWaitForSeconds_AreRefusedAtOnce) {
   run();
   acknowledge(2, last());  // Now the member is fast.
   run();
-  EXPECT_EQ(answers_.size(), 5u);
+  EXPECT_EQ(answers_.size(), 6u);
   put(256 * limits::kKiB);
-  EXPECT_EQ(answers_.size(), 5u);
+  EXPECT_EQ(answers_.size(), 6u);
 }
 
 TEST_F(GroupAdmissionTest, Read_OfAReplicaWithoutItsState_IsForOthersToServe) {

@@ -18,7 +18,7 @@ void Replica::write(PendingWrite write) {
     result.status = why;
     write.done(std::move(result));
   };
-  if (const Status admitted = admit_backlog(write.command.size()); !admitted) {
+  if (const Status admitted = admit_backlog(); !admitted) {
     return refuse(admitted);
   }
   auto ticket = services_.admission().admit_write(account_, write.command.size());
@@ -30,12 +30,11 @@ void Replica::write(PendingWrite write) {
 
 /// A client gives up after the request timeout. A write that would wait for half of it is refused
 /// at once, so that those accepted before it are finished in time.
-Status Replica::admit_backlog(size_t bytes) {
+Status Replica::admit_backlog() {
   const Load& load = account_->load();
   if (load.writes == 0) write_pace_.begin(services_.now());
   if (load.writes == 0 || core_->role() != raft::Role::kLeader ||
-      !write_pace_.is_behind(load.write_bytes + bytes,
-                             services_.options().request_timeout_ns / 2)) {
+      !write_pace_.is_behind(load.write_bytes, services_.options().request_timeout_ns / 2)) {
     return Status::ok();
   }
   MR_COVERAGE("write refused: those before it take too long");

@@ -15,12 +15,15 @@ class WritePace {
  public:
   /// Smaller queues are always accepted: a single slow disk write would look like a long queue.
   static constexpr size_t kBacklogBytesMin = 1 * limits::kMiB;
+  /// A round of replication takes about as long for one byte as for these. Judged by their bytes,
+  /// lone small writes would make every large one look like a queue of minutes.
+  static constexpr size_t kRoundBytesMin = 256 * limits::kKiB;
 
   /// Something waits now, after a time when nothing did or nothing could be done.
   void begin(env::MonotonicTime now) { since_ = now; }
   /// Writes with `bytes` in total were finished.
   void finished(size_t bytes, env::MonotonicTime now) {
-    pace_.done(bytes, now - since_);
+    pace_.done(std::max(bytes, kRoundBytesMin), now - since_);
     since_ = now;
   }
   /// True if a queue of `bytes` will take longer than `wait_max_ns`.
