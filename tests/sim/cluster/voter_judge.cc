@@ -158,10 +158,9 @@ void VoterJudge::look() {
     const registry::GroupRecord* const range = view->group(move.range);
     const registry::MemberRecord* const to = range ? range->member(move.to) : nullptr;
     const bool has_moved = to && to->confirmed && !range->member(move.from);
-    // A drain lasts until its node has left. By then the range may have been merged into another.
-    const bool is_complete = move.cause == Cause::kDrain
-                                 ? (has_moved || !range) && !view->node(move.from.node())
-                                 : has_moved;
+    // A drain lasts until its node has left. By then the range may have moved again or merged.
+    const bool is_complete =
+        move.cause == Cause::kDrain ? !view->node(move.from.node()) : has_moved;
     if (!is_complete) return false;
     if (completed_.insert(move.cause).second) count(move.cause);
     return true;
