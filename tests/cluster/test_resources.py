@@ -129,17 +129,20 @@ def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     assert cluster[1].request("GET", "/livez").status == 200
 
 
-def test_LargestValues_BetweenSmallWrites_AreNotTakenForAnOverload(new_cluster):
+@pytest.mark.parametrize("through", ["leader", "follower"])
+def test_LargestValues_BetweenSmallWrites_AreNotTakenForAnOverload(new_cluster, through):
     cluster = new_cluster().start(3)
-    leader = cluster[
-        eventually(lambda: cluster[1].ask("GET", "/v1/groups/1").json()["leader"], "a leader")
-    ]
+    leader = eventually(lambda: cluster[1].ask("GET", "/v1/groups/1").json()["leader"], "a leader")
+    node = cluster[leader if through == "leader" else leader % 3 + 1]
+    refusals = []
     written = threading.Semaphore(0)
     done = threading.Event()
 
     def write_small():
         while not done.is_set():
-            leader.request("PUT", "/v1/groups/1/kv/small", b"v")
+            answer = node.request("PUT", "/v1/groups/1/kv/small", b"v")
+            if answer.status != 204:
+                refusals.append(answer.body)
             written.release()
 
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
@@ -148,12 +151,13 @@ def test_LargestValues_BetweenSmallWrites_AreNotTakenForAnOverload(new_cluster):
             for _ in range(6):
                 for _ in range(300):
                     assert written.acquire(timeout=30)
-                answer = leader.request("PUT", "/v1/groups/1/kv/large", bytes(8 << 20), timeout=30)
+                answer = node.request("PUT", "/v1/groups/1/kv/large", bytes(8 << 20), timeout=30)
                 assert answer.status == 204, answer
         finally:
             done.set()
     for writer in writers:
         writer.result()
+    assert not refusals
 
 
 def test_SmallMemory_RefusesWaitingWritesEarlier(new_cluster):

@@ -15,15 +15,14 @@ class WritePace {
  public:
   /// Smaller queues are always accepted: a single slow disk write would look like a long queue.
   static constexpr size_t kBacklogBytesMin = 1 * limits::kMiB;
-  /// A round of replication takes about as long for one byte as for these. Judged by their bytes,
-  /// lone small writes would make every large one look like a queue of minutes.
+  /// A round of replication takes about as long for one byte as for these.
   static constexpr size_t kRoundBytesMin = 256 * limits::kKiB;
 
   /// Something waits now, after a time when nothing did or nothing could be done.
   void begin(env::MonotonicTime now) { since_ = now; }
   /// Writes with `bytes` in total were finished.
   void finished(size_t bytes, env::MonotonicTime now) {
-    pace_.done(std::max(bytes, kRoundBytesMin), now - since_);
+    pace_.done(bytes, now - since_);
     since_ = now;
   }
   /// True if a queue of `bytes` will take longer than `wait_max_ns`.
@@ -32,7 +31,7 @@ class WritePace {
   }
 
  private:
-  DrainPace pace_;
+  DrainPace pace_{kRoundBytesMin};
   env::MonotonicTime since_;
 };
 

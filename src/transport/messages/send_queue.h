@@ -142,7 +142,7 @@ class SendQueue {
   Batch writing_;
   Lane* writing_lane_ = nullptr;
   env::MonotonicTime write_began_;
-  DrainPace pace_;
+  DrainPace pace_{size_t{256} * 1024};  ///< A socket takes so much in one call.
   Batch spare_;
 };
 
