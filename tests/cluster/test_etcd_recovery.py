@@ -181,12 +181,16 @@ def test_AQuotaOfALostRegistry_GivesWayToThatOfTheNewOne(new_cluster):
     one, two = cluster[1], cluster[2]
     store = Store.create(cluster, [2])
     path, put = f"/v1/groups/{store.group}", {"key": b64("k"), "value": b64("v")}
+
+    def is_full():
+        return "space exceeded" in store.post("kv/put", put)[1].get("message", "")
+
     store.put("k", "v")
     eventually(lambda: one.ask("GET", path).status == 200, "node 1 knows the store")
     one.stop()
     for quota in range(1, 40):
         assert two.ask("PATCH", path, {"etcd": {"quota_bytes": quota}}).status == 200
-    eventually(lambda: store.post("kv/put", put)[0] != 200, "the store is full")
+    eventually(is_full, "the store is full")
     cluster.kill_all()
     one.start(["-force_new_registry"])
     eventually(lambda: reachable(one) and has_registry_leader(one), "a new registry")
@@ -195,4 +199,4 @@ def test_AQuotaOfALostRegistry_GivesWayToThatOfTheNewOne(new_cluster):
 
     eventually(lambda: store.wait().post("kv/put", put)[0] == 200, "the quota that is shown")
     assert two.ask("PATCH", path, {"etcd": {"quota_bytes": 1}}).status == 200
-    eventually(lambda: store.post("kv/put", put)[0] != 200, "the changed quota")
+    eventually(is_full, "the changed quota")
