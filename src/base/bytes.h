@@ -20,9 +20,13 @@ class ByteWriter {
   explicit ByteWriter(std::string& out) : out_(out) {}
 
   void u8(uint8_t v) { out_.push_back(static_cast<char>(v)); }
-  void u16(uint16_t v) { raw(&v, sizeof v); }
-  void u32(uint32_t v) { raw(&v, sizeof v); }
-  void u64(uint64_t v) { raw(&v, sizeof v); }
+  void u16(uint16_t v) { number(v); }
+  void u32(uint32_t v) { number(v); }
+  void u64(uint64_t v) { number(v); }
+  template <class T>
+  void number(T v) {
+    out_.append(reinterpret_cast<const char*>(&v), sizeof v);
+  }
   void bytes(std::string_view v) { out_.append(v); }
   /// Writes the length as a u32, then the bytes.
   void sized(std::string_view v) {
@@ -38,7 +42,6 @@ class ByteWriter {
   }
 
  private:
-  void raw(const void* p, size_t n) { out_.append(static_cast<const char*>(p), n); }
   std::string& out_;
 };
 
@@ -73,7 +76,6 @@ class ByteReader {
     pos_ = in_.size();
   }
 
- private:
   template <class T>
   T number() {
     T v{};
@@ -85,6 +87,8 @@ class ByteReader {
     pos_ += sizeof v;
     return v;
   }
+
+ private:
   std::string_view in_;
   size_t pos_ = 0;
   bool failed_ = false;

@@ -1,10 +1,22 @@
 #pragma once
 // Encoder and Decoder for the fields that commands and messages are made of. A type lists its
-// fields once, in a function template fields(io, value), and both directions follow it. An
-// enumeration whose values start at 0 says which is the last one: last_of(Enum).
+// fields once, in a function template fields(io, value), and both directions follow it:
+//
+//   template <class Io, MaybeConst<Span> T>
+//   void fields(Io& io, T& span) {
+//     io(span.start, span.end, span.limit);
+//     io.require(span.limit > 0);
+//   }
+//
+// The function must be in the namespace of the type or in `multiraft`, and not in an unnamed one.
+// An enumeration whose values start at 0 says which is the last one: last_of(Enum). The element of
+// a list says how many bytes it takes at least: kEncodedBytesMin.
 
+#include <concepts>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <vector>
 
@@ -14,106 +26,138 @@
 
 namespace multiraft {
 
+template <class T, class Record>
+concept MaybeConst = std::same_as<std::remove_const_t<T>, Record>;
+
+template <class Tag>
+void takes_id(const StrongId<Tag>&);
+/// A StrongId, or a type that is derived from one.
+template <class T>
+concept IsId = requires(T id) {
+  takes_id(id);
+};
+
 struct FieldEncoder {
+  static constexpr bool kDecodes = false;
   explicit FieldEncoder(ByteWriter& to) : out(to) {}
   ByteWriter& out;
 
-  template <class Tag>
-  void operator()(const StrongId<Tag>& id) {
-    out.u64(id.value);
+  template <class... T>
+  void operator()(const T&... values) {
+    (field(values), ...);
   }
-  void operator()(const StateDirId& uuid) {
-    out.u64(uuid.high);
-    out.u64(uuid.low);
-  }
-  void operator()(const std::string& text) { out.sized(text); }
-  void operator()(bool flag) { out.u8(flag ? 1 : 0); }
-  void operator()(uint32_t number) { out.u32(number); }
-  void operator()(uint64_t number) { out.u64(number); }
-  template <class Enum>
-  requires std::is_enum_v<Enum>
-  void operator()(Enum value) { out.u8(static_cast<uint8_t>(value)); }
-  void operator()(const VersionRange& range) {
-    out.u32(range.min);
-    out.u32(range.max);
-  }
-  void operator()(const std::vector<NodeId>& ids) { list(ids); }
-  void operator()(const std::vector<ReplicaId>& ids) { list(ids); }
-  void operator()(const std::vector<std::string>& texts) {
-    out.u32(static_cast<uint32_t>(texts.size()));
-    for (const std::string& text : texts) out.sized(text);
-  }
-  /// A list of values whose type names its fields.
-  template <class T>
-  void operator()(const std::vector<T>& values) {
-    out.u32(static_cast<uint32_t>(values.size()));
-    for (const T& value : values) fields(*this, value);
-  }
+  /// Only the decoder checks.
+  void require(bool) {}
 
  private:
-  template <class Id>
-  void list(const std::vector<Id>& ids) {
-    out.u32(static_cast<uint32_t>(ids.size()));
-    for (Id id : ids) out.u64(id.value);
+  void field(const StateDirId& uuid) { (*this)(uuid.high, uuid.low); }
+  void field(const VersionRange& range) { (*this)(range.min, range.max); }
+  void field(const std::string& text) { out.sized(text); }
+  void field(std::string_view text) { out.sized(text); }
+  template <class T>
+  void field(const std::optional<T>& value) {
+    field(value.has_value());
+    if (value) field(*value);
+  }
+  template <class T>
+  void field(const std::vector<T>& values) {
+    out.u32(static_cast<uint32_t>(values.size()));
+    for (const T& value : values) field(value);
+  }
+  template <class T>
+  void field(const T& value) {
+    if constexpr (std::is_enum_v<T> || std::is_same_v<T, bool>) {
+      out.u8(static_cast<uint8_t>(value));
+    } else if constexpr (std::is_integral_v<T>) {
+      out.number(value);
+    } else if constexpr (IsId<T>) {
+      out.u64(value.value);
+    } else {
+      fields(*this, value);
+    }
   }
 };
 
 /// Fails the reader on anything malformed. Never reserves more than the bytes at hand can hold.
 struct FieldDecoder {
+  static constexpr bool kDecodes = true;
   explicit FieldDecoder(ByteReader& from) : in(from) {}
   ByteReader& in;
 
-  template <class Tag>
-  void operator()(StrongId<Tag>& id) {
-    id.value = in.u64();
+  template <class... T>
+  void operator()(T&... values) {
+    (field(values), ...);
   }
-  void operator()(StateDirId& uuid) {
-    uuid.high = in.u64();
-    uuid.low = in.u64();
-  }
-  void operator()(std::string& text) { text = in.sized(); }
-  void operator()(bool& flag) {
-    const uint8_t value = in.u8();
-    if (value > 1) in.fail();
-    flag = value == 1;
-  }
-  void operator()(uint32_t& number) { number = in.u32(); }
-  void operator()(uint64_t& number) { number = in.u64(); }
-  template <class Enum>
-  requires std::is_enum_v<Enum>
-  void operator()(Enum& value) {
-    const uint8_t number = in.u8();
-    if (number > static_cast<uint8_t>(last_of(Enum{}))) in.fail();
-    value = in.failed() ? Enum{} : static_cast<Enum>(number);
-  }
-  void operator()(VersionRange& range) {
-    range.min = in.u32();
-    range.max = in.u32();
-    if (!range.is_valid()) in.fail();
-  }
-  void operator()(std::vector<NodeId>& ids) { list(ids); }
-  void operator()(std::vector<ReplicaId>& ids) { list(ids); }
-  void operator()(std::vector<std::string>& texts) {
-    texts.resize(count(sizeof(uint32_t)));
-    for (std::string& text : texts) text = in.sized();
-  }
-  template <class T>
-  void operator()(std::vector<T>& values) {
-    values.resize(count(T::kEncodedBytesMin));
-    for (T& value : values) fields(*this, value);
+  void require(bool holds) {
+    if (!holds) in.fail();
   }
 
  private:
-  uint32_t count(size_t bytes_each) {
-    const uint32_t n = in.u32();
-    if (n > in.remaining() / bytes_each) in.fail();
-    return in.failed() ? 0 : n;
+  void field(StateDirId& uuid) { (*this)(uuid.high, uuid.low); }
+  void field(VersionRange& range) {
+    (*this)(range.min, range.max);
+    require(range.is_valid());
   }
-  template <class Id>
-  void list(std::vector<Id>& ids) {
-    ids.resize(count(sizeof(uint64_t)));
-    for (Id& id : ids) id.value = in.u64();
+  void field(std::string& text) { text = in.sized(); }
+  void field(std::string_view& text) { text = in.sized(); }
+  void field(bool& flag) { flag = at_most(1) == 1; }
+  template <class T>
+  void field(std::optional<T>& value) {
+    value.reset();
+    if (at_most(1) == 1) field(value.emplace());
+  }
+  template <class T>
+  void field(std::vector<T>& values) {
+    const uint32_t count = in.u32();
+    require(count <= in.remaining() / bytes_min<T>());
+    values.resize(in.failed() ? 0 : count);
+    for (T& value : values) field(value);
+  }
+  template <class T>
+  void field(T& value) {
+    if constexpr (std::is_enum_v<T>) {
+      value = static_cast<T>(at_most(static_cast<uint8_t>(last_of(T{}))));
+    } else if constexpr (std::is_integral_v<T>) {
+      value = in.number<T>();
+    } else if constexpr (IsId<T>) {
+      value.value = in.u64();
+    } else {
+      fields(*this, value);
+    }
+  }
+
+  uint8_t at_most(uint8_t max) {
+    const uint8_t number = in.u8();
+    require(number <= max);
+    return in.failed() ? 0 : number;
+  }
+  template <class T>
+  static constexpr size_t bytes_min() {
+    if constexpr (std::is_same_v<T, std::string>) {
+      return sizeof(uint32_t);
+    } else if constexpr (std::is_integral_v<T> || IsId<T>) {
+      return sizeof(T);
+    } else {
+      return T::kEncodedBytesMin;
+    }
   }
 };
+
+/// The bytes of these values, one after the other.
+template <class... T>
+std::string encode_fields(const T&... values) {
+  std::string bytes;
+  ByteWriter out(bytes);
+  FieldEncoder{out}(values...);
+  return bytes;
+}
+
+/// False unless `bytes` are exactly these values.
+template <class... T>
+[[nodiscard]] bool decode_fields(std::string_view bytes, T&... values) {
+  ByteReader in(bytes);
+  FieldDecoder{in}(values...);
+  return in.complete();
+}
 
 }  // namespace multiraft

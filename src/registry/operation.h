@@ -2,20 +2,16 @@
 // Operations: requested changes that take a while. They are records of the registry, so every node
 // knows their progress, and they continue if the node that was asked fails.
 
-#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <type_traits>
 #include <vector>
 
+#include "base/field_codec.h"
 #include "multiraft/types.h"
 
 namespace multiraft::registry {
-
-/// Lets one function template list the fields of a record, for encoding and for decoding.
-template <class T, class Record>
-concept MaybeConst = std::same_as<std::remove_const_t<T>, Record>;
 
 /// The registry version in which it began, so later operations have higher ids.
 using OperationId = StrongId<struct OperationIdTag>;
