@@ -1,40 +1,25 @@
 #include "wire/boot_record.h"
 
 #include "base/assert.h"
+#include "base/field_codec.h"
 #include "wire/frame.h"
 
 namespace multiraft::wire {
 
-void encode_sequences(const std::vector<uint64_t>& sequences, ByteWriter& out) {
-  MR_ASSERT(sequences.size() <= kWorkersMax);
-  out.u32(static_cast<uint32_t>(sequences.size()));
-  for (const uint64_t sequence : sequences) out.u64(sequence);
-}
-
-bool decode_sequences(ByteReader& in, std::vector<uint64_t>& sequences) {
-  const uint32_t count = in.u32();
-  sequences.clear();
-  if (in.failed() || count > kWorkersMax) return false;
-  for (uint32_t i = 0; i < count; ++i) sequences.push_back(in.u64());
-  return !in.failed();
+template <class Io, MaybeConst<BootRecord> T>
+void fields(Io& io, T& boot) {
+  io(boot.node, boot.state, boot.number, boot.incarnation, boot.durable);
+  io.require(boot.durable.size() <= kWorkersMax);
 }
 
 void encode(const BootRecord& boot, ByteWriter& out) {
-  out.u64(boot.node.value);
-  out.u64(boot.state.high);
-  out.u64(boot.state.low);
-  out.u64(boot.number);
-  out.u64(boot.incarnation);
-  encode_sequences(boot.durable, out);
+  MR_ASSERT(boot.durable.size() <= kWorkersMax);
+  FieldEncoder{out}(boot);
 }
 
 bool decode(ByteReader& in, BootRecord& boot) {
-  boot.node = NodeId(in.u64());
-  boot.state.high = in.u64();
-  boot.state.low = in.u64();
-  boot.number = in.u64();
-  boot.incarnation = in.u64();
-  return decode_sequences(in, boot.durable);
+  FieldDecoder{in}(boot);
+  return !in.failed();
 }
 
 std::string encode(const std::vector<BootRecord>& boots) {
@@ -59,16 +44,8 @@ std::string encode(const std::vector<BootRecord>& boots) {
 }
 
 Status decode(std::string_view payload, std::vector<BootRecord>& boots) {
-  ByteReader in(payload);
-  const uint32_t count = in.u32();
-  boots.clear();
-  for (uint32_t i = 0; i < count; ++i) {
-    BootRecord boot;
-    if (!decode(in, boot)) return {StatusCode::kCorruption, "a malformed list of boot records"};
-    boots.push_back(std::move(boot));
-  }
-  if (!in.complete()) return {StatusCode::kCorruption, "a malformed list of boot records"};
-  return Status::ok();
+  if (decode_fields(payload, boots)) return Status::ok();
+  return {StatusCode::kCorruption, "a malformed list of boot records"};
 }
 
 }  // namespace multiraft::wire

@@ -22,6 +22,8 @@ inline constexpr size_t kBootRecordsBytesMax = 1 * limits::kMiB;
 
 /// What is known about a node with a certain state directory.
 struct BootRecord {
+  static constexpr size_t kEncodedBytesMin = 5 * sizeof(uint64_t) + sizeof(uint32_t);
+
   NodeId node;
   StateDirId state;
   uint64_t number = 0;       ///< The number of its latest start.
@@ -34,10 +36,6 @@ struct BootRecord {
 void encode(const BootRecord& boot, ByteWriter& out);
 /// Returns false if malformed.
 bool decode(ByteReader& in, BootRecord& boot);
-/// Layout: a count, then one number per worker.
-void encode_sequences(const std::vector<uint64_t>& sequences, ByteWriter& out);
-bool decode_sequences(ByteReader& in, std::vector<uint64_t>& sequences);
-
 /// One or more complete frames, as many as are needed.
 std::string encode(const std::vector<BootRecord>& boots);
 /// Decodes the payload of a frame. kCorruption: malformed.

@@ -29,20 +29,29 @@ struct RawHeader {
 static_assert(sizeof(RawHeader) == kFrameHeaderBytes);
 static_assert(offsetof(RawHeader, header_checksum) == kCheckedHeaderBytes);
 
-bool is_known(uint8_t kind) {
-  switch (static_cast<FrameKind>(kind)) {
-    case FrameKind::kHello:
-    case FrameKind::kHelloReply:
-    case FrameKind::kBatch:
-    case FrameKind::kReceived:
-    case FrameKind::kBootRecords:
-    case FrameKind::kSnapshotHeader:
-    case FrameKind::kSnapshotChunk:
-    case FrameKind::kSnapshotEnd:
-    case FrameKind::kSnapshotAck:
-      return true;
+struct KnownFrame {
+  FrameKind kind;
+  std::string_view name;
+  size_t payload_bytes_max;
+};
+constexpr KnownFrame kKnownFrames[] = {
+    {FrameKind::kBatch, "batch", kFramePayloadBytesMax},
+    {FrameKind::kHello, "hello", kSmallPayloadBytesMax},
+    {FrameKind::kHelloReply, "hello reply", kSmallPayloadBytesMax},
+    {FrameKind::kReceived, "received", kSmallPayloadBytesMax},
+    {FrameKind::kBootRecords, "boot records", kBootRecordsBytesMax},
+    {FrameKind::kSnapshotHeader, "snapshot header", kSnapshotHeaderBytesMax},
+    {FrameKind::kSnapshotChunk, "snapshot chunk", kFramePayloadBytesMax},
+    {FrameKind::kSnapshotEnd, "snapshot end", kSmallPayloadBytesMax},
+    {FrameKind::kSnapshotAck, "snapshot ack", kSmallPayloadBytesMax},
+};
+
+/// Null if there is no such kind.
+const KnownFrame* known_frame(FrameKind kind) {
+  for (const KnownFrame& known : kKnownFrames) {
+    if (known.kind == kind) return &known;
   }
-  return false;
+  return nullptr;
 }
 
 bool is_handshake(FrameKind kind) {
@@ -52,46 +61,13 @@ bool is_handshake(FrameKind kind) {
 }  // namespace
 
 std::string_view frame_kind_name(FrameKind kind) {
-  switch (kind) {
-    case FrameKind::kHello:
-      return "hello";
-    case FrameKind::kHelloReply:
-      return "hello reply";
-    case FrameKind::kBatch:
-      return "batch";
-    case FrameKind::kReceived:
-      return "received";
-    case FrameKind::kBootRecords:
-      return "boot records";
-    case FrameKind::kSnapshotHeader:
-      return "snapshot header";
-    case FrameKind::kSnapshotChunk:
-      return "snapshot chunk";
-    case FrameKind::kSnapshotEnd:
-      return "snapshot end";
-    case FrameKind::kSnapshotAck:
-      return "snapshot ack";
-  }
-  return "unknown";
+  const KnownFrame* const known = known_frame(kind);
+  return known ? known->name : "unknown";
 }
 
 size_t payload_bytes_max(FrameKind kind) {
-  switch (kind) {
-    case FrameKind::kBatch:
-    case FrameKind::kSnapshotChunk:
-      return kFramePayloadBytesMax;
-    case FrameKind::kSnapshotHeader:
-      return kSnapshotHeaderBytesMax;
-    case FrameKind::kBootRecords:
-      return kBootRecordsBytesMax;
-    case FrameKind::kHello:
-    case FrameKind::kHelloReply:
-    case FrameKind::kReceived:
-    case FrameKind::kSnapshotEnd:
-    case FrameKind::kSnapshotAck:
-      return kSmallPayloadBytesMax;
-  }
-  return 0;
+  const KnownFrame* const known = known_frame(kind);
+  return known ? known->payload_bytes_max : 0;
 }
 
 Status decode_frame_header(std::string_view in, FrameHeader& header) {
@@ -112,7 +88,7 @@ Status decode_frame_header(std::string_view in, FrameHeader& header) {
             "a frame of protocol version " + std::to_string(raw.version) +
                 "; this node speaks version " + std::to_string(kProtocolVersion)};
   }
-  if (!is_known(raw.kind) || raw.reserved != 0) {
+  if (!known_frame(header.kind) || raw.reserved != 0) {
     return {StatusCode::kInvalidArgument, "a frame of unknown kind " + std::to_string(raw.kind)};
   }
   if (raw.payload_bytes > payload_bytes_max(header.kind)) {
