@@ -333,9 +333,7 @@ void NodeHostImpl::take_over(GroupId group, ReplicaId from, ReplicaId to, env::E
 void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& reply_on,
                          Callback<void(WriteResult)> done) {
   auto refuse = [&](Status why) {
-    WriteResult result;
-    result.status = std::move(why);
-    reply(reply_on, std::move(done), std::move(result));
+    reply(reply_on, std::move(done), WriteResult::failure(std::move(why)));
   };
   if (draining_.load(std::memory_order_relaxed)) {
     return refuse({StatusCode::kUnavailable, "this node is shutting down: ask another member"});
@@ -357,9 +355,7 @@ void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& repl
                done = std::move(done)](const Status& admitted) mutable {
                 if (admitted)
                   return pass_write(group, std::move(command), reply_on, std::move(done));
-                WriteResult result;
-                result.status = admitted;
-                env::posted_to(reply_on, std::move(done))(std::move(result));
+                env::posted_to(reply_on, std::move(done))(WriteResult::failure(admitted));
               });
 }
 

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "env/clock.h"
 #include "multiraft/state_machine.h"
@@ -20,6 +21,10 @@ struct WriteResult {
   LogIndex index;
   Term term;
   ReplicaId leader;
+
+  static WriteResult failure(Status why, ReplicaId leader = {}) {
+    return {std::move(why), {}, {}, {}, leader};
+  }
 };
 
 /// How current the data of a read must be. Chosen by the caller for each read.

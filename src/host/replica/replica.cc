@@ -185,7 +185,7 @@ Status Replica::stall_status() const {
 
 void Replica::change_membership(Term term, raft::ConfChange change, Callback<void(Status)> done) {
   if (stopped()) {
-    done(stop_status());
+    done(stop_.why);
     return;
   }
   if (core_->role() != raft::Role::kLeader || core_->term() != term) {
@@ -331,10 +331,8 @@ void Replica::handle_soft_state(const raft::SoftState& state) {
   if (state.leader != leader_before) write_pace_.begin(services_.now());
   if (conf_change_ && state.role != raft::Role::kLeader && conf_change_->term != core_->term()) {
     // Now another leader decides whether the entry survives.
-    PendingConfChange change = std::move(*conf_change_);
-    conf_change_.reset();
-    change.done(
-        Status(StatusCode::kUnknownOutcome, "leadership was lost before the change was committed"));
+    end_conf_change(
+        {StatusCode::kUnknownOutcome, "leadership was lost before the change was committed"});
   }
   services_.listener().on_leadership(id(), state, announced_.term);
   if (state.leader != raft::kNoReplica && (writes_.waiting() || reads_.gathering())) {
@@ -369,11 +367,7 @@ void Replica::fail_waiting(const Status& not_applied) {
   writes_.fail_all(not_applied);
   fail_reads(reads_.take_all(), not_applied);
   fail_reads(std::exchange(commit_wait_.reads, {}), not_applied);
-  if (conf_change_) {
-    PendingConfChange change = std::move(*conf_change_);
-    conf_change_.reset();
-    change.done(Status(StatusCode::kUnknownOutcome, "the replica is being stopped"));
-  }
+  if (conf_change_) end_conf_change({StatusCode::kUnknownOutcome, "the replica is being stopped"});
 }
 
 void Replica::expire_applied(env::MonotonicTime now) {

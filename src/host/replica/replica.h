@@ -199,7 +199,6 @@ class Replica {
   void tick_stopped();
   /// True if it ignores all messages and sends none.
   bool silent() const { return stopped() && !stop_.handing_over; }
-  const Status& stop_status() const { return stop_.why; }
   bool refuse_if_stopped(PendingWrite& write);
   Status admit_backlog();
   /// Fails all requests except writes that are applied but not committed to the engine.
@@ -248,12 +247,12 @@ class Replica {
   ApplyResult apply_split(const raft::Entry& entry, Offspring offspring);
   void deliver_births();
   void apply_conf_change(const raft::Entry& entry);
-  void resolve_conf_change(const raft::Entry& entry);
+  void end_conf_change(Status outcome);
   void await_commit_news(PendingRead read);
   void end_commit_wait();
   void serve_reads();
   void serve(PendingRead read);
-  void fail_read(PendingRead read, StatusCode code, std::string_view why);
+  void fail_read(PendingRead read, const Status& why);
   void fail_reads(std::vector<PendingRead> reads, const Status& why);
   void expire(env::MonotonicTime now);
   void expire_applied(env::MonotonicTime now);

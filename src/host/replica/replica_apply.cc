@@ -161,18 +161,16 @@ void Replica::apply_conf_change(const raft::Entry& entry) {
   // is not allowed has no effect, here as on all members.
   (void)log_cutter_.configurations().apply(entry.index, *change);
   services_.listener().on_conf_state(id(), core_->apply_conf_change(*change));
-  resolve_conf_change(entry);
+  if (!conf_change_ || conf_change_->index > entry.index) return;
+  if (conf_change_->index == entry.index && conf_change_->term == entry.term) {
+    end_conf_change(Status::ok());
+  } else {
+    end_conf_change({StatusCode::kNotLeader, "an entry of another leader replaced the change"});
+  }
 }
 
-void Replica::resolve_conf_change(const raft::Entry& entry) {
-  if (!conf_change_ || conf_change_->index > entry.index) return;
-  PendingConfChange change = std::move(*conf_change_);
-  conf_change_.reset();
-  if (change.index == entry.index && change.term == entry.term) {
-    change.done(Status::ok());
-  } else {
-    change.done(Status(StatusCode::kNotLeader, "an entry of another leader replaced the change"));
-  }
+void Replica::end_conf_change(Status outcome) {
+  std::exchange(conf_change_, std::nullopt)->done(std::move(outcome));
 }
 
 void Replica::finish_apply() {
@@ -193,17 +191,14 @@ void Replica::finish_apply() {
 // -- Reads.
 
 void Replica::read(ReadMode mode, PendingRead read) {
-  if (stopped()) {
-    fail_read(std::move(read), stop_.why.code(), stop_.why.message());
-    return;
-  }
+  if (stopped()) return fail_read(std::move(read), stop_.why);
   // This replica waits for its first snapshot: only other nodes can serve the read. Group 0 has
   // members on all nodes, so there the read waits.
   if (id() != GroupId{} && unfilled()) {
     MR_COVERAGE("read at a replica without its state");
-    fail_read(std::move(read), StatusCode::kNotFound,
-              "this node's replica of the group has not received its state yet");
-    return;
+    return fail_read(
+        std::move(read),
+        {StatusCode::kNotFound, "this node's replica of the group has not received its state yet"});
   }
   // Periodic housekeeping would keep every follower from being patient.
   if (read.is_inspection) return serve(std::move(read));
@@ -216,10 +211,7 @@ void Replica::read(ReadMode mode, PendingRead read) {
     return;
   }
   auto ticket = services_.admission().admit_read(account_);
-  if (!ticket) {
-    fail_read(std::move(read), ticket.status().code(), ticket.status().message());
-    return;
-  }
+  if (!ticket) return fail_read(std::move(read), ticket.status());
   read.ticket = std::move(*ticket);
   // Without a lease, as in group 0, the core confirms by a round of messages.
   read.mode = mode == ReadMode::kLease ? raft::ReadMode::kLease : raft::ReadMode::kConfirmed;
@@ -284,16 +276,16 @@ void Replica::serve(PendingRead read) {
   read.done(permit);
 }
 
-void Replica::fail_read(PendingRead read, StatusCode code, std::string_view why) {
+void Replica::fail_read(PendingRead read, const Status& why) {
   ReadPermit permit;
-  permit.status = Status(code, std::string(why));
+  permit.status = why;
   permit.leader = core_->leader();
   permit.term = core_->term();
   read.done(permit);
 }
 
 void Replica::fail_reads(std::vector<PendingRead> reads, const Status& why) {
-  for (PendingRead& read : reads) fail_read(std::move(read), why.code(), why.message());
+  for (PendingRead& read : reads) fail_read(std::move(read), why);
 }
 
 }  // namespace multiraft::host

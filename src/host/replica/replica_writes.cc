@@ -13,16 +13,11 @@ namespace multiraft::host {
 
 void Replica::write(PendingWrite write) {
   if (refuse_if_stopped(write)) return;
-  const auto refuse = [&](const Status& why) {
-    WriteResult result;
-    result.status = why;
-    write.done(std::move(result));
-  };
   if (const Status admitted = admit_backlog(); !admitted) {
-    return refuse(admitted);
+    return write.done(WriteResult::failure(admitted));
   }
   auto ticket = services_.admission().admit_write(account_, write.command.size());
-  if (!ticket) return refuse(ticket.status());
+  if (!ticket) return write.done(WriteResult::failure(ticket.status()));
   write.ticket = std::move(*ticket);
   writes_.add(std::move(write));
   services_.activate(*this);
@@ -68,10 +63,9 @@ void Replica::applied_at_leader(const WriteResult& result) {
 
 bool Replica::refuse_if_stopped(PendingWrite& write) {
   if (!stopped()) return false;
-  WriteResult result;
   // The node that forwarded the write may find another one that can serve it.
-  result.status = write.forwarded ? Status(StatusCode::kNotLeader, stop_.why.message()) : stop_.why;
-  write.done(std::move(result));
+  write.done(WriteResult::failure(
+      write.forwarded ? Status(StatusCode::kNotLeader, stop_.why.message()) : stop_.why));
   return true;
 }
 
@@ -90,10 +84,7 @@ bool Replica::is_beside(const Offspring& offspring) const {
 void Replica::propose_admin(Term term, PendingWrite write) {
   if (refuse_if_stopped(write)) return;
   const auto refuse = [&](Status why) {
-    WriteResult result;
-    result.status = std::move(why);
-    result.leader = core_->leader();
-    write.done(std::move(result));
+    write.done(WriteResult::failure(std::move(why), core_->leader()));
   };
   if (core_->role() != raft::Role::kLeader || core_->term() != term) {
     return refuse({StatusCode::kNotLeader, "this replica does not lead in that term"});
@@ -125,9 +116,8 @@ void Replica::propose_gathered() {
     std::vector<PendingWrite> writes = writes_.take_waiting();
     for (PendingWrite& write : writes) {
       if (write.forwarded) {
-        WriteResult result;
-        result.status = Status(StatusCode::kNotLeader, "this replica does not lead");
-        write.done(std::move(result));
+        write.done(
+            WriteResult::failure(Status(StatusCode::kNotLeader, "this replica does not lead")));
       } else {
         services_.forward(id(), leader.node(), std::move(write));
       }
@@ -177,15 +167,13 @@ void Replica::propose_gathered() {
     return;
   }
   for (PendingWrite& write : writes) {
-    if (position.status().code() == StatusCode::kUnavailable && !write.forwarded) {
-      writes_.add(std::move(write));  // Leadership is being transferred.
+    if (position.status().code() != StatusCode::kUnavailable) {
+      write.done(WriteResult::failure(position.status(), leader));
+    } else if (write.forwarded) {
+      write.done(WriteResult::failure(
+          {StatusCode::kNotLeader, "the leadership is being transferred"}, leader));
     } else {
-      WriteResult result;
-      result.status = position.status().code() == StatusCode::kUnavailable
-                          ? Status(StatusCode::kNotLeader, "the leadership is being transferred")
-                          : position.status();
-      result.leader = leader;
-      write.done(std::move(result));
+      writes_.add(std::move(write));  // Leadership is being transferred.
     }
   }
 }
@@ -239,9 +227,8 @@ void Replica::refuse_stalled(std::vector<PendingWrite> writes) {
       writes_.add(std::move(write));  // The next leader takes it, or this one later.
       continue;
     }
-    WriteResult result;
-    result.status = write.forwarded ? Status(StatusCode::kNotLeader, why.message()) : why;
-    write.done(std::move(result));
+    write.done(WriteResult::failure(write.forwarded ? Status(StatusCode::kNotLeader, why.message())
+                                                    : why));
   }
 }
 
@@ -254,10 +241,7 @@ std::vector<PendingWrite> Replica::refuse_overload(std::vector<PendingWrite> wri
       barriers.push_back(std::move(write));  // An empty entry stores nothing.
       continue;
     }
-    WriteResult result;
-    result.status = why;
-    result.leader = core_->leader();
-    write.done(std::move(result));
+    write.done(WriteResult::failure(why, core_->leader()));
   }
   return barriers;
 }

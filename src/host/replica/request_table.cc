@@ -84,9 +84,7 @@ void RequestTable::end(Pending pending, Status status) {
     pending.question(std::move(status));
     return;
   }
-  WriteResult result;
-  result.status = std::move(status);
-  pending.write->done(std::move(result));
+  pending.write->done(WriteResult::failure(std::move(status)));
 }
 
 /// Removes matching requests in the order of their ids, so that a simulation is repeatable.

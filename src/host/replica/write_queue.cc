@@ -11,9 +11,7 @@ namespace multiraft::host {
 namespace {
 
 void answer(PendingWrite& write, StatusCode code, std::string_view message) {
-  WriteResult result;
-  result.status = Status(code, std::string(message));
-  write.done(std::move(result));
+  write.done(WriteResult::failure(Status(code, std::string(message))));
 }
 
 constexpr std::string_view kUnknownText =

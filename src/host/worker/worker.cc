@@ -50,10 +50,8 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
             if (Replica* replica = replicas_.find(group)) {
               replica->write_again(std::move(write));
             } else {
-              WriteResult result;
-              result.status =
-                  Status(StatusCode::kUnavailable, "the replica was removed from this node");
-              write.done(std::move(result));
+              write.done(WriteResult::failure(
+                  Status(StatusCode::kUnavailable, "the replica was removed from this node")));
             }
           },
           [this](GroupId group, const WriteResult& result) {

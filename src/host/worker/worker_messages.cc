@@ -140,33 +140,23 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
   Replica* owner = replicas_.find(id);
   if (!owner || owner->core().role() != raft::Role::kLeader) {
     MR_COVERAGE("forwarded write refused");
-    WriteResult result;
-    result.status = Status(StatusCode::kNotLeader, "this node does not lead the group");
-    answer(std::move(result));
-    return;
+    return answer(
+        WriteResult::failure(Status(StatusCode::kNotLeader, "this node does not lead the group")));
   }
   if (request.payload.empty() || request.payload.size() > limits::kProposalBytesMax) {
     // The sending node has checked this, but it is another process that may be wrong.
     MR_COVERAGE("forwarded write beyond the limit refused");
-    WriteResult result;
-    result.status =
-        Status(StatusCode::kTooLarge, "the command is empty or larger than a proposal may be");
-    answer(std::move(result));
-    return;
+    return answer(WriteResult::failure(
+        Status(StatusCode::kTooLarge, "the command is empty or larger than a proposal may be")));
   }
   if (!arrival_.accept(from.node, request, schedule_.tick_time())) {
-    WriteResult result;
-    result.status = Status(StatusCode::kUnavailable, "the command failed its checksum on arrival");
-    answer(std::move(result));
-    return;
+    return answer(WriteResult::failure(
+        Status(StatusCode::kUnavailable, "the command failed its checksum on arrival")));
   }
   if (node_.disk().low() && options().increases_state_size &&
       options().increases_state_size(id, request.payload.view())) {
     MR_COVERAGE("forwarded write refused over a full disk");
-    WriteResult result;
-    result.status = node_.disk().no_space_status();
-    answer(std::move(result));
-    return;
+    return answer(WriteResult::failure(node_.disk().no_space_status()));
   }
   ++counts_.sums.writes;
   PendingWrite write;

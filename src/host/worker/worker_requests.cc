@@ -30,9 +30,8 @@ void Worker::write_now(GroupId group, SharedBytes command, uint32_t checksum,
                        Callback<void(WriteResult)> done) {
   Replica* const replica = replicas_.find(group);
   if (!replica) {
-    WriteResult result;
-    result.status = no_replica(StatusCode::kNotFound);
-    return answer(Answers::Write{std::move(done), std::move(result)});
+    return answer(
+        Answers::Write{std::move(done), WriteResult::failure(no_replica(StatusCode::kNotFound))});
   }
   ++counts_.sums.writes;
   PendingWrite write;
@@ -83,9 +82,7 @@ void Worker::propose_admin(GroupId group, Term term, SharedBytes command, uint32
                            Callback<void(WriteResult)> done) {
   Replica* const replica = replicas_.find(group);
   if (!replica) {
-    WriteResult result;
-    result.status = no_replica(StatusCode::kNotLeader);
-    return done(std::move(result));
+    return done(WriteResult::failure(no_replica(StatusCode::kNotLeader)));
   }
   PendingWrite write;
   write.command = std::move(command);
