@@ -20,14 +20,6 @@ void append(std::vector<PendingRead>& to, std::vector<PendingRead> reads) {
   to.insert(to.end(), std::make_move_iterator(reads.begin()), std::make_move_iterator(reads.end()));
 }
 
-void move_late(std::vector<PendingRead>& reads, env::MonotonicTime now,
-               std::vector<PendingRead>& late) {
-  const auto kept = std::stable_partition(
-      reads.begin(), reads.end(), [&](const PendingRead& read) { return read.deadline > now; });
-  late.insert(late.end(), std::make_move_iterator(kept), std::make_move_iterator(reads.end()));
-  reads.erase(kept, reads.end());
-}
-
 }  // namespace
 
 std::vector<ReadQueue::Round> ReadQueue::start_rounds(env::MonotonicTime now) {
@@ -65,17 +57,11 @@ std::optional<env::MonotonicTime> ReadQueue::started(raft::ReadId id) const {
   return std::nullopt;
 }
 
-void ReadQueue::gather_again(std::vector<PendingRead> reads) {
-  append(gathered_, std::move(reads));
-}
-
-std::vector<PendingRead> ReadQueue::confirmed(raft::ReadId id) { return take_round(id); }
-
 void ReadQueue::failed(raft::ReadId id) {
   std::vector<PendingRead> reads = take_round(id);
   if (reads.empty()) return;
   MR_COVERAGE("read round failed");
-  gather_again(std::move(reads));
+  append(gathered_, std::move(reads));
 }
 
 void ReadQueue::wait_for(LogIndex index, std::vector<PendingRead> reads) {
@@ -110,13 +96,13 @@ std::vector<PendingRead> ReadQueue::take_late(env::MonotonicTime now, int64_t ro
   // They are asked again under a new id: an old answer must not confirm a newer read (trap 15).
   while (!rounds_.empty() && now - rounds_.front().started > round_timeout_ns) {
     MR_COVERAGE("read round repeated");
-    gather_again(take_round(rounds_.front().id));
+    append(gathered_, take_round(rounds_.front().id));
   }
-  std::vector<PendingRead> late;
-  move_late(gathered_, now, late);
-  for (RoundUnderWay& round : rounds_) move_late(round.reads, now, late);
+  const auto is_late = [&](const PendingRead& read) { return read.deadline <= now; };
+  std::vector<PendingRead> late = take_if(gathered_, is_late);
+  for (RoundUnderWay& round : rounds_) append(late, take_if(round.reads, is_late));
   std::erase_if(rounds_, [](const RoundUnderWay& round) { return round.reads.empty(); });
-  for (Waiting& waiting : waiting_) move_late(waiting.reads, now, late);
+  for (Waiting& waiting : waiting_) append(late, take_if(waiting.reads, is_late));
   return late;
 }
 

@@ -43,7 +43,7 @@ class ReadQueue {
   /// When the round began; nullopt if it is no longer known.
   std::optional<env::MonotonicTime> started(raft::ReadId id) const;
   /// The round has succeeded. Returns its reads; empty if the round is no longer known.
-  std::vector<PendingRead> confirmed(raft::ReadId id);
+  std::vector<PendingRead> confirmed(raft::ReadId id) { return take_round(id); }
   /// The round failed: its reads wait for the next one.
   void failed(raft::ReadId id);
 
@@ -70,7 +70,6 @@ class ReadQueue {
   };
 
   std::vector<PendingRead> take_round(raft::ReadId id);
-  void gather_again(std::vector<PendingRead> reads);
 
   uint64_t next_id_;
   std::vector<PendingRead> gathered_;

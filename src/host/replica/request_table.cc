@@ -31,16 +31,12 @@ uint64_t RequestTable::add_request(NodeId node, env::MonotonicTime deadline,
 }
 
 void RequestTable::not_sent(uint64_t id) {
-  auto found = pending_.find(id);
-  if (found == pending_.end()) return;
-  Pending pending = std::move(found->second);
-  pending_.erase(found);
-  if (pending.write) {
-    again_(pending.group, std::move(*pending.write));
-  } else {
-    pending.question(
-        Status(StatusCode::kUnavailable, "node " + to_string(pending.node) + " cannot be reached"));
-  }
+  auto taken = pending_.extract(id);
+  if (!taken) return;
+  Pending& pending = taken.mapped();
+  if (pending.write) return again_(pending.group, std::move(*pending.write));
+  pending.question(
+      Status(StatusCode::kUnavailable, "node " + to_string(pending.node) + " cannot be reached"));
 }
 
 void RequestTable::answered(NodeId from, const wire::Response& response) {
@@ -72,18 +68,11 @@ void RequestTable::answered(NodeId from, const wire::Response& response) {
 }
 
 void RequestTable::refused(uint64_t id, const Status& why) {
-  auto found = pending_.find(id);
-  if (found == pending_.end()) return;
-  Pending pending = std::move(found->second);
-  pending_.erase(found);
-  end(std::move(pending), why);
+  if (auto taken = pending_.extract(id)) end(std::move(taken.mapped()), why);
 }
 
 void RequestTable::end(Pending pending, Status status) {
-  if (!pending.write) {
-    pending.question(std::move(status));
-    return;
-  }
+  if (!pending.write) return pending.question(std::move(status));
   pending.write->done(WriteResult::failure(std::move(status)));
 }
 

@@ -1,6 +1,9 @@
 #pragma once
 // Requests of clients that wait inside a replica, with their deadlines.
 
+#include <algorithm>
+#include <functional>
+#include <iterator>
 #include <vector>
 
 #include "base/task.h"
@@ -34,5 +37,15 @@ struct PendingRead {
   Admission::Ticket ticket = {};
   bool is_inspection = false;  ///< See NodeHost::inspect().
 };
+
+/// Removes and returns the requests that match. These and the others keep their order.
+template <class Requests, class Predicate>
+auto take_if(Requests& requests, Predicate matches) {
+  const auto first = std::stable_partition(requests.begin(), requests.end(), std::not_fn(matches));
+  std::vector<typename Requests::value_type> taken(std::make_move_iterator(first),
+                                                   std::make_move_iterator(requests.end()));
+  requests.erase(first, requests.end());
+  return taken;
+}
 
 }  // namespace multiraft::host

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 #include <string>
-#include <type_traits>
 
 #include "base/coverage.h"
 
@@ -105,15 +104,10 @@ bool WriteQueue::applied(LogIndex index, Term term, PendingWrite& out) {
 
 void WriteQueue::skipped_to(LogIndex index) {
   // A write of an earlier term may have a higher index than those behind it.
-  std::vector<PendingWrite> skipped;
-  for (PendingWrite& write : std::exchange(proposed_, {})) {
-    if (write.index <= index) {
-      skipped.push_back(std::move(write));
-    } else {
-      proposed_.push_back(std::move(write));
-    }
+  const auto skipped = [&](const PendingWrite& write) { return write.index <= index; };
+  for (PendingWrite& write : take_if(proposed_, skipped)) {
+    answer(write, StatusCode::kUnknownOutcome, kUnknownText);
   }
-  for (PendingWrite& write : skipped) answer(write, StatusCode::kUnknownOutcome, kUnknownText);
 }
 
 size_t WriteQueue::committed(ReplicaId leader) {
@@ -134,18 +128,8 @@ size_t WriteQueue::committed(ReplicaId leader) {
 }
 
 void WriteQueue::expire_applied(env::MonotonicTime now, std::string_view text) {
-  const auto late = std::stable_partition(applied_.begin(), applied_.end(), [&](const auto& item) {
-    return item.first.deadline > now;
-  });
-  std::vector<std::pair<PendingWrite, ApplyResult>> kept(std::make_move_iterator(applied_.begin()),
-                                                         std::make_move_iterator(late));
-  applied_.erase(applied_.begin(), late);
-  give_up_applied(text);
-  applied_ = std::move(kept);
-}
-
-void WriteQueue::give_up_applied(std::string_view text) {
-  for (auto& [write, applied] : std::exchange(applied_, {})) {
+  const auto late = [&](const auto& item) { return item.first.deadline <= now; };
+  for (auto& [write, applied] : take_if(applied_, late)) {
     MR_COVERAGE("applied write given up: the engine does not commit");
     answer(write, StatusCode::kUnknownOutcome,
            "the write was replicated, but this node could not store it in time: read the key to "
@@ -165,26 +149,12 @@ void WriteQueue::give_up_proposed(std::string_view text) {
 void WriteQueue::expire(env::MonotonicTime now, std::string_view no_leader_text) {
   // Not sorted by deadline: a write that waits again is older than those that arrived
   // meanwhile.
-  auto take_late = [&](auto& writes) {
-    const auto late = [&](const PendingWrite& write) { return write.deadline <= now; };
-    std::vector<PendingWrite> taken;
-    if (std::none_of(writes.begin(), writes.end(), late)) return taken;
-    std::remove_reference_t<decltype(writes)> kept;
-    for (PendingWrite& write : writes) {
-      if (late(write)) {
-        taken.push_back(std::move(write));
-      } else {
-        kept.push_back(std::move(write));
-      }
-    }
-    writes = std::move(kept);
-    return taken;
-  };
-  for (PendingWrite& write : take_late(waiting_)) {
+  const auto late = [&](const PendingWrite& write) { return write.deadline <= now; };
+  for (PendingWrite& write : take_if(waiting_, late)) {
     answer(write, write.forwarded ? StatusCode::kNotLeader : StatusCode::kUnavailable,
            no_leader_text);
   }
-  for (PendingWrite& write : take_late(proposed_)) {
+  for (PendingWrite& write : take_if(proposed_, late)) {
     answer(write, StatusCode::kUnknownOutcome, kUnknownText);
   }
 }

@@ -64,7 +64,7 @@ class WriteQueue {
   /// For an engine that is stalled: answers "unknown" to applied writes past their deadline, or to
   /// all of them. `text` says what they wait for.
   void expire_applied(env::MonotonicTime now, std::string_view text);
-  void give_up_applied(std::string_view text);
+  void give_up_applied(std::string_view text) { expire_applied({INT64_MAX}, text); }
 
   /// Answers "unknown" to all proposed writes, whose fate stays open. `text` says why.
   void give_up_proposed(std::string_view text);
