@@ -76,16 +76,14 @@ class SnapshotStore::Sink final : public transport::ChunkSink {
     if (Status status = check_current(); !status) return done(std::move(status));
     whole_ = true;
     store_.incoming_[header_.group.value].sink = nullptr;
-    store_.hooks_.arrived(
-        header_, std::move(writer_),
-        [&store = store_, header = header_, done = std::move(done)](Status taken) mutable {
-          store.executor_.post([&store, header = std::move(header), done = std::move(done),
-                                taken = std::move(taken)]() mutable {
-            // If it was taken, install_received() cleans up later.
-            if (!taken) store.forget_incoming(header);
-            done(std::move(taken));
-          });
-        });
+    auto decided = [&store = store_, header = header_,
+                    done = std::move(done)](Status taken) mutable {
+      // If it was taken, install_received() cleans up later.
+      if (!taken) store.forget_incoming(header);
+      done(std::move(taken));
+    };
+    store_.hooks_.arrived(header_, std::move(writer_),
+                          env::posted_to(store_.executor_, std::move(decided)));
   }
 
  private:
@@ -170,8 +168,9 @@ struct SnapshotStore::Saving {
   ReplicaId replica;
   raft::Snapshot position;
   std::unique_ptr<SnapshotReader> reader;
-  Callback<void(Status)> done;
+  Saved done;
   std::unique_ptr<SnapshotFileWriter> file;  ///< Null before the first chunk.
+  uint64_t bytes = 0;
 
   /// False if that was the last one.
   Result<bool> write_chunk(env::FileSystem& fs, const std::string& path) {
@@ -182,14 +181,14 @@ struct SnapshotStore::Saving {
     }
     std::string chunk;
     MR_RETURN_IF_ERROR(reader->next(limits::kSnapshotChunkBytes, chunk));
+    bytes += chunk.size();
     MR_RETURN_IF_ERROR(chunk.empty() ? file->finish() : file->append(chunk));
     return !chunk.empty();
   }
 };
 
 void SnapshotStore::save_state(GroupId group, ReplicaId replica, const raft::Snapshot& position,
-                               std::unique_ptr<SnapshotReader> reader,
-                               Callback<void(Status)> done) {
+                               std::unique_ptr<SnapshotReader> reader, Saved done) {
   executor_.post(
       [this, saving = std::make_unique<Saving>(Saving{
                  group, replica, position, std::move(reader), std::move(done), {}})]() mutable {
@@ -203,9 +202,10 @@ void SnapshotStore::save_chunk() {
   Saving& first = *saves_.front();
   const Result<bool> more = first.write_chunk(fs_, state_path(first.group, first.replica));
   if (!more || !*more) {
-    Callback<void(Status)> done = std::move(first.done);
+    Saved done = std::move(first.done);
+    const uint64_t bytes = first.bytes;
     saves_.pop_front();
-    done(more.status());
+    done(more.status(), bytes);
   }
   if (!saves_.empty()) executor_.post([this] { save_chunk(); });
 }
@@ -319,25 +319,17 @@ Status SnapshotStore::check(const wire::SnapshotHeader& header) const {
   return check_headroom();
 }
 
-void SnapshotStore::refuse(Answer done, Status why) {
-  done(std::move(why));
-  next_in_line_later();
-}
-
 void SnapshotStore::admit(const wire::SnapshotHeader& header, Answer done) {
   const size_t place = incoming_.contains(header.group.value) ? 0 : 1;
   asking_ += place;
-  hooks_.admit(header, [this, header = header, place,
-                        done = std::move(done)](Result<Destination> destination) mutable {
-    executor_.post([this, header = std::move(header), place, done = std::move(done),
-                    destination = std::move(destination)]() mutable {
-      asking_ -= place;
-      if (!destination) return refuse(std::move(done), destination.status());
-      auto sink = take(header, std::move(*destination));
-      if (!sink) return refuse(std::move(done), sink.status());
-      done(std::move(sink));
-    });
-  });
+  auto admitted = [this, header, place, done = std::move(done)](Result<Destination> where) mutable {
+    asking_ -= place;
+    auto sink = where ? take(header, std::move(*where)) : where.status();
+    const bool refused = !sink;
+    done(std::move(sink));
+    if (refused) next_in_line_later();
+  };
+  hooks_.admit(header, env::posted_to(executor_, std::move(admitted)));
 }
 
 Result<std::unique_ptr<transport::ChunkSink>> SnapshotStore::take(

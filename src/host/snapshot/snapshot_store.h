@@ -72,9 +72,11 @@ class SnapshotStore final : public transport::SnapshotReceiver {
   /// their removal. Spares groups for which `keeps` returns true. Blocks; at start only.
   Status retain(const std::vector<std::pair<GroupId, ReplicaId>>& replicas,
                 const std::function<bool(GroupId)>& keeps);
+  /// `bytes`: the size of the chunks that were written.
+  using Saved = Callback<void(Status, uint64_t bytes)>;
   /// Any thread; `done` comes on the snapshot thread.
   void save_state(GroupId group, ReplicaId replica, const raft::Snapshot& position,
-                  std::unique_ptr<SnapshotReader> reader, Callback<void(Status)> done);
+                  std::unique_ptr<SnapshotReader> reader, Saved done);
   /// Completes what began with Hooks::arrived: the writer replaces the state. Slow. After an error
   /// nothing of the new state is left. Any thread; `done` comes on the snapshot thread.
   void install_received(GroupId group, std::unique_ptr<SnapshotWriter> writer,
@@ -116,7 +118,6 @@ class SnapshotStore final : public transport::SnapshotReceiver {
   void admit(const wire::SnapshotHeader& header, Answer done);
   Result<std::unique_ptr<transport::ChunkSink>> take(const wire::SnapshotHeader& header,
                                                      Destination destination);
-  void refuse(Answer done, Status why);
   void next_in_line();
   void next_in_line_later();
   /// True if this stream is the one its group is receiving.

@@ -466,7 +466,7 @@ TEST_F(SnapshotStoreDiskTest, StateInMemory_SavedWithoutRoom_TheFormerOneStays) 
   const auto save = [&](int chunks) {
     store_->save_state(GroupId(7), kReplica, {LogIndex(10), Term(1), {}},
                        std::make_unique<FakeState>(chunks),
-                       [&](Status status) { saved = std::move(status); });
+                       [&](Status status, uint64_t) { saved = std::move(status); });
     executor_.run();
   };
   save(3);
@@ -488,7 +488,7 @@ TEST_F(SnapshotStoreDiskTest, StateInMemory_BeingSaved_HoldsUpNoOtherSnapshot) {
   Status saved(StatusCode::kInternal, "no answer");
   store_->save_state(GroupId(8), kReplica, {LogIndex(10), Term(1), {}},
                      std::make_unique<FakeState>(100, &left),
-                     [&](Status status) { saved = std::move(status); });
+                     [&](Status status, uint64_t) { saved = std::move(status); });
   wire::SnapshotHeader header;
   header.group = GroupId(7);
   header.to = kReplica;
@@ -508,7 +508,7 @@ TEST_F(SnapshotStoreDiskTest, StateInMemory_BeingSaved_HoldsUpNoOtherSnapshot) {
 
 TEST_F(SnapshotStoreDiskTest, StateInMemory_ForgottenWhileItIsSaved_LeavesNoFile) {
   store_->save_state(GroupId(7), kReplica, {LogIndex(10), Term(1), {}},
-                     std::make_unique<FakeState>(20), [](const Status&) {});
+                     std::make_unique<FakeState>(20), [](const Status&, uint64_t) {});
   store_->forget(GroupId(7), kReplica);
   executor_.run();
   EXPECT_TRUE(disk_.list("snap")->empty());
@@ -517,7 +517,7 @@ TEST_F(SnapshotStoreDiskTest, StateInMemory_ForgottenWhileItIsSaved_LeavesNoFile
 TEST_F(SnapshotStoreDiskTest, StateInMemory_ReplacedWhileItIsSaved_IsNotTheOneThatStays) {
   ASSERT_TRUE(send(5, 1));  // Will be installed.
   store_->save_state(GroupId(7), kReplica, {LogIndex(3), Term(1), {}},
-                     std::make_unique<FakeState>(20), [](const Status&) {});
+                     std::make_unique<FakeState>(20), [](const Status&, uint64_t) {});
   const Status installed = install();
   ASSERT_TRUE(installed) << installed.to_string();
   auto file = SnapshotFileReader::open(disk_, "snap/state-7-8589934593");

@@ -27,11 +27,8 @@ void FormerStates::drop(GroupId group) {
 }
 
 Callback<void(Status)> FormerStates::when_dropped(GroupId group) {
-  return [this, &executor = executor_, watch = lifetime_.watch(), group](Status status) {
-    executor.post([this, watch, group, status = std::move(status)] {
-      if (!watch.ended()) dropped(group, status);
-    });
-  };
+  auto report = [this, group](const Status& status) { dropped(group, status); };
+  return env::posted_to(executor_, if_alive(lifetime_, report));
 }
 
 void FormerStates::dropped(GroupId group, const Status& status) {

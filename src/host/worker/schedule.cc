@@ -24,16 +24,12 @@ void Schedule::turn_soon() {
 void Schedule::turn_at(env::MonotonicTime when) {
   if (turn_at_ && *turn_at_ <= when && *turn_at_ > clock_.now()) return;
   turn_at_ = when;
-  executor_.run_at(when, [this, watch = lifetime_.watch()] {
-    if (!watch.ended()) turn_soon();
-  });
+  executor_.run_at(when, if_alive(lifetime_, [this] { turn_soon(); }));
 }
 
 void Schedule::tick_after(int64_t after_ns) {
   tick_time_ = std::max(tick_time_ + after_ns, clock_.now());
-  executor_.run_at(tick_time_, [this, watch = lifetime_.watch()] {
-    if (!watch.ended()) hooks_.tick();
-  });
+  executor_.run_at(tick_time_, if_alive(lifetime_, [this] { hooks_.tick(); }));
 }
 
 void Schedule::activate(Replica& replica) {

@@ -116,8 +116,8 @@ void Worker::start() {
 }
 
 void Worker::close() {
-  if (closed_) return;
-  closed_ = true;
+  if (closed()) return;
+  open_.end();
   schedule_.stop();
   const Status stopping(StatusCode::kUnavailable, "this node is shutting down");
   former_states_.fail_all(stopping);
@@ -148,7 +148,7 @@ void Worker::fatal(const Status& status) {
 // -- Turns and ticks.
 
 void Worker::turn() {
-  if (closed_ || failed_) return;
+  if (closed() || failed_) return;
   const env::MonotonicTime began = now();
   ++counts_.sums.turns;
   if (disk_.stalled()) disk_.watch(*log_, began);  // A stall may be over before anybody is refused.
@@ -202,11 +202,9 @@ void Worker::answer(Answers::Read read) {
 }
 
 void Worker::run_answers_soon() {
-  if (!closed_) return schedule_.turn_soon();
+  if (!closed()) return schedule_.turn_soon();
   // No more turns will run, but a late request still needs an answer.
-  executor_.post([this, watch = lifetime_.watch()] {
-    if (!watch.ended()) run_answers();
-  });
+  executor_.post(if_alive(lifetime_, [this] { run_answers(); }));
 }
 
 void Worker::run_answers() {
@@ -224,7 +222,7 @@ void Worker::run_answers() {
 }
 
 void Worker::tick() {
-  if (closed_ || failed_) return;
+  if (closed() || failed_) return;
   const int64_t heartbeat_ns = options().heartbeat_ns;
   note_pause(schedule_.tick_time());
   if (replicas_.interval_begins()) {
@@ -258,26 +256,25 @@ void Worker::tick() {
 
 void Worker::run_later(GroupId group, ReplicaId id, int64_t delay_ns,
                        Callback<void(Replica&)> task) {
-  executor_.run_at(now() + delay_ns,
-                   [this, watch = lifetime_.watch(), group, id, task = std::move(task)]() mutable {
-                     if (watch.ended() || closed_) return;
-                     if (Replica* replica = find(group, id)) task(*replica);
-                   });
+  auto run = [this, group, id, task = std::move(task)]() mutable {
+    if (Replica* replica = find(group, id)) task(*replica);
+  };
+  executor_.run_at(now() + delay_ns, if_alive(open_, std::move(run)));
 }
 
 void Worker::run_blocking(Replica& replica, Task work, Callback<void(Replica&)> done) {
+  Task ended = posted_here(
+      [this, group = replica.id(), id = replica.replica(), done = std::move(done)]() mutable {
+        Replica* const waiting = find(group, id);
+        if (!waiting) return;
+        waiting->lane->read_ended(*waiting);
+        done(*waiting);
+      });
   node_.pool().post(env::BlockingPool::Lane::kUrgent,
-                    [this, &executor = executor_, watch = lifetime_.watch(), group = replica.id(),
-                     id = replica.replica(), progress = replica.lane->read_began(replica, now()),
-                     work = std::move(work), done = std::move(done)]() mutable {
+                    [progress = replica.lane->read_began(replica, now()), work = std::move(work),
+                     ended = std::move(ended)]() mutable {
                       progress->run(work);
-                      executor.post([this, watch, group, id, done = std::move(done)]() mutable {
-                        if (watch.ended() || closed_) return;
-                        Replica* const waiting = find(group, id);
-                        if (!waiting) return;
-                        waiting->lane->read_ended(*waiting);
-                        done(*waiting);
-                      });
+                      ended();
                     });
 }
 

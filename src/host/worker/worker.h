@@ -194,10 +194,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   uint64_t durable_sequence() override { return log_ ? log_->durable_sequence() : 0; }
 
  private:
-  struct Mail {
-    NodeId from;
-    wire::GroupMessage message;
-  };
+  using Mail = EarlyMessages::Early;
 
   struct Counts {
     HostStats sums;
@@ -222,8 +219,14 @@ class Worker final : public ReplicaContext, public transport::Receiver {
     int looks = 0;             ///< Checks whether the state is durable.
   };
 
+  bool closed() const { return open_.ended(); }
   /// True between start() and close().
-  bool running() const { return transport_ && !closed_; }
+  bool running() const { return transport_ && !closed(); }
+  /// A callback for another thread: it runs `work` on this worker's, unless that is closed by then.
+  template <class Work>
+  auto posted_here(Work work) {
+    return env::posted_to(executor_, if_alive(open_, std::move(work)));
+  }
   void warn_of(const log::LogStats& stats);
   Status open_group(GroupId group);
 
@@ -281,8 +284,15 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void save_newborn(GroupId group);
   void start_newborn(GroupId group);
   void lead_first(GroupId group, ReplicaId id);
+  using Step = void (Worker::*)(GroupId);
   /// Runs the next step for the group later.
-  void after(int64_t delay_ns, GroupId group, void (Worker::*step)(GroupId));
+  void after(int64_t delay_ns, GroupId group, Step step);
+  /// Saves a state in memory for a replica that is about to start, then goes on with `next`. If
+  /// there is no space, with `again` after a pause.
+  void save_first_state(GroupId group, ReplicaId id, const raft::Snapshot& position,
+                        StateMachine& state, Step next, Step again);
+  /// `durable` comes when everything that is staged for the group is durable.
+  void when_durable(GroupId group, Task durable);
   void add(std::unique_ptr<Replica> replica);
   std::unique_ptr<Replica> remove(GroupId group);
 
@@ -311,7 +321,6 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   Schedule schedule_;
 
   bool recovered_any_ = false;
-  bool closed_ = false;
   bool failed_ = false;
 
   /// Replicas that do not take part in their groups yet.
@@ -332,6 +341,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   CoreLog core_log_;
   Counts counts_;
   Lifetime lifetime_;
+  Lifetime open_;  ///< Ends with close().
 };
 
 }  // namespace multiraft::host

@@ -1,6 +1,7 @@
 // Starts replicas that splits have created: their state is in the engine, their log is new (see
 // replica_split.cc, nursery.h).
 
+#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -31,25 +32,25 @@ bool is_empty(const log::GroupLog& log) {
 
 void Worker::make_offspring(Replica& parent, const StateMachineEngine::Birth& birth, bool leads) {
   const GroupId child = birth.group.group;
-  Task done = [this, watch = lifetime_.watch(), group = parent.id(), id = parent.replica(), child] {
-    executor_.post([this, watch, group, id, child] {
-      if (watch.ended() || closed_) return;
-      if (Replica* const waiting = find(group, id)) waiting->birth_done(child);
-    });
-  };
+  Task done = posted_here([this, group = parent.id(), id = parent.replica(), child] {
+    if (Replica* const waiting = find(group, id)) waiting->birth_done(child);
+  });
   Worker& owner = node_.worker(node_.worker_of(child));
-  owner.executor().post(
-      [&owner, watch = owner.lifetime_.watch(), birth, leads, done = std::move(done)]() mutable {
-        if (watch.ended() || owner.closed_) return;
-        owner.starting_.newborns[birth.group.group] = {birth, leads, std::move(done), nullptr};
-        owner.open_newborn(birth.group.group);
-      });
+  auto start = [&owner, child, birth, leads, done = std::move(done)]() mutable {
+    owner.starting_.newborns[child] = {birth, leads, std::move(done), nullptr};
+    owner.open_newborn(child);
+  };
+  owner.executor().post(if_alive(owner.open_, std::move(start)));
 }
 
-void Worker::after(int64_t delay_ns, GroupId group, void (Worker::*step)(GroupId)) {
-  executor_.run_at(now() + delay_ns, [this, watch = lifetime_.watch(), group, step] {
-    if (!watch.ended() && !closed_) (this->*step)(group);
-  });
+void Worker::after(int64_t delay_ns, GroupId group, Step step) {
+  executor_.run_at(now() + delay_ns, if_alive(open_, std::bind_front(step, this, group)));
+}
+
+void Worker::when_durable(GroupId group, Task durable) {
+  log::GroupAppend nothing;
+  nothing.group = group;
+  log_->stage(nothing, std::move(durable));
 }
 
 void Worker::open_newborn(GroupId group) {
@@ -77,18 +78,8 @@ void Worker::open_newborn(GroupId group) {
 /// Until this has succeeded the parent is not saved, so that a restart repeats the split.
 void Worker::save_newborn(GroupId group) {
   const Newborn& newborn = starting_.newborns[group];
-  auto reader = newborn.state->snapshot();
-  if (!reader) return fatal(reader.status());
-  node_.snapshots().save_state(group, newborn.birth.replica, log_start_of(newborn.birth.group),
-                               std::move(*reader),
-                               [this, watch = lifetime_.watch(), group](Status saved) {
-                                 executor_.post([this, watch, group, saved = std::move(saved)] {
-                                   if (watch.ended() || closed_) return;
-                                   if (saved) return start_newborn(group);
-                                   if (saved.code() != StatusCode::kNoSpace) return fatal(saved);
-                                   after(StateSaver::kPauseNs, group, &Worker::save_newborn);
-                                 });
-                               });
+  save_first_state(group, newborn.birth.replica, log_start_of(newborn.birth.group), *newborn.state,
+                   &Worker::start_newborn, &Worker::save_newborn);
 }
 
 void Worker::start_newborn(GroupId group) {
@@ -98,17 +89,15 @@ void Worker::start_newborn(GroupId group) {
   auto replica = Replica::start(*this, *log_->group(group), std::move(newborn.state), saved);
   if (!replica) return fatal(replica.status());
   add(std::move(*replica));
-  log::GroupAppend nothing;
-  nothing.group = group;
-  log_->stage(nothing, [this, watch = lifetime_.watch(), id = newborn.birth.replica, group,
-                        leads = newborn.leads, done = std::move(newborn.done)]() mutable {
-    if (watch.ended() || closed_) return;
+  auto born = [this, id = newborn.birth.replica, group, leads = newborn.leads,
+               done = std::move(newborn.done)]() mutable {
     options().engine(group).forget_birth(group);
     node_.nursery().born(group);
     listener().on_born(group, id);
     done();
     if (leads) lead_first(group, id);
-  });
+  };
+  when_durable(group, if_alive(open_, std::move(born)));
   schedule_.turn_soon();
   deliver_early(group);
   // The vote then shares its write with the start of the log.
@@ -117,7 +106,7 @@ void Worker::start_newborn(GroupId group) {
 }
 
 bool Worker::is_unborn(GroupId group) {
-  return !closed_ && !replicas_.find(group) && node_.nursery().awaits(group);
+  return !closed() && !replicas_.find(group) && node_.nursery().awaits(group);
 }
 
 /// The other members wait for their flushes too, so a refused request would only travel between
@@ -175,9 +164,7 @@ Status Worker::recover_births() {
       if (!log && options().was_destroyed && options().was_destroyed(birth.replica)) continue;
       MR_COVERAGE("log of a replica that a split had made is started after a crash");
       MR_RETURN_IF_ERROR(start_log(birth));
-      log::GroupAppend nothing;
-      nothing.group = group;
-      log_->stage(nothing, [engine, group] { engine->forget_birth(group); });
+      when_durable(group, [engine, group] { engine->forget_birth(group); });
     }
   }
   return Status::ok();

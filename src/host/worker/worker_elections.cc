@@ -76,17 +76,17 @@ void Worker::call_heirs(const std::vector<Replica*>& orphans, NodeId gone, int64
   const int64_t step_ns =
       3 * options().heartbeat_ns + static_cast<int64_t>(orphans.size()) * env::kMillisecond / 4;
   for (auto& [rank, entries] : heirs) {
+    auto call = [this, called = std::move(entries)] {
+      for (const CampaignQueue::Entry& entry : called) {
+        Replica* const replica = find(entry.group, entry.replica);
+        if (replica && replica->core().leader() == raft::kNoReplica) {
+          campaigns_.add(entry, replica->busy());
+        }
+      }
+      start_campaigns();
+    };
     executor_.run_at(now() + delay_ns + static_cast<int64_t>(rank) * step_ns,
-                     [this, watch = lifetime_.watch(), entries = std::move(entries)] {
-                       if (watch.ended() || closed_) return;
-                       for (const CampaignQueue::Entry& entry : entries) {
-                         Replica* const replica = find(entry.group, entry.replica);
-                         if (replica && replica->core().leader() == raft::kNoReplica) {
-                           campaigns_.add(entry, replica->busy());
-                         }
-                       }
-                       start_campaigns();
-                     });
+                     if_alive(open_, std::move(call)));
   }
 }
 

@@ -208,8 +208,8 @@ void Worker::on_response(NodeId from, wire::Response response) {
   if (asker >= options().workers) return;
   Worker& other = node_.worker(asker);
   other.executor().post(
-      [&other, watch = other.lifetime_.watch(), from, response = std::move(response)] {
-        if (!watch.ended() && !other.closed_) other.requests_.answered(from, response);
+      [&other, watch = other.open_.watch(), from, response = std::move(response)] {
+        if (!watch.ended()) other.requests_.answered(from, response);
       });
 }
 

@@ -46,7 +46,7 @@ Status Worker::open_group(GroupId group) {
 }
 
 Status Worker::check_create(GroupId group) {
-  if (closed_) return {StatusCode::kCancelled, "this node is shutting down"};
+  if (closed()) return {StatusCode::kCancelled, "this node is shutting down"};
   if (disk_.stalled()) return {StatusCode::kUnavailable, disk_stall_message()};
   if (const EngineLane& lane = lane_of(group); lane.refusing()) {
     return {StatusCode::kUnavailable, engine_stall_text(lane)};
@@ -75,9 +75,7 @@ void Worker::create_replica(GroupId group, ReplicaId id, const raft::Snapshot& l
           return done(made);
         }
         (void)node_.nursery().occupy(group, id, /*empty=*/log_start.index == LogIndex{});
-        log::GroupAppend nothing;
-        nothing.group = group;
-        log_->stage(nothing, [done = std::move(done)]() mutable { done(Status::ok()); });
+        when_durable(group, [done = std::move(done)]() mutable { done(Status::ok()); });
         schedule_.turn_soon();
       });
 }
@@ -107,7 +105,7 @@ Status Worker::make_replica(GroupId group, ReplicaId id, const raft::Snapshot& l
 }
 
 void Worker::destroy_replica(GroupId group, ReplicaId id, Callback<void(Status)> done) {
-  if (closed_) return done(Status(StatusCode::kUnavailable, "this node is shutting down"));
+  if (closed()) return done(Status(StatusCode::kUnavailable, "this node is shutting down"));
   if (former_states_.has(group)) {
     // The replica is being created or destroyed, or a crash left its state behind. In each case
     // wait until that has ended.
@@ -147,17 +145,17 @@ void Worker::release_when_dropped(GroupId group) {
 // First the log, durably: at the next start a state without a log is deleted, but a log without its
 // state would be an error.
 void Worker::remove_from_log(GroupId group, ReplicaId id) {
-  const Status removed = log_->remove_group(group, [this, group, id, watch = lifetime_.watch()] {
-    if (watch.ended() || closed_) return;
+  auto drop_state = [this, group, id] {
     node_.snapshots().forget(group, id);
     former_states_.drop(group);
-  });
+  };
+  const Status removed = log_->remove_group(group, if_alive(open_, drop_state));
   MR_ASSERT_MSG(removed.is_ok(), "a replica without a log");
   schedule_.turn_soon();
 }
 
 void Worker::drop_leftovers(const std::vector<GroupId>& groups) {
-  if (closed_) return;
+  if (closed()) return;
   if (!recovered_any_) {
     MR_COVERAGE("states beside an empty log are kept");
     warn("the log of worker " + std::to_string(index_) +

@@ -23,25 +23,6 @@ class ReaderSource final : public transport::ChunkSource {
   std::unique_ptr<SnapshotReader> reader_;
 };
 
-/// Counts the bytes that are read.
-class CountingReader final : public SnapshotReader {
- public:
-  CountingReader(std::unique_ptr<SnapshotReader> inner,
-                 std::shared_ptr<std::atomic<uint64_t>> bytes)
-      : inner_(std::move(inner)), bytes_(std::move(bytes)) {}
-  LogIndex applied_index() const override { return inner_->applied_index(); }
-  Term applied_term() const override { return inner_->applied_term(); }
-  Status next(size_t bytes_target, std::string& chunk) override {
-    MR_RETURN_IF_ERROR(inner_->next(bytes_target, chunk));
-    *bytes_ += chunk.size();
-    return Status::ok();
-  }
-
- private:
-  const std::unique_ptr<SnapshotReader> inner_;
-  const std::shared_ptr<std::atomic<uint64_t>> bytes_;
-};
-
 }  // namespace
 
 bool Worker::may_send_snapshot() const {
@@ -59,8 +40,8 @@ void Worker::send_snapshot(Replica& group, const raft::Message& message, uint64_
                                     message.term, stream,       *message.snapshot};
   node_.transport().send_snapshot(
       message.to.node(), header, std::make_unique<ReaderSource>(std::move(reader)), executor_,
-      [this, watch = lifetime_.watch(), header](Status status) {
-        if (watch.ended() || closed_) return;
+      [this, watch = open_.watch(), header](Status status) {
+        if (watch.ended()) return;
         --node_.snapshots_sending();
         // A member that already has the whole snapshot continues with the log.
         const bool taken = status || status.code() == StatusCode::kAlreadyExists;
@@ -77,48 +58,48 @@ void Worker::send_snapshot(Replica& group, const raft::Message& message, uint64_
 
 void Worker::save_state(GroupId group, ReplicaId replica, const raft::Snapshot& position,
                         std::unique_ptr<SnapshotReader> reader) {
-  auto bytes = std::make_shared<std::atomic<uint64_t>>(0);
-  node_.snapshots().save_state(
-      group, replica, position, std::make_unique<CountingReader>(std::move(reader), bytes),
-      [this, watch = lifetime_.watch(), id = group, replica, index = position.index,
-       bytes](Status status) {
-        executor_.post([this, watch, id, replica, index, bytes, status = std::move(status)] {
-          if (watch.ended() || closed_) return;
-          if (!status && status.code() != StatusCode::kNoSpace) {
-            fatal(status);
-          } else if (Replica* self = find(id, replica)) {
-            self->state_saved(index, status.is_ok(), *bytes);
-          }
-        });
-      });
+  auto saved = [this, group, replica, index = position.index](const Status& status,
+                                                              uint64_t bytes) {
+    if (!status && status.code() != StatusCode::kNoSpace) return fatal(status);
+    if (Replica* self = find(group, replica)) self->state_saved(index, status.is_ok(), bytes);
+  };
+  node_.snapshots().save_state(group, replica, position, std::move(reader), posted_here(saved));
+}
+
+void Worker::save_first_state(GroupId group, ReplicaId id, const raft::Snapshot& position,
+                              StateMachine& state, Step next, Step again) {
+  auto reader = state.snapshot();
+  if (!reader) return fatal(reader.status());
+  auto saved = [this, group, next, again](const Status& status, uint64_t /*bytes*/) {
+    if (status) return (this->*next)(group);
+    if (status.code() != StatusCode::kNoSpace) return fatal(status);
+    after(StateSaver::kPauseNs, group, again);
+  };
+  node_.snapshots().save_state(group, id, position, std::move(*reader), posted_here(saved));
 }
 
 void Worker::install_received(Replica& group, std::unique_ptr<SnapshotWriter> writer,
                               Callback<void(Replica&, const Status&)> done) {
-  node_.snapshots().install_received(
-      group.id(), std::move(writer),
-      [this, watch = lifetime_.watch(), id = group.id(), replica = group.replica(),
-       done = std::move(done)](Status status) mutable {
-        executor_.post([this, watch, id, replica, done = std::move(done),
-                        status = std::move(status)]() mutable {
-          if (watch.ended() || closed_) return;
-          if (Replica* self = find(id, replica)) done(*self, status);
-        });
-      });
+  auto installed = [this, id = group.id(), replica = group.replica(),
+                    done = std::move(done)](const Status& status) mutable {
+    if (Replica* self = find(id, replica)) done(*self, status);
+  };
+  node_.snapshots().install_received(group.id(), std::move(writer),
+                                     posted_here(std::move(installed)));
 }
 
 void Worker::restart_from_disk(Replica& replica) {
-  executor_.post([this, watch = lifetime_.watch(), group = replica.id(), id = replica.replica()] {
-    if (watch.ended() || closed_ || !find(group, id)) return;
+  executor_.post(if_alive(open_, [this, group = replica.id(), id = replica.replica()] {
+    if (!find(group, id)) return;
     auto restarted = Replica::restart_from_disk(remove(group));
     if (!restarted) return fatal(restarted.status());
     add(std::move(*restarted));
     schedule_.turn_soon();
-  });
+  }));
 }
 
 Result<SnapshotStore::Destination> Worker::admit_snapshot(const wire::SnapshotHeader& header) {
-  Replica* wanted = closed_ ? nullptr : find(header.group, header.to);
+  Replica* wanted = closed() ? nullptr : find(header.group, header.to);
   if (!wanted) return Status(StatusCode::kNotFound, "this node has no such replica");
   if (disk_.stalled()) return Status(StatusCode::kUnavailable, disk_stall_message());
   MR_RETURN_IF_ERROR(wanted->judge_snapshot(header.term, header.snapshot));
@@ -131,7 +112,7 @@ Result<SnapshotStore::Destination> Worker::admit_snapshot(const wire::SnapshotHe
 
 Status Worker::snapshot_arrived(const wire::SnapshotHeader& header,
                                 std::unique_ptr<SnapshotWriter> writer) {
-  Replica* wanted = closed_ ? nullptr : find(header.group, header.to);
+  Replica* wanted = closed() ? nullptr : find(header.group, header.to);
   if (!wanted) return {StatusCode::kNotFound, "this node has no such replica"};
   if (!wanted->expects_snapshot(header.stream)) {
     MR_COVERAGE("snapshot arrives for a replica that a split has filled");

@@ -25,7 +25,7 @@ constexpr int kLooksPerFlush = 25;
 }  // namespace
 
 void Worker::take_over(GroupId group, ReplicaId from, ReplicaId to, Callback<void(Status)> done) {
-  if (closed_) return done(Status(StatusCode::kUnavailable, "this node stops"));
+  if (closed()) return done(Status(StatusCode::kUnavailable, "this node stops"));
   Replica* const former = replicas_.find(group);
   if (former && former->replica() == to) return done(Status::ok());
   if (!former || former->replica() != from) {
@@ -51,8 +51,8 @@ void Worker::await_retired(GroupId group) {
   takeover.log_start.term = former->core().term();
   takeover.log_start.conf_state.voters = {takeover.to};
   // After a crash the state may be ahead of the log. The announcement tells the restart why.
-  log_->announce_install(group, takeover.log_start, [this, watch = lifetime_.watch(), group] {
-    if (watch.ended() || closed_) return;
+  log_->announce_install(group, takeover.log_start, [this, watch = open_.watch(), group] {
+    if (watch.ended()) return;
     const Takeover& announced = starting_.takeovers.at(group);
     find(group, announced.from)->skip_to(announced.log_start.index, announced.log_start.term);
     await_skipped(group);
@@ -76,17 +76,9 @@ void Worker::await_skipped(GroupId group) {
 
 void Worker::save_taken_over(GroupId group) {
   const Takeover& takeover = starting_.takeovers.at(group);
-  auto reader = find(group, takeover.from)->state_machine().snapshot();
-  if (!reader) return fatal(reader.status());
-  node_.snapshots().save_state(group, takeover.to, takeover.log_start, std::move(*reader),
-                               [this, watch = lifetime_.watch(), group](Status saved) {
-                                 executor_.post([this, watch, group, saved = std::move(saved)] {
-                                   if (watch.ended() || closed_) return;
-                                   if (saved) return begin_successor(group);
-                                   if (saved.code() != StatusCode::kNoSpace) return fatal(saved);
-                                   after(StateSaver::kPauseNs, group, &Worker::save_taken_over);
-                                 });
-                               });
+  save_first_state(group, takeover.to, takeover.log_start,
+                   find(group, takeover.from)->state_machine(), &Worker::begin_successor,
+                   &Worker::save_taken_over);
 }
 
 void Worker::begin_successor(GroupId group) {
@@ -99,14 +91,11 @@ void Worker::begin_successor(GroupId group) {
   if (!successor) return fatal(successor.status());
   add(std::move(*successor));
   (void)node_.nursery().occupy(group, takeover.to, /*empty=*/false);
-  log::GroupAppend nothing;
-  nothing.group = group;
-  log_->stage(nothing, [this, watch = lifetime_.watch(), group, from = takeover.from,
-                        done = std::move(takeover.done)]() mutable {
-    if (watch.ended() || closed_) return;
+  auto replaced = [this, group, from = takeover.from, done = std::move(takeover.done)]() mutable {
     node_.snapshots().forget(group, from);
     done(Status::ok());
-  });
+  };
+  when_durable(group, if_alive(open_, std::move(replaced)));
   schedule_.turn_soon();
 }
 
