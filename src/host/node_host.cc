@@ -1,13 +1,13 @@
-// This file is long because NodeHost has many methods. Most of them only pass a request to the
-// worker of its group.
+// Most methods only pass a request to the worker of its group. Its answer may come in the middle of
+// a replica, which a callback may destroy; so it is posted to `reply_on` even on that thread.
 
 #include "host/node_host.h"
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 
 #include "base/coverage.h"
-#include "host/replica/reply.h"
 #include "host/request_gate.h"
 #include "host/worker/worker.h"
 #include "host/worker/worker_count.h"
@@ -35,37 +35,67 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   env::BlockingPool& pool() override { return *pool_; }
   std::vector<std::pair<GroupId, ReplicaId>> recovered() const override { return recovered_; }
 
+  // As tasks of their own: they add or remove a replica, and the caller may be in the middle of
+  // one.
   void create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
-                      env::Executor& reply_on, Callback<void(Status)> done) override;
+                      env::Executor& reply_on, Callback<void(Status)> done) override {
+    post_to_owner(group, &Worker::create_replica, group, replica, log_start,
+                  env::posted_to(reply_on, std::move(done)));
+  }
   void destroy_replica(GroupId group, ReplicaId replica, env::Executor& reply_on,
-                       Callback<void(Status)> done) override;
+                       Callback<void(Status)> done) override {
+    post_to_owner(group, &Worker::destroy_replica, group, replica,
+                  env::posted_to(reply_on, std::move(done)));
+  }
   void take_over(GroupId group, ReplicaId from, ReplicaId to, env::Executor& reply_on,
-                 Callback<void(Status)> done) override;
+                 Callback<void(Status)> done) override {
+    post_to_owner(group, &Worker::take_over, group, from, to,
+                  env::posted_to(reply_on, std::move(done)));
+  }
+
   void write(GroupId group, SharedBytes command, env::Executor& reply_on,
              Callback<void(WriteResult)> done) override;
   void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) override;
   void inspect(GroupId group, Callback<void(ReadPermit)> done) override {
-    on_owner(group, [group, done = std::move(done)](Worker& worker) mutable {
-      worker.read(group, ReadMode::kLocal, std::move(done), /*is_inspection=*/true);
-    });
+    on_owner(group, &Worker::read, group, ReadMode::kLocal, std::move(done),
+             /*is_inspection=*/true);
   }
   void serve_until(env::MonotonicTime until, const std::vector<GroupId>& barred) override {
     gate_->open_until(until, barred);
   }
   void change_membership(GroupId group, Term term, raft::ConfChange change, env::Executor& reply_on,
-                         Callback<void(Status)> done) override;
+                         Callback<void(Status)> done) override {
+    on_owner(group, &Worker::change_membership, group, term, std::move(change),
+             env::posted_to(reply_on, std::move(done)));
+  }
   void propose_admin(GroupId group, Term term, SharedBytes command, env::Executor& reply_on,
                      Callback<void(WriteResult)> done) override;
-  void barrier(GroupId group, env::Executor& reply_on, Callback<void(Status)> done) override;
-  void transfer_leadership(GroupId group, ReplicaId to) override;
+  void barrier(GroupId group, env::Executor& reply_on, Callback<void(Status)> done) override {
+    on_owner(group, &Worker::barrier, group, env::posted_to(reply_on, std::move(done)));
+  }
+  void transfer_leadership(GroupId group, ReplicaId to) override {
+    on_owner(group, &Worker::transfer_leadership, group, to);
+  }
   void status(GroupId group, env::Executor& reply_on,
-              Callback<void(Result<ReplicaStatus>)> done) override;
+              Callback<void(Result<ReplicaStatus>)> done) override {
+    ask_owner(group, &Worker::status, env::posted_to(reply_on, std::move(done)));
+  }
   void compact(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
-               Callback<void(Result<LogIndex>)> done) override;
+               Callback<void(Result<LogIndex>)> done) override {
+    on_owner(group, [=, this, &reply_on, done = std::move(done)](Worker& worker) mutable {
+      worker.compact(group, {}, now() + timeout_ns, env::posted_to(reply_on, std::move(done)));
+    });
+  }
   void persist(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
-               Callback<void(Status)> done) override;
+               Callback<void(Status)> done) override {
+    on_owner(group, [=, this, &reply_on, done = std::move(done)](Worker& worker) mutable {
+      worker.persist(group, {}, now() + timeout_ns, env::posted_to(reply_on, std::move(done)));
+    });
+  }
   void unapplied_entries(GroupId group, env::Executor& reply_on,
-                         Callback<void(Result<std::vector<raft::Entry>>)> done) override;
+                         Callback<void(Result<std::vector<raft::Entry>>)> done) override {
+    ask_owner(group, &Worker::unapplied_entries, env::posted_to(reply_on, std::move(done)));
+  }
   void list(env::Executor& reply_on, Callback<void(std::vector<ReplicaStatus>)> done) override;
   void stats(env::Executor& reply_on, Callback<void(HostStats)> done) override;
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
@@ -96,26 +126,39 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
 
  private:
   Worker& owner(GroupId group) { return *workers_[worker_of(group)]; }
-  /// Runs task(worker) on the group's worker's thread, as a task of its own: it adds or removes a
-  /// replica, and the caller may be in the middle of one.
-  template <class F>
-  void post_to_owner(GroupId group, F task) {
+  env::MonotonicTime now() const { return env_.clock().now(); }
+  /// Posts task(worker, args...) to the group's worker. `task` may be a method of Worker.
+  template <class F, class... Args>
+  void post_to_owner(GroupId group, F task, Args... args) {
     Worker& worker = owner(group);
-    worker.executor().post([&worker, task = std::move(task)]() mutable { task(worker); });
+    worker.executor().post([&worker, task = std::move(task), ... args = std::move(args)]() mutable {
+      std::invoke(task, worker, std::move(args)...);
+    });
   }
-  /// Runs task(worker) on the group's worker's thread, at once if this is it.
-  template <class F>
-  void on_owner(GroupId group, F task) {
+  /// The same, but at once if this is the worker's thread.
+  template <class F, class... Args>
+  void on_owner(GroupId group, F task, Args... args) {
     Worker& worker = owner(group);
-    if (worker.executor().in_executor()) {
-      task(worker);
-    } else {
-      worker.executor().post([&worker, task = std::move(task)]() mutable { task(worker); });
-    }
+    if (worker.executor().in_executor()) return std::invoke(task, worker, std::move(args)...);
+    post_to_owner(group, std::move(task), std::move(args)...);
   }
-  /// Calls visit(worker, sum) on every worker's thread in turn, then done(sum) on `reply_on`.
-  template <class Sum, class Visit>
-  void gather(env::Executor& reply_on, Visit visit, Callback<void(Sum)> done);
+  /// Passes what a method of the group's worker returns to `done`.
+  template <class Method, class Done>
+  void ask_owner(GroupId group, Method method, Done done) {
+    on_owner(group, [group, method, done = std::move(done)](Worker& worker) mutable {
+      done((worker.*method)(group));
+    });
+  }
+  /// Calls visit(worker, sum) on every worker's thread in turn, then done(sum).
+  template <class Sum, class Visit, class Done>
+  void gather(Sum sum, Visit visit, Done done, size_t index = 0) {
+    if (index == workers_.size()) return done(std::move(sum));
+    executors_[index]->post(
+        [this, sum = std::move(sum), visit, done = std::move(done), index]() mutable {
+          visit(*workers_[index], sum);
+          gather(std::move(sum), visit, std::move(done), index + 1);
+        });
+  }
   void pass_write(GroupId group, SharedBytes command, env::Executor& reply_on,
                   Callback<void(WriteResult)> done);
   void pass_read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done);
@@ -127,7 +170,7 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   void make_snapshot_store();
   void find_leftovers();
   Status start_transport();
-  void check_drained(env::MonotonicTime deadline, std::shared_ptr<Callback<void()>> done);
+  void check_drained(env::MonotonicTime deadline, std::shared_ptr<Task> done);
 
   std::vector<std::unique_ptr<env::Executor>> executors_;
   std::unique_ptr<env::Executor> snapshot_executor_;
@@ -260,17 +303,11 @@ Status NodeHostImpl::start_transport() {
     options.recovered.push_back(worker->durable_sequence());  // The worker does not run yet.
   }
   options.boots = options_.boots;
-  options.on_boots_changed = [this] { listener_.on_boots_changed(); };
-  options.on_state_rollback = [this](const transport::StateRollback& rollback) {
-    listener_.on_state_rollback(rollback);
-  };
   options.raft_address = options_.raft_address;
-  options.on_address = [this](NodeId node, const env::Address& address) {
-    listener_.on_address(node, address);
-  };
-  options.on_unknown_caller = [this](const transport::UnknownCaller& caller) {
-    listener_.on_unknown_caller(caller);
-  };
+  options.on_boots_changed = std::bind_front(&HostListener::on_boots_changed, &listener_);
+  options.on_state_rollback = std::bind_front(&HostListener::on_state_rollback, &listener_);
+  options.on_address = std::bind_front(&HostListener::on_address, &listener_);
+  options.on_unknown_caller = std::bind_front(&HostListener::on_unknown_caller, &listener_);
   options.connections_max = options_.connections_max;
   // Half for bulk, and as much for urgent messages.
   options.send_queue_bytes_max = options_.worker_buffer_bytes() / 2;
@@ -303,37 +340,12 @@ void NodeHostImpl::stop() {
   snapshots_.reset();
 }
 
-// -- Life of replicas.
-
-void NodeHostImpl::create_replica(GroupId group, ReplicaId replica, const raft::Snapshot& log_start,
-                                  env::Executor& reply_on, Callback<void(Status)> done) {
-  post_to_owner(group, [group, replica, log_start, &reply_on,
-                        done = std::move(done)](Worker& worker) mutable {
-    worker.create_replica(group, replica, log_start, reply_to(reply_on, std::move(done)));
-  });
-}
-
-void NodeHostImpl::destroy_replica(GroupId group, ReplicaId replica, env::Executor& reply_on,
-                                   Callback<void(Status)> done) {
-  post_to_owner(group, [group, replica, &reply_on, done = std::move(done)](Worker& worker) mutable {
-    worker.destroy_replica(group, replica, reply_to(reply_on, std::move(done)));
-  });
-}
-
-void NodeHostImpl::take_over(GroupId group, ReplicaId from, ReplicaId to, env::Executor& reply_on,
-                             Callback<void(Status)> done) {
-  post_to_owner(group,
-                [group, from, to, &reply_on, done = std::move(done)](Worker& worker) mutable {
-                  worker.take_over(group, from, to, reply_to(reply_on, std::move(done)));
-                });
-}
-
 // -- Data.
 
 void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& reply_on,
                          Callback<void(WriteResult)> done) {
   auto refuse = [&](Status why) {
-    reply(reply_on, std::move(done), WriteResult::failure(std::move(why)));
+    env::posted_to(reply_on, std::move(done))(WriteResult::failure(std::move(why)));
   };
   if (draining_.load(std::memory_order_relaxed)) {
     return refuse({StatusCode::kUnavailable, "this node is shutting down: ask another member"});
@@ -370,10 +382,7 @@ void NodeHostImpl::pass_write(GroupId group, SharedBytes command, env::Executor&
   }
   worker.executor().post([&worker, group, command = std::move(command), checksum, &reply_on,
                           done = std::move(done)]() mutable {
-    worker.write(group, std::move(command), checksum,
-                 [&reply_on, done = std::move(done)](WriteResult result) mutable {
-                   reply(reply_on, std::move(done), std::move(result));
-                 });
+    worker.write(group, std::move(command), checksum, env::posted_to(reply_on, std::move(done)));
   });
 }
 
@@ -396,97 +405,23 @@ void NodeHostImpl::pass_read(GroupId group, ReadMode mode, Callback<void(ReadPer
 
 // -- Membership, leadership, status.
 
-template <class Sum, class Visit>
-void NodeHostImpl::gather(env::Executor& reply_on, Visit visit, Callback<void(Sum)> done) {
-  struct Step {
-    NodeHostImpl& host;
-    env::Executor& reply_on;
-    Visit visit;
-    Callback<void(Sum)> done;
-    Sum sum{};
-    static void at(std::shared_ptr<Step> step, size_t index) {
-      if (index == step->host.workers_.size()) {
-        reply(step->reply_on, std::move(step->done), std::move(step->sum));
-        return;
-      }
-      Worker& worker = *step->host.workers_[index];
-      worker.executor().post([step, &worker, index] {
-        step->visit(worker, step->sum);
-        at(step, index + 1);
-      });
-    }
-  };
-  Step::at(std::make_shared<Step>(Step{*this, reply_on, std::move(visit), std::move(done), {}}), 0);
-}
-
-void NodeHostImpl::change_membership(GroupId group, Term term, raft::ConfChange change,
-                                     env::Executor& reply_on, Callback<void(Status)> done) {
-  on_owner(group, [group, term, change = std::move(change), &reply_on,
-                   done = std::move(done)](Worker& worker) mutable {
-    worker.change_membership(group, term, std::move(change), reply_to(reply_on, std::move(done)));
-  });
-}
-
 void NodeHostImpl::propose_admin(GroupId group, Term term, SharedBytes command,
                                  env::Executor& reply_on, Callback<void(WriteResult)> done) {
   command = std::move(command).trimmed();
   const uint32_t checksum =
       raft::payload_checksum(raft::group_checksum_seed(group), command.view());
-  on_owner(group, [group, term, command = std::move(command), checksum, &reply_on,
-                   done = std::move(done)](Worker& worker) mutable {
-    worker.propose_admin(group, term, std::move(command), checksum,
-                         reply_to(reply_on, std::move(done)));
-  });
-}
-
-void NodeHostImpl::barrier(GroupId group, env::Executor& reply_on, Callback<void(Status)> done) {
-  on_owner(group, [group, &reply_on, done = std::move(done)](Worker& worker) mutable {
-    worker.barrier(group, reply_to(reply_on, std::move(done)));
-  });
-}
-
-void NodeHostImpl::transfer_leadership(GroupId group, ReplicaId to) {
-  on_owner(group, [group, to](Worker& worker) { worker.transfer_leadership(group, to); });
-}
-
-void NodeHostImpl::status(GroupId group, env::Executor& reply_on,
-                          Callback<void(Result<ReplicaStatus>)> done) {
-  on_owner(group, [group, &reply_on, done = std::move(done)](Worker& worker) mutable {
-    reply(reply_on, std::move(done), worker.status(group));
-  });
-}
-
-void NodeHostImpl::persist(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
-                           Callback<void(Status)> done) {
-  on_owner(group, [this, group, timeout_ns, &reply_on,
-                   done = std::move(done)](Worker& worker) mutable {
-    worker.persist(group, {}, env_.clock().now() + timeout_ns, reply_to(reply_on, std::move(done)));
-  });
-}
-
-void NodeHostImpl::compact(GroupId group, int64_t timeout_ns, env::Executor& reply_on,
-                           Callback<void(Result<LogIndex>)> done) {
-  on_owner(group, [this, group, timeout_ns, &reply_on,
-                   done = std::move(done)](Worker& worker) mutable {
-    worker.compact(group, {}, env_.clock().now() + timeout_ns, reply_to(reply_on, std::move(done)));
-  });
-}
-
-void NodeHostImpl::unapplied_entries(GroupId group, env::Executor& reply_on,
-                                     Callback<void(Result<std::vector<raft::Entry>>)> done) {
-  on_owner(group, [group, &reply_on, done = std::move(done)](Worker& worker) mutable {
-    reply(reply_on, std::move(done), worker.unapplied_entries(group));
-  });
+  on_owner(group, &Worker::propose_admin, group, term, std::move(command), checksum,
+           env::posted_to(reply_on, std::move(done)));
 }
 
 void NodeHostImpl::list(env::Executor& reply_on, Callback<void(std::vector<ReplicaStatus>)> done) {
-  gather<std::vector<ReplicaStatus>>(
-      reply_on, [](Worker& worker, std::vector<ReplicaStatus>& all) { worker.list(all); },
-      [done = std::move(done)](std::vector<ReplicaStatus> all) mutable {
-        std::sort(all.begin(), all.end(),
-                  [](const ReplicaStatus& a, const ReplicaStatus& b) { return a.group < b.group; });
-        done(std::move(all));
-      });
+  auto sort = [done = std::move(done)](std::vector<ReplicaStatus> all) mutable {
+    std::sort(all.begin(), all.end(),
+              [](const ReplicaStatus& a, const ReplicaStatus& b) { return a.group < b.group; });
+    done(std::move(all));
+  };
+  gather(std::vector<ReplicaStatus>(), std::mem_fn(&Worker::list),
+         env::posted_to(reply_on, std::move(sort)));
 }
 
 void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done) {
@@ -499,7 +434,7 @@ void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done
     sum.disk_free_files = disk_->free_files();
     sum.disk_state = disk_->state();
   };
-  gather<HostStats>(reply_on, visit, std::move(done));
+  gather(HostStats(), visit, env::posted_to(reply_on, std::move(done)));
 }
 
 void NodeHostImpl::ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
@@ -509,13 +444,11 @@ void NodeHostImpl::ask(NodeId node, wire::RequestKind kind, SharedBytes payload,
     for (const auto& worker : workers_) {
       if (&worker->executor() != &reply_on) continue;
       return worker->ask(node, kind, std::move(payload), timeout_ns,
-                         reply_to(reply_on, std::move(done)));
+                         env::posted_to(reply_on, std::move(done)));
     }
   }
-  on_owner(GroupId{}, [node, kind, payload = std::move(payload), timeout_ns, &reply_on,
-                       done = std::move(done)](Worker& worker) mutable {
-    worker.ask(node, kind, std::move(payload), timeout_ns, reply_to(reply_on, std::move(done)));
-  });
+  on_owner(GroupId{}, &Worker::ask, node, kind, std::move(payload), timeout_ns,
+           env::posted_to(reply_on, std::move(done)));
 }
 
 /// `since` is one of the workers' functions that report a stall.
@@ -524,7 +457,7 @@ std::optional<int64_t> NodeHostImpl::longest_stall_ns(
   std::optional<int64_t> longest;
   for (const auto& worker : workers_) {
     const auto began = ((*worker).*since)();
-    if (began) longest = std::max(longest.value_or(0), env_.clock().now() - *began);
+    if (began) longest = std::max(longest.value_or(0), now() - *began);
   }
   return longest;
 }
@@ -540,25 +473,22 @@ uint64_t NodeHostImpl::replicas_to_upgrade() const {
 void NodeHostImpl::drain(int64_t timeout_ns, env::Executor& reply_on, Callback<void()> done) {
   draining_.store(true);
   gate_->stop();
-  const env::MonotonicTime deadline = env_.clock().now() + timeout_ns;
-  auto wrapped = std::make_shared<Callback<void()>>(
-      [&reply_on, done = std::move(done)]() mutable { reply(reply_on, std::move(done)); });
-  check_drained(deadline, std::move(wrapped));
+  check_drained(now() + timeout_ns,
+                std::make_shared<Task>(env::posted_to(reply_on, std::move(done))));
 }
 
-void NodeHostImpl::check_drained(env::MonotonicTime deadline,
-                                 std::shared_ptr<Callback<void()>> done) {
+void NodeHostImpl::check_drained(env::MonotonicTime deadline, std::shared_ptr<Task> done) {
   auto busy = std::make_shared<std::atomic<size_t>>(0);
   auto missing = std::make_shared<std::atomic<size_t>>(workers_.size());
   for (auto& worker : workers_) {
     worker->executor().post([this, &worker = *worker, busy, missing, deadline, done] {
       busy->fetch_add(worker.transfer_leadership_away());
       if (missing->fetch_sub(1) > 1) return;
-      if (busy->load() == 0 || env_.clock().now() >= deadline) {
+      if (busy->load() == 0 || now() >= deadline) {
         (*done)();
         return;
       }
-      worker.executor().run_at(env_.clock().now() + options_.heartbeat_ns / 5,
+      worker.executor().run_at(now() + options_.heartbeat_ns / 5,
                                [this, deadline, done] { check_drained(deadline, done); });
     });
   }
