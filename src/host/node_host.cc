@@ -10,7 +10,6 @@
 #include "base/coverage.h"
 #include "host/request_gate.h"
 #include "host/worker/worker.h"
-#include "host/worker/worker_count.h"
 #include "raft/entry_checksum.h"
 
 namespace multiraft::host {
@@ -19,20 +18,20 @@ namespace {
 /// For work that waits for the disk: reads from RocksDB files, and removals.
 constexpr size_t kPoolThreads = 4;
 
-class NodeHostImpl final : public NodeHost, public SharedParts {
+class NodeHostImpl final : public NodeHost {
  public:
   NodeHostImpl(HostOptions options, env::Environment& env, HostListener& listener)
-      : SharedParts(std::move(options), env, listener), nursery_(options_.was_destroyed) {}
+      : node_(std::move(options), env, listener) {}
   ~NodeHostImpl() override { stop(); }
 
   Status open();
 
   // -- NodeHost
-  uint32_t workers() const override { return static_cast<uint32_t>(workers_.size()); }
-  uint32_t worker_of(GroupId group) const override { return worker_of_group(group, workers()); }
+  uint32_t workers() const override { return static_cast<uint32_t>(node_.workers.size()); }
+  uint32_t worker_of(GroupId group) const override { return node_.worker_of(group); }
   env::Executor& executor(uint32_t worker) override { return *executors_[worker]; }
-  transport::Transport& transport() override { return *transport_; }
-  env::BlockingPool& pool() override { return *pool_; }
+  transport::Transport& transport() override { return *node_.transport; }
+  env::BlockingPool& pool() override { return *node_.pool; }
   std::vector<std::pair<GroupId, ReplicaId>> recovered() const override { return recovered_; }
 
   // As tasks of their own: they add or remove a replica, and the caller may be in the middle of
@@ -101,8 +100,8 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
            env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override;
   bool is_silent(uint32_t worker, NodeId node) const override {
-    return workers_[worker]->liveness()->silent_ticks(node) >=
-           options_.election_ns / options_.heartbeat_ns;
+    return node_.workers[worker]->liveness()->silent_ticks(node) >=
+           node_.options.election_ns / node_.options.heartbeat_ns;
   }
   void drain(int64_t timeout_ns, env::Executor& reply_on, Callback<void()> done) override;
   void stop() override;
@@ -114,23 +113,14 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
     return longest_stall_ns(&Worker::engine_stalled_since);
   }
   uint64_t replicas_to_upgrade() const override;
-
-  // -- SharedParts, besides worker_of() and pool()
-  Worker& worker(uint32_t index) override { return *workers_[index]; }
-  SnapshotStore& snapshots() override { return *snapshots_; }
-  StateRemover& remover() override { return *remover_; }
-  Nursery& nursery() override { return nursery_; }
-  const DiskGuard& disk() const override { return *disk_; }
-  FlushPacer& flushes() override { return flushes_; }
-  std::atomic<uint32_t>& snapshots_sending() override { return snapshots_sending_; }
+  const DiskGuard& disk() const override { return *node_.disk; }
 
  private:
-  Worker& owner(GroupId group) { return *workers_[worker_of(group)]; }
-  env::MonotonicTime now() const { return env_.clock().now(); }
+  env::MonotonicTime now() const { return node_.env.clock().now(); }
   /// Posts task(worker, args...) to the group's worker. `task` may be a method of Worker.
   template <class F, class... Args>
   void post_to_owner(GroupId group, F task, Args... args) {
-    Worker& worker = owner(group);
+    Worker& worker = node_.owner_of(group);
     worker.executor().post([&worker, task = std::move(task), ... args = std::move(args)]() mutable {
       std::invoke(task, worker, std::move(args)...);
     });
@@ -138,7 +128,7 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   /// The same, but at once if this is the worker's thread.
   template <class F, class... Args>
   void on_owner(GroupId group, F task, Args... args) {
-    Worker& worker = owner(group);
+    Worker& worker = node_.owner_of(group);
     if (worker.executor().in_executor()) return std::invoke(task, worker, std::move(args)...);
     post_to_owner(group, std::move(task), std::move(args)...);
   }
@@ -152,10 +142,10 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   /// Calls visit(worker, sum) on every worker's thread in turn, then done(sum).
   template <class Sum, class Visit, class Done>
   void gather(Sum sum, Visit visit, Done done, size_t index = 0) {
-    if (index == workers_.size()) return done(std::move(sum));
+    if (index == node_.workers.size()) return done(std::move(sum));
     executors_[index]->post(
         [this, sum = std::move(sum), visit, done = std::move(done), index]() mutable {
-          visit(*workers_[index], sum);
+          visit(*node_.workers[index], sum);
           gather(std::move(sum), visit, std::move(done), index + 1);
         });
   }
@@ -175,16 +165,8 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
   std::vector<std::unique_ptr<env::Executor>> executors_;
   std::unique_ptr<env::Executor> snapshot_executor_;
   std::unique_ptr<RequestGate> gate_;
-  std::unique_ptr<SnapshotStore> snapshots_;
-  std::unique_ptr<DiskGuard> disk_;
+  SharedParts node_;
   bool disk_is_ok_ = true;  ///< The last state that disk_changed() saw; the guard's thread.
-  FlushPacer flushes_;
-  std::atomic<uint32_t> snapshots_sending_{0};
-  std::unique_ptr<env::BlockingPool> pool_;
-  std::unique_ptr<StateRemover> remover_;
-  Nursery nursery_;
-  std::vector<std::unique_ptr<Worker>> workers_;
-  std::unique_ptr<transport::Transport> transport_;
   std::vector<std::pair<GroupId, ReplicaId>> recovered_;
   std::atomic<bool> draining_{false};
   bool stopped_ = false;
@@ -193,25 +175,27 @@ class NodeHostImpl final : public NodeHost, public SharedParts {
 // -- Start and stop.
 
 Status NodeHostImpl::open() {
-  auto count = fixed_worker_count(env_.file_system(), options_.state_dir, options_.workers);
+  auto count =
+      fixed_worker_count(node_.env.file_system(), node_.options.state_dir, node_.options.workers);
   if (!count) return count.status();
-  options_.workers = *count;
-  for (uint32_t i = 0; i < options_.workers; ++i) {
-    executors_.push_back(env_.start_executor("worker-" + std::to_string(i)));
+  node_.options.workers = *count;
+  for (uint32_t i = 0; i < node_.options.workers; ++i) {
+    executors_.push_back(node_.env.start_executor("worker-" + std::to_string(i)));
   }
-  gate_ = std::make_unique<RequestGate>(env_.clock(), *executors_[0], options_.request_timeout_ns);
-  pool_ = std::make_unique<env::BlockingPool>(env_, "pool", kPoolThreads);
-  remover_ = std::make_unique<StateRemover>(*pool_);
+  gate_ = std::make_unique<RequestGate>(node_.env.clock(), *executors_[0],
+                                        node_.options.request_timeout_ns);
+  node_.pool = std::make_unique<env::BlockingPool>(node_.env, "pool", kPoolThreads);
+  node_.remover = std::make_unique<StateRemover>(*node_.pool);
   make_snapshot_store();
-  MR_RETURN_IF_ERROR(snapshots_->open());
-  for (uint32_t i = 0; i < options_.workers; ++i) {
-    workers_.push_back(std::make_unique<Worker>(i, *executors_[i], *this));
+  MR_RETURN_IF_ERROR(node_.snapshots->open());
+  for (uint32_t i = 0; i < node_.options.workers; ++i) {
+    node_.workers.push_back(std::make_unique<Worker>(i, *executors_[i], node_));
   }
   make_disk_guard();  // The workers use it from the start.
   MR_RETURN_IF_ERROR(open_workers());
-  MR_RETURN_IF_ERROR(snapshots_->retain(
-      recovered_, [this](GroupId group) { return !workers_[worker_of(group)]->recovered_any(); }));
-  disk_->start();
+  MR_RETURN_IF_ERROR(node_.snapshots->retain(
+      recovered_, [this](GroupId group) { return !node_.owner_of(group).recovered_any(); }));
+  node_.disk->start();
   MR_RETURN_IF_ERROR(start_transport());
   find_leftovers();
   return Status::ok();
@@ -219,19 +203,19 @@ Status NodeHostImpl::open() {
 
 /// Runs after the start and does not delay it, because listing an engine's groups reads the disk.
 void NodeHostImpl::find_leftovers() {
-  pool_->post(env::BlockingPool::Lane::kBulk, [this] {
-    std::vector<std::vector<GroupId>> found(workers_.size());
-    for (StateMachineEngine* engine : options_.engines) {
+  node_.pool->post(env::BlockingPool::Lane::kBulk, [this] {
+    std::vector<std::vector<GroupId>> found(node_.workers.size());
+    for (StateMachineEngine* engine : node_.options.engines) {
       auto groups = engine->groups();
       if (!groups) {
-        listener_.log(raft::LogLevel::kWarn, groups.status().message());
+        node_.listener.log(raft::LogLevel::kWarn, groups.status().message());
         continue;
       }
       for (const GroupId group : *groups) found[worker_of(group)].push_back(group);
     }
     for (size_t i = 0; i < found.size(); ++i) {
       if (found[i].empty()) continue;
-      Worker& worker = *workers_[i];
+      Worker& worker = *node_.workers[i];
       worker.executor().post(
           [&worker, groups = std::move(found[i])] { worker.drop_leftovers(groups); });
     }
@@ -241,39 +225,40 @@ void NodeHostImpl::find_leftovers() {
 void NodeHostImpl::make_disk_guard() {
   DiskGuard::Hooks hooks;
   hooks.changed = [this](DiskState state, const std::string& text) { disk_changed(state, text); };
-  hooks.reclaim = options_.reclaim_space;
-  hooks.lost = [this](const Status& status) { listener_.on_fatal(status); };
-  disk_ = std::make_unique<DiskGuard>(env_, options_.state_dir, options_.log_segment_bytes,
-                                      options_.identity.node, std::move(hooks));
+  hooks.reclaim = node_.options.reclaim_space;
+  hooks.lost = [this](const Status& status) { node_.listener.on_fatal(status); };
+  node_.disk = std::make_unique<DiskGuard>(node_.env, node_.options.state_dir,
+                                           node_.options.log_segment_bytes,
+                                           node_.options.identity.node, std::move(hooks));
 }
 
 void NodeHostImpl::disk_changed(DiskState state, const std::string& text) {
-  listener_.on_disk_state(state, text);
+  node_.listener.on_disk_state(state, text);
   const bool was_ok = std::exchange(disk_is_ok_, state == DiskState::kOk);
   // The disk may go from ok to critical at once, without being low in between.
   if (disk_is_ok_ || !was_ok) return;
   // Other nodes may have space. Done once: if the next leader has none either, it does the same.
-  for (auto& worker : workers_) {
+  for (auto& worker : node_.workers) {
     worker->executor().post([&worker = *worker] { (void)worker.transfer_leadership_away(); });
   }
 }
 
 /// In parallel, since each worker reads its own log.
 Status NodeHostImpl::open_workers() {
-  std::vector<Status> opened(workers_.size());
-  for (size_t i = 0; i < workers_.size(); ++i) {
-    workers_[i]->executor().post([&, i] { opened[i] = workers_[i]->open(); });
+  std::vector<Status> opened(node_.workers.size());
+  for (size_t i = 0; i < node_.workers.size(); ++i) {
+    node_.workers[i]->executor().post([&, i] { opened[i] = node_.workers[i]->open(); });
   }
-  for (auto& worker : workers_) worker->executor().run_and_wait([] {});
-  for (size_t i = 0; i < workers_.size(); ++i) {
+  for (auto& worker : node_.workers) worker->executor().run_and_wait([] {});
+  for (size_t i = 0; i < node_.workers.size(); ++i) {
     MR_RETURN_IF_ERROR(opened[i]);
-    for (const auto& replica : workers_[i]->replicas()) recovered_.push_back(replica);
+    for (const auto& replica : node_.workers[i]->replicas()) recovered_.push_back(replica);
   }
   return Status::ok();
 }
 
 void NodeHostImpl::make_snapshot_store() {
-  snapshot_executor_ = env_.start_executor("snapshots");
+  snapshot_executor_ = node_.env.start_executor("snapshots");
   SnapshotStore::Hooks hooks;
   hooks.admit = [this](const wire::SnapshotHeader& header,
                        Callback<void(Result<SnapshotStore::Destination>)> done) {
@@ -288,36 +273,37 @@ void NodeHostImpl::make_snapshot_store() {
       taken(worker.snapshot_arrived(header, std::move(writer)));
     });
   };
-  hooks.check_headroom = [this] { return disk_->check_headroom(); };
-  snapshots_ = std::make_unique<SnapshotStore>(env_.file_system(), options_.state_dir + "/snap",
-                                               *snapshot_executor_, std::move(hooks));
+  hooks.check_headroom = [this] { return node_.disk->check_headroom(); };
+  node_.snapshots =
+      std::make_unique<SnapshotStore>(node_.env.file_system(), node_.options.state_dir + "/snap",
+                                      *snapshot_executor_, std::move(hooks));
 }
 
 Status NodeHostImpl::start_transport() {
   transport::TransportOptions options;
-  options.identity = options_.identity;
-  options.listen = options_.listen;
-  for (auto& worker : workers_) {
+  options.identity = node_.options.identity;
+  options.listen = node_.options.listen;
+  for (auto& worker : node_.workers) {
     options.workers.push_back(&worker->executor());
     options.receivers.push_back(worker.get());
     options.recovered.push_back(worker->durable_sequence());  // The worker does not run yet.
   }
-  options.boots = options_.boots;
-  options.raft_address = options_.raft_address;
-  options.on_boots_changed = std::bind_front(&HostListener::on_boots_changed, &listener_);
-  options.on_state_rollback = std::bind_front(&HostListener::on_state_rollback, &listener_);
-  options.on_address = std::bind_front(&HostListener::on_address, &listener_);
-  options.on_unknown_caller = std::bind_front(&HostListener::on_unknown_caller, &listener_);
-  options.connections_max = options_.connections_max;
+  options.boots = node_.options.boots;
+  options.raft_address = node_.options.raft_address;
+  options.on_boots_changed = std::bind_front(&HostListener::on_boots_changed, &node_.listener);
+  options.on_state_rollback = std::bind_front(&HostListener::on_state_rollback, &node_.listener);
+  options.on_address = std::bind_front(&HostListener::on_address, &node_.listener);
+  options.on_unknown_caller = std::bind_front(&HostListener::on_unknown_caller, &node_.listener);
+  options.connections_max = node_.options.connections_max;
   // Half for bulk, and as much for urgent messages.
-  options.send_queue_bytes_max = options_.worker_buffer_bytes() / 2;
-  options.snapshot_receiver = snapshots_.get();
+  options.send_queue_bytes_max = node_.options.worker_buffer_bytes() / 2;
+  options.snapshot_receiver = node_.snapshots.get();
   options.snapshot_executor = snapshot_executor_.get();
-  options.snapshot_bytes_per_second = options_.snapshot_bytes_per_second;
-  auto transport = transport::Transport::start(std::move(options), env_);
+  options.snapshot_bytes_per_second = node_.options.snapshot_bytes_per_second;
+  auto transport = transport::Transport::start(std::move(options), node_.env);
   if (!transport) return transport.status();
-  transport_ = std::move(*transport);
-  for (auto& worker : workers_) {
+  node_.transport = std::move(*transport);
+  for (auto& worker : node_.workers) {
     worker->executor().run_and_wait([&] { worker->start(); });
   }
   return Status::ok();
@@ -327,17 +313,17 @@ void NodeHostImpl::stop() {
   if (stopped_) return;
   stopped_ = true;
   if (gate_) gate_->stop();
-  if (disk_) disk_->stop();
-  for (auto& worker : workers_) {
+  if (node_.disk) node_.disk->stop();
+  for (auto& worker : node_.workers) {
     worker->executor().run_and_wait([&] { worker->close(); });
   }
-  if (transport_) transport_->stop();
-  if (pool_) pool_->stop();
+  if (node_.transport) node_.transport->stop();
+  if (node_.pool) node_.pool->stop();
   if (snapshot_executor_) snapshot_executor_->stop();
   for (auto& executor : executors_) executor->stop();
-  transport_.reset();
-  workers_.clear();
-  snapshots_.reset();
+  node_.transport.reset();
+  node_.workers.clear();
+  node_.snapshots.reset();
 }
 
 // -- Data.
@@ -353,10 +339,10 @@ void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& repl
   if (command.empty() || command.size() > limits::kProposalBytesMax) {
     return refuse({StatusCode::kTooLarge, "the command is empty or larger than a proposal may be"});
   }
-  if (disk_->low() && options_.increases_state_size &&
-      options_.increases_state_size(group, command.view())) {
+  if (node_.disk->low() && node_.options.increases_state_size &&
+      node_.options.increases_state_size(group, command.view())) {
     MR_COVERAGE("write refused over a full disk");
-    return refuse(disk_->no_space_status());
+    return refuse(node_.disk->no_space_status());
   }
   // The command stays in memory for long, so it must not keep a large receive buffer alive.
   command = std::move(command).trimmed();
@@ -375,7 +361,7 @@ void NodeHostImpl::pass_write(GroupId group, SharedBytes command, env::Executor&
                               Callback<void(WriteResult)> done) {
   const uint32_t checksum =
       raft::payload_checksum(raft::group_checksum_seed(group), command.view());
-  Worker& worker = owner(group);
+  Worker& worker = node_.owner_of(group);
   if (&reply_on == &worker.executor() && reply_on.in_executor()) {
     worker.write(group, std::move(command), checksum, std::move(done));
     return;
@@ -388,13 +374,13 @@ void NodeHostImpl::pass_write(GroupId group, SharedBytes command, env::Executor&
 
 void NodeHostImpl::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
   if (gate_->passes(group)) return pass_read(group, mode, std::move(done));
-  gate_->wait(group, 0,
-              [this, group, mode, done = std::move(done)](const Status& admitted) mutable {
-                if (admitted) return pass_read(group, mode, std::move(done));
-                ReadPermit permit;
-                permit.status = admitted;
-                env::posted_to(owner(group).executor(), std::move(done))(std::move(permit));
-              });
+  gate_->wait(
+      group, 0, [this, group, mode, done = std::move(done)](const Status& admitted) mutable {
+        if (admitted) return pass_read(group, mode, std::move(done));
+        ReadPermit permit;
+        permit.status = admitted;
+        env::posted_to(node_.owner_of(group).executor(), std::move(done))(std::move(permit));
+      });
 }
 
 void NodeHostImpl::pass_read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
@@ -428,11 +414,11 @@ void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done
   // Everything is read on the workers: when `done` runs, the host may be gone.
   const auto visit = [this](Worker& worker, HostStats& sum) {
     sum.add(worker.stats());
-    if (&worker != workers_.back().get()) return;
-    if (transport_) sum.transport = transport_->stats();
-    sum.disk_free_bytes = disk_->free_bytes();
-    sum.disk_free_files = disk_->free_files();
-    sum.disk_state = disk_->state();
+    if (&worker != node_.workers.back().get()) return;
+    if (node_.transport) sum.transport = node_.transport->stats();
+    sum.disk_free_bytes = node_.disk->free_bytes();
+    sum.disk_free_files = node_.disk->free_files();
+    sum.disk_state = node_.disk->state();
   };
   gather(HostStats(), visit, env::posted_to(reply_on, std::move(done)));
 }
@@ -441,7 +427,7 @@ void NodeHostImpl::ask(NodeId node, wire::RequestKind kind, SharedBytes payload,
                        env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) {
   if (kind == wire::RequestKind::kKeys && reply_on.in_executor()) {
     // These carry the load of clients, which must not all go through one worker.
-    for (const auto& worker : workers_) {
+    for (const auto& worker : node_.workers) {
       if (&worker->executor() != &reply_on) continue;
       return worker->ask(node, kind, std::move(payload), timeout_ns,
                          env::posted_to(reply_on, std::move(done)));
@@ -455,7 +441,7 @@ void NodeHostImpl::ask(NodeId node, wire::RequestKind kind, SharedBytes payload,
 std::optional<int64_t> NodeHostImpl::longest_stall_ns(
     std::optional<env::MonotonicTime> (Worker::*since)() const) const {
   std::optional<int64_t> longest;
-  for (const auto& worker : workers_) {
+  for (const auto& worker : node_.workers) {
     const auto began = ((*worker).*since)();
     if (began) longest = std::max(longest.value_or(0), now() - *began);
   }
@@ -464,7 +450,7 @@ std::optional<int64_t> NodeHostImpl::longest_stall_ns(
 
 uint64_t NodeHostImpl::replicas_to_upgrade() const {
   uint64_t sum = 0;
-  for (const auto& worker : workers_) sum += worker->replicas_to_upgrade();
+  for (const auto& worker : node_.workers) sum += worker->replicas_to_upgrade();
   return sum;
 }
 
@@ -479,8 +465,8 @@ void NodeHostImpl::drain(int64_t timeout_ns, env::Executor& reply_on, Callback<v
 
 void NodeHostImpl::check_drained(env::MonotonicTime deadline, std::shared_ptr<Task> done) {
   auto busy = std::make_shared<std::atomic<size_t>>(0);
-  auto missing = std::make_shared<std::atomic<size_t>>(workers_.size());
-  for (auto& worker : workers_) {
+  auto missing = std::make_shared<std::atomic<size_t>>(node_.workers.size());
+  for (auto& worker : node_.workers) {
     worker->executor().post([this, &worker = *worker, busy, missing, deadline, done] {
       busy->fetch_add(worker.transfer_leadership_away());
       if (missing->fetch_sub(1) > 1) return;
@@ -488,13 +474,20 @@ void NodeHostImpl::check_drained(env::MonotonicTime deadline, std::shared_ptr<Ta
         (*done)();
         return;
       }
-      worker.executor().run_at(now() + options_.heartbeat_ns / 5,
+      worker.executor().run_at(now() + node_.options.heartbeat_ns / 5,
                                [this, deadline, done] { check_drained(deadline, done); });
     });
   }
 }
 
 }  // namespace
+
+SharedParts::SharedParts(HostOptions given, env::Environment& environment, HostListener& owner)
+    : options(std::move(given)),
+      env(environment),
+      listener(owner),
+      pulses(options.workers, options.identity.incarnation),
+      nursery(options.was_destroyed) {}
 
 Result<std::unique_ptr<NodeHost>> NodeHost::start(HostOptions options, env::Environment& env,
                                                   HostListener& listener) {

@@ -3,7 +3,8 @@
 
 #include <atomic>
 #include <cstdint>
-#include <utility>
+#include <memory>
+#include <vector>
 
 #include "env/blocking_pool.h"
 #include "env/env.h"
@@ -14,6 +15,7 @@
 #include "host/worker/flush_pacer.h"
 #include "host/worker/nursery.h"
 #include "host/worker/state_remover.h"
+#include "host/worker/worker_count.h"
 #include "nodes/liveness/pulse_board.h"
 #include "transport/transport.h"
 
@@ -21,41 +23,29 @@ namespace multiraft::host {
 
 class Worker;
 
-/// The node as seen by its workers. Any thread.
-class SharedParts {
- public:
-  virtual ~SharedParts() = default;
-  SharedParts(const SharedParts&) = delete;
-  SharedParts& operator=(const SharedParts&) = delete;
+/// The node as seen by its workers. The host makes the parts when it starts; after that they may be
+/// used on any thread.
+struct SharedParts {
+  SharedParts(HostOptions given, env::Environment& environment, HostListener& owner);
 
-  const HostOptions& options() const { return options_; }
-  env::Environment& env() { return env_; }
-  HostListener& listener() { return listener_; }
-  nodes::PulseBoard& pulses() { return pulses_; }
+  uint32_t worker_of(GroupId group) const {
+    return worker_of_group(group, static_cast<uint32_t>(workers.size()));
+  }
+  Worker& owner_of(GroupId group) const { return *workers[worker_of(group)]; }
 
-  virtual uint32_t worker_of(GroupId group) const = 0;
-  virtual Worker& worker(uint32_t index) = 0;
-  virtual transport::Transport& transport() = 0;
-  virtual SnapshotStore& snapshots() = 0;
-  virtual StateRemover& remover() = 0;
-  virtual Nursery& nursery() = 0;
-  virtual env::BlockingPool& pool() = 0;
-  virtual const DiskGuard& disk() const = 0;
-  virtual FlushPacer& flushes() = 0;
-  /// Number of snapshots that all workers are sending at the moment.
-  virtual std::atomic<uint32_t>& snapshots_sending() = 0;
-
- protected:
-  SharedParts(HostOptions options, env::Environment& env, HostListener& listener)
-      : options_(std::move(options)),
-        env_(env),
-        listener_(listener),
-        pulses_(options_.workers, options_.identity.incarnation) {}
-
-  HostOptions options_;
-  env::Environment& env_;
-  HostListener& listener_;
-  nodes::PulseBoard pulses_;
+  HostOptions options;
+  env::Environment& env;
+  HostListener& listener;
+  nodes::PulseBoard pulses;
+  std::unique_ptr<SnapshotStore> snapshots;
+  std::unique_ptr<DiskGuard> disk;
+  FlushPacer flushes;
+  std::atomic<uint32_t> snapshots_sending{0};  ///< By all workers, at the moment.
+  std::unique_ptr<env::BlockingPool> pool;
+  std::unique_ptr<StateRemover> remover;
+  Nursery nursery;
+  std::vector<std::unique_ptr<Worker>> workers;
+  std::unique_ptr<transport::Transport> transport;
 };
 
 }  // namespace multiraft::host

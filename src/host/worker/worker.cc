@@ -30,19 +30,19 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
     : index_(index),
       executor_(executor),
       node_(node),
-      random_(node.env().random_u64()),
-      admission_(admission_limits(node.options())),
-      lanes_(index, node.options(), node.env().clock(), node.listener()),
-      disk_(node.options().identity.node, log_directory(node.options(), index),
-            node.options().election_ns, node.listener()),
-      log_trimmer_(node.options()),
-      liveness_(static_cast<uint32_t>(node.options().election_ns / node.options().heartbeat_ns)),
-      former_states_(node.remover(), node.options(), node.env(), executor, node.listener(),
+      random_(node.env.random_u64()),
+      admission_(admission_limits(node.options)),
+      lanes_(index, node.options, node.env.clock(), node.listener),
+      disk_(node.options.identity.node, log_directory(node.options, index),
+            node.options.election_ns, node.listener),
+      log_trimmer_(node.options),
+      liveness_(static_cast<uint32_t>(node.options.election_ns / node.options.heartbeat_ns)),
+      former_states_(*node.remover, node.options, node.env, executor, node.listener,
                      [this](const Status& status) { fatal(status); }),
-      campaigns_(3 * node.options().heartbeat_ns),
-      schedule_(executor, node.env().clock(), {[this] { turn(); }, [this] { tick(); }}),
-      starting_(node.options()),
-      mail_(node.options().workers),
+      campaigns_(3 * node.options.heartbeat_ns),
+      schedule_(executor, node.env.clock(), {[this] { turn(); }, [this] { tick(); }}),
+      starting_(node.options),
+      mail_(node.options.workers),
       arrival_([this](const std::string& text) { warn(text); }),
       requests_(
           index, random_.next(),
@@ -57,7 +57,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
           [this](GroupId group, const WriteResult& result) {
             if (Replica* replica = replicas_.find(group)) replica->applied_at_leader(result);
           }),
-      core_log_(node.listener()) {}
+      core_log_(node.listener) {}
 
 Worker::~Worker() { lifetime_.end(); }
 
@@ -73,7 +73,7 @@ Status Worker::open() {
   log_options.cache_bytes = options().worker_buffer_bytes();
   log_options.thread_name = "log-" + std::to_string(index_);
   auto opened =
-      log::Log::open(log_options, node_.env(), executor_, [this](Status status) { fatal(status); });
+      log::Log::open(log_options, node_.env, executor_, [this](Status status) { fatal(status); });
   if (!opened) return opened.status();
   log_ = std::move(*opened);
   log_->notify_when_read([this](GroupId group) {
@@ -84,7 +84,7 @@ Status Worker::open() {
   for (GroupId group : log_->groups()) {
     MR_RETURN_IF_ERROR(open_group(group));
     const Replica& replica = *replicas_.find(group);
-    (void)node_.nursery().occupy(group, replica.replica(), replica.unfilled());
+    (void)node_.nursery.occupy(group, replica.replica(), replica.unfilled());
   }
   recovered_any_ = replicas_.size() > 0;
   return Status::ok();
@@ -104,7 +104,7 @@ void Worker::warn_of(const log::LogStats& stats) {
 }
 
 void Worker::start() {
-  transport_ = &node_.transport().worker(index_);
+  transport_ = &node_.transport->worker(index_);
   schedule_.start(options().heartbeat_ns);
   // After a restart of all nodes no group has a leader. Elect soon, but at different times, so that
   // ten thousand groups do not campaign at once (trap 48).
@@ -270,12 +270,12 @@ void Worker::run_blocking(Replica& replica, Task work, Callback<void(Replica&)> 
         waiting->lane->read_ended(*waiting);
         done(*waiting);
       });
-  node_.pool().post(env::BlockingPool::Lane::kUrgent,
-                    [progress = replica.lane->read_began(replica, now()), work = std::move(work),
-                     ended = std::move(ended)]() mutable {
-                      progress->run(work);
-                      ended();
-                    });
+  node_.pool->post(env::BlockingPool::Lane::kUrgent,
+                   [progress = replica.lane->read_began(replica, now()), work = std::move(work),
+                    ended = std::move(ended)]() mutable {
+                     progress->run(work);
+                     ended();
+                   });
 }
 
 }  // namespace multiraft::host

@@ -120,28 +120,26 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   }
 
   // -- ReplicaContext
-  bool disk_low() const override { return node_.disk().low(); }
+  bool disk_low() const override { return node_.disk->low(); }
   bool disk_stalled() const override { return disk_.stalled(); }
   bool disk_stall_is_long() const override { return disk_.stall_is_long(); }
   std::string disk_stall_message() const override { return disk_.message(*log_, now()); }
   std::string engine_stall_text(const EngineLane& lane) const override {
     return lanes_.stall_message(lane);
   }
-  const HostOptions& options() const override { return node_.options(); }
-  HostListener& listener() override { return node_.listener(); }
+  const HostOptions& options() const override { return node_.options; }
+  HostListener& listener() override { return node_.listener; }
   log::Log& log() override { return *log_; }
-  Nursery& nursery() override { return node_.nursery(); }
+  Nursery& nursery() override { return node_.nursery; }
   Admission& admission() override { return admission_; }
   TurnBudget& turn_budget() override { return turn_budget_; }
-  env::MonotonicTime now() const override { return node_.env().clock().now(); }
+  env::MonotonicTime now() const override { return node_.env.clock().now(); }
   uint64_t wall_ms() const override {
     const env::Clock* given = options().command_clock;
-    const env::Clock& clock = given != nullptr ? *given : node_.env().clock();
+    const env::Clock& clock = given != nullptr ? *given : node_.env.clock();
     return static_cast<uint64_t>(clock.wall_ns() / env::kMillisecond);
   }
-  env::MonotonicTime now_since_boot() const override {
-    return node_.env().clock().now_since_boot();
-  }
+  env::MonotonicTime now_since_boot() const override { return node_.env.clock().now_since_boot(); }
   bool is_connected(NodeId node) const override;
   uint64_t random_u64() override { return random_.next(); }
   Replica* find(GroupId group, ReplicaId replica) override {

@@ -35,7 +35,7 @@ void Worker::make_offspring(Replica& parent, const StateMachineEngine::Birth& bi
   Task done = posted_here([this, group = parent.id(), id = parent.replica(), child] {
     if (Replica* const waiting = find(group, id)) waiting->birth_done(child);
   });
-  Worker& owner = node_.worker(node_.worker_of(child));
+  Worker& owner = node_.owner_of(child);
   auto start = [&owner, child, birth, leads, done = std::move(done)]() mutable {
     owner.starting_.newborns[child] = {birth, leads, std::move(done), nullptr};
     owner.open_newborn(child);
@@ -92,7 +92,7 @@ void Worker::start_newborn(GroupId group) {
   auto born = [this, id = newborn.birth.replica, group, leads = newborn.leads,
                done = std::move(newborn.done)]() mutable {
     options().engine(group).forget_birth(group);
-    node_.nursery().born(group);
+    node_.nursery.born(group);
     listener().on_born(group, id);
     done();
     if (leads) lead_first(group, id);
@@ -106,7 +106,7 @@ void Worker::start_newborn(GroupId group) {
 }
 
 bool Worker::is_unborn(GroupId group) {
-  return !closed() && !replicas_.find(group) && node_.nursery().awaits(group);
+  return !closed() && !replicas_.find(group) && node_.nursery.awaits(group);
 }
 
 /// The other members wait for their flushes too, so a refused request would only travel between

@@ -9,12 +9,10 @@
 
 namespace multiraft::host {
 
-void Worker::on_pulse(NodeId from, const wire::Pulse& pulse) {
-  node_.pulses().received(from, pulse);
-}
+void Worker::on_pulse(NodeId from, const wire::Pulse& pulse) { node_.pulses.received(from, pulse); }
 
 void Worker::exchange_pulses() {
-  nodes::PulseBoard& board = node_.pulses();
+  nodes::PulseBoard& board = node_.pulses;
   if (!disk_.stalled()) board.worker_is_well(index_);
   if (index_ == 0) {
     if (const auto pulse = board.next_pulse()) transport_->send_to_all(*pulse);
@@ -36,13 +34,13 @@ void Worker::wake_groups_with(NodeId node) {
 }
 
 bool Worker::is_connected(NodeId node) const {
-  return node_.transport().contact(node).alive(now(), 2 * options().election_ns);
+  return node_.transport->contact(node).alive(now(), 2 * options().election_ns);
 }
 
 void Worker::note_stopped(const Replica& replica) {
   replicas_.note_stopped(replica.id());
   // The replica sends nothing any more, and its followers may hibernate.
-  node_.pulses().begin_new_epoch();
+  node_.pulses.begin_new_epoch();
 }
 
 void Worker::leaders_down(NodeId node) {

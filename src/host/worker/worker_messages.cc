@@ -46,7 +46,7 @@ void Worker::on_message(NodeId from, wire::GroupMessage message) {
 void Worker::on_batch_end(NodeId) {
   for (uint32_t owner = 0; owner < mail_.size(); ++owner) {
     if (mail_[owner].empty()) continue;
-    Worker& other = node_.worker(owner);
+    Worker& other = *node_.workers[owner];
     other.executor().post([&other, watch = other.lifetime_.watch(),
                            mail = std::exchange(mail_[owner], {})]() mutable {
       if (watch.ended() || !other.running()) return;
@@ -94,7 +94,7 @@ void Worker::deliver_early(GroupId group) {
 void Worker::on_request(const transport::Process& from, wire::Request request) {
   if (!running()) return;
   if (request.kind == wire::RequestKind::kPropose) {
-    Worker& owner = node_.worker(node_.worker_of(request.group));
+    Worker& owner = node_.owner_of(request.group);
     if (&owner == this) {
       propose_for(from, std::move(request));
       return;
@@ -153,10 +153,10 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
     return answer(WriteResult::failure(
         Status(StatusCode::kUnavailable, "the command failed its checksum on arrival")));
   }
-  if (node_.disk().low() && options().increases_state_size &&
+  if (node_.disk->low() && options().increases_state_size &&
       options().increases_state_size(id, request.payload.view())) {
     MR_COVERAGE("forwarded write refused over a full disk");
-    return answer(WriteResult::failure(node_.disk().no_space_status()));
+    return answer(WriteResult::failure(node_.disk->no_space_status()));
   }
   ++counts_.sums.writes;
   PendingWrite write;
@@ -206,7 +206,7 @@ void Worker::on_response(NodeId from, wire::Response response) {
     return;
   }
   if (asker >= options().workers) return;
-  Worker& other = node_.worker(asker);
+  Worker& other = *node_.workers[asker];
   other.executor().post(
       [&other, watch = other.open_.watch(), from, response = std::move(response)] {
         if (!watch.ended()) other.requests_.answered(from, response);

@@ -35,8 +35,8 @@ Status Worker::open_group(GroupId group) {
     const auto announced = group_log.announced_install();
     const bool is_empty =
         !group_log.last_index() && !(announced && announced->index == kOffspringIndex);
-    MR_RETURN_IF_ERROR(node_.snapshots().load_state(group, group_log.replica(), **state_machine,
-                                                    is_empty ? kOffspringIndex : LogIndex()));
+    MR_RETURN_IF_ERROR(node_.snapshots->load_state(group, group_log.replica(), **state_machine,
+                                                   is_empty ? kOffspringIndex : LogIndex()));
     saved = (*state_machine)->applied_index();
   }
   auto replica = Replica::start(*this, group_log, std::move(*state_machine), saved);
@@ -61,7 +61,7 @@ void Worker::create_replica(GroupId group, ReplicaId id, const raft::Snapshot& l
                             Callback<void(Status)> done) {
   if (const Status status = check_create(group); !status) return done(status);
   // Reserve the group, so that no split creates a replica whose state clear() would delete.
-  if (!node_.nursery().occupy(group, id, /*empty=*/false)) {
+  if (!node_.nursery.occupy(group, id, /*empty=*/false)) {
     MR_COVERAGE("creation of a replica that a split is making");
     return done(Status(StatusCode::kUnavailable, "a split is about to create the replica"));
   }
@@ -71,10 +71,10 @@ void Worker::create_replica(GroupId group, ReplicaId id, const raft::Snapshot& l
         if (made) made = check_create(group);
         if (made) made = make_replica(group, id, log_start);
         if (!made) {
-          if (!former_states_.has(group)) node_.nursery().release(group);
+          if (!former_states_.has(group)) node_.nursery.release(group);
           return done(made);
         }
-        (void)node_.nursery().occupy(group, id, /*empty=*/log_start.index == LogIndex{});
+        (void)node_.nursery.occupy(group, id, /*empty=*/log_start.index == LogIndex{});
         when_durable(group, [done = std::move(done)]() mutable { done(Status::ok()); });
         schedule_.turn_soon();
       });
@@ -114,10 +114,10 @@ void Worker::destroy_replica(GroupId group, ReplicaId id, Callback<void(Status)>
                                  destroy_replica(group, id, std::move(done));
                                });
   }
-  if (node_.nursery().awaits(group)) return destroy_later(group, id, std::move(done));
+  if (node_.nursery.awaits(group)) return destroy_later(group, id, std::move(done));
   Replica* const doomed = find(group, id);
   if (!doomed) return done(Status::ok());
-  if (doomed->dividing() || !node_.nursery().occupy(group, id, /*empty=*/false)) {
+  if (doomed->dividing() || !node_.nursery.occupy(group, id, /*empty=*/false)) {
     return destroy_later(group, id, std::move(done));
   }
   doomed->fail_all(Status(StatusCode::kNotFound, "the replica was removed from this node"));
@@ -138,7 +138,7 @@ void Worker::destroy_later(GroupId group, ReplicaId id, Callback<void(Status)> d
 
 void Worker::release_when_dropped(GroupId group) {
   former_states_.wait(group, [this, group](const Status& dropped) {
-    if (dropped) node_.nursery().release(group);
+    if (dropped) node_.nursery.release(group);
   });
 }
 
@@ -146,7 +146,7 @@ void Worker::release_when_dropped(GroupId group) {
 // state would be an error.
 void Worker::remove_from_log(GroupId group, ReplicaId id) {
   auto drop_state = [this, group, id] {
-    node_.snapshots().forget(group, id);
+    node_.snapshots->forget(group, id);
     former_states_.drop(group);
   };
   const Status removed = log_->remove_group(group, if_alive(open_, drop_state));
@@ -165,7 +165,7 @@ void Worker::drop_leftovers(const std::vector<GroupId>& groups) {
   }
   for (const GroupId group : groups) {
     if (replicas_.find(group) || former_states_.has(group)) continue;
-    if (!node_.nursery().occupy(group, {}, /*empty=*/false)) continue;
+    if (!node_.nursery.occupy(group, {}, /*empty=*/false)) continue;
     MR_COVERAGE("state of a removed replica found at start");
     warn("group " + to_string(group) +
          ": data of a removed replica is left over from the last run and is being deleted");

@@ -26,23 +26,23 @@ class ReaderSource final : public transport::ChunkSource {
 }  // namespace
 
 bool Worker::may_send_snapshot() const {
-  return node_.snapshots_sending().load(std::memory_order_relaxed) < limits::kSnapshotsSendingMax;
+  return node_.snapshots_sending.load(std::memory_order_relaxed) < limits::kSnapshotsSendingMax;
 }
 
 void Worker::request_flush(StateMachineEngine& engine) {
-  if (node_.flushes().take(engine, now(), disk_low())) engine.request_flush();
+  if (node_.flushes.take(engine, now(), disk_low())) engine.request_flush();
 }
 
 void Worker::send_snapshot(Replica& group, const raft::Message& message, uint64_t stream,
                            std::unique_ptr<SnapshotReader> reader) {
-  ++node_.snapshots_sending();
+  ++node_.snapshots_sending;
   const wire::SnapshotHeader header{group.id(),   message.from, message.to,
                                     message.term, stream,       *message.snapshot};
-  node_.transport().send_snapshot(
+  node_.transport->send_snapshot(
       message.to.node(), header, std::make_unique<ReaderSource>(std::move(reader)), executor_,
       [this, watch = open_.watch(), header](Status status) {
         if (watch.ended()) return;
-        --node_.snapshots_sending();
+        --node_.snapshots_sending;
         // A member that already has the whole snapshot continues with the log.
         const bool taken = status || status.code() == StatusCode::kAlreadyExists;
         if (status) ++counts_.sums.snapshots_sent;
@@ -63,7 +63,7 @@ void Worker::save_state(GroupId group, ReplicaId replica, const raft::Snapshot& 
     if (!status && status.code() != StatusCode::kNoSpace) return fatal(status);
     if (Replica* self = find(group, replica)) self->state_saved(index, status.is_ok(), bytes);
   };
-  node_.snapshots().save_state(group, replica, position, std::move(reader), posted_here(saved));
+  node_.snapshots->save_state(group, replica, position, std::move(reader), posted_here(saved));
 }
 
 void Worker::save_first_state(GroupId group, ReplicaId id, const raft::Snapshot& position,
@@ -75,7 +75,7 @@ void Worker::save_first_state(GroupId group, ReplicaId id, const raft::Snapshot&
     if (status.code() != StatusCode::kNoSpace) return fatal(status);
     after(StateSaver::kPauseNs, group, again);
   };
-  node_.snapshots().save_state(group, id, position, std::move(*reader), posted_here(saved));
+  node_.snapshots->save_state(group, id, position, std::move(*reader), posted_here(saved));
 }
 
 void Worker::install_received(Replica& group, std::unique_ptr<SnapshotWriter> writer,
@@ -84,8 +84,8 @@ void Worker::install_received(Replica& group, std::unique_ptr<SnapshotWriter> wr
                     done = std::move(done)](const Status& status) mutable {
     if (Replica* self = find(id, replica)) done(*self, status);
   };
-  node_.snapshots().install_received(group.id(), std::move(writer),
-                                     posted_here(std::move(installed)));
+  node_.snapshots->install_received(group.id(), std::move(writer),
+                                    posted_here(std::move(installed)));
 }
 
 void Worker::restart_from_disk(Replica& replica) {

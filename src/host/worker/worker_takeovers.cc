@@ -90,9 +90,9 @@ void Worker::begin_successor(GroupId group) {
   auto successor = Replica::start(*this, *log, std::move(state), saved);
   if (!successor) return fatal(successor.status());
   add(std::move(*successor));
-  (void)node_.nursery().occupy(group, takeover.to, /*empty=*/false);
+  (void)node_.nursery.occupy(group, takeover.to, /*empty=*/false);
   auto replaced = [this, group, from = takeover.from, done = std::move(takeover.done)]() mutable {
-    node_.snapshots().forget(group, from);
+    node_.snapshots->forget(group, from);
     done(Status::ok());
   };
   when_durable(group, if_alive(open_, std::move(replaced)));
