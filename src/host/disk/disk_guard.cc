@@ -53,22 +53,16 @@ DiskState DiskGauge::state() const {
 
 DiskState DiskGauge::update(uint64_t free_bytes, uint64_t free_files) {
   files_low_ = free_files < (files_low_ ? thresholds_.ok_files : thresholds_.low_files);
-  switch (bytes_state_) {
-    case DiskState::kOk:
-    case DiskState::kLow:
-      if (free_bytes < thresholds_.critical_bytes) {
-        bytes_state_ = DiskState::kCritical;
-      } else if (free_bytes < thresholds_.low_bytes) {
-        bytes_state_ = DiskState::kLow;
-      } else if (free_bytes >= thresholds_.ok_bytes) {
-        bytes_state_ = DiskState::kOk;
-      }
-      break;
-    case DiskState::kCritical:
-      // There must also be space for the reserve file, which is created again.
-      if (free_bytes >= thresholds_.ok_bytes + thresholds_.reserve_bytes)
-        bytes_state_ = DiskState::kOk;
-      break;
+  if (bytes_state_ == DiskState::kCritical) {
+    // There must also be space for the reserve file, which is created again.
+    if (free_bytes >= thresholds_.ok_bytes + thresholds_.reserve_bytes)
+      bytes_state_ = DiskState::kOk;
+  } else if (free_bytes < thresholds_.critical_bytes) {
+    bytes_state_ = DiskState::kCritical;
+  } else if (free_bytes < thresholds_.low_bytes) {
+    bytes_state_ = DiskState::kLow;
+  } else if (free_bytes >= thresholds_.ok_bytes) {
+    bytes_state_ = DiskState::kOk;
   }
   return state();
 }

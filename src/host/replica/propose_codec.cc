@@ -1,22 +1,15 @@
 #include "host/replica/propose_codec.h"
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 
 namespace multiraft::host {
 
 SharedBytes encode_write_result(const WriteResult& result) {
-  std::string out;
-  ByteWriter w(out);
-  w.u64(result.leader.value);
-  if (result.status.is_ok()) {
-    w.u64(result.index.value);
-    w.u64(result.term.value);
-    w.u64(result.result.code);
-    w.bytes(result.result.data);
-  } else {
-    w.bytes(result.status.message());
+  if (!result.status) {
+    return SharedBytes::copy_of(encode_fields(result.leader) + result.status.message());
   }
-  return SharedBytes::copy_of(out);
+  std::string out = encode_fields(result.leader, result.index, result.term, result.result.code);
+  return SharedBytes::copy_of(out.append(result.result.data.view()));
 }
 
 WriteResult decode_write_result(StatusCode code, std::string_view payload) {
@@ -27,9 +20,7 @@ WriteResult decode_write_result(StatusCode code, std::string_view payload) {
     result.status = Status(code, std::string(in.bytes(in.remaining())));
     return result;
   }
-  result.index = LogIndex(in.u64());
-  result.term = Term(in.u64());
-  result.result.code = in.u64();
+  FieldDecoder{in}(result.index, result.term, result.result.code);
   result.result.data = SharedBytes::copy_of(in.bytes(in.remaining()));
   if (in.failed()) {
     result.status = Status(StatusCode::kUnknownOutcome, "the leader's answer could not be read");

@@ -2,8 +2,8 @@
 
 #include <array>
 
-#include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/field_codec.h"
 #include "base/limits.h"
 #include "raft/encoding.h"
 
@@ -23,14 +23,6 @@ constexpr size_t kChunkBytesMax = 2 * limits::kProposalBytesMax;
 constexpr uint64_t kBytesPerSync = 16 * limits::kMiB;
 constexpr std::string_view kTemporarySuffix = ".tmp";
 
-std::string encode_trailer(uint64_t chunks, uint64_t bytes) {
-  std::string totals;
-  ByteWriter w(totals);
-  w.u64(chunks);
-  w.u64(bytes);
-  return totals;
-}
-
 }  // namespace
 
 std::string directory_of(const std::string& path) {
@@ -47,19 +39,11 @@ Result<std::unique_ptr<SnapshotFileWriter>> SnapshotFileWriter::create(
   std::unique_ptr<SnapshotFileWriter> writer(
       new SnapshotFileWriter(fs, std::move(path), std::move(name), std::move(*file)));
   MR_RETURN_IF_ERROR(writer->file_->truncate(0));
-  std::string body;
-  ByteWriter w(body);
-  w.u64(header.group.value);
-  w.u64(header.replica.value);
-  raft::encode(header.snapshot, w);
-  std::string out;
-  ByteWriter head(out);
-  head.u64(kMagic);
-  head.u32(kVersion);
-  head.u32(static_cast<uint32_t>(body.size()));
-  head.u32(crc32c(body, crc32c(out)));
-  head.bytes(body);
-  MR_RETURN_IF_ERROR(writer->write(out));
+  std::string body = encode_fields(header.group, header.replica);
+  ByteWriter out(body);
+  raft::encode(header.snapshot, out);
+  const std::string head = encode_fields(kMagic, kVersion, static_cast<uint32_t>(body.size()));
+  MR_RETURN_IF_ERROR(writer->write(head + encode_fields(crc32c(body, crc32c(head))), body));
   return writer;
 }
 
@@ -70,10 +54,10 @@ SnapshotFileWriter::~SnapshotFileWriter() {
   (void)fs_.remove(temporary_);
 }
 
-Status SnapshotFileWriter::write(std::string_view bytes) {
-  const std::array<std::string_view, 1> parts{bytes};
+Status SnapshotFileWriter::write(std::string_view head, std::string_view body) {
+  const std::array<std::string_view, 2> parts{head, body};
   MR_RETURN_IF_ERROR(file_->write_at(offset_, parts));
-  offset_ += bytes.size();
+  offset_ += head.size() + body.size();
   return Status::ok();
 }
 
@@ -83,13 +67,8 @@ Status SnapshotFileWriter::append(std::string_view chunk) {
     return Status(StatusCode::kTooLarge, "snapshot chunk of " + std::to_string(chunk.size()) +
                                              " bytes is above the limit");
   }
-  std::string head;
-  ByteWriter w(head);
-  w.u32(static_cast<uint32_t>(chunk.size()));
-  w.u32(crc32c(chunk));
-  const std::array<std::string_view, 2> parts{head, chunk};
-  MR_RETURN_IF_ERROR(file_->write_at(offset_, parts));
-  offset_ += head.size() + chunk.size();
+  const std::string head = encode_fields(static_cast<uint32_t>(chunk.size()), crc32c(chunk));
+  MR_RETURN_IF_ERROR(write(head, chunk));
   ++chunks_;
   bytes_ += chunk.size();
   if (offset_ - synced_ < kBytesPerSync) return Status::ok();
@@ -97,18 +76,10 @@ Status SnapshotFileWriter::append(std::string_view chunk) {
   return file_->sync_data();
 }
 
-Status SnapshotFileWriter::write_trailer() {
-  const std::string totals = encode_trailer(chunks_, bytes_);
-  std::string out;
-  ByteWriter w(out);
-  w.u32(0);
-  w.u32(crc32c(totals));
-  w.bytes(totals);
-  return write(out);
-}
-
 Status SnapshotFileWriter::finish() {
-  MR_RETURN_IF_ERROR(write_trailer());
+  // The trailer: a chunk of length 0, followed by the totals.
+  const std::string totals = encode_fields(chunks_, bytes_);
+  MR_RETURN_IF_ERROR(write(encode_fields(uint32_t{0}, crc32c(totals)), totals));
   MR_RETURN_IF_ERROR(file_->sync_all());
   file_.reset();
   MR_RETURN_IF_ERROR(fs_.rename(temporary_, path_));
@@ -164,8 +135,7 @@ Status SnapshotFileReader::read_header() {
     return corrupt("snapshot version " + std::to_string(version) + " is not known");
   }
   ByteReader in(body);
-  header_.group = GroupId(in.u64());
-  header_.replica = ReplicaId(in.u64());
+  FieldDecoder{in}(header_.group, header_.replica);
   if (!raft::decode(in, header_.snapshot) || !in.complete()) return corrupt("malformed header");
   return Status::ok();
 }
@@ -181,7 +151,7 @@ Status SnapshotFileReader::next(std::string& chunk) {
   MR_RETURN_IF_ERROR(read(body_bytes, chunk));
   if (crc32c(chunk) != checksum) return corrupt("a chunk's checksum does not match");
   if (size == 0) {
-    if (chunk != encode_trailer(chunks_, bytes_)) return corrupt("chunks are missing");
+    if (chunk != encode_fields(chunks_, bytes_)) return corrupt("chunks are missing");
     auto file_bytes = file_->size();
     if (!file_bytes) return file_bytes.status();
     if (*file_bytes != offset_) return corrupt("there is unexpected data after the end");

@@ -44,8 +44,7 @@ class SnapshotFileWriter {
   SnapshotFileWriter(env::FileSystem& fs, std::string path, std::string temporary,
                      std::unique_ptr<env::File> file)
       : fs_(fs), path_(std::move(path)), temporary_(std::move(temporary)), file_(std::move(file)) {}
-  Status write_trailer();
-  Status write(std::string_view bytes);
+  Status write(std::string_view head, std::string_view body);
 
   env::FileSystem& fs_;
   const std::string path_;

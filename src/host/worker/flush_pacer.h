@@ -4,9 +4,8 @@
 // with tiny tables.
 
 #include <cstdint>
+#include <map>
 #include <mutex>
-#include <utility>
-#include <vector>
 
 #include "env/clock.h"
 #include "multiraft/state_machine.h"
@@ -23,19 +22,15 @@ class FlushPacer {
   /// True if this request should be passed on to the engine.
   bool take(const StateMachineEngine& engine, env::MonotonicTime now, bool disk_low) {
     const std::lock_guard lock(mutex_);
-    for (auto& [known, asked] : asked_) {
-      if (known != &engine) continue;
-      if (now - asked < (disk_low ? kIntervalLowNs : kIntervalNs)) return false;
-      asked = now;
-      return true;
-    }
-    asked_.emplace_back(&engine, now);
+    const auto [asked, is_first] = asked_.try_emplace(&engine, now);
+    if (!is_first && now - asked->second < (disk_low ? kIntervalLowNs : kIntervalNs)) return false;
+    asked->second = now;
     return true;
   }
 
  private:
   std::mutex mutex_;
-  std::vector<std::pair<const StateMachineEngine*, env::MonotonicTime>> asked_;
+  std::map<const StateMachineEngine*, env::MonotonicTime> asked_;
 };
 
 }  // namespace multiraft::host
