@@ -157,11 +157,7 @@ void TransportImpl::send_snapshot(NodeId to, const wire::SnapshotHeader& header,
                                   std::unique_ptr<ChunkSource> source, env::Executor& executor,
                                   Callback<void(Status)> done) {
   MR_ASSERT(context_->options.snapshot_executor);
-  Callback<void(Status)> report = [&executor, done = std::move(done)](Status status) mutable {
-    executor.post([done = std::move(done), status = std::move(status)]() mutable {
-      done(std::move(status));
-    });
-  };
+  Callback<void(Status)> report = env::posted_to(executor, std::move(done));
   MutexLock lock(mutex_);
   const std::optional<env::Address> address = context_->nodes.address(to);
   if (stopped_) return report(Status(StatusCode::kCancelled, "this node is shutting down"));

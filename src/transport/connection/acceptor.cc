@@ -258,7 +258,7 @@ Acceptor::Acceptor(std::shared_ptr<Context> context, Admit admit)
     : context_(std::move(context)),
       admit_(std::move(admit)),
       strangers_by_source_(context_->strangers_per_source_max()),
-      places_(std::make_shared<ConnectionPlaces>(context_->options.connections_max)) {}
+      places_(context_->options.connections_max) {}
 
 Acceptor::~Acceptor() = default;
 
@@ -286,17 +286,17 @@ void Acceptor::accepted(std::unique_ptr<env::Stream> stream) {
     MR_COVERAGE("too many handshakes");
     turn_away(*oldest({}), "too many unfinished handshakes");
   }
-  if (places_->full() && !strangers_.empty()) {
+  if (places_.full() && !strangers_.empty()) {
     MR_COVERAGE("too many connections: a handshake makes room");
     turn_away(*oldest({}), "too many connections");
   }
-  if (places_->full()) {
+  if (places_.full()) {
     MR_COVERAGE("too many connections");
     refused({StatusCode::kOverloaded, "too many connections to the raft port"},
             stream->remote_address());
     return;
   }
-  auto handshake = std::make_shared<PendingHandshake>(*this, places_->count(std::move(stream)));
+  auto handshake = std::make_shared<PendingHandshake>(*this, places_.count(std::move(stream)));
   handshakes_.emplace(handshake.get(), handshake);
   handshake->place = strangers_.insert(strangers_.end(), handshake.get());
   strangers_by_source_.add(handshake->source);

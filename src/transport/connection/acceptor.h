@@ -87,7 +87,7 @@ class Acceptor final : public std::enable_shared_from_this<Acceptor> {
   /// Handshakes without an accepted hello, oldest first. Only these are closed to make room.
   std::list<PendingHandshake*> strangers_;
   SourceCount strangers_by_source_;
-  const std::shared_ptr<ConnectionPlaces> places_;
+  ConnectionPlaces places_;
   env::MonotonicTime reported_at_{INT64_MIN / 2};
   env::MonotonicTime unknown_reported_at_{INT64_MIN / 2};
   bool closed_ = false;

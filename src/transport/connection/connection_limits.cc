@@ -3,25 +3,11 @@
 #include <utility>
 
 namespace multiraft::transport {
+namespace {
 
-class ConnectionPlaces::Place {
+class CountedStream final : public env::Stream {
  public:
-  explicit Place(std::shared_ptr<ConnectionPlaces> places) : places_(std::move(places)) {
-    places_->taken_.fetch_add(1, std::memory_order_relaxed);
-  }
-  ~Place() {
-    if (places_) places_->taken_.fetch_sub(1, std::memory_order_relaxed);
-  }
-  Place(Place&& other) noexcept = default;
-  Place& operator=(Place&& other) = delete;
-
- private:
-  std::shared_ptr<ConnectionPlaces> places_;
-};
-
-class ConnectionPlaces::CountedStream final : public env::Stream {
- public:
-  CountedStream(std::unique_ptr<env::Stream> stream, Place place)
+  CountedStream(std::unique_ptr<env::Stream> stream, std::shared_ptr<void> place)
       : place_(std::move(place)), stream_(std::move(stream)) {}
 
   void read_some(std::span<char> buffer, Callback<void(Result<size_t>)> done) override {
@@ -42,12 +28,14 @@ class ConnectionPlaces::CountedStream final : public env::Stream {
   }
 
  private:
-  Place place_;
+  std::shared_ptr<void> place_;
   std::unique_ptr<env::Stream> stream_;
 };
 
+}  // namespace
+
 std::unique_ptr<env::Stream> ConnectionPlaces::count(std::unique_ptr<env::Stream> stream) {
-  return std::make_unique<CountedStream>(std::move(stream), Place(shared_from_this()));
+  return std::make_unique<CountedStream>(std::move(stream), place_);
 }
 
 }  // namespace multiraft::transport

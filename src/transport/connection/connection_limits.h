@@ -1,7 +1,6 @@
 #pragma once
 // Limits how many connections others may open to this node, in total and from one address.
 
-#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <map>
@@ -38,20 +37,18 @@ class SourceCount {
 };
 
 /// Counts all connections that others have opened, whatever they are used for. Any thread.
-class ConnectionPlaces : public std::enable_shared_from_this<ConnectionPlaces> {
+class ConnectionPlaces {
  public:
   explicit ConnectionPlaces(size_t most) : most_(most) {}
-  bool full() const { return taken_.load(std::memory_order_relaxed) >= most_; }
-  size_t taken() const { return taken_.load(std::memory_order_relaxed); }
+
+  bool full() const { return static_cast<size_t>(place_.use_count()) > most_; }
   /// Returns a stream that counts as a connection until it is destroyed, wherever it is moved to.
   std::unique_ptr<env::Stream> count(std::unique_ptr<env::Stream> stream);
 
  private:
-  class Place;
-  class CountedStream;
-
   const size_t most_;
-  std::atomic<size_t> taken_{0};
+  /// Each counted stream holds a copy, besides this one.
+  const std::shared_ptr<void> place_ = std::make_shared<char>();
 };
 
 }  // namespace multiraft::transport

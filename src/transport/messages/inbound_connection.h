@@ -22,7 +22,6 @@ class InboundConnection final : public FrameReader::Handler,
 
   void start();
   void close();
-  uint32_t from_worker() const { return from_worker_; }
 
   // -- FrameReader::Handler
   bool on_frame(const wire::FrameHeader& header, SharedBytes payload) override;

@@ -57,13 +57,17 @@ bool WorkerTransportImpl::send(const Process& to, wire::Response response) {
   return queue(to.node, response);
 }
 
-void WorkerTransportImpl::send_to_all(const wire::Pulse& pulse) {
-  if (context_->silent()) return;
+std::vector<NodeId> WorkerTransportImpl::known_nodes() const {
   std::vector<NodeId> nodes;
   nodes.reserve(outbound_.size());
   for (const auto& [node, peer] : outbound_) nodes.emplace_back(node);
-  std::sort(nodes.begin(), nodes.end());  // So that a simulation is repeatable.
-  for (const NodeId node : nodes) (void)queue(node, pulse);
+  std::sort(nodes.begin(), nodes.end());
+  return nodes;
+}
+
+void WorkerTransportImpl::send_to_all(const wire::Pulse& pulse) {
+  if (context_->silent()) return;
+  for (const NodeId node : known_nodes()) (void)queue(node, pulse);
 }
 
 void WorkerTransportImpl::flush() {
@@ -77,29 +81,21 @@ void WorkerTransportImpl::set_addresses(NodeId node, const std::vector<env::Addr
   if (is_new) {
     entry->second = std::make_shared<OutboundConnection>(context_, worker_, node, addresses,
                                                          budgets_, random_.next());
-    // Nodes without any messages for each other must still notice failures and exchange what they
-    // know. One connection per pair of nodes is enough for that.
-    if (worker_ == 0 && !context_->options.identity.state.empty()) {
-      const std::shared_ptr<OutboundConnection> peer = entry->second;
-      peer->stay_in_contact();
-    }
-    return;
   }
   const std::shared_ptr<OutboundConnection> peer = entry->second;
-  peer->set_addresses(addresses);
+  if (!is_new) return peer->set_addresses(addresses);
+  // Nodes without any messages for each other must still notice failures and exchange what they
+  // know. One connection per pair of nodes is enough for that.
+  if (worker_ == 0 && !context_->options.identity.state.empty()) peer->stay_in_contact();
 }
 
 void WorkerTransportImpl::forget(NodeId node) {
-  std::vector<std::shared_ptr<InboundConnection>> ended;
-  absl::erase_if(inbound_, [&](auto& entry) {
-    if (entry.first.node != node) return false;
-    ended.push_back(std::move(entry.second));
+  std::erase_if(inbound_, [&](const auto& entry) {
+    if (entry.first.first != node) return false;
+    entry.second->close();
     return true;
   });
-  // Sorted, so that a simulation is repeatable.
-  std::sort(ended.begin(), ended.end(),
-            [](const auto& a, const auto& b) { return a->from_worker() < b->from_worker(); });
-  for (const auto& connection : ended) connection->close();
+
   const auto found = outbound_.find(node.value);
   if (found == outbound_.end()) return;
   const std::shared_ptr<OutboundConnection> peer = std::move(found->second);
@@ -136,20 +132,9 @@ void WorkerTransportImpl::adopt(const wire::Hello& hello, std::unique_ptr<env::S
 void WorkerTransportImpl::close() {
   closed_ = true;
   to_flush_.clear();
-  // Sorted, so that a simulation is repeatable: other nodes see the order in which these close.
-  std::vector<std::pair<uint64_t, std::shared_ptr<OutboundConnection>>> peers(outbound_.begin(),
-                                                                              outbound_.end());
-  std::vector<std::pair<Sender, std::shared_ptr<InboundConnection>>> incoming(inbound_.begin(),
-                                                                              inbound_.end());
+  for (const NodeId node : known_nodes()) outbound_.at(node.value)->close();
   outbound_.clear();
-  inbound_.clear();
-  std::sort(peers.begin(), peers.end(),
-            [](const auto& a, const auto& b) { return a.first < b.first; });
-  std::sort(incoming.begin(), incoming.end(), [](const auto& a, const auto& b) {
-    return std::pair(a.first.node, a.first.worker) < std::pair(b.first.node, b.first.worker);
-  });
-  for (const auto& [node, peer] : peers) peer->close();
-  for (const auto& [sender, connection] : incoming) connection->close();
+  for (const auto& [sender, connection] : std::exchange(inbound_, {})) connection->close();
 }
 
 }  // namespace multiraft::transport

@@ -3,7 +3,9 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <map>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "base/prng.h"
@@ -44,18 +46,12 @@ class WorkerTransportImpl final : public WorkerTransport,
   void close();
 
  private:
-  struct Sender {
-    NodeId node;
-    uint16_t worker;
-    friend bool operator==(const Sender&, const Sender&) = default;
-    template <class H>
-    friend H AbslHashValue(H h, const Sender& s) {
-      return H::combine(std::move(h), s.node, s.worker);
-    }
-  };
+  using Sender = std::pair<NodeId, uint16_t>;  ///< A node and one of its workers.
 
   template <class Record>
   bool queue(NodeId to, const Record& record);
+  /// The nodes in `outbound_`. Sorted, so that a simulation is repeatable.
+  std::vector<NodeId> known_nodes() const;
   void flush_later(const std::shared_ptr<OutboundConnection>& peer);
 
   const std::shared_ptr<Context> context_;
@@ -65,7 +61,8 @@ class WorkerTransportImpl final : public WorkerTransport,
   const std::shared_ptr<SendBudgets> budgets_;
   absl::flat_hash_map<uint64_t, std::shared_ptr<OutboundConnection>> outbound_;
   std::vector<std::shared_ptr<OutboundConnection>> to_flush_;
-  absl::flat_hash_map<Sender, std::shared_ptr<InboundConnection>> inbound_;
+  /// Ordered, so that a simulation is repeatable: other nodes see in which order these close.
+  std::map<Sender, std::shared_ptr<InboundConnection>> inbound_;
   bool closed_ = false;
 };
 

@@ -21,7 +21,9 @@ void ChunkTotals::add(std::string_view content) {
   content_checksum = crc32c(content, content_checksum);
 }
 
-ChunkPacker::ChunkPacker() : zstd_(ZSTD_createCCtx()) { MR_ASSERT(zstd_ != nullptr); }
+ChunkPacker::ChunkPacker() : zstd_(ZSTD_createCCtx(), ZSTD_freeCCtx) {
+  MR_ASSERT(zstd_ != nullptr);
+}
 
 wire::SnapshotChunk ChunkPacker::pack(std::string_view content) {
   MR_ASSERT(!content.empty() && content.size() <= wire::SnapshotChunk::kContentBytesMax);
@@ -56,7 +58,9 @@ bool ChunkPacker::compress(std::string_view content) {
   return true;
 }
 
-ChunkUnpacker::ChunkUnpacker() : zstd_(ZSTD_createDCtx()) { MR_ASSERT(zstd_ != nullptr); }
+ChunkUnpacker::ChunkUnpacker() : zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {
+  MR_ASSERT(zstd_ != nullptr);
+}
 
 Result<std::string_view> ChunkUnpacker::unpack(const wire::SnapshotChunk& chunk) {
   if (chunk.number != totals_.chunks) {

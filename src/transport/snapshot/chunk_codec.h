@@ -33,12 +33,9 @@ class ChunkPacker {
   const ChunkTotals& totals() const { return totals_; }
 
  private:
-  struct Free {
-    void operator()(ZSTD_CCtx* context) const { ZSTD_freeCCtx(context); }
-  };
   bool compress(std::string_view content);
 
-  std::unique_ptr<ZSTD_CCtx, Free> zstd_;
+  std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> zstd_;
   std::string compressed_;
   uint32_t skip_ = 0;  ///< Chunks to send uncompressed, after one that did not shrink.
   ChunkTotals totals_;
@@ -56,11 +53,7 @@ class ChunkUnpacker {
   const ChunkTotals& totals() const { return totals_; }
 
  private:
-  struct Free {
-    void operator()(ZSTD_DCtx* context) const { ZSTD_freeDCtx(context); }
-  };
-
-  std::unique_ptr<ZSTD_DCtx, Free> zstd_;
+  std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> zstd_;
   std::string content_;
   ChunkTotals totals_;
 };

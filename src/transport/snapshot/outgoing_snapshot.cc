@@ -30,8 +30,6 @@ OutgoingSnapshot::OutgoingSnapshot(std::shared_ptr<Context> context, SnapshotThr
 
 // -- Connections.
 
-void OutgoingSnapshot::start() { connect(); }
-
 void OutgoingSnapshot::connect() {
   connector_ = Connector::start(context_, executor_, address_,
                                 context_->hello(wire::ConnectionKind::kSnapshot, 0, to_),

@@ -35,7 +35,7 @@ class OutgoingSnapshot final : public FrameReader::Handler,
                    env::Address address, wire::SnapshotHeader header,
                    std::unique_ptr<ChunkSource> source, Done done);
 
-  void start();
+  void start() { connect(); }
   void close();
 
   // -- FrameReader::Handler
