@@ -131,8 +131,7 @@ std::string Connector::whom() const {
 void Connector::finish(Result<Connection> result) {
   if (!done_) return;
   Done done = std::exchange(done_, nullptr);
-  timer_.cancel();
-  if (stream_) stream_->close();
+  close();
   done(std::move(result));
 }
 

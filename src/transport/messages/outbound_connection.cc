@@ -242,7 +242,9 @@ void OutboundConnection::failed(const Status& why) {
   const bool connected = drop_connection();
   // Try the next address. One that worked is tried again first.
   if (!connected) next_address_ = (next_address_ + 1) % addresses_.size();
-  wait_and_retry();
+  state_ = State::kWaiting;
+  retry_timer_.set(context_->now() + backoff_.next_ns(random_), weak_from_this(),
+                   [this] { retry(); });
   // The last step: the receiver may send again, or even remove this node.
   if (something_lost) context_->options.receivers[worker_]->on_disconnected(node_, connected);
 }
@@ -252,12 +254,6 @@ void OutboundConnection::report(const Status& why) {
   reported_ = why.message();
   context_->env.event_log().warn("node not reached",
                                  {{"node", to_string(node_)}, {"reason", why.message()}});
-}
-
-void OutboundConnection::wait_and_retry() {
-  state_ = State::kWaiting;
-  retry_timer_.set(context_->now() + backoff_.next_ns(random_), weak_from_this(),
-                   [this] { retry(); });
 }
 
 void OutboundConnection::retry() {

@@ -72,7 +72,6 @@ class OutboundConnection final : public FrameReader::Handler,
   void check_silence();
   bool drop_connection();
   void failed(const Status& why);
-  void wait_and_retry();
   void retry();
   void report(const Status& why);
   void keep_alive();

@@ -24,10 +24,7 @@ void IncomingSnapshot::attach(Listener& listener) {
     MR_COVERAGE("snapshot stream: new connection before the old one ended");
     former->on_snapshot_taken_over();
   }
-  if (!std::exchange(asked_, true)) ask();
-}
-
-void IncomingSnapshot::ask() {
+  if (std::exchange(asked_, true)) return;
   context_->options.snapshot_receiver->on_snapshot(
       from_, header_, if_alive(weak_from_this(), [this](Result<std::unique_ptr<ChunkSink>> sink) {
         accepted(std::move(sink));

@@ -56,7 +56,6 @@ class IncomingSnapshot final : public std::enable_shared_from_this<IncomingSnaps
   void close();
 
  private:
-  void ask();
   void accepted(Result<std::unique_ptr<ChunkSink>> sink);
   void done(const Status& outcome);
   void expire_later();
