@@ -1,7 +1,5 @@
 #include "raft/types.h"
 
-#include "base/assert.h"
-
 namespace multiraft::raft {
 
 std::string_view message_type_name(MessageType type) {
@@ -40,20 +38,6 @@ std::string_view message_type_name(MessageType type) {
       return "MsgReadIndexResp";
   }
   return "MsgUnknown";
-}
-
-std::string_view role_name(Role role) {
-  switch (role) {
-    case Role::kFollower:
-      return "StateFollower";
-    case Role::kPreCandidate:
-      return "StatePreCandidate";
-    case Role::kCandidate:
-      return "StateCandidate";
-    case Role::kLeader:
-      return "StateLeader";
-  }
-  MR_UNREACHABLE("role");
 }
 
 }  // namespace multiraft::raft

@@ -150,7 +150,6 @@ struct Message {
 };
 
 enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
-std::string_view role_name(Role role);  ///< "StateFollower" and so on.
 
 /// What the host knows from heartbeats between nodes. Groups that hibernate rely on it.
 class NodeLiveness {

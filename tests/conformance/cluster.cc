@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "raft/testing/role_name.h"
 #include "script.h"
 #include "text.h"
 

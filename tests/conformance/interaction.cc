@@ -7,6 +7,7 @@
 
 #include "cluster.h"
 #include "family.h"
+#include "raft/testing/role_name.h"
 #include "text.h"
 
 namespace multiraft::conformance {

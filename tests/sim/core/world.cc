@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "raft/conf_change.h"
 #include "raft/core.h"
+#include "raft/testing/role_name.h"
 
 namespace multiraft::sim {
 
