@@ -1,13 +1,13 @@
 #include "registry/codec.h"
 
 #include <algorithm>
-#include <functional>
 #include <utility>
 
 #include "base/bytes.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "base/sorted_ids.h"
 #include "registry/rules.h"
 
 namespace multiraft::registry {
@@ -52,87 +52,69 @@ constexpr uint8_t kStoreFlag = 16;  ///< From version 5 on.
 constexpr uint8_t kDrainingFlag = 1;
 constexpr uint8_t kEtcdHostFlag = 2;  ///< From version 5 on.
 
-void encode(const NodeRecord& node, uint32_t version, ByteWriter& out) {
-  out.u64(node.id.value);
-  out.u64(node.uuid.high);
-  out.u64(node.uuid.low);
-  out.u8(static_cast<uint8_t>(node.state));
-  out.u32(node.serial_floor);
-  out.sized(node.raft_address);
-  out.sized(node.api_address);
-  out.u32(node.versions.min);
-  out.u32(node.versions.max);
+/// The fields that a node has in every version.
+template <class Io, MaybeConst<NodeRecord> T>
+void node_fields(Io& io, T& node) {
+  io(node.id, node.uuid, node.state, node.serial_floor, node.raft_address, node.api_address,
+     node.versions);
+  io.require(node.id.value >= 1 && node.id.value <= limits::kNodeIdMax);
+  io.require(node.state >= NodeState::kMember);
+}
+
+/// The fields that every range has.
+template <class Io, MaybeConst<RangeRecord> T>
+void range_fields(Io& io, T& range) {
+  io(range.version, range.start, range.end, range.offspring, range.offspring_term);
+  io.require(range.start.size() <= limits::kKeyBytesMax);
+  io.require(range.end.size() <= limits::kKeyBytesMax);
+  io.require(range.end.empty() || range.start < range.end);
+}
+
+void encode(const NodeRecord& node, uint32_t version, FieldEncoder& io) {
+  node_fields(io, node);
   if (version < 4) return;
   const bool has_host = version >= 5 && !node.etcd_host.empty();
-  out.u8(
-      static_cast<uint8_t>((node.draining ? kDrainingFlag : 0) | (has_host ? kEtcdHostFlag : 0)));
-  if (has_host) out.sized(node.etcd_host);
+  io(static_cast<uint8_t>((node.draining ? kDrainingFlag : 0) | (has_host ? kEtcdHostFlag : 0)));
+  if (has_host) io(node.etcd_host);
 }
 
-void encode(const GroupRecord& group, uint32_t version, ByteWriter& out) {
-  out.u64(group.id.value);
-  out.u32(static_cast<uint32_t>(group.members.size()));
+void encode(const GroupRecord& group, uint32_t version, FieldEncoder& io) {
+  io(group.id, static_cast<uint32_t>(group.members.size()));
   for (const MemberRecord& m : group.members) {
-    out.u64(m.replica.value);
-    out.u8(static_cast<uint8_t>((m.voter ? kVoterFlag : 0) | (m.leaving ? kLeavingFlag : 0) |
-                                (m.confirmed ? kConfirmedFlag : 0) |
-                                (m.node_stays ? kNodeStaysFlag : 0) |
-                                (m.differs && version >= 5 ? kDiffersFlag : 0) |
-                                (m.is_copy && version >= 5 ? kCopyFlag : 0)));
+    io(m.replica);
+    io(static_cast<uint8_t>((m.voter ? kVoterFlag : 0) | (m.leaving ? kLeavingFlag : 0) |
+                            (m.confirmed ? kConfirmedFlag : 0) |
+                            (m.node_stays ? kNodeStaysFlag : 0) |
+                            (m.differs && version >= 5 ? kDiffersFlag : 0) |
+                            (m.is_copy && version >= 5 ? kCopyFlag : 0)));
   }
-  out.u32(static_cast<uint32_t>(group.founders.size()));
-  for (ReplicaId founder : group.founders) out.u64(founder.value);
+  io(group.founders);
   if (version < 4) return;
-  if (version >= 5) FieldEncoder{out}(group.agreement);
+  if (version >= 5) io(group.agreement);
   const bool merges = group.range && group.range->merge;
   const bool is_sticky = group.range && group.range->sticky_until_ms > 0;
-  out.u8(static_cast<uint8_t>((group.range ? kRangeFlag : 0) |
-                              (group.takeover ? kTakeoverFlag : 0) | (merges ? kMergeFlag : 0) |
-                              (is_sticky ? kStickyFlag : 0) | (group.store ? kStoreFlag : 0)));
-  if (group.takeover) {
-    out.u64(group.takeover->from.value);
-    out.u64(group.takeover->to.value);
-  }
-  if (group.store) {
-    FieldEncoder io{out};
-    fields(io, *group.store);
-  }
+  io(static_cast<uint8_t>((group.range ? kRangeFlag : 0) | (group.takeover ? kTakeoverFlag : 0) |
+                          (merges ? kMergeFlag : 0) | (is_sticky ? kStickyFlag : 0) |
+                          (group.store ? kStoreFlag : 0)));
+  if (group.takeover) io(group.takeover->from, group.takeover->to);
+  if (group.store) io(*group.store);
   if (!group.range) return;
-  out.u64(group.range->version);
-  out.sized(group.range->start);
-  out.sized(group.range->end);
-  out.u64(group.range->offspring.value);
-  out.u64(group.range->offspring_term.value);
-  if (merges) {
-    out.u64(group.range->merge->left.value);
-    out.u64(group.range->merge->right.value);
-    FieldEncoder{out}(group.range->merge->phase);
-  }
-  if (is_sticky) out.u64(group.range->sticky_until_ms);
+  const RangeRecord& range = *group.range;
+  range_fields(io, range);
+  if (merges) io(range.merge->left, range.merge->right, range.merge->phase);
+  if (is_sticky) io(range.sticky_until_ms);
 }
 
-bool decode(ByteReader& in, uint32_t version, NodeRecord& node) {
-  node.id.value = in.u64();
-  node.uuid.high = in.u64();
-  node.uuid.low = in.u64();
-  const uint8_t state = in.u8();
-  node.serial_floor = in.u32();
-  node.raft_address = in.sized();
-  node.api_address = in.sized();
-  node.versions.min = in.u32();
-  node.versions.max = in.u32();
-  const uint8_t flags = version >= 4 ? in.u8() : 0;
-  if (flags >= 2 * (version >= 5 ? kEtcdHostFlag : kDrainingFlag)) in.fail();
+bool decode(FieldDecoder& io, uint32_t version, NodeRecord& node) {
+  node_fields(io, node);
+  const uint8_t flags = version >= 4 ? io.in.u8() : 0;
+  io.require(flags < 2 * (version >= 5 ? kEtcdHostFlag : kDrainingFlag));
   node.draining = flags & kDrainingFlag;
   if (flags & kEtcdHostFlag) {
-    node.etcd_host = in.sized();
-    if (node.etcd_host.empty()) in.fail();
+    io(node.etcd_host);
+    io.require(!node.etcd_host.empty());
   }
-  node.state = static_cast<NodeState>(state);
-  return !in.failed() && node.id.value >= 1 && node.id.value <= limits::kNodeIdMax &&
-         node.versions.is_valid() &&
-         (state == static_cast<uint8_t>(NodeState::kMember) ||
-          state == static_cast<uint8_t>(NodeState::kLeaving));
+  return !io.in.failed();
 }
 
 /// Reads a number of items of at least `bytes_each` bytes. Fails if so many cannot follow.
@@ -142,52 +124,43 @@ uint32_t decode_count(ByteReader& in, size_t bytes_each) {
   return in.failed() ? 0 : count;
 }
 
-void decode_store(ByteReader& in, GroupRecord& group) {
-  FieldDecoder io{in};
-  fields(io, group.store.emplace());
-  const bool is_explicit = group.id != kRegistryGroup && !is_range_group(group.id);
-  if (!is_explicit || group.store->id == 0 || !fault_of(group.store->settings).empty()) in.fail();
-}
-
-bool decode_kind(ByteReader& in, uint32_t version, GroupRecord& group) {
-  const uint8_t flags = in.u8();
+void decode_kind(FieldDecoder& io, uint32_t version, GroupRecord& group) {
+  const uint8_t flags = io.in.u8();
   const int allowed =
       flags & kRangeFlag ? 2 * kStickyFlag - 1 : kTakeoverFlag | (version >= 5 ? kStoreFlag : 0);
-  if (flags & ~allowed) in.fail();
+  io.require((flags & ~allowed) == 0);
   if (flags & kTakeoverFlag) {
-    const Takeover takeover{ReplicaId(in.u64()), ReplicaId(in.u64())};
+    Takeover& takeover = group.takeover.emplace();
+    io(takeover.from, takeover.to);
     // The one that takes over is a member, on the node of the one that it replaces.
-    if (!group.member(takeover.to) || takeover.from.node() != takeover.to.node()) in.fail();
-    group.takeover = takeover;
+    io.require(group.member(takeover.to) && takeover.from.node() == takeover.to.node());
   }
-  if (flags & kStoreFlag) decode_store(in, group);
-  if (in.failed() || !(flags & kRangeFlag)) return !in.failed();
+  if (flags & kStoreFlag) {
+    io(group.store.emplace());
+    io.require(group.id != kRegistryGroup && !is_range_group(group.id));
+    io.require(group.store->id != 0 && fault_of(group.store->settings).empty());
+  }
+  if (!(flags & kRangeFlag)) return;
+  io.require(is_range_group(group.id));
   RangeRecord& range = group.range.emplace();
-  range.version = in.u64();
-  range.start = in.sized();
-  range.end = in.sized();
-  range.offspring.value = in.u64();
-  range.offspring_term.value = in.u64();
+  range_fields(io, range);
   if (flags & kMergeFlag) {
-    range.merge = MergeRecord{GroupId(in.u64()), GroupId(in.u64())};
-    FieldDecoder{in}(range.merge->phase);
+    MergeRecord& merge = range.merge.emplace();
+    io(merge.left, merge.right, merge.phase);
   }
   if (flags & kStickyFlag) {
-    range.sticky_until_ms = in.u64();
-    if (range.sticky_until_ms == 0) in.fail();
+    io(range.sticky_until_ms);
+    io.require(range.sticky_until_ms != 0);
   }
-  return !in.failed() && range.start.size() <= limits::kKeyBytesMax &&
-         range.end.size() <= limits::kKeyBytesMax &&
-         (range.end.empty() || range.start < range.end) && is_range_group(group.id);
 }
 
-bool decode(ByteReader& in, uint32_t version, GroupRecord& group) {
-  group.id.value = in.u64();
-  group.members.resize(decode_count(in, 9));
+bool decode(FieldDecoder& io, uint32_t version, GroupRecord& group) {
+  io(group.id);
+  group.members.resize(decode_count(io.in, 9));
   for (MemberRecord& m : group.members) {
-    m.replica.value = in.u64();
-    const uint8_t flags = in.u8();
-    if (flags >= 2 * highest_member_flag(version)) in.fail();
+    uint8_t flags = 0;
+    io(m.replica, flags);
+    io.require(flags < 2 * highest_member_flag(version));
     m.voter = flags & kVoterFlag;
     m.leaving = flags & kLeavingFlag;
     m.confirmed = flags & kConfirmedFlag;
@@ -195,10 +168,10 @@ bool decode(ByteReader& in, uint32_t version, GroupRecord& group) {
     m.differs = flags & kDiffersFlag;
     m.is_copy = flags & kCopyFlag;
   }
-  group.founders.resize(decode_count(in, 8));
-  for (ReplicaId& founder : group.founders) founder.value = in.u64();
-  if (version >= 5) FieldDecoder{in}(group.agreement);
-  return !in.failed() && (version < 4 || decode_kind(in, version, group));
+  io(group.founders);
+  if (version >= 5) io(group.agreement);
+  if (version >= 4) decode_kind(io, version, group);
+  return !io.in.failed();
 }
 
 /// True if each record has its entry in the index and no two ranges overlap.
@@ -219,16 +192,10 @@ bool ranges_fit(const RegistryView& view) {
 
 bool sensible(const GroupRecord& group, uint32_t next_serial) {
   const auto known = [&](ReplicaId r) { return r.serial() >= 1 && r.serial() < next_serial; };
-  const auto not_ascending = [](const MemberRecord& a, const MemberRecord& b) {
-    return a.replica >= b.replica;
-  };
-  return std::adjacent_find(group.members.begin(), group.members.end(), not_ascending) ==
-             group.members.end() &&
-         std::adjacent_find(group.founders.begin(), group.founders.end(), std::greater_equal<>()) ==
-             group.founders.end() &&
-         std::all_of(group.members.begin(), group.members.end(),
-                     [&](const MemberRecord& m) { return known(m.replica); }) &&
-         std::all_of(group.founders.begin(), group.founders.end(), known);
+  std::vector<ReplicaId> members;
+  for (const MemberRecord& m : group.members) members.push_back(m.replica);
+  return is_id_set(members) && std::ranges::all_of(members, known) && is_id_set(group.founders) &&
+         std::ranges::all_of(group.founders, known);
 }
 
 }  // namespace
@@ -238,36 +205,26 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
       version_(version_to_write(*view_, purpose)),
       groups_(view_->groups()) {}
 
-RegistryWriter::~RegistryWriter() = default;
-
 void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   piece.clear();
   ByteWriter out(piece);
-  if (!header_written_) {
-    header_written_ = true;
-    out.u32(version_);
-    out.u64(view_->cluster().value);
-    out.u32(view_->cluster_version());
-    out.u32(view_->next_serial());
-    out.u64(view_->version().value);
-    out.u64(view_->version_base_);
+  FieldEncoder io{out};
+  if (!std::exchange(header_written_, true)) {
+    io(version_, view_->cluster_, view_->cluster_version_, view_->next_serial_, view_->version_,
+       view_->version_base_);
     out.u32(static_cast<uint32_t>(view_->lost_serials_.size()));
-    for (const RegistryView::SerialRange& lost : view_->lost_serials_) {
-      out.u32(lost.first);
-      out.u32(lost.last);
-    }
+    for (const RegistryView::SerialRange& lost : view_->lost_serials_) io(lost.first, lost.last);
     out.u32(static_cast<uint32_t>(view_->nodes().size()));
     out.u32(static_cast<uint32_t>(groups_.size()));
   }
   while (nodes_written_ < view_->nodes().size() && piece.size() < bytes_target) {
-    encode(view_->nodes()[nodes_written_++], version_, out);
+    encode(view_->nodes()[nodes_written_++], version_, io);
   }
   while (groups_written_ < groups_.size() && piece.size() < bytes_target) {
-    encode(*groups_[groups_written_++], version_, out);
+    encode(*groups_[groups_written_++], version_, io);
   }
   if (version_ < 4 || groups_written_ < groups_.size() || piece.size() >= bytes_target) return;
   const OperationTable::Records& operations = view_->operations().all();
-  FieldEncoder io{out};
   if (!std::exchange(remaining_written_, true)) {
     io(view_->remaining());
     out.u32(static_cast<uint32_t>(operations.size()));
@@ -278,8 +235,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (operations_written_ < operations.size()) return;
   const auth::UserTable::Users& users = view_->users()->users();
   if (!std::exchange(placement_written_, true)) {
-    io(view_->placement_paused());
-    io(view_->rules());
+    io(view_->placement_paused(), view_->rules());
     if (version_ >= 5) out.u32(static_cast<uint32_t>(users.size()));
   }
   while (users_written_ < users.size() && piece.size() < bytes_target) {
@@ -303,8 +259,7 @@ bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
 bool RegistryReader::read_placement(ByteReader& in, RegistryView& view) {
   FieldDecoder io{in};
   std::vector<placement::Rule> rules;
-  io(view.placement_paused_);
-  io(rules);
+  io(view.placement_paused_, rules);
   if (in.failed() || rules.size() > placement::RuleSet::kRulesMax) return false;
   for (size_t i = 0; i < rules.size(); ++i) {
     if (!placement::validate(rules[i]) || (i > 0 && rules[i].id <= rules[i - 1].id)) return false;
@@ -317,10 +272,7 @@ bool RegistryReader::read_operations(ByteReader& in, RegistryView& view) {
   FieldDecoder io{in};
   std::vector<RemainingReplica> remaining;
   io(remaining);
-  if (std::adjacent_find(remaining.begin(), remaining.end(), std::greater_equal<>()) !=
-      remaining.end()) {
-    return false;
-  }
+  if (!is_id_set(remaining)) return false;
   view.remaining_ = std::make_shared<const std::vector<RemainingReplica>>(std::move(remaining));
   const uint32_t count = decode_count(in, OperationRecord::kEncodedBytesMin);
   OperationId last;
@@ -348,16 +300,12 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
                       ": a newer version of multiraft has written it, upgrade this node");
   }
   RegistryView view;
-  view.cluster_.value = in.u64();
-  view.cluster_version_ = in.u32();
-  view.next_serial_ = in.u32();
-  view.version_.value = in.u64();
-  view.version_base_ = in.u64();
+  FieldDecoder io{in};
+  io(view.cluster_, view.cluster_version_, view.next_serial_, view.version_, view.version_base_);
   view.lost_serials_.resize(decode_count(in, 8));
   uint32_t last_lost = 0;
   for (RegistryView::SerialRange& lost : view.lost_serials_) {
-    lost.first = in.u32();
-    lost.last = in.u32();
+    io(lost.first, lost.last);
     if (lost.first <= last_lost || lost.last < lost.first || lost.last >= view.next_serial_) {
       return corrupt("lost serials that do not fit");
     }
@@ -370,7 +318,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   NodeId last_node;
   for (uint32_t i = 0; i < nodes; ++i) {
     NodeRecord node;
-    if (!decode(in, version, node)) return corrupt("malformed node");
+    if (!decode(io, version, node)) return corrupt("malformed node");
     if (node.id <= last_node) return corrupt("nodes do not ascend");
     last_node = node.id;
     view.put_node(std::move(node));
@@ -378,7 +326,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   GroupId last_group;
   for (uint32_t i = 0; i < groups; ++i) {
     GroupRecord group;
-    if (!decode(in, version, group)) return corrupt("malformed group");
+    if (!decode(io, version, group)) return corrupt("malformed group");
     if (!sensible(group, view.next_serial_)) return corrupt("replica ids that do not fit");
     if (i > 0 && group.id <= last_group) return corrupt("groups do not ascend");
     if (group.store && view.stores()->contains(group.store->settings.port)) {

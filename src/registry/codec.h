@@ -20,7 +20,6 @@ class RegistryWriter {
 
   explicit RegistryWriter(std::shared_ptr<const RegistryView> view,
                           Purpose purpose = Purpose::kSnapshot);
-  ~RegistryWriter();
 
   /// Replaces `piece` by the next one, of about `bytes_target` bytes. Empty means the end.
   void next(size_t bytes_target, std::string& piece);

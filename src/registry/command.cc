@@ -1,7 +1,7 @@
 #include "registry/command.h"
 
 #include <algorithm>
-#include <array>
+#include <iterator>
 #include <utility>
 
 #include "base/bytes.h"
@@ -17,285 +17,96 @@ bool creates_stores(const CreateGroups& c) {
                      [](const NewGroup& group) { return group.store.has_value(); });
 }
 
-// The stores follow the list of groups only if there are any, so older programs can read the rest.
-bool has_stores(FieldEncoder&, const CreateGroups& c) { return creates_stores(c); }
-bool has_stores(FieldDecoder& io, const CreateGroups&) { return io.in.remaining() > 0; }
-void check_stores(FieldEncoder&, const CreateGroups&) {}
-void check_stores(FieldDecoder& io, const CreateGroups& c) {
-  if (!creates_stores(c)) io.in.fail();
-}
-
 /// Lists the fields of every command, in the order of their encoding.
 template <class Io>
 struct CommandFields {
   Io& io;
   void operator()(Bootstrap& c) {
-    io(c.cluster);
-    io(c.node);
-    io(c.uuid);
-    io(c.raft_address);
-    io(c.api_address);
-    io(c.initial_group);
-    io(c.versions);
+    io(c.cluster, c.node, c.uuid, c.raft_address, c.api_address, c.initial_group, c.versions);
   }
   void operator()(RegisterNode& c) {
-    io(c.node);
-    io(c.uuid);
-    io(c.replaces);
-    io(c.raft_address);
-    io(c.api_address);
-    io(c.initial_group);
-    io(c.versions);
+    io(c.node, c.uuid, c.replaces, c.raft_address, c.api_address, c.initial_group, c.versions);
   }
-  void operator()(CreateGroup& c) {
-    io(c.group);
-    io(c.nodes);
-  }
-  void operator()(AddMember& c) {
-    io(c.group);
-    io(c.node);
-    io(c.voter);
-  }
-  void operator()(RemoveMember& c) {
-    io(c.group);
-    io(c.node);
-  }
-  void operator()(ReplicaRemoved& c) {
-    io(c.group);
-    io(c.replica);
-  }
-  void operator()(SetRole& c) {
-    io(c.group);
-    io(c.replica);
-    io(c.voter);
-  }
-  void operator()(UpdateNode& c) {
-    io(c.node);
-    io(c.uuid);
-    io(c.raft_address);
-    io(c.api_address);
-    io(c.versions);
-  }
+  void operator()(CreateGroup& c) { io(c.group, c.nodes); }
+  void operator()(AddMember& c) { io(c.group, c.node, c.voter); }
+  void operator()(RemoveMember& c) { io(c.group, c.node); }
+  void operator()(ReplicaRemoved& c) { io(c.group, c.replica); }
+  void operator()(SetRole& c) { io(c.group, c.replica, c.voter); }
+  void operator()(UpdateNode& c) { io(c.node, c.uuid, c.raft_address, c.api_address, c.versions); }
   void operator()(MarkNodeLeaving& c) { io(c.node); }
   void operator()(SetRegistryVoters& c) { io(c.voters); }
-  void operator()(MemberConfirmed& c) {
-    io(c.group);
-    io(c.replica);
-    io(c.voter);
-  }
+  void operator()(MemberConfirmed& c) { io(c.group, c.replica, c.voter); }
   void operator()(RaiseClusterVersion& c) { io(c.version); }
   void operator()(RestoreRegistry& c) {
-    io(c.node);
-    io(c.uuid);
-    io(c.replica);
-    io(c.state);
-    io(c.new_cluster);
-    io(c.survivors);
+    io(c.node, c.uuid, c.replica, c.state, c.new_cluster, c.survivors);
   }
   void operator()(CreateGroups& c) {
     io(c.groups);
-    if (!has_stores(io, c)) return;
-    for (NewGroup& group : c.groups) {
-      if (is_present(group.store)) fields(io, *group.store);
+    // The stores follow the list of groups only if there are any, so older programs can read the
+    // rest.
+    if constexpr (Io::kDecodes) {
+      if (io.in.remaining() == 0) return;
+    } else if (!creates_stores(c)) {
+      return;
     }
-    check_stores(io, c);
+    for (NewGroup& group : c.groups) io(group.store);
+    io.require(creates_stores(c));
   }
-  void operator()(DeleteGroup& c) {
-    io(c.group);
-    io(c.now_ms);
-  }
+  void operator()(DeleteGroup& c) { io(c.group, c.now_ms); }
   void operator()(ReplicasDestroyed& c) { io(c.replicas); }
-  void operator()(ChangeMembers& c) {
-    io(c.group);
-    io(c.whole);
-    io(c.node_stays);
-    io(c.members);
-    io(c.now_ms);
-  }
-  void operator()(RemoveNode& c) {
-    io(c.node);
-    io(c.successors);
-    io(c.now_ms);
-  }
-  void operator()(DrainNode& c) {
-    io(c.node);
-    io(c.drain);
-    io(c.now_ms);
-  }
+  void operator()(ChangeMembers& c) { io(c.group, c.whole, c.node_stays, c.members, c.now_ms); }
+  void operator()(RemoveNode& c) { io(c.node, c.successors, c.now_ms); }
+  void operator()(DrainNode& c) { io(c.node, c.drain, c.now_ms); }
   void operator()(NodeDrained& c) { io(c.node); }
   void operator()(CancelOperation& c) { io(c.operation); }
   void operator()(EnableRanges& c) { io(c.nodes); }
-  void operator()(ReserveSplit& c) {
-    io(c.range);
-    io(c.version);
-    io(c.term);
-    io(c.voters);
-    io(c.learners);
-  }
-  void operator()(SplitDone& c) {
-    io(c.range);
-    io(c.offspring);
-    io(c.key);
-    io(c.version);
-  }
-  void operator()(DropReservation& c) {
-    io(c.range);
-    io(c.term);
-  }
+  void operator()(ReserveSplit& c) { io(c.range, c.version, c.term, c.voters, c.learners); }
+  void operator()(SplitDone& c) { io(c.range, c.offspring, c.key, c.version); }
+  void operator()(DropReservation& c) { io(c.range, c.term); }
   void operator()(RecoverGroups& c) { io(c.survivors); }
   void operator()(LearnGroups& c) { io(c.groups); }
-  void operator()(PutRule& c) { fields(io, c.rule); }
+  void operator()(PutRule& c) { io(c.rule); }
   void operator()(DeleteRule& c) { io(c.id); }
   void operator()(PausePlacement& c) { io(c.paused); }
-  void operator()(PlaceReplicas& c) {
-    io(c.group);
-    io(c.expected);
-    io(c.changes);
-    io(c.now_ms);
-  }
+  void operator()(PlaceReplicas& c) { io(c.group, c.expected, c.changes, c.now_ms); }
   void operator()(MergeRanges& c) {
-    io(c.left);
-    io(c.right);
-    io(c.left_version);
-    io(c.right_version);
-    io(c.now_ms);
+    io(c.left, c.right, c.left_version, c.right_version, c.now_ms);
   }
-  void operator()(MergeDecided& c) {
-    io(c.left);
-    io(c.version);
-    io(c.absorbed);
-    io(c.why);
-  }
-  void operator()(RangeThawed& c) {
-    io(c.right);
-    io(c.version);
-  }
-  void operator()(ResumeMerge& c) {
-    io(c.left);
-    io(c.right);
-    io(c.left_version);
-    io(c.right_version);
-  }
-  void operator()(KeepBorders& c) {
-    io(c.keys);
-    io(c.seconds);
-    io(c.now_ms);
-  }
+  void operator()(MergeDecided& c) { io(c.left, c.version, c.absorbed, c.why); }
+  void operator()(RangeThawed& c) { io(c.right, c.version); }
+  void operator()(ResumeMerge& c) { io(c.left, c.right, c.left_version, c.right_version); }
+  void operator()(KeepBorders& c) { io(c.keys, c.seconds, c.now_ms); }
   void operator()(RecordComparison& c) {
-    io(c.group);
-    io(c.version);
-    io(c.members);
-    io(c.agreement);
-    io(c.differing);
-    io(c.damaged);
+    io(c.group, c.version, c.members, c.agreement, c.differing, c.damaged);
   }
-  void operator()(RecordCopy& c) {
-    io(c.group);
-    io(c.node);
-  }
-  void operator()(GiveUpNodes& c) {
-    io(c.nodes);
-    io(c.successors);
-  }
-  void operator()(FillGap& c) {
-    io(c.start);
-    io(c.end);
-    io(c.lost);
-    io(c.lost_version);
-    io(c.heir);
-    io(c.nodes);
-  }
-  void operator()(PutUser& c) {
-    io(c.name);
-    io(c.grants);
-  }
+  void operator()(RecordCopy& c) { io(c.group, c.node); }
+  void operator()(GiveUpNodes& c) { io(c.nodes, c.successors); }
+  void operator()(FillGap& c) { io(c.start, c.end, c.lost, c.lost_version, c.heir, c.nodes); }
+  void operator()(PutUser& c) { io(c.name, c.grants); }
   void operator()(DeleteUser& c) { io(c.name); }
-  void operator()(AddToken& c) {
-    io(c.user);
-    fields(io, c.token);
-  }
-  void operator()(RevokeToken& c) {
-    io(c.user);
-    io(c.id);
-  }
+  void operator()(AddToken& c) { io(c.user, c.token); }
+  void operator()(RevokeToken& c) { io(c.user, c.id); }
   void operator()(ChangeStore& c) {
-    io(c.group);
-    optional(c.change.port);
-    optional(c.change.quota_bytes);
-    optional(c.change.compact_after_s);
-    optional(c.change.progress_s);
-    optional(c.change.client_ca);
-    optional(c.change.requests_per_s);
-    io(c.change.ends_restoration);
+    io(c.group, c.change.port, c.change.quota_bytes, c.change.compact_after_s, c.change.progress_s,
+       c.change.client_ca, c.change.requests_per_s, c.change.ends_restoration);
   }
-  void operator()(SetEtcdHost& c) {
-    io(c.node);
-    io(c.uuid);
-    io(c.host);
-  }
-
-  /// A flag says whether the value follows.
-  template <class T>
-  bool is_present(std::optional<T>& value) {
-    bool present = value.has_value();
-    io(present);
-    if (present && !value) value.emplace();
-    return present;
-  }
-  template <class T>
-  void optional(std::optional<T>& value) {
-    if (is_present(value)) io(*value);
-  }
+  void operator()(SetEtcdHost& c) { io(c.node, c.uuid, c.host); }
 };
 
-/// For each command, by its number minus 1.
-constexpr std::array<uint32_t, std::variant_size_v<RegistryCommand>> kVersionNeeded = {
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    1,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    2,
-    kComparisonsVersion,
-    kComparisonsVersion,
-    kGivingUpVersion,
-    kGivingUpVersion,
-    kUsersVersion,
-    kUsersVersion,
-    kUsersVersion,
-    kUsersVersion,
-    kStoresVersion,
-    kStoresVersion};
+/// The commands up to this number exist in clusters of this version.
+struct Addition {
+  size_t last_number;
+  uint32_t version;
+};
+constexpr Addition kAdditions[] = {
+    {13, 1},                    // Up to RestoreRegistry.
+    {36, 2},                    // KeepBorders.
+    {38, kComparisonsVersion},  // RecordCopy.
+    {40, kGivingUpVersion},     // FillGap.
+    {44, kUsersVersion},        // RevokeToken.
+    {46, kStoresVersion},       // SetEtcdHost.
+};
+static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<RegistryCommand>);
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>
@@ -308,8 +119,6 @@ bool make_command(uint8_t kind, RegistryCommand& command) {
     return true;
   }
 }
-
-Status malformed_outcome() { return {StatusCode::kInternal, "malformed answer of the registry"}; }
 
 }  // namespace
 
@@ -338,7 +147,10 @@ Status status_of(RegistryCode code, const std::string& text) {
 
 uint32_t version_needed(const RegistryCommand& command) {
   const auto* creation = std::get_if<CreateGroups>(&command);
-  return creation && creates_stores(*creation) ? kStoresVersion : kVersionNeeded[command.index()];
+  if (creation && creates_stores(*creation)) return kStoresVersion;
+  const Addition* addition = kAdditions;
+  while (addition->last_number < command.index() + 1) ++addition;
+  return addition->version;
 }
 
 SharedBytes encode_command(const RegistryCommand& command) {
@@ -370,49 +182,36 @@ Result<RegistryCommand> decode_command(std::string_view bytes) {
 }
 
 ApplyResult encode_outcome(const RegistryOutcome& outcome) {
-  ApplyResult result;
-  result.code = static_cast<uint64_t>(outcome.code);
   std::string bytes;
   if (outcome.code == RegistryCode::kOk) {
-    ByteWriter out(bytes);
-    out.u64(outcome.replica.value);
-    out.u32(outcome.serial_floor);
+    bytes = encode_fields(outcome.replica, outcome.serial_floor);
     // Older programs do not know the rest, and cannot have proposed commands that need it.
     if (outcome.operation || !outcome.groups.empty()) {
-      FieldEncoder io{out};
-      io(outcome.operation);
-      io(outcome.groups);
+      bytes += encode_fields(outcome.operation, outcome.groups);
     }
   } else {
-    ByteWriter out(bytes);
-    if (outcome.code == RegistryCode::kInProgress) out.u64(outcome.operation.value);
-    out.bytes(outcome.text);
+    if (outcome.code == RegistryCode::kInProgress) bytes = encode_fields(outcome.operation);
+    bytes += outcome.text;
   }
-  result.data = SharedBytes::copy_of(bytes);
-  return result;
+  return {static_cast<uint64_t>(outcome.code), SharedBytes::copy_of(bytes)};
 }
 
 Result<RegistryOutcome> decode_outcome(const ApplyResult& result) {
   RegistryOutcome outcome;
   outcome.code = static_cast<RegistryCode>(result.code);
   ByteReader in(result.data);
+  FieldDecoder io{in};
   if (outcome.code != RegistryCode::kOk) {
-    outcome.text = result.data.view();
-    if (outcome.code != RegistryCode::kInProgress) return outcome;
-    outcome.operation.value = in.u64();
-    if (in.failed()) return malformed_outcome();
-    outcome.text.erase(0, sizeof(uint64_t));
-    return outcome;
+    if (outcome.code == RegistryCode::kInProgress) io(outcome.operation);
+    outcome.text = in.bytes(in.remaining());
+  } else {
+    io(outcome.replica, outcome.serial_floor);
+    if (in.remaining() > 0) {
+      io(outcome.operation, outcome.groups);
+      io.require(outcome.operation || !outcome.groups.empty());
+    }
   }
-  outcome.replica.value = in.u64();
-  outcome.serial_floor = in.u32();
-  if (!in.failed() && in.remaining() > 0) {
-    FieldDecoder io{in};
-    io(outcome.operation);
-    io(outcome.groups);
-    if (!outcome.operation && outcome.groups.empty()) return malformed_outcome();
-  }
-  if (!in.complete()) return malformed_outcome();
+  if (!in.complete()) return Status(StatusCode::kInternal, "malformed answer of the registry");
   return outcome;
 }
 

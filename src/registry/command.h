@@ -147,8 +147,7 @@ struct NewGroup {
 
 template <class Io, MaybeConst<NewGroup> T>
 void fields(Io& io, T& group) {
-  io(group.group);
-  io(group.members);
+  io(group.group, group.members);
 }
 
 /// Creates several groups. Each succeeds or fails by itself; see RegistryOutcome::groups.
@@ -274,12 +273,7 @@ struct KnownGroup {
 
 template <class Io, MaybeConst<KnownGroup> T>
 void fields(Io& io, T& group) {
-  io(group.group);
-  io(group.voters);
-  io(group.learners);
-  io(group.version);
-  io(group.start);
-  io(group.end);
+  io(group.group, group.voters, group.learners, group.version, group.start, group.end);
 }
 
 /// Corrects a registry that was made again and misses the last changes of the lost one: adds
@@ -496,10 +490,7 @@ struct NewGroupOutcome {
 
 template <class Io, MaybeConst<NewGroupOutcome> T>
 void fields(Io& io, T& outcome) {
-  io(outcome.code);
-  io(outcome.created);
-  io(outcome.group);
-  io(outcome.text);
+  io(outcome.code, outcome.created, outcome.group, outcome.text);
 }
 
 /// The text of an error, or the results of a successful command.

@@ -30,8 +30,7 @@ struct MemberPlace {
 
 template <class Io, MaybeConst<MemberPlace> T>
 void fields(Io& io, T& member) {
-  io(member.node);
-  io(member.place);
+  io(member.node, member.place);
 }
 
 enum class OperationKind : uint8_t {
@@ -59,10 +58,7 @@ struct OperationTarget {
 
 template <class Io, MaybeConst<OperationTarget> T>
 void fields(Io& io, T& target) {
-  io(target.group);
-  io(target.node);
-  io(target.wanted);
-  io(target.before);
+  io(target.group, target.node, target.wanted, target.before);
 }
 
 /// True if they are sorted by group and node, without duplicates.
@@ -88,16 +84,9 @@ struct OperationRecord {
 
 template <class Io, MaybeConst<OperationRecord> T>
 void fields(Io& io, T& operation) {
-  io(operation.id);
-  io(operation.kind);
-  io(operation.state);
-  io(operation.group);
-  io(operation.node);
-  io(operation.started_ms);
-  io(operation.steps_total);
-  io(operation.steps_left);
-  io(operation.left);
-  io(operation.detail);
+  io(operation.id, operation.kind, operation.state, operation.group, operation.node,
+     operation.started_ms, operation.steps_total, operation.steps_left, operation.left,
+     operation.detail);
 }
 
 /// All operations that are running, and the last ones that ended. Copies of the table share their
@@ -144,8 +133,7 @@ struct RemainingReplica {
 
 template <class Io, MaybeConst<RemainingReplica> T>
 void fields(Io& io, T& replica) {
-  io(replica.group);
-  io(replica.replica);
+  io(replica.group, replica.replica);
 }
 
 }  // namespace multiraft::registry

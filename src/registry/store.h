@@ -67,17 +67,9 @@ std::string store_address(const std::string& host, uint32_t port);
 
 template <class Io, MaybeConst<StoreRecord> T>
 void fields(Io& io, T& store) {
-  io(store.settings.port);
-  io(store.settings.quota_bytes);
-  io(store.settings.compact_after_s);
-  io(store.settings.progress_s);
-  io(store.settings.first_revision);
-  io(store.settings.client_ca);
-  io(store.settings.requests_per_s);
-  io(store.id);
-  io(store.epoch);
-  io(store.version);
-  io(store.restoring);
+  io(store.settings.port, store.settings.quota_bytes, store.settings.compact_after_s,
+     store.settings.progress_s, store.settings.first_revision, store.settings.client_ca,
+     store.settings.requests_per_s, store.id, store.epoch, store.version, store.restoring);
 }
 
 }  // namespace multiraft::registry

@@ -19,6 +19,7 @@ enum class NodeState : uint8_t {
   kMember = 1,
   kLeaving = 2,  ///< Gets no new replicas; removed when its last replica has left.
 };
+constexpr NodeState last_of(NodeState) { return NodeState::kLeaving; }
 
 struct NodeRecord {
   NodeId id;
