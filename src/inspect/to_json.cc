@@ -58,7 +58,7 @@ std::string_view entry_type_name(raft::EntryType type) {
   return "unknown";
 }
 
-constexpr std::array<std::string_view, std::variant_size_v<registry::RegistryCommand>>
+constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVariant>>
     kRegistryCommands = {
         "Bootstrap",        "RegisterNode",      "CreateGroup",     "AddMember",
         "RemoveMember",     "ReplicaRemoved",    "SetRole",         "UpdateNode",

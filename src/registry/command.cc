@@ -106,12 +106,12 @@ constexpr Addition kAdditions[] = {
     {44, kUsersVersion},        // RevokeToken.
     {46, kStoresVersion},       // SetEtcdHost.
 };
-static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<RegistryCommand>);
+static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 
 /// Returns an empty command with this number: its position in the variant, from 1.
 template <size_t I = 0>
 bool make_command(uint8_t kind, RegistryCommand& command) {
-  if constexpr (I == std::variant_size_v<RegistryCommand>) {
+  if constexpr (I == std::variant_size_v<CommandVariant>) {
     return false;
   } else {
     if (kind != I + 1) return make_command<I + 1>(kind, command);
@@ -121,6 +121,17 @@ bool make_command(uint8_t kind, RegistryCommand& command) {
 }
 
 }  // namespace
+
+RegistryCommand::RegistryCommand() = default;
+RegistryCommand::RegistryCommand(const RegistryCommand&) = default;
+RegistryCommand::RegistryCommand(RegistryCommand&&) noexcept = default;
+RegistryCommand& RegistryCommand::operator=(const RegistryCommand&) = default;
+RegistryCommand& RegistryCommand::operator=(RegistryCommand&&) noexcept = default;
+RegistryCommand::~RegistryCommand() = default;
+
+bool RegistryCommand::operator==(const RegistryCommand& other) const {
+  return static_cast<const CommandVariant&>(*this) == static_cast<const CommandVariant&>(other);
+}
 
 Status RegistryOutcome::status() const { return status_of(code, text); }
 

@@ -454,7 +454,7 @@ struct SetEtcdHost {
 };
 
 /// The position in this list, from 1, is the number of the command in the log: only append here.
-using RegistryCommand =
+using CommandVariant =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
                  SetRole, UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed,
                  RaiseClusterVersion, RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed,
@@ -463,6 +463,19 @@ using RegistryCommand =
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost>;
+
+/// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
+/// this class only command.cc has such code.
+struct RegistryCommand : CommandVariant {
+  using CommandVariant::CommandVariant;
+  RegistryCommand();
+  RegistryCommand(const RegistryCommand&);
+  RegistryCommand(RegistryCommand&&) noexcept;
+  RegistryCommand& operator=(const RegistryCommand&);
+  RegistryCommand& operator=(RegistryCommand&&) noexcept;
+  ~RegistryCommand();
+  bool operator==(const RegistryCommand& other) const;
+};
 
 /// The result of a command (ApplyResult::code). Stored by all replicas, so values must not change.
 enum class RegistryCode : uint64_t {

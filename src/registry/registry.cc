@@ -45,19 +45,6 @@ std::string fault_of(const Registration& command) {
 /// remains: only the group itself can confirm that it is gone.
 constexpr size_t kReplicasOfANodeMax = 4;
 
-/// The group that the command names, if it is about a single one.
-std::optional<GroupId> group_of(const RegistryCommand& command) {
-  return std::visit(
-      [](const auto& c) -> std::optional<GroupId> {
-        if constexpr (requires { c.group; }) {
-          return c.group;
-        } else {
-          return std::nullopt;
-        }
-      },
-      command);
-}
-
 }  // namespace
 
 ReplicaId restored_replica(const RegistryView& state, NodeId survivor) {
@@ -74,11 +61,16 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
   }
   index_ = index;
   const auto nodes_before = view_->nodes_;
-  RegistryOutcome outcome = std::visit([&](const auto& c) { return run(c); }, command);
+  std::optional<GroupId> changed;  // The group that the command names, if it is about a single one.
+  RegistryOutcome outcome = std::visit(
+      [&](const auto& c) {
+        if constexpr (requires { c.group; }) changed = c.group;
+        return run(c);
+      },
+      command);
   if (!outcome.changed) return outcome;
   // A change of the nodes may concern every range.
-  const std::optional<GroupId> changed =
-      view_->nodes_ == nodes_before ? group_of(command) : std::nullopt;
+  if (view_->nodes_ != nodes_before) changed.reset();
   shrink_ranges(changed);
   follow_operations(changed);
   edit().version_ = LogIndex(new_version());
