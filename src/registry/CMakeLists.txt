@@ -1,5 +1,5 @@
 mr_module(registry
-  PUBLIC applied_state.h codec.h command.h machine.h operation.h range_map.h registry.h store.h
+  PUBLIC codec.h command.h machine.h operation.h range_map.h registry.h store.h
          types.h view.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc
           registry_groups.cc registry_merges.cc registry_operations.cc registry_placement.cc

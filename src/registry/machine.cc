@@ -5,85 +5,16 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
-#include "registry/applied_state.h"
 #include "registry/codec.h"
 #include "registry/rules.h"
 
 namespace multiraft::registry {
 namespace {
 
-/// A snapshot is finished on a thread of its own, while the worker goes on asking how far the state
-/// is. This lets one of them in at a time.
-class LockedMachine final : public StateMachine {
+class StateReader final : public SnapshotReader {
  public:
-  explicit LockedMachine(RegistryEngine& engine) : machine_(engine) {}
-
-  Status check(std::string_view command) const override { return machine_.check(command); }
-  LogIndex durable_index() const override { return machine_.durable_index(); }
-  bool in_memory() const override { return machine_.in_memory(); }
-
-  Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
-               std::span<ApplyResult> results) override {
-    MutexLock lock(mutex_);
-    return machine_.apply(commands, last_index, last_term, results);
-  }
-  LogIndex applied_index() const override {
-    MutexLock lock(mutex_);
-    return machine_.applied_index();
-  }
-  Term applied_term() const override {
-    MutexLock lock(mutex_);
-    return machine_.applied_term();
-  }
-  Result<std::unique_ptr<SnapshotReader>> snapshot() override {
-    MutexLock lock(mutex_);
-    return machine_.snapshot();
-  }
-  AppliedState applied_state() const {
-    MutexLock lock(mutex_);
-    return {std::make_shared<const RegistryView>(machine_.state()), machine_.applied_index(),
-            machine_.applied_term()};
-  }
-  Result<uint64_t> hash() override {
-    MutexLock lock(mutex_);
-    return machine_.hash();
-  }
-  Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
-    auto writer = machine_.restore(index, term);
-    if (!writer) return writer;
-    return std::unique_ptr<SnapshotWriter>(std::make_unique<Writer>(mutex_, std::move(*writer)));
-  }
-
- private:
-  class Writer final : public SnapshotWriter {
-   public:
-    Writer(Mutex& mutex, std::unique_ptr<SnapshotWriter> inner)
-        : mutex_(mutex), inner_(std::move(inner)) {}
-    Status append(std::string_view chunk) override { return inner_->append(chunk); }
-    Status finish() override {
-      MutexLock lock(mutex_);
-      return inner_->finish();
-    }
-
-   private:
-    Mutex& mutex_;
-    const std::unique_ptr<SnapshotWriter> inner_;
-  };
-
-  mutable Mutex mutex_;
-  RegistryStateMachine machine_;
-};
-
-}  // namespace
-
-AppliedState applied_state_of(const StateMachine& machine) {
-  return static_cast<const LockedMachine&>(machine).applied_state();
-}
-
-class RegistryStateMachine::Reader final : public SnapshotReader {
- public:
-  Reader(std::shared_ptr<const RegistryView> view, LogIndex index, Term term)
-      : writer_(std::move(view)), index_(index), term_(term) {}
+  StateReader(RegistryWriter writer, LogIndex index, Term term)
+      : writer_(std::move(writer)), index_(index), term_(term) {}
 
   LogIndex applied_index() const override { return index_; }
   Term applied_term() const override { return term_; }
@@ -98,6 +29,69 @@ class RegistryStateMachine::Reader final : public SnapshotReader {
   Term term_;
 };
 
+}  // namespace
+
+/// In memory: after a restart the host loads the last saved snapshot and replays the log.
+class RegistryStateMachine final : public StateMachine {
+ public:
+  /// `engine` must outlive this object and have only one of them at a time.
+  explicit RegistryStateMachine(RegistryEngine& engine) : engine_(engine) {
+    MR_ASSERT_MSG(engine_.open_ == nullptr, "the registry is opened twice");
+    engine_.open_ = this;
+  }
+  ~RegistryStateMachine() override { engine_.open_ = nullptr; }
+
+  Status check(std::string_view command) const override;
+  Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
+               std::span<ApplyResult> results) override;
+  LogIndex applied_index() const override {
+    MutexLock lock(mutex_);
+    return applied_index_;
+  }
+  Term applied_term() const override {
+    MutexLock lock(mutex_);
+    return applied_term_;
+  }
+  LogIndex durable_index() const override { return {}; }
+  bool in_memory() const override { return true; }
+  Result<std::unique_ptr<SnapshotReader>> snapshot() override {
+    MutexLock lock(mutex_);
+    return read(RegistryWriter(registry_.share()));
+  }
+  Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override;
+  Result<uint64_t> hash() override {
+    MutexLock lock(mutex_);
+    return hash_of(registry_.share());
+  }
+
+  std::unique_ptr<SnapshotReader> backup() const {
+    MutexLock lock(mutex_);
+    return read(RegistryWriter(std::make_shared<const RegistryView>(registry_.state()),
+                               RegistryWriter::Purpose::kBackup));
+  }
+  /// Makes the applied commands visible to other threads.
+  void publish() {
+    MutexLock lock(mutex_);
+    if (std::exchange(unpublished_, false)) engine_.publish(registry_.share());
+  }
+
+ private:
+  class Writer;
+
+  std::unique_ptr<SnapshotReader> read(RegistryWriter writer) const MR_REQUIRES(mutex_) {
+    return std::make_unique<StateReader>(std::move(writer), applied_index_, applied_term_);
+  }
+
+  RegistryEngine& engine_;
+  /// A snapshot is finished on a thread of its own, while the worker goes on asking how far the
+  /// state is.
+  mutable Mutex mutex_;
+  Registry registry_ MR_GUARDED_BY(mutex_);
+  LogIndex applied_index_ MR_GUARDED_BY(mutex_);
+  Term applied_term_ MR_GUARDED_BY(mutex_);
+  bool unpublished_ MR_GUARDED_BY(mutex_) = false;
+};
+
 class RegistryStateMachine::Writer final : public SnapshotWriter {
  public:
   Writer(RegistryStateMachine& machine, LogIndex index, Term term)
@@ -108,13 +102,14 @@ class RegistryStateMachine::Writer final : public SnapshotWriter {
     return Status::ok();
   }
   Status finish() override {
+    MutexLock lock(machine_.mutex_);
     Result<RegistryView> state = RegistryReader::read(bytes_);
     if (!state) return state.status();
     machine_.registry_ = Registry(std::move(*state));
     machine_.applied_index_ = index_;
     machine_.applied_term_ = term_;
-    machine_.unpublished_ = true;
-    machine_.publish();
+    machine_.unpublished_ = false;
+    machine_.engine_.publish(machine_.registry_.share());
     return Status::ok();
   }
 
@@ -125,13 +120,6 @@ class RegistryStateMachine::Writer final : public SnapshotWriter {
   std::string bytes_;
 };
 
-RegistryStateMachine::RegistryStateMachine(RegistryEngine& engine) : engine_(engine) {
-  MR_ASSERT_MSG(engine_.open_ == nullptr, "the registry is opened twice");
-  engine_.open_ = this;
-}
-
-RegistryStateMachine::~RegistryStateMachine() { engine_.open_ = nullptr; }
-
 Status RegistryStateMachine::check(std::string_view command) const {
   if (command.starts_with(kImportedChange)) return Status::ok();
   Status decoded = decode_command(command).status();
@@ -141,9 +129,10 @@ Status RegistryStateMachine::check(std::string_view command) const {
 Status RegistryStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
                                    Term last_term, std::span<ApplyResult> results) {
   MR_ASSERT(commands.size() == results.size());
+  MutexLock lock(mutex_);
   for (size_t i = 0; i < commands.size(); ++i) {
     if (commands[i].data.starts_with(kImportedChange)) {
-      Result<RegistryView> after = RegistryReader::read_change(state(), commands[i].data);
+      Result<RegistryView> after = RegistryReader::read_change(registry_.state(), commands[i].data);
       if (after) registry_ = Registry(std::move(*after));
       unpublished_ |= after.is_ok();
       results[i] = encode_outcome(after ? done() : invalid(after.status().message()));
@@ -154,10 +143,7 @@ Status RegistryStateMachine::apply(std::span<const Command> commands, LogIndex l
       // A malformed command is refused by every replica in the same way.
       MR_ASSERT_MSG(command.status().code() != StatusCode::kUnsupported, "applied without check()");
       MR_COVERAGE("meta: malformed command in the log");
-      RegistryOutcome refused;
-      refused.code = RegistryCode::kInvalid;
-      refused.text = command.status().message();
-      results[i] = encode_outcome(refused);
+      results[i] = encode_outcome(invalid(command.status().message()));
       continue;
     }
     const RegistryOutcome outcome = registry_.apply(*command, commands[i].index);
@@ -169,32 +155,30 @@ Status RegistryStateMachine::apply(std::span<const Command> commands, LogIndex l
   return Status::ok();
 }
 
-void RegistryStateMachine::publish() {
-  if (!std::exchange(unpublished_, false)) return;
-  engine_.publisher_.publish(registry_.share());
-}
-
-Result<std::unique_ptr<SnapshotReader>> RegistryStateMachine::snapshot() {
-  return std::unique_ptr<SnapshotReader>(
-      std::make_unique<Reader>(registry_.share(), applied_index_, applied_term_));
-}
-
 Result<std::unique_ptr<SnapshotWriter>> RegistryStateMachine::restore(LogIndex index, Term term) {
   return std::unique_ptr<SnapshotWriter>(std::make_unique<Writer>(*this, index, term));
 }
 
-Result<uint64_t> RegistryStateMachine::hash() { return hash_of(registry_.share()); }
+std::unique_ptr<SnapshotReader> read_for_backup(const StateMachine& machine) {
+  return static_cast<const RegistryStateMachine&>(machine).backup();
+}
+
+void RegistryEngine::publish(std::shared_ptr<const RegistryView> view) {
+  MutexLock lock(mutex_);
+  view_.swap(view);
+  has_stores_ = !view_->stores()->empty();
+}
 
 Result<std::unique_ptr<StateMachine>> RegistryEngine::open(GroupId group) {
   if (group != kRegistryGroup) {
     return Status(StatusCode::kInvalidArgument, "the registry is the state of group 0 only");
   }
-  return std::unique_ptr<StateMachine>(std::make_unique<LockedMachine>(*this));
+  return std::unique_ptr<StateMachine>(std::make_unique<RegistryStateMachine>(*this));
 }
 
 Status RegistryEngine::destroy(std::span<const GroupId>) {
   MR_ASSERT_MSG(open_ == nullptr, "the registry is destroyed while it is open");
-  publisher_.publish(std::make_shared<const RegistryView>());
+  publish(std::make_shared<const RegistryView>());
   return Status::ok();
 }
 

@@ -1,37 +1,8 @@
 #include "service/group_backup.h"
 
 #include "base/limits.h"
-#include "registry/applied_state.h"
-#include "registry/codec.h"
 
 namespace multiraft::service {
-namespace {
-
-class RegistryBackup final : public SnapshotReader {
- public:
-  explicit RegistryBackup(const registry::AppliedState& state)
-      : writer_(state.view, registry::RegistryWriter::Purpose::kBackup),
-        index_(state.index),
-        term_(state.term) {}
-
-  LogIndex applied_index() const override { return index_; }
-  Term applied_term() const override { return term_; }
-  Status next(size_t bytes_target, std::string& chunk) override {
-    writer_.next(bytes_target, chunk);
-    return Status::ok();
-  }
-
- private:
-  registry::RegistryWriter writer_;
-  const LogIndex index_;
-  const Term term_;
-};
-
-}  // namespace
-
-std::unique_ptr<SnapshotReader> read_registry_for_backup(const StateMachine& registry) {
-  return std::make_unique<RegistryBackup>(registry::applied_state_of(registry));
-}
 
 GroupBackup::GroupBackup(std::unique_ptr<SnapshotReader> reader, env::BlockingPool& pool,
                          env::Executor& executor, Task wake, std::shared_ptr<const void> place)

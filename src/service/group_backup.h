@@ -53,7 +53,4 @@ class GroupBackup {
   Lifetime lifetime_;
 };
 
-/// The state of group 0 in the format of backups. On the thread of its worker.
-std::unique_ptr<SnapshotReader> read_registry_for_backup(const StateMachine& registry);
-
 }  // namespace multiraft::service

@@ -9,6 +9,7 @@
 #include "kv/reader_of.h"
 #include "kv/txn/backup_reader.h"
 #include "kv/txn/txn_table.h"
+#include "registry/machine.h"
 #include "service/authorization.h"
 #include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
@@ -66,7 +67,7 @@ Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
   if (is_range_group(group) && kv::reader_of(*permit.state_machine)->descriptor().frozen) {
     return Status(StatusCode::kUnavailable, "the range is being merged: try again");
   }
-  if (group == registry::kRegistryGroup) return read_registry_for_backup(*permit.state_machine);
+  if (group == registry::kRegistryGroup) return registry::read_for_backup(*permit.state_machine);
   Result<std::unique_ptr<SnapshotReader>> state = permit.state_machine->snapshot();
   if (!state || kv::reader_of(*permit.state_machine)->transactions()->empty()) return state;
   return kv::without_transactions(std::move(*state));
