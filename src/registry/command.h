@@ -509,16 +509,17 @@ void fields(Io& io, T& outcome) {
 /// The text of an error, or the results of a successful command.
 struct RegistryOutcome {
   RegistryCode code = RegistryCode::kOk;
-  std::string text;  ///< Why it failed, for the caller.
-  ReplicaId
-      replica;  ///< RegisterNode: the node's replica of group 0. Add/RemoveMember: the member.
+  std::string text = {};  ///< Why it failed, for the caller.
+  /// RegisterNode: the node's replica of group 0. Add/RemoveMember: the member.
+  ReplicaId replica = {};
   uint32_t serial_floor = 0;  ///< For RegisterNode.
   /// The operation that this command has started, or one that already does the same, or (with
   /// kInProgress) the opposite. 0: there was nothing to do.
-  OperationId operation;
-  std::vector<NewGroupOutcome> groups;  ///< For CreateGroups, in the same order.
-  bool changed = false;                 ///< Not sent to the caller.
+  OperationId operation = {};
+  std::vector<NewGroupOutcome> groups = {};  ///< For CreateGroups, in the same order.
+  bool changed = false;                      ///< Not sent to the caller.
 
+  bool is_ok() const { return code == RegistryCode::kOk; }
   Status status() const;
 };
 /// Converts an error into a Status with this text.

@@ -65,16 +65,16 @@ void fields(Io& io, T& target) {
 bool is_in_order(const std::vector<OperationTarget>& targets);
 
 struct OperationRecord {
-  OperationId id;
+  OperationId id = {};
   OperationKind kind = OperationKind::kChangeMembers;
   OperationState state = OperationState::kRunning;
-  GroupId group;             ///< 0: not about one group.
-  NodeId node;               ///< 0: not about one node.
+  GroupId group = {};        ///< 0: not about one group.
+  NodeId node = {};          ///< 0: not about one node.
   uint64_t started_ms = 0;   ///< By the clock of the node that received the request.
   uint32_t steps_total = 0;  ///< Number of targets, or of replicas to be destroyed.
   uint32_t steps_left = 0;
-  std::vector<OperationTarget> left;  ///< Not reached yet; by group and node.
-  std::string detail;                 ///< Why it failed.
+  std::vector<OperationTarget> left = {};  ///< Not reached yet; by group and node.
+  std::string detail = {};                 ///< Why it failed.
 
   bool is_running() const { return state == OperationState::kRunning; }
 

@@ -14,8 +14,9 @@ auto operation_position(const OperationTable::Records& records, OperationId id) 
 }
 
 template <class Matches>
-const OperationRecord* find_running(const OperationTable::Records& records, Matches matches) {
-  for (const auto& record : records) {
+const OperationRecord* find_running(const OperationTable& table, Matches matches) {
+  if (table.running() == 0) return nullptr;
+  for (const auto& record : table.all()) {
     if (record->is_running() && matches(*record)) return record.get();
   }
   return nullptr;
@@ -43,8 +44,7 @@ size_t OperationTable::running(OperationKind kind) const {
 }
 
 const OperationRecord* OperationTable::about(GroupId group, NodeId node) const {
-  if (running_ == 0) return nullptr;
-  return find_running(*records_, [&](const OperationRecord& record) {
+  return find_running(*this, [&](const OperationRecord& record) {
     const auto at = std::lower_bound(record.left.begin(), record.left.end(), std::pair(group, node),
                                      [](const OperationTarget& target, const auto& wanted) {
                                        return std::pair(target.group, target.node) < wanted;
@@ -54,22 +54,19 @@ const OperationRecord* OperationTable::about(GroupId group, NodeId node) const {
 }
 
 const OperationRecord* OperationTable::of_node(OperationKind kind, NodeId node) const {
-  if (running_ == 0) return nullptr;
-  return find_running(*records_, [&](const OperationRecord& record) {
+  return find_running(*this, [&](const OperationRecord& record) {
     return record.kind == kind && record.node == node;
   });
 }
 
 const OperationRecord* OperationTable::of_group(OperationKind kind, GroupId group) const {
-  if (running_ == 0) return nullptr;
-  return find_running(*records_, [&](const OperationRecord& record) {
+  return find_running(*this, [&](const OperationRecord& record) {
     return record.kind == kind && record.group == group;
   });
 }
 
 bool OperationTable::brings_voters_together(GroupId group) const {
-  if (running_ == 0) return false;
-  return find_running(*records_, [&](const OperationRecord& record) {
+  return find_running(*this, [&](const OperationRecord& record) {
            const bool moves_it =
                record.kind == OperationKind::kMergeRanges
                    ? !record.left.empty() && record.left.front().group == group

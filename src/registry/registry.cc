@@ -1,7 +1,6 @@
 #include "registry/registry.h"
 
 #include <algorithm>
-#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -93,7 +92,25 @@ ReplicaId Registry::take_serial(NodeId node) {
   return ReplicaId::make(node, serial);
 }
 
+GroupRecord Registry::found_group(GroupId id, const std::vector<NodeId>& voters) {
+  std::vector<ReplicaId> founders;
+  for (const NodeId node : voters) founders.push_back(take_serial(node));
+  return founded(id, std::move(founders));
+}
+
 // -- Nodes.
+
+RegistryOutcome Registry::update_node(NodeRecord node) {
+  if (node == *view_->node(node.id)) return nothing_to_do();
+  edit().put_node(std::move(node));
+  return done();
+}
+
+void Registry::set_state(NodeId id, NodeState state) {
+  NodeRecord node = *view_->node(id);
+  node.state = state;
+  edit().put_node(std::move(node));
+}
 
 RegistryOutcome Registry::run(const Bootstrap& c) {
   if (!view_->empty()) return conflict("the registry is not empty");
@@ -110,12 +127,8 @@ RegistryOutcome Registry::run(const Bootstrap& c) {
 
 RegistryOutcome Registry::run(const RegisterNode& c) {
   if (std::string fault = fault_of(c); !fault.empty()) return invalid(std::move(fault));
-  if (view_->empty()) {
-    return refuse(RegistryCode::kStaleDecision, "the cluster has not been created yet");
-  }
-  if (std::string why = too_old_or_new(c.node, c.versions); !why.empty()) {
-    return conflict(std::move(why));
-  }
+  if (view_->empty()) return stale("the cluster has not been created yet");
+  MR_RETURN_IF_ERROR(judge_versions(c.node, c.versions));
   const NodeRecord* before = view_->node(c.node);
   if (before && before->uuid == c.uuid) return register_again(*before, c);
   const GroupRecord* entered = view_->group(c.initial_group);
@@ -128,7 +141,7 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
                    " does not exist: create it before a node joins it");
   }
   if (before ? before->uuid != c.replaces : !c.replaces.empty()) {
-    return refuse(RegistryCode::kStaleDecision, "another " + node_text(c.node) + " was registered");
+    return stale("another " + node_text(c.node) + " was registered");
   }
   if (!before && view_->nodes().size() >= limits::kNodesMax) {
     return exhausted("the cluster has " + std::to_string(limits::kNodesMax) + " nodes, its limit");
@@ -138,11 +151,7 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
                      std::to_string(limits::kGroupMembersMax) +
                      " members, its limit: join with another -initial_group_id");
   }
-  if (before) {
-    if (RegistryOutcome full = judge_replacement(c.node); full.code != RegistryCode::kOk) {
-      return full;
-    }
-  }
+  if (before) MR_RETURN_IF_ERROR(judge_replacement(c.node));
   const size_t replicas = view_->group_count_of(c.node) + view_->range_count_of(c.node);
   if (!serials_left(replicas + 2)) return serials_used_up();
 
@@ -176,15 +185,9 @@ RegistryOutcome Registry::register_again(const NodeRecord& node, const RegisterN
   }
   RegistryOutcome outcome = nothing_to_do(member->replica);
   outcome.serial_floor = node.serial_floor;
-  if (node.raft_address != c.raft_address || node.api_address != c.api_address ||
-      node.versions != c.versions) {
-    NodeRecord changed = node;
-    changed.raft_address = c.raft_address;
-    changed.api_address = c.api_address;
-    changed.versions = c.versions;
-    edit().put_node(std::move(changed));
-    outcome.changed = true;
-  }
+  // Its addresses or its program may have changed. They have passed the same checks already.
+  outcome.changed =
+      run(UpdateNode{c.node, c.uuid, c.raft_address, c.api_address, c.versions}).changed;
   return outcome;
 }
 
@@ -197,11 +200,9 @@ RegistryOutcome Registry::judge_replacement(NodeId node) const {
         std::count_if(members.begin(), members.end(),
                       [&](const MemberRecord& m) { return m.replica.node() == node && m.leaving; });
     if (static_cast<size_t>(left_behind) + 1 < kReplicasOfANodeMax) continue;
-    return refuse(
-        RegistryCode::kStaleDecision,
-        group_text(id) + " still has " + std::to_string(left_behind) + " replicas of " +
-            node_text(node) +
-            " that were lost earlier: a majority of its members must be up to remove them");
+    return stale(group_text(id) + " still has " + std::to_string(left_behind) + " replicas of " +
+                 node_text(node) +
+                 " that were lost earlier: a majority of its members must be up to remove them");
   }
   return nothing_to_do();
 }
@@ -230,16 +231,12 @@ RegistryOutcome Registry::run(const UpdateNode& c) {
   if (!valid_address(c.raft_address) || !valid_address(c.api_address)) {
     return invalid("an address is empty or too long");
   }
-  if (std::string why = too_old_or_new(c.node, c.versions); !why.empty()) {
-    return conflict(std::move(why));
-  }
+  MR_RETURN_IF_ERROR(judge_versions(c.node, c.versions));
   NodeRecord changed = *node;
   changed.raft_address = c.raft_address;
   changed.api_address = c.api_address;
   changed.versions = c.versions;
-  if (changed == *node) return nothing_to_do();
-  edit().put_node(std::move(changed));
-  return done();
+  return update_node(std::move(changed));
 }
 
 RegistryOutcome Registry::run(const RestoreRegistry& c) {
@@ -289,9 +286,7 @@ RegistryOutcome Registry::run(const MarkNodeLeaving& c) {
       return conflict(node_text(c.node) + " has the last voter of " + group_text(id));
     }
   }
-  NodeRecord leaving = *node;
-  leaving.state = NodeState::kLeaving;
-  edit().put_node(std::move(leaving));
+  set_state(c.node, NodeState::kLeaving);
   for (GroupId id : groups) {
     GroupRecord group = *view_->group(id);
     const MemberRecord* member = group.member_on(c.node);
@@ -308,11 +303,7 @@ RegistryOutcome Registry::run(const MarkNodeLeaving& c) {
 void Registry::finish_departure(NodeId id) {
   const NodeRecord* node = view_->node(id);
   if (!node || view_->group_count_of(id) > 0) return;
-  if (node->state != NodeState::kLeaving) {
-    NodeRecord leaving = *node;
-    leaving.state = NodeState::kLeaving;
-    edit().put_node(std::move(leaving));
-  }
+  if (node->state != NodeState::kLeaving) set_state(id, NodeState::kLeaving);
   if (view_->range_count_of(id) > 0) return;  // Placement moves them.
   GroupRecord registry = *view_->group(kRegistryGroup);
   if (!has_replica_on(registry, id)) {
@@ -326,20 +317,22 @@ void Registry::finish_departure(NodeId id) {
   }
 }
 
+void Registry::finish_departures(const std::vector<MemberRecord>& members) {
+  for (const MemberRecord& member : members) {
+    if (is_leaving(member.replica.node())) finish_departure(member.replica.node());
+  }
+}
+
 RegistryOutcome Registry::run(const SetRegistryVoters& c) {
   const size_t count = c.voters.size();
   if (count != 1 && count != 3 && count != 5) return invalid("group 0 has 1, 3 or 5 voters");
-  if (std::adjacent_find(c.voters.begin(), c.voters.end(), std::greater_equal<>()) !=
-      c.voters.end()) {
-    return invalid("the voters do not ascend");
-  }
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no group 0 yet");
+  if (!is_id_set(c.voters)) return invalid("the voters do not ascend");
+  if (view_->empty()) return stale("there is no group 0 yet");
   GroupRecord registry = *view_->group(kRegistryGroup);
   for (ReplicaId id : c.voters) {
     const MemberRecord* member = registry.member(id);
     if (!member || member->leaving) {
-      return refuse(RegistryCode::kStaleDecision,
-                    node_text(id.node()) + " is not a member of group 0 any more");
+      return stale(node_text(id.node()) + " is not a member of group 0 any more");
     }
   }
   bool changed = false;
@@ -362,9 +355,7 @@ RegistryOutcome Registry::run(const MemberConfirmed& c) {
   const MemberRecord* member = found->member(c.replica);
   const bool stays = member && c.voter && may_stay_after_cancellation(*view_, *found, *member);
   if (!member || (member->leaving && !stays)) return nothing_to_do();
-  if (member->voter != c.voter) {
-    return refuse(RegistryCode::kStaleDecision, "the replica should have another role now");
-  }
+  if (member->voter != c.voter) return stale("the replica should have another role now");
   if (member->confirmed) return nothing_to_do();
   GroupRecord group = *found;
   *find_member(group, c.replica) = {
@@ -398,9 +389,7 @@ RegistryOutcome Registry::run(const AddMember& c) {
     return conflict(node_text(c.node) + " is a member of " + group_text(c.group) +
                     " in another role");
   }
-  if (RegistryOutcome wrong = judge_newcomer(*found, c.node); wrong.code != RegistryCode::kOk) {
-    return wrong;
-  }
+  MR_RETURN_IF_ERROR(judge_newcomer(*found, c.node));
   if (!member_to_call_back(*found, c.node)) {
     if (found->members.size() >= limits::kGroupMembersMax) {
       return exhausted(group_text(c.group) + " has " + std::to_string(limits::kGroupMembersMax) +

@@ -130,11 +130,19 @@ class Registry {
   /// `changed`: the only group besides group 0 that the command may have changed; nullopt: any.
   void follow(const OperationRecord& operation, std::optional<GroupId> changed);
 
-  std::string too_old_or_new(NodeId node, const VersionRange& versions) const;
+  /// Checks whether a node with this program can be in the cluster.
+  RegistryOutcome judge_versions(NodeId node, const VersionRange& versions) const;
+  /// Replaces the record of a registered node, if this one differs.
+  RegistryOutcome update_node(NodeRecord node);
+  void set_state(NodeId node, NodeState state);
   RegistryOutcome register_again(const NodeRecord& node, const RegisterNode& command);
   RegistryOutcome judge_replacement(NodeId node) const;
   void replace_replicas(NodeId node);
   void finish_departure(NodeId node);
+  /// The same for those nodes of an erased group that are leaving.
+  void finish_departures(const std::vector<MemberRecord>& members);
+  /// A new group with a new replica on each of these nodes.
+  GroupRecord found_group(GroupId id, const std::vector<NodeId>& voters);
   ReplicaId take_serial(NodeId node);
   bool serials_left(size_t count) const;
 

@@ -48,7 +48,7 @@ RegistryOutcome Registry::run(const RecordComparison& c) {
   const RecordComparison now = comparison_of(group);
   const bool is_current = now.version == c.version && now.members == c.members;
   if (c.agreement == Agreement::kEqual && !is_current) {
-    return refuse(RegistryCode::kStaleDecision, "the group has changed since the comparison");
+    return stale("the group has changed since the comparison");
   }
   // A difference is recorded in any case, so that the group is compared again.
   group.agreement = c.agreement;

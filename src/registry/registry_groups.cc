@@ -58,7 +58,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
   }
   if (wanted.store) {
     const RegistryOutcome wrong = judge_store(wanted.group, wanted.store->settings);
-    if (wrong.code != RegistryCode::kOk) return refused(wrong);
+    if (!wrong.is_ok()) return refused(wrong);
   }
   const auto new_store = [&](ReplicaId unique) {
     StoreRecord store = *wanted.store;
@@ -98,10 +98,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
       return refused(invalid(node_text(member.node) + " is leaving the cluster"));
     }
   }
-  if (view_->group_count() >= limits::kGroupsMax) {
-    return refused(
-        exhausted("the cluster has " + std::to_string(limits::kGroupsMax) + " groups, its limit"));
-  }
+  if (view_->group_count() >= limits::kGroupsMax) return refused(too_many_groups());
   if (!serials_left(members.size())) return refused(serials_used_up());
   GroupId id = wanted.group;
   if (!id) {
@@ -109,9 +106,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     id = GroupId(view_->group_count());
     while (view_->group(id) || view_->remaining_count(id) > 0) ++id.value;
   }
-  std::vector<ReplicaId> founders;
-  for (const NodeId node : voters) founders.push_back(take_serial(node));
-  GroupRecord group = founded(id, std::move(founders));
+  GroupRecord group = found_group(id, voters);
   for (const NodeId node : learners) add_member(group, take_serial(node), false);
   if (wanted.store) group.store = new_store(group.founders.front());
   edit().put_group(std::move(group));
@@ -142,11 +137,11 @@ RegistryOutcome Registry::run(const DeleteGroup& c) {
   }
   const std::vector<MemberRecord> members = found->members;
   auto remaining = std::make_shared<std::vector<RemainingReplica>>(view_->remaining());
-  OperationRecord operation;
+  OperationRecord operation{
+      .kind = OperationKind::kDeleteGroup, .group = c.group, .started_ms = c.now_ms};
   for (const MemberRecord& member : members) {
     // If the node is gone, or has a new disk, nobody can confirm the removal.
-    const NodeRecord* node = view_->node(member.replica.node());
-    if (!node || member.replica.serial() <= node->serial_floor) continue;
+    if (!has_its_disk(*view_, member.replica)) continue;
     const RemainingReplica entry{c.group, member.replica};
     remaining->insert(std::lower_bound(remaining->begin(), remaining->end(), entry), entry);
     ++operation.steps_total;
@@ -154,14 +149,9 @@ RegistryOutcome Registry::run(const DeleteGroup& c) {
   RegistryView& view = edit();
   view.remaining_ = std::move(remaining);
   view.erase_group(c.group);
-  operation.kind = OperationKind::kDeleteGroup;
-  operation.group = c.group;
-  operation.started_ms = c.now_ms;
   operation.steps_left = operation.steps_total;
   const OperationId id = begin(std::move(operation));
-  for (const MemberRecord& member : members) {
-    if (is_leaving(member.replica.node())) finish_departure(member.replica.node());
-  }
+  finish_departures(members);
   return as_operation(id, true);
 }
 

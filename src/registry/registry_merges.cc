@@ -14,11 +14,6 @@ namespace {
 
 using Phase = MergeRecord::Phase;
 
-const GroupRecord* live_range(const RegistryView& view, GroupId id) {
-  const GroupRecord* group = view.group(id);
-  return group && group->range && !group->is_reserved() ? group : nullptr;
-}
-
 const GroupRecord* right_neighbour(const RegistryView& view, const GroupRecord& range) {
   const RangeEntry* next =
       range.range->end.empty() ? nullptr : view.ranges().find(range.range->end);
@@ -52,9 +47,7 @@ std::string range_text(const GroupRecord& range) { return "range " + to_string(r
 RegistryOutcome Registry::judge_merge(const GroupRecord& left, const GroupRecord& right) const {
   for (const GroupRecord* range : {&left, &right}) {
     if (range->range->merge) return merging(range->id);
-    if (range->range->offspring) {
-      return refuse(RegistryCode::kStaleDecision, range_text(*range) + " is being split");
-    }
+    if (range->range->offspring) return stale(range_text(*range) + " is being split");
     if (const auto* move = view_->operations().of_group(OperationKind::kChangeMembers, range->id)) {
       return in_progress(*move);
     }
@@ -80,11 +73,11 @@ RegistryOutcome Registry::judge_merge(const GroupRecord& left, const GroupRecord
 
 RegistryOutcome Registry::run(const MergeRanges& c) {
   const GroupRecord* left = live_range(*view_, c.left);
-  if (!left) return not_found("there is no range " + to_string(c.left));
+  if (!left) return no_such_range(c.left);
   const GroupRecord* right = right_neighbour(*view_, *left);
   if (c.right && (!right || right->id != c.right || left->range->version != c.left_version ||
                   right->range->version != c.right_version)) {
-    return refuse(RegistryCode::kStaleDecision, "the borders of the ranges have changed");
+    return stale("the borders of the ranges have changed");
   }
   if (!right) {
     return conflict(range_text(*left) + " has no right neighbour: name the lower of two ranges");
@@ -92,19 +85,14 @@ RegistryOutcome Registry::run(const MergeRanges& c) {
   if (const auto* same = view_->operations().of_group(OperationKind::kMergeRanges, c.left)) {
     return as_operation(same->id, false);
   }
-  if (RegistryOutcome wrong = judge_merge(*left, *right); wrong.code != RegistryCode::kOk) {
-    return wrong;
-  }
+  MR_RETURN_IF_ERROR(judge_merge(*left, *right));
   const MergeRecord merge{left->id, right->id};
-  OperationRecord operation;
-  operation.kind = OperationKind::kMergeRanges;
-  operation.group = merge.left;
-  operation.started_ms = c.now_ms;
+  OperationRecord operation{
+      .kind = OperationKind::kMergeRanges, .group = merge.left, .started_ms = c.now_ms};
   operation.left = moves_beside(*left, *right);
   if (!operation.left.empty()) {
     MR_COVERAGE("registry: a range moves to the nodes of its neighbour");
-    RegistryOutcome wrong = judge_places(*right, places_of(*left), true);
-    if (wrong.code != RegistryCode::kOk) return wrong;
+    MR_RETURN_IF_ERROR(judge_places(*right, places_of(*left), true));
   }
   for (const OperationTarget& target : operation.left) {
     give_place(target.group, target.node, target.wanted, true);
@@ -145,7 +133,7 @@ RegistryOutcome Registry::run(const MergeDecided& c) {
       found->range->merge->left != c.left || found->range->merge->phase != Phase::kDeciding) {
     return nothing_to_do();  // Already reported.
   }
-  if (found->takeover) return refuse(RegistryCode::kStaleDecision, "the range is being recovered");
+  if (found->takeover) return stale("the range is being recovered");
   const MergeRecord merge = *found->range->merge;
   if (!c.absorbed) {
     set_merge_phase(merge, Phase::kCancelled);
@@ -166,9 +154,7 @@ RegistryOutcome Registry::run(const MergeDecided& c) {
   // In this order no key ever belongs to two ranges.
   edit().erase_group(right.id);
   edit().put_group(std::move(left));
-  for (const MemberRecord& member : right.members) {
-    if (is_leaving(member.replica.node())) finish_departure(member.replica.node());
-  }
+  finish_departures(right.members);
   return done();
 }
 
@@ -201,7 +187,7 @@ RegistryOutcome Registry::run(const ResumeMerge& c) {
   if (!is_as_named(found_left, c.left_version, cancelled_version(c.left_version)) ||
       !is_as_named(found_right, c.right_version, frozen_version(c.right_version)) ||
       right_neighbour(*view_, *found_left) != found_right) {
-    return refuse(RegistryCode::kStaleDecision, "the borders of the ranges have changed");
+    return stale("the borders of the ranges have changed");
   }
   for (const auto& [id, version] :
        {std::pair(c.left, c.left_version), std::pair(c.right, c.right_version)}) {

@@ -24,6 +24,10 @@ bool by_place(const OperationTarget& a, const OperationTarget& b) {
   return std::pair(a.group, a.node) < std::pair(b.group, b.node);
 }
 
+bool names(const std::vector<MemberPlace>& places, NodeId node) {
+  return std::ranges::count(places, node, &MemberPlace::node) > 0;
+}
+
 RegistryOutcome last_voter(GroupId group) {
   return conflict("that would take the last voter from " + group_text(group));
 }
@@ -91,8 +95,7 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
         return conflict(node_text(wanted.node) + " is leaving the cluster");
       }
       if (!member) {
-        RegistryOutcome wrong = judge_newcomer(group, wanted.node);
-        if (wrong.code != RegistryCode::kOk) return wrong;
+        MR_RETURN_IF_ERROR(judge_newcomer(group, wanted.node));
         ++newcomers;
       }
     }
@@ -106,10 +109,7 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
     }
   }
   for (const MemberRecord& member : group.members) {
-    const bool named = std::any_of(places.begin(), places.end(), [&](const MemberPlace& p) {
-      return p.node == member.replica.node();
-    });
-    if (named || member.leaving || !member.voter) continue;
+    if (names(places, member.replica.node()) || member.leaving || !member.voter) continue;
     ++voters;
     confirmed_voters += member.confirmed ? 1 : 0;
     waiting_voters += waits_for_predecessor(group, member.replica.node()) ? 1 : 0;
@@ -144,20 +144,16 @@ RegistryOutcome Registry::change_members(const ChangeMembers& c, bool hands_over
   if (c.whole) {
     for (const MemberRecord& member : found->members) {
       const NodeId node = member.replica.node();
-      const bool named = std::any_of(c.members.begin(), c.members.end(),
-                                     [&](const MemberPlace& p) { return p.node == node; });
-      if (!named && !member.leaving) places.push_back({node, Place::kNone});
+      if (!names(c.members, node) && !member.leaving) places.push_back({node, Place::kNone});
     }
   }
   std::sort(places.begin(), places.end(), before_in_node_order);
   if (std::adjacent_find(places.begin(), places.end(), same_node) != places.end()) {
     return invalid("a node is named twice");
   }
-  if (RegistryOutcome wrong = judge_places(*found, places, hands_over);
-      wrong.code != RegistryCode::kOk) {
-    return wrong;
-  }
-  OperationRecord operation;
+  MR_RETURN_IF_ERROR(judge_places(*found, places, hands_over));
+  OperationRecord operation{
+      .kind = OperationKind::kChangeMembers, .group = c.group, .started_ms = c.now_ms};
   const OperationRecord* same = nullptr;  // Already does all of it.
   bool is_new = false;
   for (const MemberPlace& wanted : places) {
@@ -184,9 +180,6 @@ RegistryOutcome Registry::change_members(const ChangeMembers& c, bool hands_over
     if (may_leave_cluster && target.wanted == Place::kNone && has_no_group_left(target.node))
       operation.left.push_back({kRegistryGroup, target.node, Place::kNone, Place::kNone});
   }
-  operation.kind = OperationKind::kChangeMembers;
-  operation.group = c.group;
-  operation.started_ms = c.now_ms;
   return as_operation(begin(std::move(operation)), true);
 }
 
@@ -207,14 +200,14 @@ bool Registry::is_leaving(NodeId id) const {
 }
 
 RegistryOutcome Registry::run(const RemoveNode& c) {
-  const NodeRecord* node = view_->node(c.node);
-  if (!node) return not_found(node_text(c.node) + " is not a member of the cluster");
+  if (!view_->node(c.node)) return not_found(node_text(c.node) + " is not a member of the cluster");
   const OperationTable& operations = view_->operations();
   if (const auto* same = operations.of_node(OperationKind::kRemoveNode, c.node)) {
     return as_operation(same->id, false);
   }
   if (view_->nodes().size() == 1) return conflict("it is the last node of the cluster");
-  OperationRecord operation;
+  OperationRecord operation{
+      .kind = OperationKind::kRemoveNode, .node = c.node, .started_ms = c.now_ms};
   Successors successors(*view_, c);
   const bool has_other_nodes =
       std::any_of(view_->nodes().begin(), view_->nodes().end(), [&](const NodeRecord& other) {
@@ -238,17 +231,12 @@ RegistryOutcome Registry::run(const RemoveNode& c) {
   }
   if (!serials_left(operation.left.size())) return serials_used_up();
   take_over_targets(c.node);
-  NodeRecord leaving = *view_->node(c.node);
-  leaving.state = NodeState::kLeaving;
-  edit().put_node(std::move(leaving));
+  set_state(c.node, NodeState::kLeaving);
   for (const OperationTarget& target : operation.left) {
     if (view_->group(target.group)->range) continue;
     give_place(target.group, target.node, target.wanted, false);
   }
   operation.left.push_back({kRegistryGroup, c.node, Place::kNone, Place::kNone});
-  operation.kind = OperationKind::kRemoveNode;
-  operation.node = c.node;
-  operation.started_ms = c.now_ms;
   const OperationId id = begin(std::move(operation));
   finish_departure(c.node);
   return as_operation(id, true);
@@ -287,10 +275,8 @@ RegistryOutcome Registry::run(const DrainNode& c) {
     if (running) end(OperationRecord(*running), OperationState::kCancelled, {});
     return done();
   }
-  OperationRecord operation;
-  operation.kind = OperationKind::kDrainNode;
-  operation.node = c.node;
-  operation.started_ms = c.now_ms;
+  OperationRecord operation{
+      .kind = OperationKind::kDrainNode, .node = c.node, .started_ms = c.now_ms};
   operation.steps_total = operation.steps_left = 1;
   return as_operation(begin(std::move(operation)), true);
 }
@@ -333,13 +319,11 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
   }
   if (operation.kind == OperationKind::kRemoveNode) {
     // Where it is gone already, somebody who was to take its place is still awaited.
-    if (const NodeRecord* node = view_->node(operation.node)) {
+    if (view_->node(operation.node)) {
       if (!view_->group(kRegistryGroup)->member_on(operation.node)) {
         return conflict("the node has already left its groups and is about to leave the cluster");
       }
-      NodeRecord stays = *node;
-      stays.state = NodeState::kMember;
-      edit().put_node(std::move(stays));
+      set_state(operation.node, NodeState::kMember);
     }
   }
   for (const OperationTarget& target : operation.left) {
@@ -367,7 +351,7 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
 }
 
 OperationId Registry::begin(OperationRecord operation) {
-  operation.id = OperationId(view_->version_base_ + index_.value);
+  operation.id = OperationId(new_version());
   if (!operation.left.empty()) {
     std::sort(operation.left.begin(), operation.left.end(), by_place);
     operation.steps_total = operation.steps_left = static_cast<uint32_t>(operation.left.size());

@@ -14,10 +14,6 @@ auto rule_position(std::vector<placement::Rule>& rules, const std::string& id) {
                               [&](const placement::Rule& rule) { return rule.id < id; });
 }
 
-RegistryOutcome no_cluster() {
-  return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
-}
-
 /// From this cluster version on, a learner is promoted before the voter of a leaving node goes.
 constexpr uint32_t kPromoteFirstVersion = 3;
 
@@ -128,7 +124,7 @@ RegistryOutcome Registry::run(const PlaceReplicas& c) {
     return not_found("there is no range or group " + to_string(c.group));
   }
   if (group->takeover || places_of(*group) != c.expected) {
-    return refuse(RegistryCode::kStaleDecision, "the members have changed meanwhile");
+    return stale("the members have changed meanwhile");
   }
   // A move could remove the only right copy.
   if (group->agreement == Agreement::kNoMajority) return replicas_differ(c.group);
@@ -146,8 +142,8 @@ void Registry::shrink_ranges(std::optional<GroupId> changed) {
   for (const NodeRecord& node : *nodes) {
     if (node.state != NodeState::kLeaving || view_->range_count_of(node.id) == 0) continue;
     for (const GroupId id : changed ? std::vector{*changed} : view_->groups_of(node.id)) {
-      const GroupRecord* group = view_->group(id);
-      if (!group || !group->range || group->is_reserved()) continue;
+      const GroupRecord* group = live_range(*view_, id);
+      if (!group) continue;
       if (!is_on_all_staying_nodes(*view_, *group) || has_surplus_learner(*view_, *group)) continue;
       if (const NodeId learner = learner_to_promote(*view_, *group, node.id)) {
         // An operation that has just made this learner must end well first. The confirmation of the

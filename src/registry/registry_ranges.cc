@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "base/sorted_ids.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 
@@ -14,15 +15,9 @@ namespace {
 
 constexpr size_t kFoundersMax = 3;
 
-RegistryOutcome stale(std::string text) {
-  return refuse(RegistryCode::kStaleDecision, std::move(text));
-}
 /// Members that were given up may still run, and split a range of which the survivor keeps all
 /// keys. The recovered range reports for itself once it has a leader.
 RegistryOutcome being_recovered() { return stale("the range is being recovered"); }
-RegistryOutcome no_such_range(GroupId range) {
-  return not_found("there is no range " + to_string(range));
-}
 
 bool has_two_on_a_node(const ReserveSplit& c) {
   std::set<NodeId> nodes;
@@ -34,39 +29,33 @@ bool has_two_on_a_node(const ReserveSplit& c) {
 }  // namespace
 
 RegistryOutcome Registry::run(const EnableRanges& c) {
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (view_->empty()) return no_cluster();
   if (view_->ranges().size() > 0) return nothing_to_do();
   std::vector<NodeId> nodes = c.nodes;
   std::sort(nodes.begin(), nodes.end());
-  if (nodes.empty() || nodes.size() > kFoundersMax ||
-      std::adjacent_find(nodes.begin(), nodes.end()) != nodes.end()) {
+  if (nodes.empty() || nodes.size() > kFoundersMax || !is_id_set(nodes)) {
     return invalid("the first range is on 1 to 3 nodes");
   }
   for (NodeId id : nodes) {
     const NodeRecord* node = view_->node(id);
     if (!node || node->state == NodeState::kLeaving) {
-      return refuse(RegistryCode::kStaleDecision, node_text(id) + " is no longer in the cluster");
+      return stale(node_text(id) + " is no longer in the cluster");
     }
   }
-  if (view_->group_count() >= limits::kGroupsMax) {
-    return exhausted("the cluster has " + std::to_string(limits::kGroupsMax) +
-                     " groups, its limit");
-  }
+  if (view_->group_count() >= limits::kGroupsMax) return too_many_groups();
   if (!serials_left(nodes.size())) return serials_used_up();
   GroupId id = kFirstRangeGroup;
   // A user may have created a group with this number before ranges existed.
   while (view_->group(id)) id = GroupId(id.value + 1);
-  std::vector<ReplicaId> founders;
-  for (NodeId node : nodes) founders.push_back(take_serial(node));
-  GroupRecord first = founded(id, std::move(founders));
+  GroupRecord first = found_group(id, nodes);
   first.range = RangeRecord{};
   edit().put_group(std::move(first));
   return done();
 }
 
 RegistryOutcome Registry::run(const ReserveSplit& c) {
-  const GroupRecord* found = view_->group(c.range);
-  if (!found || !found->range || found->is_reserved()) return no_such_range(c.range);
+  const GroupRecord* found = live_range(*view_, c.range);
+  if (!found) return no_such_range(c.range);
   if (found->takeover) return being_recovered();
   const RangeRecord& range = *found->range;
   if (range.is_locked()) return stale("the range is being merged");
@@ -82,10 +71,7 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
   }
   // A replica on a lost disk and its successor. Both would become lasting members of the new range.
   if (has_two_on_a_node(c)) return stale("a node has two replicas of the range at the moment");
-  if (view_->group_count() >= limits::kGroupsMax) {
-    return exhausted("the cluster has " + std::to_string(limits::kGroupsMax) +
-                     " groups, its limit");
-  }
+  if (view_->group_count() >= limits::kGroupsMax) return too_many_groups();
   if (!serials_left(c.voters.size() + c.learners.size())) return serials_used_up();
   GroupRecord offspring;
   // Like serials, numbers of ranges are never used again, not even if group 0 is created again from

@@ -104,7 +104,7 @@ RegistryOutcome Registry::run(const GiveUpNodes& c) {
 }
 
 RegistryOutcome Registry::run(const RecoverGroups& c) {
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (view_->empty()) return no_cluster();
   size_t replicas = 0;
   for (const RemainingReplica& survivor : c.survivors) {
     const GroupRecord* group = view_->group(survivor.group);
@@ -113,9 +113,8 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
     // An earlier attempt may have replaced the members already; then the node of the survivor died.
     const bool known = group->member(survivor.replica) != nullptr || group->takeover;
     if (group->is_reserved() || !known || !view_->node(survivor.replica.node())) {
-      return refuse(RegistryCode::kStaleDecision,
-                    "the replica on " + node_text(survivor.replica.node()) + " is not one of " +
-                        group_text(survivor.group) + " any more");
+      return stale("the replica on " + node_text(survivor.replica.node()) + " is not one of " +
+                   group_text(survivor.group) + " any more");
     }
     replicas += group->members.size() + 2;
   }
@@ -147,7 +146,7 @@ void Registry::recover(GroupId id, ReplicaId survivor) {
 }
 
 RegistryOutcome Registry::run(const LearnGroups& c) {
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (view_->empty()) return no_cluster();
   auto next = std::make_shared<RegistryView>(*view_);
   std::vector<GroupRecord> records;
   std::vector<GroupId> new_ranges;  // Reserved until now: nobody has looked after their members.
@@ -177,9 +176,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
     }
     if (known.version > 0) {
       const std::optional<RangeRecord>& had = record.range;
-      if (had && had->version > known.version) {
-        return refuse(RegistryCode::kStaleDecision, "newer borders are known already");
-      }
+      if (had && had->version > known.version) return stale("newer borders are known already");
       // A reservation ends with the borders for which it was made. The reserved group may hold keys
       // by now, so the next leader must not be able to drop it.
       if (!had || had->version != known.version || had->start != known.start ||
@@ -202,7 +199,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
     next->put_group(std::move(record));
   }
   if (next->ranges().size() != ranges || !next->ranges().is_disjoint()) {
-    return refuse(RegistryCode::kStaleDecision, "two ranges would hold the same keys");
+    return stale("two ranges would hold the same keys");
   }
   view_ = std::move(next);
   shared_ = false;
@@ -216,22 +213,22 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
 }
 
 RegistryOutcome Registry::run(const FillGap& c) {
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (view_->empty()) return no_cluster();
   if (c.start.size() > limits::kKeyBytesMax || c.end.size() > limits::kKeyBytesMax ||
       (!c.end.empty() && c.end <= c.start)) {
     return invalid("these are not the borders of a range");
   }
-  const auto live_range = [&](GroupId id) -> const RangeRecord* {
-    const GroupRecord* group = view_->group(id);
-    return group && group->range && !group->is_reserved() ? &*group->range : nullptr;
+  const auto range_of = [&](GroupId id) -> const RangeRecord* {
+    const GroupRecord* group = live_range(*view_, id);
+    return group ? &*group->range : nullptr;
   };
-  const RangeRecord* lost = live_range(c.lost);
-  const RangeRecord* heir = live_range(c.heir);
+  const RangeRecord* lost = range_of(c.lost);
+  const RangeRecord* heir = range_of(c.heir);
   const bool is_as_named =
       (!c.lost || (lost && lost->version == c.lost_version && lost->start == c.start)) &&
       (!c.heir || (heir && !c.start.empty() && heir->end == c.start));
   if (!is_as_named || !is_gap_without(view_->ranges(), c)) {
-    return refuse(RegistryCode::kStaleDecision, "the borders of the ranges have changed");
+    return stale("the borders of the ranges have changed");
   }
   // Whoever remembers an owner of these keys must take the new one for newer.
   uint64_t version = std::max(lost ? lost->version : 0, heir ? heir->version : 0);
@@ -244,25 +241,15 @@ RegistryOutcome Registry::run(const FillGap& c) {
   if (!heir) {
     if (nodes.empty()) return conflict("no node can take a new range");
     if (view_->group(id)) return conflict(group_text(id) + " exists already");
-    if (!lost && view_->group_count() >= limits::kGroupsMax) {
-      return exhausted("the cluster has " + std::to_string(limits::kGroupsMax) +
-                       " groups, its limit");
-    }
+    if (!lost && view_->group_count() >= limits::kGroupsMax) return too_many_groups();
     if (!serials_left(nodes.size())) return serials_used_up();
   }
   RangeRecord borders{heir ? heir->start : c.start, c.end, version};
   if (heir || lost) borders.sticky_until_ms = (heir ? heir : lost)->sticky_until_ms;
 
   if (c.lost) erase_lost_range(c.lost);
-  GroupRecord range;
-  if (c.heir) {
-    range = *view_->group(id);
-    if (range.range->offspring) edit().erase_group(range.range->offspring);
-  } else {
-    std::vector<ReplicaId> founders;
-    for (const NodeId node : nodes) founders.push_back(take_serial(node));
-    range = founded(id, std::move(founders));
-  }
+  GroupRecord range = c.heir ? *view_->group(id) : found_group(id, nodes);
+  if (c.heir && range.range->offspring) edit().erase_group(range.range->offspring);
   range.range = std::move(borders);
   edit().put_group(std::move(range));
   drop_broken_merges();
@@ -279,9 +266,7 @@ void Registry::erase_lost_range(GroupId id) {
   }
   if (lost.range->offspring) edit().erase_group(lost.range->offspring);
   edit().erase_group(id);
-  for (const MemberRecord& member : lost.members) {
-    if (is_leaving(member.replica.node())) finish_departure(member.replica.node());
-  }
+  finish_departures(lost.members);
 }
 
 void Registry::become_cluster(const RestoreRegistry& c) {

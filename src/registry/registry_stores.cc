@@ -38,10 +38,7 @@ RegistryOutcome Registry::run(const ChangeStore& c) {
   c.change.apply_to(group.store->settings);
   if (c.change.ends_restoration) group.store->restoring = false;
   if (group == *found) return nothing_to_do();
-  if (RegistryOutcome wrong = judge_store(c.group, group.store->settings);
-      wrong.code != RegistryCode::kOk) {
-    return wrong;
-  }
+  MR_RETURN_IF_ERROR(judge_store(c.group, group.store->settings));
   group.store->version = new_store_version();
   edit().put_group(std::move(group));
   return done();
@@ -51,11 +48,9 @@ RegistryOutcome Registry::run(const SetEtcdHost& c) {
   const NodeRecord* node = view_->node(c.node);
   if (!node || node->uuid != c.uuid) return not_found(node_text(c.node) + " is not registered");
   if (c.host.size() > limits::kAddressBytesMax) return invalid("the host is too long");
-  if (node->etcd_host == c.host) return nothing_to_do();
   NodeRecord changed = *node;
   changed.etcd_host = c.host;
-  edit().put_node(std::move(changed));
-  return done();
+  return update_node(std::move(changed));
 }
 
 }  // namespace multiraft::registry

@@ -29,7 +29,7 @@ RegistryOutcome Registry::store_user(auth::UserTable users, auth::User user) {
 }
 
 RegistryOutcome Registry::run(const PutUser& c) {
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (view_->empty()) return no_cluster();
   auth::User user{c.name, c.grants};
   if (const auto former = view_->users()->find(c.name)) {
     if (former->grants == c.grants) return nothing_to_do();

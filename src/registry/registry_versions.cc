@@ -5,21 +5,19 @@
 
 namespace multiraft::registry {
 
-/// Explains why a node with this program cannot join the cluster; empty if it can.
-std::string Registry::too_old_or_new(NodeId node, const VersionRange& versions) const {
+RegistryOutcome Registry::judge_versions(NodeId node, const VersionRange& versions) const {
   const uint32_t version = view_->cluster_version();
-  if (versions.contains(version)) return {};
-  return version_conflict(node, versions, version);
+  if (versions.contains(version)) return nothing_to_do();
+  return conflict(version_conflict(node, versions, version));
 }
 
 RegistryOutcome Registry::run(const RaiseClusterVersion& c) {
-  if (view_->empty()) return refuse(RegistryCode::kStaleDecision, "there is no cluster yet");
+  if (view_->empty()) return no_cluster();
   if (c.version <= view_->cluster_version()) return nothing_to_do();
   for (const NodeRecord& node : view_->nodes()) {
     if (node.versions.contains(c.version)) continue;
-    return refuse(RegistryCode::kStaleDecision, node_text(node.id) + " works with versions " +
-                                                    to_string(node.versions) + ", not with " +
-                                                    std::to_string(c.version));
+    return stale(node_text(node.id) + " works with versions " + to_string(node.versions) +
+                 ", not with " + std::to_string(c.version));
   }
   if (view_->cluster_version() < kComparisonsVersion && c.version >= kComparisonsVersion) {
     distrust_all_groups();

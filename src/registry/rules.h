@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/limits.h"
 #include "registry/command.h"
 #include "registry/types.h"
 #include "registry/view.h"
@@ -13,10 +14,7 @@
 namespace multiraft::registry {
 
 inline RegistryOutcome refuse(RegistryCode code, std::string text) {
-  RegistryOutcome outcome;
-  outcome.code = code;
-  outcome.text = std::move(text);
-  return outcome;
+  return {.code = code, .text = std::move(text)};
 }
 inline RegistryOutcome invalid(std::string text) {
   return refuse(RegistryCode::kInvalid, std::move(text));
@@ -30,18 +28,14 @@ inline RegistryOutcome conflict(std::string text) {
 inline RegistryOutcome exhausted(std::string text) {
   return refuse(RegistryCode::kExhausted, std::move(text));
 }
+inline RegistryOutcome stale(std::string text) {
+  return refuse(RegistryCode::kStaleDecision, std::move(text));
+}
 inline RegistryOutcome done(ReplicaId replica = {}) {
-  RegistryOutcome outcome;
-  outcome.replica = replica;
-  outcome.changed = true;
-  return outcome;
+  return {.replica = replica, .changed = true};
 }
 /// The requested state exists already.
-inline RegistryOutcome nothing_to_do(ReplicaId replica = {}) {
-  RegistryOutcome outcome;
-  outcome.replica = replica;
-  return outcome;
-}
+inline RegistryOutcome nothing_to_do(ReplicaId replica = {}) { return {.replica = replica}; }
 
 inline std::string node_text(NodeId node) { return "node " + to_string(node); }
 inline std::string group_text(GroupId group) { return "group " + to_string(group); }
@@ -51,6 +45,13 @@ inline std::string is_a_range(GroupId group) {
 }
 inline RegistryOutcome no_such_group(GroupId group) {
   return not_found(group_text(group) + " does not exist");
+}
+inline RegistryOutcome no_such_range(GroupId range) {
+  return not_found("there is no range " + to_string(range));
+}
+inline RegistryOutcome no_cluster() { return stale("there is no cluster yet"); }
+inline RegistryOutcome too_many_groups() {
+  return exhausted("the cluster has " + std::to_string(limits::kGroupsMax) + " groups, its limit");
 }
 inline RegistryOutcome replicas_differ(GroupId group) {
   return conflict("the replicas of " + group_text(group) +
@@ -152,10 +153,7 @@ inline Place place_of(const GroupRecord& group, NodeId node) {
 }
 
 inline RegistryOutcome as_operation(OperationId id, bool changed) {
-  RegistryOutcome outcome;
-  outcome.operation = id;
-  outcome.changed = changed;
-  return outcome;
+  return {.operation = id, .changed = changed};
 }
 
 inline RegistryOutcome too_many_changes() {
@@ -188,12 +186,10 @@ inline Progress progress_of(const GroupRecord& group, const OperationTarget& tar
 }
 
 inline RegistryOutcome in_progress(const OperationRecord& other) {
-  RegistryOutcome outcome =
-      refuse(RegistryCode::kInProgress,
-             "operation " + to_string(other.id) +
-                 " is changing the same thing: wait until it has ended, or cancel it");
-  outcome.operation = other.id;
-  return outcome;
+  return {.code = RegistryCode::kInProgress,
+          .text = "operation " + to_string(other.id) +
+                  " is changing the same thing: wait until it has ended, or cancel it",
+          .operation = other.id};
 }
 
 /// False if its node has left the cluster, or has got a new disk since.
@@ -208,13 +204,19 @@ inline RegistryOutcome merging(GroupId range) {
                                             "few seconds");
 }
 
+/// Null unless the group is a range that has keys.
+inline const GroupRecord* live_range(const RegistryView& view, GroupId id) {
+  const GroupRecord* group = view.group(id);
+  return group && group->range && !group->is_reserved() ? group : nullptr;
+}
+
 /// True if the range's merge is that of two neighbours which both have it. Commands rely on that.
 inline bool has_whole_merge(const RegistryView& view, const GroupRecord& range) {
   const MergeRecord& merge = *range.range->merge;
-  const GroupRecord* left = view.group(merge.left);
-  const GroupRecord* right = view.group(merge.right);
+  const GroupRecord* left = live_range(view, merge.left);
+  const GroupRecord* right = live_range(view, merge.right);
   const auto has_it = [&](const GroupRecord* group) {
-    return group && group->range && !group->is_reserved() && group->range->merge == merge;
+    return group && group->range->merge == merge;
   };
   return (range.id == merge.left || range.id == merge.right) && has_it(left) && has_it(right) &&
          !left->range->end.empty() && left->range->end == right->range->start;

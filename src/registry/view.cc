@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/sorted_ids.h"
+#include "registry/rules.h"
 
 namespace multiraft::registry {
 namespace {
@@ -120,10 +121,7 @@ std::vector<GroupId> RegistryView::groups_of(NodeId node) const {
   std::vector<GroupId> ids;
   for_each_group([&](const GroupRecord& group) {
     if (group.id == kRegistryGroup || group.is_reserved()) return;
-    const bool member =
-        std::any_of(group.members.begin(), group.members.end(),
-                    [&](const MemberRecord& m) { return m.replica.node() == node; });
-    if (member) ids.push_back(group.id);
+    if (has_replica_on(group, node)) ids.push_back(group.id);
   });
   std::sort(ids.begin(), ids.end());
   return ids;
