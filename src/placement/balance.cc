@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "base/assert.h"
 #include "base/range_groups.h"
+#include "placement/repair.h"
 #include "placement/vacancy.h"
 
 namespace multiraft::placement {
@@ -19,52 +19,22 @@ constexpr uint64_t kFullPerMille = 50;
 constexpr uint64_t kBusyAfterMs = 180'000;
 
 /// Why a replica is not moved to balance the nodes.
-enum class Rest : uint8_t {
-  kNone,
-  kNotAsked,  ///< It belongs to an explicit group.
-  kUnderWay,
-  kNoLoad,
-  kMemberSilent,
-  kCameRecently,
-  kSmall,
-};
-
-Rest rest_of(const Round& round, RangeIndex index, NodeIndex node) {
+Obstacle obstacle_of(const Round& round, RangeIndex index, NodeIndex node) {
   const Model& model = round.model();
   const RangeState& range = model.ranges()[index];
-  if (!is_range_group(range.id)) return Rest::kNotAsked;
-  if (model.is_busy(index)) return Rest::kUnderWay;
-  if (!range.has_load) return Rest::kNoLoad;
+  if (!is_range_group(range.id)) return Obstacle::kNotAsked;
+  if (model.is_busy(index)) return Obstacle::kUnderWay;
+  if (!range.has_load) return Obstacle::kNoLoad;
   for (const Replica& replica : range.replicas) {
-    if (model.nodes()[replica.node].standing.is_silent) return Rest::kMemberSilent;
+    if (model.nodes()[replica.node].standing.is_silent) return Obstacle::kMemberSilent;
   }
   const uint64_t came_ms = range.replica_on(model.nodes()[node].facts.id)->came_ms;
   if (came_ms != 0 && round.now_ms() - came_ms < round.options().move_pause_ms) {
-    return Rest::kCameRecently;
+    return Obstacle::kCameRecently;
   }
   // Moving small ranges needs many moves for little effect, and would be undone first.
-  if (model.weight(range) * model.range_count() * 4 < model.data_bytes()) return Rest::kSmall;
-  return Rest::kNone;
-}
-
-std::string_view rest_text(Rest rest) {
-  switch (rest) {
-    case Rest::kNone:
-      return "";
-    case Rest::kNotAsked:
-      return "explicit groups are left to their users";
-    case Rest::kUnderWay:
-      return "a change of its replicas or its leader is under way";
-    case Rest::kNoLoad:
-      return "its leader has not reported its size yet";
-    case Rest::kMemberSilent:
-      return "one of its nodes is silent";
-    case Rest::kCameRecently:
-      return "its replicas came not long ago";
-    case Rest::kSmall:
-      return "it is so small that others are moved first";
-  }
-  MR_UNREACHABLE("a rest without a text");
+  if (model.weight(range) * model.range_count() * 4 < model.data_bytes()) return Obstacle::kSmall;
+  return Obstacle::kNone;
 }
 
 struct Ranked {
@@ -153,14 +123,13 @@ struct Choice {
 void begin_move(Round& round, const Choice& choice, NodeIndex from, Reason reason) {
   const Model& model = round.model();
   const RangeState& range = model.ranges()[choice.range];
-  Action action;
-  action.kind = ActionKind::kMoveReplica;
-  action.range = range.id;
-  action.from = model.nodes()[from].facts.id;
-  action.to = model.nodes()[choice.to].facts.id;
-  action.role = range.replica_on(action.from)->member.role;
-  action.reason = reason;
-  round.begin(action);
+  const NodeId giver = model.nodes()[from].facts.id;
+  round.begin({.kind = ActionKind::kMoveReplica,
+               .range = range.id,
+               .from = giver,
+               .to = model.nodes()[choice.to].facts.id,
+               .role = range.replica_on(giver)->member.role,
+               .reason = reason});
 }
 
 /// A replica whose move makes this node and an emptier one more equal.
@@ -173,7 +142,7 @@ Choice choose_for_balance(Round& round, const Receivers& receivers, NodeIndex fr
     const RangeState& range = model.ranges()[index];
     const bool is_led_here = range.leader == node.facts.id;
     if (chosen && is_led_here) continue;
-    if (rest_of(round, index, from) != Rest::kNone || !round.may_send(range)) continue;
+    if (obstacle_of(round, index, from) != Obstacle::kNone || !round.may_send(range)) continue;
     const NodeIndex to = find_receiver(round, receivers, range, from, tolerance);
     if (to == kNowhere) continue;
     chosen = {index, to};
@@ -190,9 +159,9 @@ Choice choose_for_space(Round& round, const Receivers& receivers, NodeIndex from
   std::pair<bool, uint64_t> best_rank;
   for (const RangeIndex index : round.sample(model.nodes()[from], kSampleCount)) {
     const RangeState& range = model.ranges()[index];
-    const Rest rest = rest_of(round, index, from);
-    const bool is_recent = rest == Rest::kCameRecently;
-    const bool may_go = rest == Rest::kNone || rest == Rest::kSmall || is_recent;
+    const Obstacle obstacle = obstacle_of(round, index, from);
+    const bool is_recent = obstacle == Obstacle::kCameRecently;
+    const bool may_go = obstacle == Obstacle::kNone || obstacle == Obstacle::kSmall || is_recent;
     const std::pair rank(!is_recent, model.weight(range));
     if (!may_go || !round.may_send(range) || (best && rank <= best_rank)) continue;
     const NodeIndex to = find_receiver(round, receivers, range, from, 0);
@@ -235,7 +204,9 @@ Choice choose_for_load(Round& round, NodeIndex from, double tolerance) {
   Choice busiest;
   for (const RangeIndex index : round.sample(node, kSampleCount)) {
     const RangeState& range = model.ranges()[index];
-    if (range.leader != node.facts.id || rest_of(round, index, from) != Rest::kNone) continue;
+    if (range.leader != node.facts.id || obstacle_of(round, index, from) != Obstacle::kNone) {
+      continue;
+    }
     // A range with little load is not worth a copy.
     const auto load = static_cast<double>(range.load);
     if (load < kLoadMargin * round.overview().load_mean || !round.may_send(range)) continue;
@@ -300,16 +271,16 @@ std::string explain_balance(const Round& round, RangeIndex index) {
   const RangeState& range = model.ranges()[index];
   const Receivers receivers(round);
   const double tolerance = tolerance_bytes(round);
-  Rest rest = Rest::kNone;
+  Obstacle obstacle = Obstacle::kNone;
   for (const Replica& replica : range.replicas) {
-    rest = rest_of(round, index, replica.node);
-    if (rest != Rest::kNone) continue;
+    obstacle = obstacle_of(round, index, replica.node);
+    if (obstacle != Obstacle::kNone) continue;
     const NodeIndex to = find_receiver(round, receivers, range, replica.node, tolerance);
     if (to == kNowhere) continue;
     return "its replica on node " + to_string(replica.member.node) + " can move to node " +
            to_string(model.nodes()[to].facts.id) + ", which is emptier, when its turn comes";
   }
-  if (rest != Rest::kNone) return std::string(rest_text(rest));
+  if (obstacle != Obstacle::kNone) return std::string(obstacle_text(obstacle));
   return "no node that suits it is emptier by more than " + difference_text(tolerance);
 }
 

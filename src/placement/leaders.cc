@@ -27,6 +27,12 @@ bool is_preferred(const Model& model, const RangeState& range, const Replica& re
   return model.nodes()[replica.node].sites[range.rule].may_lead;
 }
 
+bool has_preferred_voter(const Model& model, const RangeState& range) {
+  return std::ranges::any_of(range.replicas, [&](const Replica& replica) {
+    return replica.member.role == Role::kVoter && is_preferred(model, range, replica);
+  });
+}
+
 /// The voter on the least loaded node, if possible a preferred one, and then one that is not
 /// saturated. Null: nobody else can lead.
 const Replica* next_leader(const Model& model, const RangeState& range) {
@@ -49,34 +55,25 @@ const Replica* next_leader(const Model& model, const RangeState& range) {
 }
 
 Action transfer(const RangeState& range, const Replica& to, Reason reason) {
-  Action action;
-  action.kind = ActionKind::kTransferLeader;
-  action.range = range.id;
-  action.from = range.leader;
-  action.to = to.member.node;
-  action.reason = reason;
-  return action;
+  return {.kind = ActionKind::kTransferLeader,
+          .range = range.id,
+          .from = range.leader,
+          .to = to.member.node,
+          .reason = reason};
 }
 
 }  // namespace
 
 bool lacks_preferred_voter(const Model& model, const RangeState& range) {
-  return !model.rules().all()[range.rule].leaders.empty() &&
-         std::ranges::none_of(range.replicas, [&](const Replica& replica) {
-           return replica.member.role == Role::kVoter && is_preferred(model, range, replica);
-         });
+  return !model.rules().all()[range.rule].leaders.empty() && !has_preferred_voter(model, range);
 }
 
 bool is_led_badly(const Round& round, RangeIndex index) {
   const Model& model = round.model();
   const RangeState& range = model.ranges()[index];
   const Replica* leader = range.replica_on(range.leader);
-  if (!is_range_group(range.id) || leader == nullptr || is_preferred(model, range, *leader)) {
-    return false;
-  }
-  return std::any_of(range.replicas.begin(), range.replicas.end(), [&](const Replica& replica) {
-    return replica.member.role == Role::kVoter && is_preferred(model, range, replica);
-  });
+  return is_range_group(range.id) && leader != nullptr && !is_preferred(model, range, *leader) &&
+         has_preferred_voter(model, range);
 }
 
 void relieve_leaders(Round& round) {

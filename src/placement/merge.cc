@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/assert.h"
 #include "base/range_groups.h"
 #include "placement/vacancy.h"
 
@@ -14,66 +13,10 @@ constexpr size_t kMergeChecksMax = 1'000;
 /// The load must have been low for this long, unless Options::merge_after_ms is shorter.
 constexpr uint64_t kColdMs = 600'000;
 
-/// Why a range is not merged with the next one.
-enum class Hindrance : uint8_t {
-  kNone,
-  kOff,
-  kLast,
-  kUnderWay,
-  kNotMeasured,
-  kLarge,
-  kSticky,
-  kRuleBorder,
-  kNewBorders,
-  kLoad,
-  kFailed,
-  kLearner,
-  kMemberUnwell,
-  kUnmet,
-  kNoSpace,
-  kOtherMerges,
-  kOtherMoves,
-};
-
-std::string_view hindrance_text(Hindrance hindrance) {
-  switch (hindrance) {
-    case Hindrance::kNone:
-      return "its turn has not come yet";
-    case Hindrance::kOff:
-      return "automatic merges are off";
-    case Hindrance::kLast:
-      return "there is none";
-    case Hindrance::kUnderWay:
-      return "a change of one of them is under way";
-    case Hindrance::kNotMeasured:
-      return "the size of one of them is not known yet";
-    case Hindrance::kLarge:
-      return "together they exceed a quarter of the size at which ranges are split";
-    case Hindrance::kSticky:
-      return "the border between them was requested and has not expired";
-    case Hindrance::kRuleBorder:
-      return "different rules apply to their keys";
-    case Hindrance::kNewBorders:
-      return "their borders have not been observed unchanged for long enough";
-    case Hindrance::kLoad:
-      return "their load is too high, or was recently";
-    case Hindrance::kFailed:
-      return "a merge of one of them did not succeed recently";
-    case Hindrance::kLearner:
-      return "one of them has a learner";
-    case Hindrance::kMemberUnwell:
-      return "one of their members is silent, stalled, leaving or lagging";
-    case Hindrance::kUnmet:
-      return "one of them does not meet its rule";
-    case Hindrance::kNoSpace:
-      return "one of this range's nodes cannot take the data now";
-    case Hindrance::kOtherMerges:
-      return "it waits for other merges";
-    case Hindrance::kOtherMoves:
-      return "it waits for other replicas that are on their way";
-  }
-  MR_UNREACHABLE("a hindrance without a text");
-}
+/// Why a range is not merged with the next one, in words for users. Null: nothing hinders it.
+using Hindrance = const char*;
+constexpr Hindrance kTooMuchLoad = "their load is too high, or was recently";
+constexpr Hindrance kMemberUnwell = "one of their members is silent, stalled, leaving or lagging";
 
 /// Two neighbours. The checks are ordered so that lasting reasons are reported first.
 class Pair {
@@ -86,20 +29,23 @@ class Pair {
         right_(right) {}
 
   Hindrance hindrance() const {
-    if (!left_.is_measured || !right_.is_measured) return Hindrance::kNotMeasured;
-    // With a quarter, and with half of the load, the result is far from being split again.
-    if (left_.size_bytes + right_.size_bytes > options_.range_bytes_max / 4)
-      return Hindrance::kLarge;
-    if (right_.sticky) return Hindrance::kSticky;
-    if (has_rule_border()) return Hindrance::kRuleBorder;
-    if (!is_cold(options_, left_.load + right_.load)) return Hindrance::kLoad;
-    for (const RangeState* range : {&left_, &right_}) {
-      if (const Hindrance found = of_history(*range); found != Hindrance::kNone) return found;
-      if (const Hindrance found = of_members(*range); found != Hindrance::kNone) return found;
+    if (!left_.is_measured || !right_.is_measured) {
+      return "the size of one of them is not known yet";
     }
-    if (!has_space()) return Hindrance::kNoSpace;
-    if (!may_merge()) return Hindrance::kOtherMerges;
-    return may_align() ? Hindrance::kNone : Hindrance::kOtherMoves;
+    // With a quarter, and with half of the load, the result is far from being split again.
+    if (left_.size_bytes + right_.size_bytes > options_.range_bytes_max / 4) {
+      return "together they exceed a quarter of the size at which ranges are split";
+    }
+    if (right_.sticky) return "the border between them was requested and has not expired";
+    if (has_rule_border()) return "different rules apply to their keys";
+    if (!is_cold(options_, left_.load + right_.load)) return kTooMuchLoad;
+    for (const RangeState* range : {&left_, &right_}) {
+      if (const Hindrance found = of_history(*range)) return found;
+      if (const Hindrance found = of_members(*range)) return found;
+    }
+    if (!has_space()) return "one of this range's nodes cannot take the data now";
+    if (!may_merge()) return "it waits for other merges";
+    return may_align() ? nullptr : "it waits for other replicas that are on their way";
   }
 
  private:
@@ -121,28 +67,32 @@ class Pair {
     // Right after a change of its borders, the reported size may still be the former one.
     const uint64_t stable_ms = std::max(options_.merge_after_ms, options_.split_pause_ms);
     const uint64_t changed_ms = std::max(range.changed_ms, round_.overview().started_ms);
-    if (is_recent(changed_ms, stable_ms)) return Hindrance::kNewBorders;
+    if (is_recent(changed_ms, stable_ms)) {
+      return "their borders have not been observed unchanged for long enough";
+    }
     const uint64_t cold_ms = std::min(options_.merge_after_ms, kColdMs);
-    if (is_recent(range.hot_ms, cold_ms)) return Hindrance::kLoad;
+    if (is_recent(range.hot_ms, cold_ms)) return kTooMuchLoad;
     // After a merge that succeeded, the borders are new for at least as long.
-    if (is_recent(range.merge_ended_ms, cold_ms)) return Hindrance::kFailed;
-    return Hindrance::kNone;
+    if (is_recent(range.merge_ended_ms, cold_ms)) {
+      return "a merge of one of them did not succeed recently";
+    }
+    return nullptr;
   }
 
   /// A merge needs an answer from every replica, and writes to the right range wait meanwhile.
   Hindrance of_members(const RangeState& range) const {
-    if (!range.lagging.empty()) return Hindrance::kMemberUnwell;
+    if (!range.lagging.empty()) return kMemberUnwell;
     for (const Replica& replica : range.replicas) {
-      if (replica.member.role != Role::kVoter) return Hindrance::kLearner;
+      if (replica.member.role != Role::kVoter) return "one of them has a learner";
       const NodeState& node = node_of(replica);
       if (node.standing.is_silent || node.facts.stalled || node.facts.leaving) {
-        return Hindrance::kMemberUnwell;
+        return kMemberUnwell;
       }
     }
     Fit fit = fit_of(model_, range);
     // A range that is on every node of a small cluster has no repair to wait for.
     if (fit.missing > 0 && range.replicas.size() == model_.lasting_labels().size()) fit.missing = 0;
-    return fit.is_met() ? Hindrance::kNone : Hindrance::kUnmet;
+    return fit.is_met() ? nullptr : "one of them does not meet its rule";
   }
 
   bool has_space() const {
@@ -192,10 +142,12 @@ class Pair {
 Hindrance hindrance_of(const Round& round, RangeIndex index) {
   const Model& model = round.model();
   const RangeState& left = model.ranges()[index];
-  if (!round.options().merge || round.options().essentials_only) return Hindrance::kOff;
-  if (!is_range_group(left.id) || left.end.empty()) return Hindrance::kLast;
+  if (!round.options().merge || round.options().essentials_only) return "automatic merges are off";
+  if (!is_range_group(left.id) || left.end.empty()) return "there is none";
   const RangeIndex next = model.find_start(left.end);
-  if (next == kNowhere || model.is_busy(index) || model.is_busy(next)) return Hindrance::kUnderWay;
+  if (next == kNowhere || model.is_busy(index) || model.is_busy(next)) {
+    return "a change of one of them is under way";
+  }
   return Pair(round, left, model.ranges()[next]).hindrance();
 }
 
@@ -212,21 +164,21 @@ void merge_ranges(Round& round, RangeIndex& cursor) {
   const size_t all = model.ranges().size();
   for (size_t i = 0; i < std::min(all, kMergeChecksMax); ++i) {
     cursor = static_cast<RangeIndex>((cursor + 1) % all);
-    if (hindrance_of(round, cursor) != Hindrance::kNone) continue;
+    if (hindrance_of(round, cursor) != nullptr) continue;
     const RangeState& left = model.ranges()[cursor];
-    Action merge;
-    merge.kind = ActionKind::kMerge;
-    merge.range = left.id;
-    merge.right = model.ranges()[model.find_start(left.end)].id;
-    merge.reason = Reason::kSmallRanges;
-    round.begin(merge);
+    const GroupId right = model.ranges()[model.find_start(left.end)].id;
+    round.begin({.kind = ActionKind::kMerge,
+                 .range = left.id,
+                 .reason = Reason::kSmallRanges,
+                 .right = right});
   }
 }
 
 std::string explain_merge(const Round& round, RangeIndex index) {
   if (round.model().ranges()[index].merging) return "it is being merged";
-  return "not merged with the next range: " +
-         std::string(hindrance_text(hindrance_of(round, index)));
+  const Hindrance hindrance = hindrance_of(round, index);
+  return std::string("not merged with the next range: ") +
+         (hindrance ? hindrance : "its turn has not come yet");
 }
 
 }  // namespace multiraft::placement

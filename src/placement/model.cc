@@ -292,79 +292,65 @@ RangeIndex Model::find_start(const std::string& start) const {
 void Model::attach(RangeIndex index) {
   RangeState& range = ranges_[index];
   if (!range.id) return;
-  const uint64_t bytes = weight(range);
-  const Replica* leading = nullptr;
-  const Replica* coming = nullptr;
   for (uint32_t i = 0; i < range.replicas.size(); ++i) {
     Replica& replica = range.replicas[i];
     replica.node = node_index(replica.member.node);
-    NodeState& node = nodes_[replica.node];
-    ++node.references;
-    if (range.merging) ++node.merging;
-    if (replica.member.node == range.leader) leading = &replica;
-    if (replica.member.phase == Phase::kLeaving) {
-      replica.place_on_node = kNowhere;
-      ++node.outgoing;
-      node.outgoing_bytes += bytes;
-      continue;
-    }
-    replica.place_on_node = static_cast<uint32_t>(node.held.size());
-    node.held.push_back({index, i});
-    node.data_bytes += bytes;
-    if (replica.member.phase == Phase::kComing) {
-      coming = &replica;
-      ++node.incoming;
-      node.incoming_bytes += bytes;
-      ++moves_;
-    }
+    replica.place_on_node = kNowhere;
+    if (replica.member.phase == Phase::kLeaving) continue;
+    std::vector<HeldReplica>& held = nodes_[replica.node].held;
+    replica.place_on_node = static_cast<uint32_t>(held.size());
+    held.push_back({index, i});
   }
-  data_bytes_ += bytes;
-  if (range.merging) ++merging_ranges_;
-  if (coming != nullptr) moving_.insert(index);
-  if (leading == nullptr) return;
-  nodes_[leading->node].sending += coming_count(range);
-  // If the leader's replica is leaving, the new replica replaces it.
-  if (leading->member.phase == Phase::kLeaving && coming != nullptr) leading = coming;
-  ++nodes_[leading->node].leaders;
-  nodes_[leading->node].load += range.load;
+  if (coming_count(range) > 0) moving_.insert(index);
+  update_sums(range, /*adds=*/true);
 }
 
 void Model::detach(RangeIndex index) {
-  RangeState& range = ranges_[index];
+  const RangeState& range = ranges_[index];
   if (!range.id) return;
+  for (const Replica& replica : range.replicas) {
+    if (replica.member.phase == Phase::kLeaving) continue;
+    std::vector<HeldReplica>& held = nodes_[replica.node].held;
+    const HeldReplica last = held.back();
+    held[replica.place_on_node] = last;
+    ranges_[last.range].replicas[last.replica].place_on_node = replica.place_on_node;
+    held.pop_back();
+  }
+  if (coming_count(range) > 0) moving_.erase(index);
+  update_sums(range, /*adds=*/false);
+}
+
+void Model::update_sums(const RangeState& range, bool adds) {
+  const auto update = [adds](auto& sum, auto part) { sum = adds ? sum + part : sum - part; };
   const uint64_t bytes = weight(range);
   const Replica* leading = nullptr;
   const Replica* coming = nullptr;
-  for (Replica& replica : range.replicas) {
+  for (const Replica& replica : range.replicas) {
     NodeState& node = nodes_[replica.node];
-    --node.references;
-    if (range.merging) --node.merging;
+    update(node.references, 1u);
+    if (range.merging) update(node.merging, 1u);
     if (replica.member.node == range.leader) leading = &replica;
     if (replica.member.phase == Phase::kLeaving) {
-      --node.outgoing;
-      node.outgoing_bytes -= bytes;
+      update(node.outgoing, 1u);
+      update(node.outgoing_bytes, bytes);
       continue;
     }
-    const HeldReplica last = node.held.back();
-    node.held[replica.place_on_node] = last;
-    ranges_[last.range].replicas[last.replica].place_on_node = replica.place_on_node;
-    node.held.pop_back();
-    node.data_bytes -= bytes;
+    update(node.data_bytes, bytes);
     if (replica.member.phase == Phase::kComing) {
       coming = &replica;
-      --node.incoming;
-      node.incoming_bytes -= bytes;
-      --moves_;
+      update(node.incoming, 1u);
+      update(node.incoming_bytes, bytes);
+      update(moves_, 1u);
     }
   }
-  data_bytes_ -= bytes;
-  if (range.merging) --merging_ranges_;
-  if (coming != nullptr) moving_.erase(index);
+  update(data_bytes_, bytes);
+  if (range.merging) update(merging_ranges_, 1u);
   if (leading == nullptr) return;
-  nodes_[leading->node].sending -= coming_count(range);
+  update(nodes_[leading->node].sending, coming_count(range));
+  // If the leader's replica is leaving, the new replica replaces it.
   if (leading->member.phase == Phase::kLeaving && coming != nullptr) leading = coming;
-  --nodes_[leading->node].leaders;
-  nodes_[leading->node].load -= range.load;
+  update(nodes_[leading->node].leaders, 1u);
+  update(nodes_[leading->node].load, range.load);
 }
 
 void Model::set_members(RangeIndex index, const std::vector<Member>& members) {

@@ -168,6 +168,7 @@ class Model {
   /// Adds the effect of the range to its nodes, or removes it.
   void attach(RangeIndex index);
   void detach(RangeIndex index);
+  void update_sums(const RangeState& range, bool adds);
   void set_members(RangeIndex index, const std::vector<Member>& members);
   void set_leader(RangeIndex index, NodeId leader);
   void set_merging(RangeIndex index, bool merging);

@@ -234,12 +234,10 @@ void Planner::State::divide(Round& round) {
     if (border.empty()) continue;
     divided_.add(model_, index);
     if (model_.is_busy(index)) continue;
-    Action divide;
-    divide.kind = ActionKind::kDivide;
-    divide.range = range.id;
-    divide.key = border;
-    divide.reason = Reason::kRuleBorder;
-    round.begin(divide);
+    round.begin({.kind = ActionKind::kDivide,
+                 .range = range.id,
+                 .key = std::string(border),
+                 .reason = Reason::kRuleBorder});
   }
 }
 

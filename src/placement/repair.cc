@@ -75,12 +75,8 @@ class Repair {
     return 2 * working > voters() - 1 && (is_silent(leaving) || working >= wanted_.voters);
   }
 
-  Action action(ActionKind kind, Reason reason) const {
-    Action action;
-    action.kind = kind;
-    action.range = range_.id;
-    action.reason = reason;
-    return action;
+  Step act(ActionKind kind, NodeId from, NodeId to, Role role, Reason reason) const {
+    return {Action{kind, range_.id, from, to, role, {}, reason}};
   }
 
   /// A learner has the data already, so it takes over from a dead voter before that one goes.
@@ -99,9 +95,7 @@ class Repair {
       if (!can_spare_vote_of(replica)) continue;
       std::vector<Seat> rest;
       for (const Replica& other : range_.replicas) {
-        if (&other == &replica) continue;
-        const NodeState& node = node_of(other);
-        rest.push_back({&node.sites[range_.rule], other.member.role, node.standing.presence});
+        if (&other != &replica) rest.push_back(seat_of(model_, range_, other));
       }
       const NodeState& node = node_of(replica);
       const std::tuple rank(node.standing.presence != Presence::kDead, fit(wanted_, rest),
@@ -111,10 +105,8 @@ class Repair {
       best_rank = rank;
     }
     if (best == nullptr) return {{}, Obstacle::kNoMajority};
-    Action remove = action(ActionKind::kRemoveReplica, Reason::kSurplusReplica);
-    remove.from = best->member.node;
-    remove.role = best->member.role;
-    return {remove};
+    return act(ActionKind::kRemoveReplica, best->member.node, {}, best->member.role,
+               Reason::kSurplusReplica);
   }
 
   /// A dead voter matters more than a replica that the range never had.
@@ -132,10 +124,8 @@ class Repair {
     const auto choice = Vacancy(model_, range_, role).best_in_need(round_);
     if (!choice) return {{}, Obstacle::kNoNode};
     if (choice->waits || !may_copy()) return {{}, Obstacle::kNodesReceive};
-    Action add = action(ActionKind::kAddReplica, Reason::kMissingReplica);
-    add.to = model_.nodes()[choice->node].facts.id;
-    add.role = role;
-    return {add};
+    const NodeId to = model_.nodes()[choice->node].facts.id;
+    return act(ActionKind::kAddReplica, {}, to, role, Reason::kMissingReplica);
   }
 
   /// Perhaps no node can take another replica. That must not hold up the other repairs.
@@ -172,11 +162,8 @@ class Repair {
     }
     if (from == nullptr) return {{}, Obstacle::kNoNode};
     if (best.waits || !may_copy()) return {{}, Obstacle::kNodesReceive};
-    Action move = action(ActionKind::kMoveReplica, reason_for(presence, best.fit));
-    move.from = from->member.node;
-    move.to = model_.nodes()[best.node].facts.id;
-    move.role = from->member.role;
-    return {move};
+    return act(ActionKind::kMoveReplica, from->member.node, model_.nodes()[best.node].facts.id,
+               from->member.role, reason_for(presence, best.fit));
   }
 
   Reason reason_for(Presence presence, const Fit& better) const {
@@ -202,10 +189,8 @@ class Repair {
       best_rank = rank;
     }
     if (best == nullptr) return {{}, Obstacle::kNoMajority};
-    Action change = action(ActionKind::kChangeRole, Reason::kRole);
-    change.to = best->member.node;
-    change.role = promotes ? Role::kVoter : Role::kLearner;
-    return {change};
+    const Role role = promotes ? Role::kVoter : Role::kLearner;
+    return act(ActionKind::kChangeRole, {}, best->member.node, role, Reason::kRole);
   }
 
   bool may_copy() const { return round_.may_move() && round_.may_send(range_); }
@@ -253,6 +238,12 @@ std::string_view obstacle_text(Obstacle obstacle) {
       return "it waits for other replicas that are on their way";
     case Obstacle::kMemberSilent:
       return "one of its nodes is silent";
+    case Obstacle::kNoLoad:
+      return "its leader has not reported its size yet";
+    case Obstacle::kCameRecently:
+      return "its replicas came not long ago";
+    case Obstacle::kSmall:
+      return "it is so small that others are moved first";
   }
   MR_UNREACHABLE("an obstacle without a text");
 }

@@ -8,7 +8,7 @@
 
 namespace multiraft::placement {
 
-/// Why nothing is done for a range that could be improved.
+/// Why nothing is done for a range that could be improved, or moved for balance.
 enum class Obstacle : uint8_t {
   kNone,
   kUnderWay,      ///< An operation is already in progress.
@@ -18,6 +18,10 @@ enum class Obstacle : uint8_t {
   kNoNode,        ///< No other node would be better.
   kNodesReceive,  ///< The better nodes must first receive other replicas.
   kMemberSilent,  ///< Not urgent, so it waits until all members respond.
+  // Only for moves that balance the nodes.
+  kNoLoad,
+  kCameRecently,
+  kSmall,
 };
 std::string_view obstacle_text(Obstacle obstacle);
 

@@ -34,9 +34,7 @@ struct Constraint {
 
 template <class Io, Fields<Constraint> T>
 void fields(Io& io, T& constraint) {
-  io(constraint.label);
-  io(constraint.value);
-  io(constraint.excludes);
+  io(constraint.label, constraint.value, constraint.excludes);
 }
 
 struct Rule {
@@ -74,18 +72,8 @@ struct Rule {
 
 template <class Io, Fields<Rule> T>
 void fields(Io& io, T& rule) {
-  io(rule.id);
-  io(rule.priority);
-  io(rule.start);
-  io(rule.end);
-  io(rule.voters);
-  io(rule.learners);
-  io(rule.constraints);
-  io(rule.spread);
-  io(rule.isolation);
-  io(rule.leaders);
-  io(rule.delimiter);
-  io(rule.depth);
+  io(rule.id, rule.priority, rule.start, rule.end, rule.voters, rule.learners, rule.constraints,
+     rule.spread, rule.isolation, rule.leaders, rule.delimiter, rule.depth);
 }
 
 /// Returns kInvalidArgument with an explanation for the user. Does not check whether nodes can meet

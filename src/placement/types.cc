@@ -1,71 +1,25 @@
 #include "placement/types.h"
 
-#include "base/assert.h"
+#include <iterator>
 
 namespace multiraft::placement {
 
 std::string_view reason_name(Reason reason) {
-  switch (reason) {
-    case Reason::kDeadNode:
-      return "dead_node";
-    case Reason::kLeavingNode:
-      return "leaving_node";
-    case Reason::kMissingReplica:
-      return "missing_replica";
-    case Reason::kSurplusReplica:
-      return "surplus_replica";
-    case Reason::kRole:
-      return "role";
-    case Reason::kConstraint:
-      return "constraint";
-    case Reason::kIsolation:
-      return "isolation";
-    case Reason::kSpread:
-      return "spread";
-    case Reason::kNoProgress:
-      return "no_progress";
-    case Reason::kRuleBorder:
-      return "rule_border";
-    case Reason::kFullDisk:
-      return "full_disk";
-    case Reason::kDrainingNode:
-      return "draining_node";
-    case Reason::kSlowNode:
-      return "slow_node";
-    case Reason::kLeaderPreference:
-      return "leader_preference";
-    case Reason::kLeaderBalance:
-      return "leader_balance";
-    case Reason::kHotNode:
-      return "hot_node";
-    case Reason::kBalance:
-      return "balance";
-    case Reason::kSmallRanges:
-      return "small_ranges";
-  }
-  MR_UNREACHABLE("a reason without a name");
+  static constexpr std::string_view kNames[] = {
+      "dead_node",  "leaving_node",  "missing_replica", "surplus_replica",   "role",
+      "constraint", "isolation",     "spread",          "no_progress",       "rule_border",
+      "full_disk",  "draining_node", "slow_node",       "leader_preference", "leader_balance",
+      "hot_node",   "balance",       "small_ranges"};
+  static_assert(std::size(kNames) == static_cast<size_t>(Reason::kSmallRanges) + 1);
+  return kNames[static_cast<size_t>(reason)];
 }
 
 std::string_view action_name(ActionKind kind) {
-  switch (kind) {
-    case ActionKind::kMoveReplica:
-      return "move_replica";
-    case ActionKind::kAddReplica:
-      return "add_replica";
-    case ActionKind::kRemoveReplica:
-      return "remove_replica";
-    case ActionKind::kChangeRole:
-      return "change_role";
-    case ActionKind::kCancelMove:
-      return "cancel_move";
-    case ActionKind::kTransferLeader:
-      return "transfer_leader";
-    case ActionKind::kDivide:
-      return "divide";
-    case ActionKind::kMerge:
-      return "merge";
-  }
-  MR_UNREACHABLE("an action without a name");
+  static constexpr std::string_view kNames[] = {"move_replica", "add_replica", "remove_replica",
+                                                "change_role",  "cancel_move", "transfer_leader",
+                                                "divide",       "merge"};
+  static_assert(std::size(kNames) == static_cast<size_t>(ActionKind::kMerge) + 1);
+  return kNames[static_cast<size_t>(kind)];
 }
 
 std::string Action::to_string() const {

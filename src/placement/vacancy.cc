@@ -11,20 +11,11 @@ namespace {
 /// Well above the free space at which a node refuses writes.
 constexpr uint64_t kLastReserveBytes = uint64_t{2} << 30;
 
+}  // namespace
+
 Seat seat_of(const Model& model, const RangeState& range, const Replica& replica) {
   const NodeState& node = model.nodes()[replica.node];
   return {&node.sites[range.rule], replica.member.role, node.standing.presence};
-}
-
-}  // namespace
-
-std::vector<Seat> seats_of(const Model& model, const RangeState& range) {
-  std::vector<Seat> seats;
-  seats.reserve(range.replicas.size());
-  for (const Replica& replica : range.replicas) {
-    if (replica.member.phase != Phase::kLeaving) seats.push_back(seat_of(model, range, replica));
-  }
-  return seats;
 }
 
 Headcount wanted_by(const Model& model, const RangeState& range) {
@@ -41,7 +32,12 @@ Headcount wanted_by(const Model& model, const RangeState& range) {
 }
 
 Fit fit_of(const Model& model, const RangeState& range) {
-  return fit(wanted_by(model, range), seats_of(model, range));
+  std::vector<Seat> seats;
+  seats.reserve(range.replicas.size());
+  for (const Replica& replica : range.replicas) {
+    if (replica.member.phase != Phase::kLeaving) seats.push_back(seat_of(model, range, replica));
+  }
+  return fit(wanted_by(model, range), seats);
 }
 
 bool has_majority(const Model& model, const RangeState& range) {

@@ -10,10 +10,11 @@
 
 namespace multiraft::placement {
 
-/// The replicas that stay or arrive, in the form that fit() needs.
-std::vector<Seat> seats_of(const Model& model, const RangeState& range);
+/// A replica in the form that fit() needs.
+Seat seat_of(const Model& model, const RangeState& range, const Replica& replica);
 /// How many replicas the range should have. Explicit groups keep the number that they were given.
 Headcount wanted_by(const Model& model, const RangeState& range);
+/// Counts the replicas that stay or arrive.
 Fit fit_of(const Model& model, const RangeState& range);
 /// True if more than half of the voters work. Otherwise nothing about the range can be changed.
 bool has_majority(const Model& model, const RangeState& range);
