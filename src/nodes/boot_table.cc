@@ -51,7 +51,7 @@ void BootTable::Entry::told(uint32_t worker, uint64_t sequence) {
 Status BootTable::judge(const wire::Hello& hello, wire::BootRecord& known) const {
   if (hello.state.empty()) return Status::ok();
   MutexLock lock(mutex_);
-  const Entry* entry = find_locked(hello.node, hello.state);
+  const auto entry = find_locked(hello.node, hello.state);
   if (!entry) return Status::ok();
   wire::BootRecord boot = boot_of(hello.node, *entry);
   const std::string why = why_older(hello, boot);
@@ -76,8 +76,8 @@ bool BootTable::learn(const wire::BootRecord& boot) {
 bool BootTable::learn_from(NodeId teller, const wire::BootRecord& boot) {
   if (boot.state.empty() || boot.node == self_ || boot.node.value == 0) return false;
   MutexLock lock(mutex_);
-  const Entry* known = find_locked(boot.node, boot.state);
-  const uint64_t number_max = (known && known->number > 0 ? known->number : 0) + kUnseenStartsMax;
+  const auto known = find_locked(boot.node, boot.state);
+  const uint64_t number_max = (known ? known->number : 0) + kUnseenStartsMax;
   if (boot.number > number_max) {
     MR_COVERAGE("hearsay of an impossible start number");
     return false;
@@ -103,49 +103,37 @@ bool BootTable::learn_from(NodeId teller, const wire::BootRecord& boot) {
   return take(*entry, agreed);
 }
 
-bool BootTable::take(Entry& entry_of_node, const wire::BootRecord& boot) {
-  Entry* entry = &entry_of_node;
+bool BootTable::take(Entry& entry, const wire::BootRecord& boot) {
   for (size_t i = 0; i < boot.durable.size(); ++i) {
-    entry->told(static_cast<uint32_t>(i), boot.durable[i]);
+    entry.told(static_cast<uint32_t>(i), boot.durable[i]);
   }
-  if (boot.number <= entry->number) return false;
-  entry->number = boot.number;
-  entry->incarnation = boot.incarnation;
-  entry->changed();
+  if (boot.number <= entry.number) return false;
+  entry.number = boot.number;
+  entry.incarnation = boot.incarnation;
+  entry.changed();
   return true;
 }
 
 std::shared_ptr<BootTable::Entry> BootTable::find(NodeId node, const StateDirId& state) const {
   MutexLock lock(mutex_);
-  const auto found = nodes_.find(node.value);
-  if (found == nodes_.end()) return nullptr;
-  for (const auto& entry : found->second) {
-    if (entry->state == state) return entry;
-  }
-  return nullptr;
+  return find_locked(node, state);
 }
 
 std::vector<wire::BootRecord> BootTable::all(NodeId except) const {
-  std::vector<wire::BootRecord> boots;
   MutexLock lock(mutex_);
-  for (const auto& [node, states] : nodes_) {
-    if (NodeId(node) == except) continue;
-    for (const auto& entry : states) {
-      if (entry->number != 0) boots.push_back(boot_of(NodeId(node), *entry));
-    }
-  }
-  std::sort(boots.begin(), boots.end(),
-            [](const wire::BootRecord& a, const wire::BootRecord& b) { return a.node < b.node; });
-  return boots;
+  return changed_since(0, except);
 }
 
 std::vector<wire::BootRecord> BootTable::changes(NodeId except, uint64_t& position) {
-  std::vector<wire::BootRecord> boots;
   MutexLock lock(mutex_);
-  const uint64_t since = position;
   // A change that happens right now may still get the old number, so it will be returned
   // again.
-  position = clock_.fetch_add(1, std::memory_order_relaxed);
+  const uint64_t since = std::exchange(position, clock_.fetch_add(1, std::memory_order_relaxed));
+  return changed_since(since, except);
+}
+
+std::vector<wire::BootRecord> BootTable::changed_since(uint64_t since, NodeId except) const {
+  std::vector<wire::BootRecord> boots;
   for (const auto& [node, states] : nodes_) {
     if (NodeId(node) == except) continue;
     for (const auto& entry : states) {
@@ -165,17 +153,18 @@ void BootTable::forget(NodeId node) {
   nodes_.erase(node.value);
 }
 
-BootTable::Entry* BootTable::find_locked(NodeId node, const StateDirId& state) const {
+std::shared_ptr<BootTable::Entry> BootTable::find_locked(NodeId node,
+                                                         const StateDirId& state) const {
   const auto found = nodes_.find(node.value);
   if (found == nodes_.end()) return nullptr;
   for (const auto& entry : found->second) {
-    if (entry->state == state) return entry.get();
+    if (entry->state == state) return entry;
   }
   return nullptr;
 }
 
 BootTable::Entry* BootTable::find_or_add(NodeId node, const StateDirId& state) {
-  if (Entry* entry = find_locked(node, state)) return entry;
+  if (const auto entry = find_locked(node, state)) return entry.get();
   if (nodes_.size() >= limits::kNodesMax && !nodes_.contains(node.value)) return nullptr;
   States& states = nodes_[node.value];
   if (states.size() >= kStatesMax) states.erase(states.begin());

@@ -80,7 +80,10 @@ class BootTable {
   /// The boots of one node, newest last: a new state directory means a new entry.
   using States = std::vector<std::shared_ptr<Entry>>;
 
-  Entry* find_locked(NodeId node, const StateDirId& state) const MR_REQUIRES(mutex_);
+  std::vector<wire::BootRecord> changed_since(uint64_t since, NodeId except) const
+      MR_REQUIRES(mutex_);
+  std::shared_ptr<Entry> find_locked(NodeId node, const StateDirId& state) const
+      MR_REQUIRES(mutex_);
   Entry* find_or_add(NodeId node, const StateDirId& state) MR_REQUIRES(mutex_);
   wire::BootRecord boot_of(NodeId node, const Entry& entry) const MR_REQUIRES(mutex_);
   bool take(Entry& entry, const wire::BootRecord& boot) MR_REQUIRES(mutex_);

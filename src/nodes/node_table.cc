@@ -1,24 +1,15 @@
 #include "nodes/node_table.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace multiraft::nodes {
 
 std::string_view member_state_name(MemberState state) {
-  switch (state) {
-    case MemberState::kLive:
-      return "live";
-    case MemberState::kSuspect:
-      return "suspect";
-    case MemberState::kDead:
-      return "dead";
-    case MemberState::kLeft:
-      return "left";
-    case MemberState::kRemoved:
-      return "removed";
-  }
-  return "";
+  static constexpr std::string_view kNames[] = {"live", "suspect", "dead", "left", "removed"};
+  static_assert(std::size(kNames) == static_cast<size_t>(MemberState::kRemoved));
+  return kNames[static_cast<size_t>(state) - 1];
 }
 
 void NodeTable::set_addresses(NodeId node, std::vector<env::Address> addresses) {

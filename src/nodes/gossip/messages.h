@@ -61,9 +61,9 @@ enum class MessageKind : uint8_t {
 struct Message {
   MessageKind kind = MessageKind::kUpdates;
   uint64_t sequence = 0;
-  NodeId target;
-  std::string address;
-  Updates updates;
+  NodeId target = {};
+  std::string address = {};
+  Updates updates = {};
   friend bool operator==(const Message&, const Message&) = default;
 };
 

@@ -3,7 +3,8 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
-#include <bit>
+#include <charconv>
+#include <iterator>
 #include <memory>
 
 #include "base/assert.h"
@@ -74,20 +75,11 @@ bool open(const Key& key, std::string_view header, std::string_view sealed, std:
          EVP_DecryptFinal_ex(context.get(), bytes_of(plain) + n, &n) == 1;
 }
 
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
 bool parse_key(std::string_view line, Key& key) {
   if (line.size() != 2 * key.size()) return false;
   for (size_t i = 0; i < key.size(); ++i) {
-    const int high = hex_digit(line[2 * i]);
-    const int low = hex_digit(line[2 * i + 1]);
-    if (high < 0 || low < 0) return false;
-    key[i] = static_cast<unsigned char>(high * 16 + low);
+    const char* digits = line.data() + 2 * i;
+    if (std::from_chars(digits, digits + 2, key[i], 16).ptr != digits + 2) return false;
   }
   return true;
 }
@@ -111,23 +103,10 @@ Result<std::vector<Key>> parse_keys(std::string_view text) {
 }
 
 std::string_view refusal_name(Refusal refusal) {
-  switch (refusal) {
-    case Refusal::kNone:
-      return "none";
-    case Refusal::kGarbage:
-      return "garbage";
-    case Refusal::kOversized:
-      return "oversized";
-    case Refusal::kOtherVersion:
-      return "other_version";
-    case Refusal::kOtherCluster:
-      return "other_cluster";
-    case Refusal::kWrongKey:
-      return "wrong_key";
-    case Refusal::kReplayed:
-      return "replayed";
-  }
-  return "";
+  static constexpr std::string_view kNames[] = {
+      "none", "garbage", "oversized", "other_version", "other_cluster", "wrong_key", "replayed"};
+  static_assert(std::size(kNames) == kRefusals);
+  return kNames[static_cast<size_t>(refusal)];
 }
 
 bool ReplayGuard::is_new(uint64_t session, uint32_t sequence) {

@@ -140,14 +140,10 @@ void Swim::receive(env::MonotonicTime now, NodeId from, const env::Address& addr
   Member* sender = find(from);
   if (sender) sender->heard_at = now;
   switch (message.kind) {
-    case MessageKind::kPing: {
+    case MessageKind::kPing:
       // Meant for another node that used this address before.
       if (message.target != self_.node) return;
-      Message ack;
-      ack.kind = MessageKind::kAck;
-      ack.sequence = message.sequence;
-      return send(address, ack, sender);
-    }
+      return send(address, {MessageKind::kAck, message.sequence}, sender);
     case MessageKind::kAck:
       return ack(now, message.sequence);
     case MessageKind::kNack:
@@ -271,12 +267,7 @@ void Swim::hear_of_self(env::MonotonicTime now, const MemberUpdate& update) {
 }
 
 MemberUpdate Swim::update_of(const Member& member, bool with_record) const {
-  MemberUpdate update;
-  update.node = member.node;
-  update.incarnation = member.incarnation;
-  update.state = member.state;
-  update.from = member.from;
-  update.has_record = with_record;
+  MemberUpdate update{member.node, member.incarnation, member.state, member.from, with_record, {}};
   if (with_record) update.record = member.record;
   return update;
 }

@@ -54,7 +54,6 @@ struct SwimOptions {
   int64_t exchange_interval_ns = 30 * env::kSecond;
   /// A member that the transport heard from so recently is alive, even if datagrams are lost.
   int64_t vouched_ns = 1'500 * env::kMillisecond;
-  int64_t removed_kept_ns = 24 * 3'600 * env::kSecond;
 };
 
 /// Counters since the start.
@@ -182,7 +181,7 @@ class Swim {
   // -- swim_probe.cc: failure detection.
   void start_probe(env::MonotonicTime now, Member& target);
   Member* next_to_probe();
-  void ask_relays(env::MonotonicTime now, Probe& probe);
+  void ask_relays(Probe& probe);
   void end_probe(env::MonotonicTime now, const Probe& probe);
   void ack(env::MonotonicTime now, uint64_t sequence);
   void nack(uint64_t sequence);
@@ -190,7 +189,8 @@ class Swim {
   void tend_probes(env::MonotonicTime now);
   void try_a_dead_one();
   /// Pings the member and tells it what others believe about it, so that it can object.
-  void ping(const Member& member);
+  /// Returns the sequence number of the ping.
+  uint64_t ping(const Member& member);
   void add_awareness(int64_t delta);
 
   // -- swim_gossip.cc: spreading updates.

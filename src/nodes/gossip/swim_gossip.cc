@@ -16,14 +16,10 @@ constexpr size_t kPacketsPerMemberMax = 8;
 constexpr int64_t kFirstExchangeNs = 1 * env::kSecond;
 constexpr size_t kSmallCluster = 32;
 
-bool differs(const Digest::Member& theirs, const Swim::Member& ours) {
-  return theirs.incarnation != ours.incarnation || theirs.state != ours.state;
-}
-
-bool is_newer(uint64_t incarnation, MemberState state, uint64_t than, MemberState than_state) {
+bool is_newer(const Digest::Member& news, const Digest::Member& than) {
   // The digest does not say which state directory was removed, so both sides send their news.
-  if ((state == MemberState::kRemoved) != (than_state == MemberState::kRemoved)) return true;
-  return incarnation != than ? incarnation > than : state > than_state;
+  if ((news.state == MemberState::kRemoved) != (than.state == MemberState::kRemoved)) return true;
+  return std::pair(news.incarnation, news.state) > std::pair(than.incarnation, than.state);
 }
 
 }  // namespace
@@ -140,21 +136,15 @@ Delta Swim::answer(const Digest& theirs) const {
   for (const Digest::Member& member : theirs.members) {
     listed[member.node.value] = &member;
     const Member* ours = this->member(member.node);
-    if (!ours) {
-      delta.wanted_members.push_back(member.node);
-    } else if (differs(member, *ours) &&
-               is_newer(member.incarnation, member.state, ours->incarnation, ours->state)) {
+    if (!ours || is_newer(member, {ours->node, ours->incarnation, ours->state})) {
       delta.wanted_members.push_back(member.node);
     }
   }
   const auto offer = [&](const Member& ours) {
     if (ours.incarnation == 0) return;  // Nothing is known about it here.
     const auto found = listed.find(ours.node.value);
-    if (found != listed.end() && (!differs(*found->second, ours) ||
-                                  !is_newer(ours.incarnation, ours.state,
-                                            found->second->incarnation, found->second->state))) {
-      return;
-    }
+    const Digest::Member news{ours.node, ours.incarnation, ours.state};
+    if (found != listed.end() && !is_newer(news, *found->second)) return;
     delta.updates.members.push_back(update_of(ours, true));
   };
   offer(self_);

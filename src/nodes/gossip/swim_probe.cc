@@ -16,10 +16,7 @@ void Swim::tend_probes(env::MonotonicTime now) {
   for (Relay& relay : relays_) {
     if (relay.nacked || relay.nack_at > now) continue;
     relay.nacked = true;
-    Message nack;
-    nack.kind = MessageKind::kNack;
-    nack.sequence = relay.asker_sequence;
-    send(relay.asker, nack);
+    send(relay.asker, {MessageKind::kNack, relay.asker_sequence});
   }
   std::erase_if(relays_, [now](const Relay& relay) { return relay.deadline <= now; });
 
@@ -28,7 +25,7 @@ void Swim::tend_probes(env::MonotonicTime now) {
     if (probe.deadline <= now) {
       ended.push_back(probe);
     } else if (!probe.relayed && probe.timeout_at <= now) {
-      ask_relays(now, probe);
+      ask_relays(probe);
     }
   }
   std::erase_if(probes_, [now](const Probe& probe) { return probe.deadline <= now; });
@@ -61,18 +58,13 @@ Swim::Member* Swim::next_to_probe() {
 void Swim::start_probe(env::MonotonicTime now, Member& target) {
   ++stats_.probes;
   Probe probe;
-  probe.sequence = next_sequence_++;
+  probe.sequence = ping(target);
   probe.target = target.node;
   probe.started = now;
   const int64_t patience = awareness_ + 1;
   probe.timeout_at = now + options_.probe_timeout_ns * patience;
   probe.deadline = now + options_.probe_interval_ns * patience;
   probes_.push_back(probe);
-  Message ping;
-  ping.kind = MessageKind::kPing;
-  ping.sequence = probe.sequence;
-  ping.target = target.node;
-  send(target.address, ping, &target);
 }
 
 /// Nobody announces the end of a network partition. So dead members are pinged now and then, and
@@ -82,15 +74,12 @@ void Swim::try_a_dead_one() {
   for (const Member* member : choose(1, dead)) ping(*member);
 }
 
-void Swim::ping(const Member& member) {
-  Message ping;
-  ping.kind = MessageKind::kPing;
-  ping.sequence = next_sequence_++;
-  ping.target = member.node;
-  send(member.address, ping, &member);
+uint64_t Swim::ping(const Member& member) {
+  send(member.address, {MessageKind::kPing, next_sequence_, member.node}, &member);
+  return next_sequence_++;
 }
 
-void Swim::ask_relays(env::MonotonicTime, Probe& probe) {
+void Swim::ask_relays(Probe& probe) {
   probe.relayed = true;
   const Member* target = find(probe.target);
   if (!target || target->address.port == 0) return;
@@ -99,12 +88,8 @@ void Swim::ask_relays(env::MonotonicTime, Probe& probe) {
            member.address.port != 0;
   };
   for (const Member* member : choose(options_.relays, fit)) {
-    Message request;
-    request.kind = MessageKind::kPingRequest;
-    request.sequence = probe.sequence;
-    request.target = probe.target;
-    request.address = target->record.address;
-    send(member->address, request);
+    send(member->address,
+         {MessageKind::kPingRequest, probe.sequence, probe.target, target->record.address});
     ++probe.relays;
   }
 }
@@ -145,12 +130,8 @@ void Swim::ack(env::MonotonicTime now, uint64_t sequence) {
   const auto relay = std::find_if(relays_.begin(), relays_.end(),
                                   [&](const Relay& r) { return r.sequence == sequence; });
   if (relay == relays_.end()) return;
-  Message ack;
-  ack.kind = MessageKind::kAck;
-  ack.sequence = relay->asker_sequence;
-  const env::Address asker = relay->asker;
+  send(relay->asker, {MessageKind::kAck, relay->asker_sequence});
   relays_.erase(relay);
-  send(asker, ack);
 }
 
 void Swim::nack(uint64_t sequence) {
@@ -170,11 +151,7 @@ void Swim::relay(env::MonotonicTime now, const Message& request, const env::Addr
   relay.nack_at = now + options_.probe_timeout_ns * kNackPercent / 100;
   relay.deadline = now + options_.probe_interval_ns;
   relays_.push_back(relay);
-  Message ping;
-  ping.kind = MessageKind::kPing;
-  ping.sequence = relay.sequence;
-  ping.target = request.target;
-  send(*address, ping, find(request.target));
+  send(*address, {MessageKind::kPing, relay.sequence, request.target}, find(request.target));
 }
 
 void Swim::add_awareness(int64_t delta) {
