@@ -1,14 +1,13 @@
 #pragma once
 // Roles, and the grants that give them to users.
 
-#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
 
+#include "base/field_codec.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 
@@ -50,13 +49,9 @@ struct Grant {
   friend bool operator==(const Grant&, const Grant&) = default;
 };
 
-template <class Io, class T>
-requires std::same_as<std::remove_const_t<T>, Grant>
+template <class Io, MaybeConst<Grant> T>
 void fields(Io& io, T& grant) {
-  io(grant.role);
-  io(grant.scope);
-  io(grant.group);
-  io(grant.prefix);
+  io(grant.role, grant.scope, grant.group, grant.prefix);
 }
 
 /// "7", "sharded" or "*", for a grant of keys.

@@ -2,13 +2,13 @@
 // Tokens: their text, which only the client keeps, and what the cluster stores instead. Any thread.
 
 #include <array>
-#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
+
+#include "base/field_codec.h"
 
 namespace multiraft::auth {
 
@@ -27,12 +27,9 @@ struct Token {
   friend bool operator==(const Token&, const Token&) = default;
 };
 
-template <class Io, class T>
-requires std::same_as<std::remove_const_t<T>, Token>
+template <class Io, MaybeConst<Token> T>
 void fields(Io& io, T& token) {
-  io(token.hash);
-  io(token.created_ms);
-  io(token.expires_ms);
+  io(token.hash, token.created_ms, token.expires_ms);
 }
 
 /// "mrt_" and 64 hexadecimal digits.

@@ -1,18 +1,17 @@
 #pragma once
 // The users of a cluster, by name and by token.
 
-#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "auth/grant.h"
 #include "auth/token.h"
+#include "base/field_codec.h"
 #include "multiraft/status.h"
 
 namespace multiraft::auth {
@@ -37,12 +36,9 @@ struct User {
   friend bool operator==(const User&, const User&) = default;
 };
 
-template <class Io, class T>
-requires std::same_as<std::remove_const_t<T>, User>
+template <class Io, MaybeConst<User> T>
 void fields(Io& io, T& user) {
-  io(user.name);
-  io(user.grants);
-  io(user.tokens);
+  io(user.name, user.grants, user.tokens);
 }
 
 /// kInvalidArgument says why no stored user can have this name. It does not repeat the name.

@@ -14,18 +14,8 @@ constexpr uint32_t kPeersVersion = 3;
 }  // namespace
 
 std::string encode_known_nodes(const KnownNodes& book) {
-  std::string bytes;
+  std::string bytes = encode_fields(kPeersMagic, kPeersVersion, book.version, book.nodes);
   ByteWriter out(bytes);
-  out.u64(kPeersMagic);
-  out.u32(kPeersVersion);
-  out.u64(book.version.value);
-  out.u32(static_cast<uint32_t>(book.nodes.size()));
-  for (const NodeAddress& address : book.nodes) {
-    out.u64(address.node.value);
-    out.sized(address.raft_address);
-    out.u64(address.uuid.high);
-    out.u64(address.uuid.low);
-  }
   out.u32(static_cast<uint32_t>(book.boots.size()));
   for (const wire::BootRecord& boot : book.boots) wire::encode(boot, out);
   out.u32(crc32c(bytes));
@@ -38,16 +28,7 @@ Result<KnownNodes> decode_known_nodes(std::string_view bytes) {
   if (in.u64() != kPeersMagic) return corrupt("offset 0: not a list of addresses");
   if (in.u32() != kPeersVersion) return corrupt("offset 8: unknown version");
   KnownNodes book;
-  book.version.value = in.u64();
-  const uint32_t count = in.u32();
-  for (uint32_t i = 0; i < count && !in.failed(); ++i) {
-    NodeAddress address;
-    address.node.value = in.u64();
-    address.raft_address = in.sized();
-    address.uuid.high = in.u64();
-    address.uuid.low = in.u64();
-    book.nodes.push_back(std::move(address));
-  }
+  FieldDecoder{in}(book.version, book.nodes);
   const uint32_t boots = in.u32();
   for (uint32_t i = 0; i < boots && !in.failed(); ++i) {
     wire::BootRecord boot;

@@ -6,9 +6,9 @@
 
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <vector>
 
+#include "base/field_codec.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 #include "wire/boot_record.h"
@@ -23,13 +23,10 @@ struct NodeAddress {
 
   static constexpr size_t kEncodedBytesMin = 3 * sizeof(uint64_t) + sizeof(uint32_t);
 };
-/// For base/field_codec.h.
-template <class Io, class Address>
-requires std::is_same_v<std::remove_const_t<Address>, NodeAddress>
-void fields(Io& io, Address& address) {
-  io(address.node);
-  io(address.raft_address);
-  io(address.uuid);
+
+template <class Io, MaybeConst<NodeAddress> T>
+void fields(Io& io, T& address) {
+  io(address.node, address.raft_address, address.uuid);
 }
 
 struct KnownNodes {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/field_codec.h"
 #include "base/limits.h"
 
 namespace multiraft::state_dir {
@@ -17,6 +18,13 @@ constexpr size_t kChecksumBytes = 4;
 constexpr const char* kRearmedFile = "/rearmed";
 
 Status corrupt(const std::string& why) { return Status(StatusCode::kCorruption, why); }
+
+/// The fields that follow the phase.
+template <class Io, MaybeConst<SavedIdentity> T>
+void identity_fields(Io io, T& facts) {
+  io(facts.cluster, facts.node, facts.uuid, facts.serial_floor, facts.boot_count,
+     facts.cluster_version, facts.registry_floor, facts.former_cluster);
+}
 
 /// A random number other than 0, which means "none".
 uint64_t draw(env::Environment& env) {
@@ -61,20 +69,9 @@ Status refused(StatusCode code, const std::string& what, const Status& cause) {
 }  // namespace
 
 std::string encode_facts(const SavedIdentity& facts) {
-  std::string bytes;
+  std::string bytes = encode_fields(kMagic, kVersion, facts.phase);
   ByteWriter out(bytes);
-  out.u64(kMagic);
-  out.u32(kVersion);
-  out.u8(static_cast<uint8_t>(facts.phase));
-  out.u64(facts.cluster.value);
-  out.u64(facts.node.value);
-  out.u64(facts.uuid.high);
-  out.u64(facts.uuid.low);
-  out.u32(facts.serial_floor);
-  out.u64(facts.boot_count);
-  out.u32(facts.cluster_version);
-  out.u32(facts.registry_floor);
-  out.u64(facts.former_cluster.value);
+  identity_fields(FieldEncoder{out}, facts);
   out.u32(crc32c(bytes));
   return bytes;
 }
@@ -100,15 +97,7 @@ Result<SavedIdentity> decode_facts(std::string_view bytes) {
   }
   SavedIdentity facts;
   const uint8_t phase = in.u8();
-  facts.cluster.value = in.u64();
-  facts.node.value = in.u64();
-  facts.uuid.high = in.u64();
-  facts.uuid.low = in.u64();
-  facts.serial_floor = in.u32();
-  facts.boot_count = in.u64();
-  facts.cluster_version = in.u32();
-  facts.registry_floor = in.u32();
-  facts.former_cluster.value = in.u64();
+  identity_fields(FieldDecoder{in}, facts);
   const size_t checked = in.position();
   const uint32_t crc = in.u32();
   if (!in.complete()) return corrupt("its length is wrong");
