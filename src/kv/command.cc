@@ -1,6 +1,7 @@
 #include "kv/command.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <functional>
 #include <iterator>
@@ -22,53 +23,61 @@ static_assert(limits::kIdempotencyKeyBytesMax <= std::numeric_limits<uint8_t>::m
 constexpr size_t kItemBytesMax = 1 + 2 + 4 + 4;
 static_assert(limits::kTransactionItemsMax * kItemBytesMax + 1'024 < 64 * limits::kKiB);
 
-/// Writes into a buffer of exactly the right size.
+/// Writes a command into a buffer that is large enough. Without a buffer it only counts the bytes.
 class Writer {
  public:
-  Writer(char* out, WireKind kind) : out_(out) {
+  Writer(char* out, CommandKind kind) : out_(out) {
     u8(kCommandVersion);
     u8(static_cast<uint8_t>(kind));
   }
-  void u8(uint8_t v) { raw(&v, sizeof v); }
-  void u16(size_t v) { number<uint16_t>(v); }
-  void u32(size_t v) { number<uint32_t>(v); }
-  void u64(uint64_t v) { raw(&v, sizeof v); }
-  void bytes(std::string_view v) {
-    if (!v.empty()) raw(v.data(), v.size());
+  /// The two bytes that follow the kind, except in a put or delete without options.
+  void flags(bool timed = false, std::string_view token = {}) {
+    u8(timed ? kTimed : 0);
+    u8(static_cast<uint8_t>(token.size()));
   }
+  void u8(uint8_t v) { number(v); }
+  void u16(size_t v) { number(static_cast<uint16_t>(v)); }
+  void u32(size_t v) { number(static_cast<uint32_t>(v)); }
+  void u64(uint64_t v) { number(v); }
+  void bytes(std::string_view v) {
+    if (out_ != nullptr && !v.empty()) std::memcpy(out_ + size_, v.data(), v.size());
+    size_ += v.size();
+  }
+  size_t size() const { return size_; }
 
  private:
   template <class T>
-  void number(size_t v) {
-    const auto narrow = static_cast<T>(v);
-    raw(&narrow, sizeof narrow);
+  void number(T v) {
+    bytes({reinterpret_cast<const char*>(&v), sizeof v});
   }
-  void raw(const void* data, size_t size) {
-    std::memcpy(out_, data, size);
-    out_ += size;
-  }
-  char* out_;
+  char* const out_;
+  size_t size_ = 0;
 };
 
-SharedBytes encode_plain(WireKind kind, std::string_view key, std::string_view value) {
-  return SharedBytes::make(kPlainHeaderBytes + key.size() + value.size(), [&](char* data) {
+/// Calls `write(Writer&)` twice: to learn the size, and then to fill a buffer of that size.
+template <class Write>
+SharedBytes make_command(CommandKind kind, const Write& write) {
+  Writer counter(nullptr, kind);
+  write(counter);
+  return SharedBytes::make(counter.size(), [&](char* data) {
     Writer out(data, kind);
+    write(out);
+  });
+}
+
+SharedBytes encode_plain(CommandKind kind, std::string_view key, std::string_view value) {
+  return make_command(kind, [&](Writer& out) {
     out.u16(key.size());
     out.bytes(key);
     out.bytes(value);
   });
 }
 
-SharedBytes encode_with_options(WireKind kind, std::string_view key, std::string_view value,
+SharedBytes encode_with_options(CommandKind kind, std::string_view key, std::string_view value,
                                 const WriteOptions& options) {
   MR_ASSERT(valid_token(options.token) && valid_ttl(options.ttl_seconds));
-  const bool timed = !options.token.empty() || options.ttl_seconds > 0;
-  constexpr size_t kHeaderBytes = 2 + 2 + 1 + 2 + 4 + 8;
-  const size_t size = kHeaderBytes + options.token.size() + key.size() + value.size();
-  return SharedBytes::make(size, [&](char* data) {
-    Writer out(data, kind);
-    out.u8(timed ? kTimed : 0);
-    out.u8(static_cast<uint8_t>(options.token.size()));
+  return make_command(kind, [&](Writer& out) {
+    out.flags(!options.token.empty() || options.ttl_seconds > 0, options.token);
     out.u8(static_cast<uint8_t>(options.condition.kind));
     out.u16(key.size());
     out.u32(options.ttl_seconds);
@@ -79,15 +88,19 @@ SharedBytes encode_with_options(WireKind kind, std::string_view key, std::string
   });
 }
 
-size_t encoded_size(const Compare& compare) {
-  const size_t fixed = 1 + 2 + compare.key.size();
-  if (compare.kind == Compare::Kind::kRevision) return fixed + 8;
-  return compare.kind == Compare::Kind::kValue ? fixed + 4 + compare.value.size() : fixed;
-}
-
-size_t encoded_size(const Operation& operation) {
-  const size_t fixed = 1 + 2 + operation.key.size();
-  return operation.kind == Operation::Kind::kPut ? fixed + 4 + 4 + operation.value.size() : fixed;
+/// For kDeleteRange and kClaim.
+SharedBytes encode_span(CommandKind kind, std::string_view start, std::string_view end,
+                        std::string_view token) {
+  MR_ASSERT(start.size() <= limits::kKeyBytesMax && end.size() <= limits::kKeyBytesMax);
+  MR_ASSERT(valid_token(token));
+  return make_command(kind, [&](Writer& out) {
+    out.flags(!token.empty(), token);
+    out.u16(start.size());
+    out.u16(end.size());
+    out.bytes(token);
+    out.bytes(start);
+    out.bytes(end);
+  });
 }
 
 void encode(const Compare& compare, Writer& out) {
@@ -111,48 +124,28 @@ void encode(const Operation& operation, Writer& out) {
   out.bytes(operation.value);
 }
 
+bool any_operation(const Transaction& transaction, bool (*matches)(const Operation&)) {
+  return std::ranges::any_of(transaction.then, matches) ||
+         std::ranges::any_of(transaction.otherwise, matches);
+}
+
 bool puts_something(const Transaction& transaction) {
-  const auto puts = [](const Operation& o) { return o.kind == Operation::Kind::kPut; };
-  return std::any_of(transaction.then.begin(), transaction.then.end(), puts) ||
-         std::any_of(transaction.otherwise.begin(), transaction.otherwise.end(), puts);
+  return any_operation(transaction,
+                       [](const Operation& o) { return o.kind == Operation::Kind::kPut; });
 }
 
 }  // namespace
 
 std::string_view result_code_name(uint64_t code) {
-  switch (static_cast<ResultCode>(code)) {
-    case ResultCode::kApplied:
-      return "APPLIED";
-    case ResultCode::kNotFound:
-      return "NOT_FOUND";
-    case ResultCode::kBadCommand:
-      return "BAD_COMMAND";
-    case ResultCode::kUnknownCommand:
-      return "UNKNOWN_COMMAND";
-    case ResultCode::kTooLarge:
-      return "TOO_LARGE";
-    case ResultCode::kConditionFailed:
-      return "CONDITION_FAILED";
-    case ResultCode::kOtherRequest:
-      return "OTHER_REQUEST";
-    case ResultCode::kNotInRange:
-      return "NOT_IN_RANGE";
-    case ResultCode::kStaleRange:
-      return "STALE_RANGE";
-    case ResultCode::kLocked:
-      return "LOCKED";
-    case ResultCode::kFenced:
-      return "FENCED";
-    case ResultCode::kEnded:
-      return "ENDED";
-  }
-  return "UNKNOWN_CODE";
+  static constexpr auto kNames = std::to_array<std::string_view>(
+      {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
+       "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED"});
+  static_assert(kNames.size() == static_cast<size_t>(ResultCode::kEnded) + 1);
+  return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
 }
 
 bool has_ttl(const Transaction& transaction) {
-  const auto expires = [](const Operation& operation) { return operation.ttl_seconds > 0; };
-  return std::any_of(transaction.then.begin(), transaction.then.end(), expires) ||
-         std::any_of(transaction.otherwise.begin(), transaction.otherwise.end(), expires);
+  return any_operation(transaction, [](const Operation& o) { return o.ttl_seconds > 0; });
 }
 
 bool are_members(const Offspring& child) {
@@ -172,9 +165,7 @@ std::string_view remembering_key(const Transaction& transaction) {
 }
 
 bool Transaction::writes() const {
-  const auto writes = [](const Operation& o) { return o.kind != Operation::Kind::kGet; };
-  return std::any_of(then.begin(), then.end(), writes) ||
-         std::any_of(otherwise.begin(), otherwise.end(), writes);
+  return any_operation(*this, [](const Operation& o) { return o.kind != Operation::Kind::kGet; });
 }
 
 void Transaction::clear() {
@@ -219,44 +210,27 @@ Status check_limits(const Transaction& transaction) {
 SharedBytes encode_put(std::string_view key, std::string_view value, const WriteOptions& options) {
   MR_ASSERT(valid_key(key));
   MR_ASSERT(valid_value(value));
-  if (options == WriteOptions()) return encode_plain(WireKind::kPut, key, value);
-  return encode_with_options(WireKind::kPutWithOptions, key, value, options);
+  if (options == WriteOptions()) return encode_plain(CommandKind::kPut, key, value);
+  return encode_with_options(kPutWithOptions, key, value, options);
 }
 
 SharedBytes encode_delete(std::string_view key, const WriteOptions& options) {
   MR_ASSERT(valid_key(key));
   MR_ASSERT(options.ttl_seconds == 0);
-  if (options == WriteOptions()) return encode_plain(WireKind::kDelete, key, {});
-  return encode_with_options(WireKind::kDeleteWithOptions, key, {}, options);
+  if (options == WriteOptions()) return encode_plain(CommandKind::kDelete, key, {});
+  return encode_with_options(kDeleteWithOptions, key, {}, options);
 }
 
 SharedBytes encode_delete_range(std::string_view start, std::string_view end,
                                 std::string_view token) {
-  MR_ASSERT(start.size() <= limits::kKeyBytesMax && end.size() <= limits::kKeyBytesMax);
-  MR_ASSERT(valid_token(token));
-  const size_t size = 2 + 2 + 2 + 2 + token.size() + start.size() + end.size();
-  return SharedBytes::make(size, [&](char* data) {
-    Writer out(data, WireKind::kDeleteRange);
-    out.u8(token.empty() ? 0 : kTimed);
-    out.u8(static_cast<uint8_t>(token.size()));
-    out.u16(start.size());
-    out.u16(end.size());
-    out.bytes(token);
-    out.bytes(start);
-    out.bytes(end);
-  });
+  return encode_span(CommandKind::kDeleteRange, start, end, token);
 }
 
 SharedBytes encode_transaction(const Transaction& transaction) {
   MR_ASSERT(check_limits(transaction) && valid_token(transaction.token));
-  size_t size = 2 + 2 + 3 * 2 + transaction.token.size();
-  for (const Compare& compare : transaction.compares) size += encoded_size(compare);
-  for (const Operation& operation : transaction.then) size += encoded_size(operation);
-  for (const Operation& operation : transaction.otherwise) size += encoded_size(operation);
-  return SharedBytes::make(size, [&](char* data) {
-    Writer out(data, WireKind::kTransaction);
-    out.u8(!transaction.token.empty() || has_ttl(transaction) ? kTimed : 0);
-    out.u8(static_cast<uint8_t>(transaction.token.size()));
+  const bool timed = !transaction.token.empty() || has_ttl(transaction);
+  return make_command(CommandKind::kTransaction, [&](Writer& out) {
+    out.flags(timed, transaction.token);
     out.u16(transaction.compares.size());
     out.u16(transaction.then.size());
     out.u16(transaction.otherwise.size());
@@ -268,12 +242,8 @@ SharedBytes encode_transaction(const Transaction& transaction) {
 }
 
 SharedBytes encode_expire(const std::vector<ExpiringKey>& keys) {
-  size_t size = 2 + 2 + 4;
-  for (const ExpiringKey& expiring : keys) size += 8 + 2 + expiring.key.size();
-  return SharedBytes::make(size, [&](char* data) {
-    Writer out(data, WireKind::kExpire);
-    out.u8(kTimed);
-    out.u8(0);
+  return make_command(CommandKind::kExpire, [&](Writer& out) {
+    out.flags(/*timed=*/true);
     out.u32(keys.size());
     for (const ExpiringKey& expiring : keys) {
       MR_ASSERT(valid_key(expiring.key) && expiring.at);
@@ -285,16 +255,12 @@ SharedBytes encode_expire(const std::vector<ExpiringKey>& keys) {
 }
 
 SharedBytes encode_checkpoint() {
-  return SharedBytes::make(4, [](char* data) {
-    Writer out(data, WireKind::kCheckpoint);
-    out.u16(0);
-  });
+  return make_command(CommandKind::kCheckpoint, [](Writer& out) { out.flags(); });
 }
 
 SharedBytes encode_report(const StateReport& report) {
-  return SharedBytes::make(4 + 3 * sizeof(uint64_t), [&](char* data) {
-    Writer out(data, WireKind::kReport);
-    out.u16(0);
+  return make_command(CommandKind::kReport, [&](Writer& out) {
+    out.flags();
     out.u64(report.checkpoint.value);
     out.u64(report.node.value);
     out.u64(report.hash);
@@ -302,27 +268,16 @@ SharedBytes encode_report(const StateReport& report) {
 }
 
 SharedBytes encode_claim(std::string_view start, std::string_view end) {
-  MR_ASSERT(start.size() <= limits::kKeyBytesMax && end.size() <= limits::kKeyBytesMax);
   MR_ASSERT(end.empty() || start < end);
-  return SharedBytes::make(4 + 2 + 2 + start.size() + end.size(), [&](char* data) {
-    Writer out(data, WireKind::kClaim);
-    out.u16(0);
-    out.u16(start.size());
-    out.u16(end.size());
-    out.bytes(start);
-    out.bytes(end);
-  });
+  return encode_span(CommandKind::kClaim, start, end, {});
 }
 
 SharedBytes encode_split(const SplitRange& split) {
   const Offspring& child = split.child;
   MR_ASSERT(valid_key(split.key) && is_range_group(child.group));
   MR_ASSERT(!child.voters.empty() && are_members(child));
-  const size_t ids = child.voters.size() + child.learners.size();
-  const size_t size = 4 + 2 * 8 + 3 * 2 + ids * sizeof(uint64_t) + split.key.size();
-  return SharedBytes::make(size, [&](char* data) {
-    Writer out(data, WireKind::kSplit);
-    out.u16(0);
+  return make_command(CommandKind::kSplit, [&](Writer& out) {
+    out.flags();
     out.u64(split.version);
     out.u64(child.group.value);
     out.u16(child.voters.size());
@@ -336,11 +291,8 @@ SharedBytes encode_split(const SplitRange& split) {
 
 SharedBytes encode_load(const Load& load) {
   MR_ASSERT(load.floor <= kLoadFloorMax && load.rows.size() <= limits::kTransactionItemsMax);
-  size_t size = 4 + 8 + 2;
-  for (const LoadedRow& row : load.rows) size += 2 + 4 + row.key.size() + row.stored.size();
-  return SharedBytes::make(size, [&](char* data) {
-    Writer out(data, WireKind::kLoad);
-    out.u16(0);
+  return make_command(CommandKind::kLoad, [&](Writer& out) {
+    out.flags();
     out.u64(load.floor.value);
     out.u16(load.rows.size());
     for (const LoadedRow& row : load.rows) {
@@ -355,10 +307,8 @@ SharedBytes encode_load(const Load& load) {
 
 SharedBytes encode_merge_step(CommandKind kind, const MergeStep& step) {
   MR_ASSERT(kind >= CommandKind::kFreeze && step.voters.empty() == (kind != CommandKind::kAbsorb));
-  const size_t size = 4 + 4 * 8 + 2 + step.voters.size() * sizeof(uint64_t);
-  return SharedBytes::make(size, [&](char* data) {
-    Writer out(data, static_cast<WireKind>(kind));
-    out.u16(0);
+  return make_command(kind, [&](Writer& out) {
+    out.flags();
     out.u64(step.left.value);
     out.u64(step.right.value);
     out.u64(step.left_version);
@@ -370,33 +320,26 @@ SharedBytes encode_merge_step(CommandKind kind, const MergeStep& step) {
 
 std::string begin_store_command(bool grows, Term last_term) {
   std::string bytes(4 + 1 + 8, '\0');
-  Writer out(bytes.data(), WireKind::kStore);
-  out.u16(0);
+  Writer out(bytes.data(), CommandKind::kStore);
+  out.flags();
   out.u8(grows ? 1 : 0);
   out.u64(last_term.value);
   return bytes;
 }
 
 bool is_merge_step(std::string_view payload) {
-  if (payload.size() < 2) return false;
-  const auto kind = static_cast<WireKind>(payload[1]);
-  return (kind >= WireKind::kFreeze && kind <= WireKind::kThaw) || kind == WireKind::kKeepingAbsorb;
+  const CommandKind kind = kind_of(payload);
+  return kind >= CommandKind::kFreeze && kind <= CommandKind::kThaw;
 }
 
-bool is_load(std::string_view payload) {
-  return payload.size() > 1 && payload[1] == static_cast<char>(WireKind::kLoad);
-}
-
-bool is_split(std::string_view payload) {
-  return payload.size() > 1 && payload[1] == static_cast<char>(WireKind::kSplit);
-}
-
+bool is_load(std::string_view payload) { return kind_of(payload) == CommandKind::kLoad; }
+bool is_split(std::string_view payload) { return kind_of(payload) == CommandKind::kSplit; }
 bool is_checkpoint(std::string_view payload) {
-  return payload.size() > 1 && payload[1] == static_cast<char>(WireKind::kCheckpoint);
+  return kind_of(payload) == CommandKind::kCheckpoint;
 }
 
 bool takes_time(std::string_view command) {
-  return command.size() > 2 && command[1] > static_cast<char>(WireKind::kDelete) &&
+  return command.size() > 2 && command[1] > static_cast<char>(CommandKind::kDelete) &&
          static_cast<uint8_t>(command[2]) == kTimed;
 }
 
@@ -409,44 +352,22 @@ SharedBytes with_time(std::string_view command, WallTime time) {
 }
 
 bool grows(std::string_view payload) {
-  if (payload.size() < 2) return false;
-  switch (static_cast<WireKind>(payload[1])) {
-    case WireKind::kPut:
-    case WireKind::kPutWithOptions:
-    case WireKind::kLoad:
-      return true;
-    case WireKind::kStore:
-      return payload.size() > 4 && payload[4] != 0;
-    case WireKind::kStep: {
-      // Whatever releases locks must be accepted, or a full range would stay locked.
-      const std::optional<Step> step = decode_step(payload);
-      return step && step->takes_locks() && puts_something(step->part);
-    }
-    case WireKind::kTransaction: {
-      CommandView command;
-      // It is asked before the leader appends the time.
-      const SharedBytes timed =
-          takes_time(payload) ? with_time(payload, WallTime(1)) : SharedBytes();
-      if (decode_command(timed.empty() ? payload : timed.view(), command) != ResultCode::kApplied)
-        return false;
-      return puts_something(command.transaction);
-    }
-    case WireKind::kDelete:
-    case WireKind::kDeleteWithOptions:
-    case WireKind::kDeleteRange:
-    case WireKind::kExpire:
-    case WireKind::kCheckpoint:
-    case WireKind::kReport:
-    case WireKind::kClaim:
-    case WireKind::kSplit:
-    case WireKind::kFreeze:
-    case WireKind::kAbsorb:
-    case WireKind::kCancelMerge:
-    case WireKind::kThaw:
-    case WireKind::kKeepingAbsorb:
-      break;
+  const CommandKind kind = kind_of(payload);
+  if (kind == CommandKind::kStore) return payload.size() > 4 && payload[4] != 0;
+  if (kind == CommandKind::kStep) {
+    // Whatever releases locks must be accepted, or a full range would stay locked.
+    const std::optional<Step> step = decode_step(payload);
+    return step && step->takes_locks() && puts_something(step->part);
   }
-  return false;
+  if (kind == CommandKind::kTransaction) {
+    CommandView command;
+    // It is asked before the leader appends the time.
+    const SharedBytes timed = takes_time(payload) ? with_time(payload, WallTime(1)) : SharedBytes();
+    return decode_command(timed.empty() ? payload : timed.view(), command) ==
+               ResultCode::kApplied &&
+           puts_something(command.transaction);
+  }
+  return kind == CommandKind::kPut || kind == CommandKind::kLoad;
 }
 
 Status check_known(std::string_view payload) {
@@ -460,8 +381,8 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
-  if (payload.size() > 1 && static_cast<uint8_t>(payload[1]) > kLastKind) return 3;
-  return payload.size() > 1 && payload[1] >= static_cast<char>(kFirstOfVersion2) ? 2 : 1;
+  if (encoded_kind(payload) > kLastOfVersion2) return 3;
+  return encoded_kind(payload) >= kFirstOfVersion2 ? 2 : 1;
 }
 
 }  // namespace multiraft::kv

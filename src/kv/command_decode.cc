@@ -11,6 +11,12 @@
 namespace multiraft::kv {
 namespace {
 
+/// A command that is both malformed and too large counts as malformed.
+ResultCode verdict(bool is_well_formed, bool is_within_limits = true) {
+  if (!is_well_formed) return ResultCode::kBadCommand;
+  return is_within_limits ? ResultCode::kApplied : ResultCode::kTooLarge;
+}
+
 bool decode_compare(ByteReader& in, Compare& out) {
   const uint8_t kind = in.u8();
   out.kind = static_cast<Compare::Kind>(kind);
@@ -48,24 +54,24 @@ class Decoder {
     in_.u32();
   }
 
-  ResultCode write(bool put);
-  ResultCode delete_range();
+  ResultCode write();
+  ResultCode span();
   ResultCode transaction();
   ResultCode expire();
-  ResultCode checkpoint();
+  ResultCode checkpoint() const { return verdict(complete(false)); }
   ResultCode report();
-  ResultCode claim();
   ResultCode split();
   ResultCode load();
-  ResultCode merge_step(CommandKind kind);
+  ResultCode merge_step();
   ResultCode store();
 
  private:
   void token() { out_.options.token = in_.bytes(token_bytes_); }
-  /// True if everything was read, and the time is present exactly if the command needs it.
+  /// True if everything was read, and the time is present exactly if the command needs it. Kinds
+  /// that do not call token() must have none.
   bool complete(bool takes_time) const {
     return in_.complete() && timed_ == (takes_time ? kTimed : 0) && (out_.time || !takes_time) &&
-           valid_token(out_.options.token);
+           out_.options.token.size() == token_bytes_ && valid_token(out_.options.token);
   }
 
   ByteReader in_;
@@ -74,8 +80,8 @@ class Decoder {
   size_t token_bytes_ = 0;
 };
 
-ResultCode Decoder::write(bool put) {
-  out_.kind = put ? CommandKind::kPut : CommandKind::kDelete;
+ResultCode Decoder::write() {
+  const bool put = out_.kind == CommandKind::kPut;
   WriteOptions& options = out_.options;
   const uint8_t condition = in_.u8();
   const size_t key_bytes = in_.u16();
@@ -91,28 +97,26 @@ ResultCode Decoder::write(bool put) {
     return ResultCode::kBadCommand;
   }
   // Each command has only one valid encoding.
-  if (options == WriteOptions()) return ResultCode::kBadCommand;
-  return valid_key(out_.key) && valid_value(out_.value) && valid_ttl(options.ttl_seconds)
-             ? ResultCode::kApplied
-             : ResultCode::kTooLarge;
+  return verdict(options != WriteOptions(),
+                 valid_key(out_.key) && valid_value(out_.value) && valid_ttl(options.ttl_seconds));
 }
 
-ResultCode Decoder::delete_range() {
-  out_.kind = CommandKind::kDeleteRange;
+/// For kDeleteRange and kClaim. A claim has no token, and at least one key.
+ResultCode Decoder::span() {
   const size_t start_bytes = in_.u16();
   const size_t end_bytes = in_.u16();
-  token();
+  const bool claims = out_.kind == CommandKind::kClaim;
+  if (!claims) token();
   out_.key = in_.bytes(start_bytes);
   out_.end = in_.bytes(end_bytes);
-  if (!complete(!out_.options.token.empty())) return ResultCode::kBadCommand;
-  return start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax
-             ? ResultCode::kApplied
-             : ResultCode::kTooLarge;
+  if (claims && !out_.end.empty() && out_.key >= out_.end) return ResultCode::kBadCommand;
+  return verdict(complete(!out_.options.token.empty()),
+                 start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax);
 }
 
 ResultCode Decoder::transaction() {
-  out_.kind = CommandKind::kTransaction;
   Transaction& transaction = out_.transaction;
+  transaction.clear();
   const size_t compares = in_.u16();
   const size_t then = in_.u16();
   const size_t otherwise = in_.u16();
@@ -130,14 +134,12 @@ ResultCode Decoder::transaction() {
       if (!decode_operation(in_, operation)) return ResultCode::kBadCommand;
     }
   }
-  if (!complete(!transaction.token.empty() || has_ttl(transaction))) {
-    return ResultCode::kBadCommand;
-  }
-  return check_limits(transaction) ? ResultCode::kApplied : ResultCode::kTooLarge;
+  return verdict(complete(!transaction.token.empty() || has_ttl(transaction)),
+                 check_limits(transaction).is_ok());
 }
 
 ResultCode Decoder::expire() {
-  out_.kind = CommandKind::kExpire;
+  out_.expiring.clear();
   const uint32_t count = in_.u32();
   for (uint32_t i = 0; i < count && !in_.failed(); ++i) {
     const WallTime at(in_.u64());
@@ -145,37 +147,17 @@ ResultCode Decoder::expire() {
     if (!valid_key(key) || !at) return ResultCode::kBadCommand;
     out_.expiring.push_back({at, key});
   }
-  return complete(true) && token_bytes_ == 0 ? ResultCode::kApplied : ResultCode::kBadCommand;
-}
-
-ResultCode Decoder::checkpoint() {
-  out_.kind = CommandKind::kCheckpoint;
-  return complete(false) && token_bytes_ == 0 ? ResultCode::kApplied : ResultCode::kBadCommand;
+  return verdict(complete(true));
 }
 
 ResultCode Decoder::report() {
-  out_.kind = CommandKind::kReport;
   out_.report = {LogIndex(in_.u64()), NodeId(in_.u64()), in_.u64()};
-  return complete(false) && token_bytes_ == 0 ? ResultCode::kApplied : ResultCode::kBadCommand;
-}
-
-ResultCode Decoder::claim() {
-  out_.kind = CommandKind::kClaim;
-  const size_t start_bytes = in_.u16();
-  const size_t end_bytes = in_.u16();
-  out_.key = in_.bytes(start_bytes);
-  out_.end = in_.bytes(end_bytes);
-  if (!complete(false) || token_bytes_ != 0 || (!out_.end.empty() && out_.key >= out_.end)) {
-    return ResultCode::kBadCommand;
-  }
-  return start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax
-             ? ResultCode::kApplied
-             : ResultCode::kTooLarge;
+  return verdict(complete(false));
 }
 
 ResultCode Decoder::split() {
-  out_.kind = CommandKind::kSplit;
   SplitRange& split = out_.split;
+  split = {};
   split.version = in_.u64();
   split.child.group = GroupId(in_.u64());
   const size_t voters = in_.u16();
@@ -185,17 +167,14 @@ ResultCode Decoder::split() {
   for (size_t i = 0; i < voters; ++i) split.child.voters.emplace_back(in_.u64());
   for (size_t i = 0; i < learners; ++i) split.child.learners.emplace_back(in_.u64());
   split.key = in_.bytes(key_bytes);
-  if (!complete(false) || token_bytes_ != 0 || !is_range_group(split.child.group) || voters == 0 ||
-      split.key.empty() || !are_members(split.child)) {
-    return ResultCode::kBadCommand;
-  }
-  return valid_key(split.key) ? ResultCode::kApplied : ResultCode::kTooLarge;
+  const bool has_child =
+      is_range_group(split.child.group) && voters > 0 && are_members(split.child);
+  return verdict(complete(false) && has_child && !split.key.empty(), valid_key(split.key));
 }
 
 ResultCode Decoder::load() {
-  out_.kind = CommandKind::kLoad;
   Load& load = out_.load;
-  load.floor = Revision(in_.u64());
+  load = {Revision(in_.u64())};
   const size_t count = in_.u16();
   if (count > limits::kTransactionItemsMax) return ResultCode::kTooLarge;
   for (size_t i = 0; i < count; ++i) {
@@ -210,40 +189,41 @@ ResultCode Decoder::load() {
     if (!valid_key(row.key) || !valid_value(stored->value)) return ResultCode::kTooLarge;
     load.rows.push_back(row);
   }
-  return complete(false) && token_bytes_ == 0 && load.floor <= kLoadFloorMax
-             ? ResultCode::kApplied
-             : ResultCode::kBadCommand;
+  return verdict(complete(false) && load.floor <= kLoadFloorMax);
 }
 
-ResultCode Decoder::merge_step(CommandKind kind) {
-  out_.kind = kind;
+ResultCode Decoder::merge_step() {
   MergeStep& step = out_.merge;
   step = {GroupId(in_.u64()), GroupId(in_.u64()), in_.u64(), in_.u64()};
   const size_t voters = in_.u16();
   for (size_t i = 0; i < voters && !in_.failed(); ++i) step.voters.emplace_back(in_.u64());
   const bool names_two = is_range_group(step.left) && is_range_group(step.right) &&
-                         (step.left != step.right || kind == CommandKind::kCancelMerge) &&
+                         (step.left != step.right || out_.kind == CommandKind::kCancelMerge) &&
                          step.left_version > 0 && step.right_version > 0;
-  return complete(false) && token_bytes_ == 0 && names_two &&
-                 (voters > 0) == (kind == CommandKind::kAbsorb)
-             ? ResultCode::kApplied
-             : ResultCode::kBadCommand;
+  const bool absorbs = out_.kind == CommandKind::kAbsorb;
+  return verdict(complete(false) && names_two && (voters > 0) == absorbs);
 }
 
 ResultCode Decoder::store() {
-  out_.kind = CommandKind::kStore;
   const uint8_t grows = in_.u8();
   out_.last_term = Term(in_.u64());
   out_.value = in_.bytes(in_.remaining());
-  return complete(false) && token_bytes_ == 0 && grows <= 1 ? ResultCode::kApplied
-                                                            : ResultCode::kBadCommand;
+  return verdict(complete(false) && grows <= 1);
+}
+
+/// A put or delete without options.
+ResultCode decode_plain(std::string_view payload, CommandView& out) {
+  ByteReader in(payload);
+  in.u16();
+  out.key = in.bytes(in.u16());
+  if (out.kind == CommandKind::kPut) out.value = in.bytes(in.remaining());
+  return verdict(in.complete() && !out.key.empty(), valid_key(out.key) && valid_value(out.value));
 }
 
 /// Gives only what the engines read in advance. The applier calls decode_step() itself.
 ResultCode view_step(std::string_view payload, CommandView& out) {
   std::optional<Step> step = decode_step(payload);
   if (!step || takes_time(payload) != static_cast<bool>(step->time)) return ResultCode::kBadCommand;
-  out.kind = CommandKind::kStep;
   out.key = {};
   out.value = payload;
   out.options.token = step->token;
@@ -261,54 +241,36 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
   out.options = {};
   out.time = {};
   out.value = {};
-  const auto kind = static_cast<WireKind>(payload[1]);
-  switch (kind) {
-    case WireKind::kPut:
-    case WireKind::kDelete: {
-      const bool put = kind == WireKind::kPut;
-      ByteReader in(payload);
-      in.u16();
-      out.kind = put ? CommandKind::kPut : CommandKind::kDelete;
-      out.key = in.bytes(in.u16());
-      if (put) out.value = in.bytes(in.remaining());
-      if (!in.complete() || out.key.empty()) return ResultCode::kBadCommand;
-      if (!valid_key(out.key) || !valid_value(out.value)) return ResultCode::kTooLarge;
-      return ResultCode::kApplied;
-    }
-    case WireKind::kPutWithOptions:
-    case WireKind::kDeleteWithOptions:
-      return Decoder(payload, out).write(kind == WireKind::kPutWithOptions);
-    case WireKind::kDeleteRange:
-      return Decoder(payload, out).delete_range();
-    case WireKind::kTransaction:
-      out.transaction.clear();
+  out.kind = kind_of(payload);
+  switch (out.kind) {
+    case CommandKind::kPut:
+    case CommandKind::kDelete:
+      if (encoded_kind(payload) == out.kind) return decode_plain(payload, out);
+      return Decoder(payload, out).write();
+    case CommandKind::kDeleteRange:
+    case CommandKind::kClaim:
+      return Decoder(payload, out).span();
+    case CommandKind::kTransaction:
       return Decoder(payload, out).transaction();
-    case WireKind::kExpire:
-      out.expiring.clear();
+    case CommandKind::kExpire:
       return Decoder(payload, out).expire();
-    case WireKind::kCheckpoint:
+    case CommandKind::kCheckpoint:
       return Decoder(payload, out).checkpoint();
-    case WireKind::kReport:
+    case CommandKind::kReport:
       return Decoder(payload, out).report();
-    case WireKind::kClaim:
-      return Decoder(payload, out).claim();
-    case WireKind::kSplit:
-      out.split = {};
+    case CommandKind::kSplit:
       return Decoder(payload, out).split();
-    case WireKind::kLoad:
-      out.load = {};
+    case CommandKind::kLoad:
       return Decoder(payload, out).load();
-    case WireKind::kStore:
+    case CommandKind::kStore:
       return Decoder(payload, out).store();
-    case WireKind::kStep:
+    case CommandKind::kStep:
       return view_step(payload, out);
-    case WireKind::kFreeze:
-    case WireKind::kAbsorb:
-    case WireKind::kCancelMerge:
-    case WireKind::kThaw:
-      return Decoder(payload, out).merge_step(static_cast<CommandKind>(kind));
-    case WireKind::kKeepingAbsorb:
-      return Decoder(payload, out).merge_step(CommandKind::kAbsorb);
+    case CommandKind::kFreeze:
+    case CommandKind::kAbsorb:
+    case CommandKind::kCancelMerge:
+    case CommandKind::kThaw:
+      return Decoder(payload, out).merge_step();
   }
   MR_UNREACHABLE("command kind");
 }

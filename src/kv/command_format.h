@@ -12,44 +12,38 @@ namespace multiraft::kv {
 
 // All kinds begin with version u8 and kind u8. A put or delete without options continues with key
 // size u16, key, value. All others continue with flags u8 and token size u8.
-inline constexpr size_t kPlainHeaderBytes = 4;
 inline constexpr size_t kTimeBytes = 8;
 
-/// Puts and deletes with options are separate kinds, so that those without stay small.
-enum class WireKind : uint8_t {
-  kPut = 1,
-  kDelete = 2,
-  kPutWithOptions = 3,
-  kDeleteWithOptions = 4,
-  kDeleteRange = 5,
-  kTransaction = 6,
-  kExpire = 7,
-  kCheckpoint = 8,
-  kReport = 9,
-  kClaim = 10,
-  kSplit = 11,
-  kLoad = 12,
-  kFreeze = 13,
-  kAbsorb = 14,
-  kCancelMerge = 15,
-  kThaw = 16,
-  kKeepingAbsorb = 23,
-  kStep = 32,
-  kStore = 33,
-};
-inline constexpr uint8_t kLastKind = 16;  ///< Of those that cluster version 2 has.
-/// Commands of this kind and later ones need version 2 of the cluster.
-inline constexpr WireKind kFirstOfVersion2 = WireKind::kClaim;
+// Besides the values of CommandKind, the second byte has three variants that only the encoding
+// knows. Puts and deletes with options are separate, so that those without stay small.
+inline constexpr CommandKind kPutWithOptions{3};
+inline constexpr CommandKind kDeleteWithOptions{4};
+inline constexpr CommandKind kKeepingAbsorb{23};
+
+inline constexpr CommandKind kFirstOfVersion2 = CommandKind::kClaim;  ///< Of the cluster.
+inline constexpr CommandKind kLastOfVersion2 = CommandKind::kThaw;
 
 /// The only flag: the last eight bytes are the time that the leader has appended.
 inline constexpr uint8_t kTimed = 1;
 
+/// The second byte, whatever it is; 0 if there is none.
+inline CommandKind encoded_kind(std::string_view payload) {
+  return static_cast<CommandKind>(payload.size() < 2 ? 0 : static_cast<uint8_t>(payload[1]));
+}
+
+/// The same, but a variant becomes the kind that it stands for.
+inline CommandKind kind_of(std::string_view payload) {
+  const CommandKind kind = encoded_kind(payload);
+  if (kind == kPutWithOptions) return CommandKind::kPut;
+  if (kind == kDeleteWithOptions) return CommandKind::kDelete;
+  return kind == kKeepingAbsorb ? CommandKind::kAbsorb : kind;
+}
+
 /// The payload must have at least two bytes.
 inline bool is_known(std::string_view payload) {
-  const auto kind = static_cast<uint8_t>(payload[1]);
-  return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind != 0 &&
-         (kind <= kLastKind || static_cast<WireKind>(kind) == WireKind::kKeepingAbsorb ||
-          static_cast<WireKind>(kind) == WireKind::kStep || is_store_command(payload));
+  const CommandKind kind = kind_of(payload);
+  return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind >= CommandKind::kPut &&
+         (kind <= kLastOfVersion2 || kind == CommandKind::kStep || kind == CommandKind::kStore);
 }
 
 /// True if any put of the transaction has a time to live.

@@ -11,13 +11,11 @@ namespace multiraft::kv {
 
 SharedBytes encode_keeping_absorb(const MergeStep& step) {
   SharedBytes command = encode_merge_step(CommandKind::kAbsorb, step);
-  command.mutable_data()[1] = static_cast<char>(WireKind::kKeepingAbsorb);
+  command.mutable_data()[1] = static_cast<char>(kKeepingAbsorb);
   return command;
 }
 
-bool is_keeping_absorb(std::string_view command) {
-  return command.size() > 1 && static_cast<WireKind>(command[1]) == WireKind::kKeepingAbsorb;
-}
+bool is_keeping_absorb(std::string_view command) { return encoded_kind(command) == kKeepingAbsorb; }
 
 std::optional<MergeStep> absorb_of(std::string_view command) {
   if (!is_merge_step(command)) return std::nullopt;

@@ -29,7 +29,7 @@ SharedBytes encode_step_part(const Transaction& part) {
 bool decode_step_part(std::string_view bytes, Transaction& part) {
   CommandView view;
   // The kind is checked first, so that steps cannot be nested.
-  if (bytes.size() < 2 || bytes[1] != static_cast<char>(WireKind::kTransaction) ||
+  if (kind_of(bytes) != CommandKind::kTransaction ||
       decode_command(bytes, view) != ResultCode::kApplied) {
     return false;
   }
@@ -74,7 +74,7 @@ SharedBytes encode_step(const Step& step) {
   std::string bytes;
   ByteWriter out(bytes);
   out.u8(kCommandVersion);
-  out.u8(static_cast<uint8_t>(WireKind::kStep));
+  out.u8(static_cast<uint8_t>(CommandKind::kStep));
   out.u8(step_takes_time(step) ? kTimed : 0);
   out.u8(static_cast<uint8_t>(step.token.size()));
   out.u8(static_cast<uint8_t>(step.kind));
@@ -136,7 +136,7 @@ std::optional<Step> decode_step(std::string_view payload) {
 }
 
 std::optional<Step::Kind> step_kind(std::string_view payload) {
-  if (payload.size() <= kStepKindOffset || payload[1] != static_cast<char>(WireKind::kStep) ||
+  if (payload.size() <= kStepKindOffset || kind_of(payload) != CommandKind::kStep ||
       !is_known(payload)) {
     return std::nullopt;
   }
