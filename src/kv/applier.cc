@@ -4,7 +4,6 @@
 #include "kv/applier.h"
 
 #include <absl/container/flat_hash_map.h>
-#include <absl/container/node_hash_map.h>
 
 #include <algorithm>
 #include <string>
@@ -21,6 +20,9 @@ namespace multiraft::kv {
 namespace {
 
 constexpr uint64_t kMsPerSecond = 1'000;
+/// Limit for the size of all rows that one transaction looks up before it writes. To compare,
+/// replace or delete a value it must be read, and the worker does nothing else meanwhile.
+constexpr size_t kLookedBytesMax = 64 * limits::kMiB;
 
 Status damaged_row() {
   return {StatusCode::kCorruption, "a stored value of the key-value store does not decode"};
@@ -29,12 +31,42 @@ Status damaged_row() {
 using Present = std::optional<StoredValue>;
 
 /// Decodes a row that was looked up.
-Result<Present> present_of(const Result<std::string_view>& stored) {
+Result<Present> present_of(const Result<std::string_view>& stored,
+                           Status (*damaged)() = damaged_row) {
   if (!stored) return stored.status();
   if (stored->empty()) return Present();
   Present present = decode_stored(*stored);
-  if (!present) return damaged_row();
+  if (!present) return damaged();
   return present;
+}
+
+/// True if the condition holds for this contents of the key's row.
+bool holds(const Condition& condition, const Present& present) {
+  switch (condition.kind) {
+    case Condition::Kind::kNone:
+      return true;
+    case Condition::Kind::kExists:
+      return present.has_value();
+    case Condition::Kind::kAbsent:
+      return !present;
+    case Condition::Kind::kRevision:
+      return present && present->revision == condition.revision;
+  }
+  MR_UNREACHABLE("condition kind");
+}
+
+bool holds(const Compare& compare, const Present& present) {
+  switch (compare.kind) {
+    case Compare::Kind::kExists:
+      return present.has_value();
+    case Compare::Kind::kAbsent:
+      return !present;
+    case Compare::Kind::kRevision:
+      return present && present->revision == compare.revision;
+    case Compare::Kind::kValue:
+      return present && present->value == compare.value;
+  }
+  MR_UNREACHABLE("compare kind");
 }
 
 /// The bytes that identify a request: the payload without the time that the leader has appended.
@@ -111,13 +143,10 @@ class Runner {
   Runner(RowStore& rows, const CommandView& command, Revision revision)
       : rows_(rows), command_(command), revision_(revision) {}
 
-  Result<Outcome> run();
+  Status run(Outcome& outcome);
 
  private:
   Result<Present> find(std::string_view key) { return present_of(rows_.find(Space::kData, key)); }
-  /// Like find(), for transactions, which may use a key a thousand times: reads its row only once,
-  /// until it is written.
-  Result<Present> look(std::string_view key);
   /// `present` is null if the old value was not looked up. Then an old expiry time may remain in
   /// its space, where it has no effect.
   void put(std::string_view key, std::string_view value, uint32_t ttl_seconds,
@@ -127,29 +156,15 @@ class Runner {
 
   Status run_write(Outcome& outcome);
   Status run_transaction(Outcome& outcome);
-  Status run_operation(const Operation& operation, OperationResult& result);
-  Result<bool> looks_at_too_much(const std::vector<Operation>& operations);
+  Status run_operation(const Operation& operation, TransactionReads& reads,
+                       OperationResult& result);
   Status run_expire();
   Status run_load();
 
   RowStore& rows_;
   const CommandView& command_;
   const Revision revision_;
-  /// Results of look(). A node map, because views into its elements are handed out.
-  absl::node_hash_map<std::string_view, std::string> looked_;
-  size_t looked_bytes_ = 0;
 };
-
-Result<Present> Runner::look(std::string_view key) {
-  auto it = looked_.find(key);
-  if (it == looked_.end()) {
-    const Result<std::string_view> stored = rows_.find(Space::kData, key);
-    if (!stored) return stored.status();
-    looked_bytes_ += stored->size();
-    it = looked_.emplace(key, *stored).first;
-  }
-  return present_of(std::string_view(it->second));
-}
 
 void Runner::drop_expiry(std::string_view key, const StoredValue& present) {
   if (!present.expires_at) return;
@@ -159,7 +174,6 @@ void Runner::drop_expiry(std::string_view key, const StoredValue& present) {
 void Runner::put(std::string_view key, std::string_view value, uint32_t ttl_seconds,
                  const Present* present) {
   if (present != nullptr && *present) drop_expiry(key, **present);
-  looked_.erase(key);
   const WallTime expires_at =
       ttl_seconds > 0 ? command_.time + ttl_seconds * kMsPerSecond : WallTime();
   rows_.put(Space::kData, key, ValueHead(revision_, expires_at), value);
@@ -170,35 +184,27 @@ void Runner::put(std::string_view key, std::string_view value, uint32_t ttl_seco
 void Runner::erase(std::string_view key, const StoredValue& present) {
   drop_expiry(key, present);
   rows_.count_erased(present.value.size());
-  looked_.erase(key);
   rows_.erase(Space::kData, key, revision_);
 }
 
-Result<Outcome> Runner::run() {
-  Outcome outcome;
+Status Runner::run(Outcome& outcome) {
   outcome.revision = revision_;
   switch (command_.kind) {
     case CommandKind::kPut:
     case CommandKind::kDelete:
-      MR_RETURN_IF_ERROR(run_write(outcome));
-      return outcome;
+      return run_write(outcome);
     case CommandKind::kDeleteRange:
-      if (command_.end.empty() || command_.key < command_.end) {
-        MR_RETURN_IF_ERROR(rows_.erase_range(command_.key, command_.end, revision_));
-      }
-      return outcome;
+      if (!command_.end.empty() && command_.key >= command_.end) return Status::ok();
+      return rows_.erase_range(command_.key, command_.end, revision_);
     case CommandKind::kTransaction:
-      MR_RETURN_IF_ERROR(run_transaction(outcome));
-      return outcome;
+      return run_transaction(outcome);
     case CommandKind::kExpire:
-      MR_RETURN_IF_ERROR(run_expire());
-      return outcome;
+      return run_expire();
     case CommandKind::kLoad:
-      MR_RETURN_IF_ERROR(run_load());
-      return outcome;
+      return run_load();
     case CommandKind::kReport:
       rows_.note(command_.report);
-      return outcome;
+      return Status::ok();
     case CommandKind::kCheckpoint:
     case CommandKind::kClaim:  // Changes no rows; see claim().
     case CommandKind::kSplit:  // See apply_split().
@@ -208,7 +214,7 @@ Result<Outcome> Runner::run() {
     case CommandKind::kThaw:
     case CommandKind::kStep:
     case CommandKind::kStore:
-      return outcome;
+      return Status::ok();
   }
   MR_UNREACHABLE("command kind");
 }
@@ -235,71 +241,70 @@ Status Runner::run_write(Outcome& outcome) {
   return Status::ok();
 }
 
-Status Runner::run_transaction(Outcome& outcome) {
-  const Transaction& transaction = command_.transaction;
-  outcome.succeeded = true;
-  for (const Compare& compare : transaction.compares) {
-    const Result<Present> present = look(compare.key);
-    if (!present) return present.status();
-    outcome.succeeded = holds(compare, *present);
-    if (!outcome.succeeded || looked_bytes_ > kLookedBytesMax) break;
-  }
-  const std::vector<Operation>& branch =
-      outcome.succeeded ? transaction.then : transaction.otherwise;
-  const Result<bool> too_much = looks_at_too_much(branch);
-  if (!too_much) return too_much.status();
-  if (*too_much) {
-    outcome.succeeded = false;
-    outcome.code = ResultCode::kTooLarge;
-    return Status::ok();
-  }
-  outcome.results.reserve(branch.size());
-  for (const Operation& operation : branch) {
-    MR_RETURN_IF_ERROR(run_operation(operation, outcome.results.emplace_back()));
-  }
-  return Status::ok();
-}
-
-/// Checked before anything is written, because a command has all of its effects or none.
-Result<bool> Runner::looks_at_too_much(const std::vector<Operation>& operations) {
-  if (looked_bytes_ > kLookedBytesMax) return true;
+/// Counts what the operations would read. This is done before anything is written, because a
+/// command has all of its effects or none.
+Status count_reads(const std::vector<Operation>& operations, TransactionReads& reads) {
   absl::flat_hash_map<std::string_view, size_t> written;  // Key -> size of its value.
-  ReadSizes sizes;
   for (const Operation& operation : operations) {
+    if (reads.is_too_large()) break;
     const bool is_get = operation.kind == Operation::Kind::kGet;
     const bool replaces_unseen = operation.kind == Operation::Kind::kPut && !operation.ttl_seconds;
     size_t bytes = 0;
     if (const auto it = written.find(operation.key); it != written.end()) {
       bytes = it->second;
     } else if (!replaces_unseen) {
-      const Result<Present> present = look(operation.key);
+      const Result<Present> present = reads.look(operation.key);
       if (!present) return present.status();
-      if (looked_bytes_ > kLookedBytesMax) return true;
       if (*present) bytes = (*present)->value.size();
     }
-    if (is_get && !sizes.add(bytes)) return true;
+    if (is_get) reads.count_answered(bytes);
     if (!is_get) written.insert_or_assign(operation.key, operation.value.size());
   }
-  return false;
+  return Status::ok();
 }
 
-Status Runner::run_operation(const Operation& operation, OperationResult& result) {
+Status Runner::run_transaction(Outcome& outcome) {
+  const Transaction& transaction = command_.transaction;
+  const auto find_row = [this](std::string_view key) { return rows_.find(Space::kData, key); };
+  TransactionReads reads(find_row, damaged_row);
+  const Result<bool> succeeded = reads.all_hold(transaction.compares);
+  if (!succeeded) return succeeded.status();
+  const std::vector<Operation>& branch = *succeeded ? transaction.then : transaction.otherwise;
+  MR_RETURN_IF_ERROR(count_reads(branch, reads));
+  if (reads.is_too_large()) {
+    outcome.code = ResultCode::kTooLarge;
+    return Status::ok();
+  }
+  outcome.succeeded = *succeeded;
+  outcome.results.reserve(branch.size());
+  for (const Operation& operation : branch) {
+    MR_RETURN_IF_ERROR(run_operation(operation, reads, outcome.results.emplace_back()));
+  }
+  return Status::ok();
+}
+
+Status Runner::run_operation(const Operation& operation, TransactionReads& reads,
+                             OperationResult& result) {
   result.kind = operation.kind;
   if (operation.kind == Operation::Kind::kPut && operation.ttl_seconds == 0) {
     put(operation.key, operation.value, 0, nullptr);
+    reads.forget(operation.key);
     result.revision = revision_;
     return Status::ok();
   }
-  const Result<Present> present = look(operation.key);
+  const Result<Present> present = reads.look(operation.key);
   if (!present) return present.status();
   switch (operation.kind) {
     case Operation::Kind::kPut:
       put(operation.key, operation.value, operation.ttl_seconds, &*present);
+      reads.forget(operation.key);
       result.revision = revision_;
       break;
     case Operation::Kind::kDelete:
       result.found = present->has_value();
-      if (*present) erase(operation.key, **present);
+      if (!result.found) break;
+      erase(operation.key, **present);
+      reads.forget(operation.key);
       break;
     case Operation::Kind::kGet:
       result = result_of_get(*present);
@@ -365,34 +370,6 @@ bool owns_all(const RangeDescriptor& descriptor, const Transaction& transaction)
          owns_each(descriptor, transaction.otherwise);
 }
 
-bool holds(const Condition& condition, const std::optional<StoredValue>& present) {
-  switch (condition.kind) {
-    case Condition::Kind::kNone:
-      return true;
-    case Condition::Kind::kExists:
-      return present.has_value();
-    case Condition::Kind::kAbsent:
-      return !present;
-    case Condition::Kind::kRevision:
-      return present && present->revision == condition.revision;
-  }
-  MR_UNREACHABLE("condition kind");
-}
-
-bool holds(const Compare& compare, const std::optional<StoredValue>& present) {
-  switch (compare.kind) {
-    case Compare::Kind::kExists:
-      return present.has_value();
-    case Compare::Kind::kAbsent:
-      return !present;
-    case Compare::Kind::kRevision:
-      return present && present->revision == compare.revision;
-    case Compare::Kind::kValue:
-      return present && present->value == compare.value;
-  }
-  MR_UNREACHABLE("compare kind");
-}
-
 OperationResult result_of_get(const std::optional<StoredValue>& present) {
   OperationResult result;
   result.kind = Operation::Kind::kGet;
@@ -404,49 +381,50 @@ OperationResult result_of_get(const std::optional<StoredValue>& present) {
   return result;
 }
 
-bool ReadSizes::add(size_t value_bytes) {
-  total_ += value_bytes;
-  largest_ = std::max(largest_, value_bytes);
-  return total_ - largest_ <= limits::kTransactionBytesMax;
+Result<std::optional<StoredValue>> TransactionReads::look(std::string_view key) {
+  auto it = looked_.find(key);
+  if (it == looked_.end()) {
+    const Result<std::string_view> stored = find_(key);
+    if (!stored) return stored.status();
+    looked_bytes_ += stored->size();
+    it = looked_.emplace(key, *stored).first;
+  }
+  return present_of(std::string_view(it->second), damaged_);
 }
 
-Result<Outcome> run_reads(const Transaction& transaction, Revision revision, const FindKey& find) {
-  MR_ASSERT(!transaction.writes());
-  Outcome outcome;
-  outcome.revision = revision;
-  Outcome too_large = outcome;
-  too_large.code = ResultCode::kTooLarge;
-  too_large.succeeded = false;
-  // The same limit as for a transaction that writes: this may run on a worker too.
-  absl::node_hash_map<std::string_view, std::string> looked;
-  size_t looked_bytes = 0;
-  const auto look = [&](std::string_view key) -> Result<Present> {
-    const auto [it, is_new] = looked.try_emplace(key);
-    if (is_new) {
-      const Result<std::string_view> stored = find(key);
-      if (!stored) return stored.status();
-      it->second = *stored;
-      looked_bytes += stored->size();
-    }
-    return present_of(std::string_view(it->second));
-  };
-  outcome.succeeded = true;
-  for (const Compare& compare : transaction.compares) {
+Result<bool> TransactionReads::all_hold(const std::vector<Compare>& compares) {
+  for (const Compare& compare : compares) {
     const Result<Present> present = look(compare.key);
     if (!present) return present.status();
-    if (looked_bytes > kLookedBytesMax) return too_large;
-    outcome.succeeded = holds(compare, *present);
-    if (!outcome.succeeded) break;
+    if (!holds(compare, *present) || is_too_large()) return false;
   }
-  ReadSizes sizes;
-  for (const Operation& get : outcome.succeeded ? transaction.then : transaction.otherwise) {
-    const Result<Present> present = look(get.key);
+  return true;
+}
+
+void TransactionReads::count_answered(size_t value_bytes) {
+  answered_bytes_ += value_bytes;
+  largest_answered_ = std::max(largest_answered_, value_bytes);
+}
+
+bool TransactionReads::is_too_large() const {
+  return looked_bytes_ > kLookedBytesMax ||
+         answered_bytes_ - largest_answered_ > limits::kTransactionBytesMax;
+}
+
+Result<Outcome> run_reads(const Transaction& transaction, Revision revision, FindKey find) {
+  MR_ASSERT(!transaction.writes());
+  // The same limit as for a transaction that writes: this may run on a worker too.
+  TransactionReads reads(std::move(find), damaged_row);
+  const Result<bool> succeeded = reads.all_hold(transaction.compares);
+  if (!succeeded) return succeeded.status();
+  Outcome outcome{.revision = revision, .succeeded = *succeeded};
+  for (const Operation& get : *succeeded ? transaction.then : transaction.otherwise) {
+    if (reads.is_too_large()) break;
+    const Result<Present> present = reads.look(get.key);
     if (!present) return present.status();
-    if (looked_bytes > kLookedBytesMax || (*present && !sizes.add((*present)->value.size()))) {
-      return too_large;
-    }
-    outcome.results.push_back(result_of_get(*present));
+    reads.count_answered(outcome.results.emplace_back(result_of_get(*present)).value.size());
   }
+  if (reads.is_too_large()) return Outcome{.code = ResultCode::kTooLarge, .revision = revision};
   return outcome;
 }
 
@@ -534,10 +512,10 @@ Status Applier::apply_once(std::string_view payload, const CommandView& command,
     result = std::move(**former);
     return Status::ok();
   }
-  Result<Outcome> outcome = Runner(rows, command, revision).run();
-  if (!outcome) return outcome.status();
-  result = encode_outcome(*outcome, index);
-  remember(command, fingerprint, std::move(*outcome), revision, index, rows);
+  Outcome outcome;
+  MR_RETURN_IF_ERROR(Runner(rows, command, revision).run(outcome));
+  result = encode_outcome(outcome, index);
+  remember(command, fingerprint, std::move(outcome), revision, index, rows);
   return Status::ok();
 }
 
@@ -672,9 +650,9 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       MR_RETURN_IF_ERROR(apply_once(command.data, view, revision, command.index, rows, results[i]));
       continue;
     }
-    const Result<Outcome> outcome = Runner(rows, view, revision).run();
-    if (!outcome) return outcome.status();
-    results[i] = encode_outcome(*outcome, command.index);
+    Outcome outcome;
+    MR_RETURN_IF_ERROR(Runner(rows, view, revision).run(outcome));
+    results[i] = encode_outcome(outcome, command.index);
   }
   return Status::ok();
 }

@@ -1,11 +1,15 @@
 #pragma once
 // The effects of commands, implemented once for both engines, which only store rows.
 
+#include <absl/container/node_hash_map.h>
+
 #include <functional>
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
+#include <utility>
 
 #include "kv/command.h"
 #include "kv/idempotency.h"
@@ -20,10 +24,6 @@
 namespace multiraft::kv {
 
 class TxnTable;
-
-/// Limit for the size of all rows that one transaction looks up before it writes. To compare,
-/// replace or delete a value it must be read, and the worker does nothing else meanwhile.
-inline constexpr size_t kLookedBytesMax = 64 * limits::kMiB;
 
 /// The rows of one group, including the effects of all earlier commands, committed or not. The
 /// engine buffers what is written. Errors mean a failing disk.
@@ -129,25 +129,39 @@ Status neighbour_missing(const MergeStep& step);
 bool fits(const SplitRange& split, const RangeDescriptor& descriptor);
 /// True if all keys of the transaction belong to the group.
 bool owns_all(const RangeDescriptor& descriptor, const Transaction& transaction);
-/// True if the condition holds for this contents of the key's row.
-bool holds(const Condition& condition, const std::optional<StoredValue>& present);
-bool holds(const Compare& compare, const std::optional<StoredValue>& present);
 OperationResult result_of_get(const std::optional<StoredValue>& present);
-
-/// Limits how much a transaction reads.
-class ReadSizes {
- public:
-  /// Returns false if the transaction exceeds its limit with this value.
-  bool add(size_t value_bytes);
-
- private:
-  size_t total_ = 0;
-  size_t largest_ = 0;
-};
 
 /// Returns the contents of a key's row; empty if there is no such key.
 using FindKey = std::function<Result<std::string_view>(std::string_view key)>;
+
+/// Looks up the keys of one transaction, and limits how much it reads. A transaction may use a key
+/// a thousand times, so each row is read only once.
+class TransactionReads {
+ public:
+  /// `damaged` makes the error for a row that does not decode.
+  TransactionReads(FindKey find, Status (*damaged)()) : find_(std::move(find)), damaged_(damaged) {}
+
+  /// The value is valid until the key is forgotten. The bytes of `key` must outlive this object.
+  Result<std::optional<StoredValue>> look(std::string_view key);
+  /// Call this when the key was written.
+  void forget(std::string_view key) { looked_.erase(key); }
+  /// The result has no meaning if is_too_large() afterwards.
+  Result<bool> all_hold(const std::vector<Compare>& compares);
+  /// A value of this size is part of the answer.
+  void count_answered(size_t value_bytes);
+  bool is_too_large() const;
+
+ private:
+  const FindKey find_;
+  Status (*const damaged_)();
+  /// A node map, because views into its elements are handed out.
+  absl::node_hash_map<std::string_view, std::string> looked_;
+  size_t looked_bytes_ = 0;
+  size_t answered_bytes_ = 0;
+  size_t largest_answered_ = 0;
+};
+
 /// Executes a transaction without writes on the state at this revision.
-Result<Outcome> run_reads(const Transaction& transaction, Revision revision, const FindKey& find);
+Result<Outcome> run_reads(const Transaction& transaction, Revision revision, FindKey find);
 
 }  // namespace multiraft::kv

@@ -14,41 +14,27 @@ namespace {
 class Rehearsal {
  public:
   Rehearsal(RowStore& rows, const Step& step, Revision revision)
-      : rows_(rows), step_(step), outcome_{.revision = revision, .succeeded = true} {}
+      : step_(step),
+        reads_([&rows](std::string_view key) { return rows.find(Space::kData, key); },
+               damaged_txn_row),
+        outcome_{.revision = revision} {}
 
   Result<Outcome> run() {
-    for (const Compare& compare : step_.part.compares) {
-      const Result<std::optional<StoredValue>> present = look(compare.key);
-      if (!present) return present.status();
-      outcome_.succeeded = holds(compare, *present);
-      if (!outcome_.succeeded || is_too_large_) break;
-    }
+    const Result<bool> succeeded = reads_.all_hold(step_.part.compares);
+    if (!succeeded) return succeeded.status();
+    outcome_.succeeded = *succeeded;
     MR_RETURN_IF_ERROR(rehearse(step_.part.then, 0));
     MR_RETURN_IF_ERROR(rehearse(step_.part.otherwise, 1));
-    if (is_too_large_) return Outcome{.code = ResultCode::kTooLarge, .revision = outcome_.revision};
-    return std::move(outcome_);
+    if (!reads_.is_too_large()) return std::move(outcome_);
+    return Outcome{.code = ResultCode::kTooLarge, .revision = outcome_.revision};
   }
 
   std::array<Effect, 2> effects_on(std::string_view key) { return effects_[key]; }
 
  private:
-  Result<std::optional<StoredValue>> look(std::string_view key) {
-    const auto [at, is_new] = looked_.try_emplace(key);
-    if (is_new) {
-      const Result<std::string_view> stored = rows_.find(Space::kData, key);
-      if (!stored) return stored.status();
-      at->second = *stored;
-      looked_bytes_ += stored->size();
-      is_too_large_ = is_too_large_ || looked_bytes_ > kLookedBytesMax;
-    }
-    std::optional<StoredValue> present = decode_stored(at->second);
-    if (!present && !at->second.empty()) return damaged_txn_row();
-    return present;
-  }
-
   Status rehearse(const std::vector<Operation>& operations, size_t branch) {
     for (const Operation& operation : operations) {
-      if (is_too_large_) break;
+      if (reads_.is_too_large()) break;
       Effect& effect = effects_[operation.key][branch];
       if (operation.kind == Operation::Kind::kPut) {
         const uint64_t ttl_ms = uint64_t{1'000} * operation.ttl_seconds;
@@ -57,7 +43,7 @@ class Rehearsal {
         outcome_.results.push_back({.kind = operation.kind, .revision = outcome_.revision});
         continue;
       }
-      const Result<std::optional<StoredValue>> before = look(operation.key);
+      const Result<std::optional<StoredValue>> before = reads_.look(operation.key);
       if (!before) return before.status();
       std::optional<StoredValue> now = *before;
       if (effect.kind == Effect::Kind::kDelete) now.reset();
@@ -65,7 +51,7 @@ class Rehearsal {
         now = StoredValue{outcome_.revision, effect.expires_at, effect.value};
       }
       if (operation.kind == Operation::Kind::kGet) {
-        is_too_large_ = is_too_large_ || (now && !sizes_.add(now->value.size()));
+        if (now) reads_.count_answered(now->value.size());
         outcome_.results.push_back(result_of_get(now));
         continue;
       }
@@ -75,14 +61,10 @@ class Rehearsal {
     return Status::ok();
   }
 
-  RowStore& rows_;
   const Step& step_;
+  TransactionReads reads_;
   Outcome outcome_;
-  std::map<std::string_view, std::string> looked_;
   std::map<std::string_view, std::array<Effect, 2>> effects_;
-  size_t looked_bytes_ = 0;
-  ReadSizes sizes_;
-  bool is_too_large_ = false;
 };
 
 }  // namespace
