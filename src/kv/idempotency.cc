@@ -5,19 +5,16 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/bytes.h"
+#include "base/field_codec.h"
 #include "base/limits.h"
 #include "kv/row_keys.h"
 
 namespace multiraft::kv {
 
 std::string encode_execution(const Execution& execution) {
-  std::string value;
-  ByteWriter out(value);
-  out.u64(execution.time.value);
-  out.u64(execution.fingerprint);
-  out.u8(static_cast<uint8_t>(execution.answer.code));
-  out.bytes(execution.answer.data.view());
+  const auto code = static_cast<uint8_t>(execution.answer.code);
+  std::string value = encode_fields(execution.time, execution.fingerprint, code);
+  value += execution.answer.data.view();
   return value;
 }
 

@@ -1,10 +1,8 @@
 #include "kv/outcome.h"
 
-#include <cstring>
 #include <string>
 
-#include "base/assert.h"
-#include "base/bytes.h"
+#include "base/field_codec.h"
 
 namespace multiraft::kv {
 namespace {
@@ -12,7 +10,6 @@ namespace {
 // Layout: flags u8, revision u64; for a transaction its results follow.
 constexpr uint8_t kReplayed = 1;
 constexpr uint8_t kSucceeded = 2;
-constexpr uint8_t kFound = 1;
 
 /// The outcome if there is no data, as for most writes.
 Outcome plain_outcome(ResultCode code, LogIndex index) {
@@ -22,19 +19,10 @@ Outcome plain_outcome(ResultCode code, LogIndex index) {
   return outcome;
 }
 
-void encode(const OperationResult& result, std::string& data) {
-  ByteWriter out(data);
-  out.u8(static_cast<uint8_t>(result.kind));
-  out.u8(result.found ? kFound : 0);
-  out.u64(result.revision.value);
-  out.u64(result.expires_at.value);
-  out.sized(result.value.view());
-}
-
 bool decode(ByteReader& in, const SharedBytes& data, OperationResult& result) {
   const uint8_t kind = in.u8();
   result.kind = static_cast<Operation::Kind>(kind);
-  result.found = in.u8() == kFound;
+  result.found = in.u8() == 1;
   result.revision = Revision(in.u64());
   result.expires_at = WallTime(in.u64());
   const std::string_view value = in.sized();
@@ -56,7 +44,10 @@ ApplyResult encode_outcome(const Outcome& outcome, LogIndex index) {
   out.u8(static_cast<uint8_t>((outcome.replayed ? kReplayed : 0) |
                               (outcome.succeeded ? kSucceeded : 0)));
   out.u64(outcome.revision.value);
-  for (const OperationResult& result : outcome.results) encode(result, data);
+  for (const OperationResult& result : outcome.results) {
+    FieldEncoder{out}(result.kind, result.found, result.revision, result.expires_at,
+                      result.value.view());
+  }
   return {code, SharedBytes::copy_of(data)};
 }
 

@@ -3,6 +3,7 @@
 #include <isa-l/crc64.h>
 
 #include "base/assert.h"
+#include "base/field_codec.h"
 #include "kv/command.h"
 #include "kv/idempotency.h"
 #include "kv/row_keys.h"
@@ -17,8 +18,7 @@ enum class Tag : uint8_t { kBegin = 1, kRecord = 2, kEnd = 3 };
 constexpr uint32_t kMagic = 0x31564b4d;  // "MKV1"
 
 uint64_t finished_hash(uint64_t crc, const Position& position) {
-  std::string bytes;
-  ByteWriter(bytes).u64(position.index.value);
+  std::string bytes = encode_fields(position.index);
   encode_descriptor(position.descriptor, bytes);
   return crc64(bytes, crc);
 }
@@ -71,12 +71,7 @@ uint64_t crc64(std::string_view bytes, uint64_t seed) {
 }
 
 void SnapshotEncoder::begin(std::string& chunk) const {
-  ByteWriter out(chunk);
-  out.u8(static_cast<uint8_t>(Tag::kBegin));
-  out.u32(kMagic);
-  out.u16(kSnapshotVersion);
-  out.u64(position_.index.value);
-  out.u64(position_.term.value);
+  chunk += encode_fields(Tag::kBegin, kMagic, kSnapshotVersion, position_.index, position_.term);
   encode_descriptor(position_.descriptor, chunk);
 }
 
@@ -95,10 +90,7 @@ void SnapshotEncoder::record(const Record& record, std::string& chunk) {
 }
 
 void SnapshotEncoder::end(std::string& chunk) const {
-  ByteWriter out(chunk);
-  out.u8(static_cast<uint8_t>(Tag::kEnd));
-  out.u64(records_);
-  out.u64(hash());
+  chunk += encode_fields(Tag::kEnd, records_, hash());
 }
 
 uint64_t SnapshotEncoder::hash() const { return finished_hash(crc_, position_); }

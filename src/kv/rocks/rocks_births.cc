@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 #include "kv/rocks/rocks_engine.h"
 
 namespace multiraft::kv {
@@ -34,14 +34,12 @@ std::optional<StateMachineEngine::Birth> decode_birth(std::string_view key,
 }  // namespace
 
 std::string encode_birth(const StateMachineEngine::Birth& birth) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kBirthVersion);
-  out.u64(birth.replica.value);
-  out.u16(static_cast<uint16_t>(birth.group.voters.size()));
-  out.u16(static_cast<uint16_t>(birth.group.learners.size()));
-  for (const ReplicaId id : birth.group.voters) out.u64(id.value);
-  for (const ReplicaId id : birth.group.learners) out.u64(id.value);
+  const Offspring& child = birth.group;
+  std::string bytes =
+      encode_fields(kBirthVersion, birth.replica, static_cast<uint16_t>(child.voters.size()),
+                    static_cast<uint16_t>(child.learners.size()));
+  for (const ReplicaId id : child.voters) bytes += encode_fields(id);
+  for (const ReplicaId id : child.learners) bytes += encode_fields(id);
   return bytes;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/field_codec.h"
 #include "kv/range_merge.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_open.h"
@@ -417,11 +418,7 @@ Result<StatePosition> RocksEngine::read_position(const std::string& key,
   return std::move(*position);
 }
 
-std::string encode_absorbed(const RangeDescriptor& frozen) {
-  std::string bytes;
-  ByteWriter(bytes).u64(frozen.version);
-  return bytes;
-}
+std::string encode_absorbed(const RangeDescriptor& frozen) { return encode_fields(frozen.version); }
 
 void RocksEngine::request_flush() {
   // Each flush seals a memtable. Keep one free for writes and one for the next request.

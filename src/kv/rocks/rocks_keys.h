@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 #include "kv/record.h"
 #include "kv/row_keys.h"
 #include "kv/snapshot_format.h"
@@ -111,20 +111,12 @@ struct StatePosition {
 inline constexpr uint8_t kPositionVersion = 2;
 
 inline std::string encode_position(const StatePosition& state) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kPositionVersion);
-  out.u64(state.position.index.value);
-  out.u64(state.position.term.value);
-  out.u8(state.expires ? 1 : 0);
-  encode_descriptor(state.position.descriptor, bytes);
-  out.u16(static_cast<uint16_t>(1 + state.further.size()));
-  out.u64(state.tablet.value);
-  out.sized({});
-  for (const Extent& extent : state.further) {
-    out.u64(extent.tablet.value);
-    out.sized(extent.start);
-  }
+  const Position& at = state.position;
+  std::string bytes = encode_fields(kPositionVersion, at.index, at.term, state.expires);
+  encode_descriptor(at.descriptor, bytes);
+  const auto extents = static_cast<uint16_t>(1 + state.further.size());
+  bytes += encode_fields(extents, state.tablet, std::string_view());
+  for (const Extent& extent : state.further) bytes += encode_fields(extent.tablet, extent.start);
   return bytes;
 }
 /// Changes index and term in an encoded position. For most commits nothing else changes.
@@ -137,10 +129,7 @@ inline std::optional<StatePosition> decode_position(std::string_view bytes) {
   ByteReader in(bytes);
   const uint8_t version = in.u8();
   StatePosition out;
-  out.position.index = LogIndex(in.u64());
-  out.position.term = Term(in.u64());
-  const uint8_t flags = in.u8();
-  out.expires = flags == 1;
+  FieldDecoder{in}(out.position.index, out.position.term, out.expires);
   const bool descriptor = decode_descriptor(in, out.position.descriptor);
   const uint16_t extents = in.u16();
   out.tablet = TabletId(in.u64());
@@ -152,8 +141,7 @@ inline std::optional<StatePosition> decode_position(std::string_view bytes) {
     if (!extent.tablet || extent.start <= before || !range.contains(extent.start)) in.fail();
     out.further.push_back(std::move(extent));
   }
-  if (!in.complete() || version != kPositionVersion || flags > 1 || !descriptor || extents == 0 ||
-      !out.tablet) {
+  if (!in.complete() || version != kPositionVersion || !descriptor || extents == 0 || !out.tablet) {
     return std::nullopt;
   }
   return out;

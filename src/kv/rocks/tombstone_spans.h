@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 
 namespace multiraft::kv {
 
@@ -28,14 +28,9 @@ inline constexpr std::string_view kTombstonesProperty = "multiraft.tombstones";
 inline constexpr uint8_t kTombstonesVersion = 1;
 
 inline std::string encode_tombstones(const std::vector<TombstoneSpan>& spans) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kTombstonesVersion);
-  for (const TombstoneSpan& span : spans) {
-    out.u64(span.deletions);
-    out.sized(span.begin);
-    out.sized(span.end);
-  }
+  std::string bytes = encode_fields(kTombstonesVersion);
+  for (const TombstoneSpan& span : spans)
+    bytes += encode_fields(span.deletions, span.begin, span.end);
   return bytes;
 }
 
@@ -45,9 +40,7 @@ inline std::optional<std::vector<TombstoneSpan>> decode_tombstones(std::string_v
   std::vector<TombstoneSpan> spans;
   while (!in.failed() && in.remaining() > 0) {
     TombstoneSpan& span = spans.emplace_back();
-    span.deletions = in.u64();
-    span.begin = in.sized();
-    span.end = in.sized();
+    FieldDecoder{in}(span.deletions, span.begin, span.end);
     if (span.begin >= span.end) in.fail();
   }
   if (in.failed()) return std::nullopt;

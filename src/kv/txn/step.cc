@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 #include "kv/command_format.h"
 #include "kv/range_descriptor.h"
 
@@ -191,22 +191,15 @@ std::optional<Decision> decision_of(const Outcome& outcome) {
 }
 
 void attach(const RangeCut& cut, Outcome& outcome) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.sized(cut.start);
-  out.sized(cut.end);
-  out.u64(cut.range.value);
-  out.u64(cut.node.value);
-  out.u64(cut.view);
-  attach_bytes(bytes, outcome);
+  attach_bytes(encode_fields(cut.start, cut.end, cut.range, cut.node, cut.view), outcome);
 }
 
 std::optional<RangeCut> cut_of(const Outcome& outcome) {
   if (outcome.results.size() != 1) return std::nullopt;
-  ByteReader in(outcome.results.front().value);
-  RangeCut cut{std::string(in.sized()), std::string(in.sized()), GroupId(in.u64()),
-               NodeId(in.u64()), in.u64()};
-  return in.complete() ? std::optional(std::move(cut)) : std::nullopt;
+  const std::string_view bytes = outcome.results.front().value;
+  RangeCut cut;
+  if (!decode_fields(bytes, cut.start, cut.end, cut.range, cut.node, cut.view)) return std::nullopt;
+  return cut;
 }
 
 }  // namespace multiraft::kv

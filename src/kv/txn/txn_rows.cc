@@ -2,28 +2,31 @@
 
 #include <utility>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 #include "kv/row_keys.h"
 #include "kv/stored_value.h"
 
 namespace multiraft::kv {
+
+constexpr Effect::Kind last_of(Effect::Kind) { return Effect::Kind::kDelete; }
+
+template <class Io, MaybeConst<Holder> T>
+void fields(Io& io, T& holder) {
+  io(holder.id.home, holder.id.begun, holder.coordinator.node, holder.coordinator.attempt,
+     holder.since);
+  io.require(valid_key(holder.id.home));
+}
+
+template <class Io, MaybeConst<LockRow> T>
+void fields(Io& io, T& row) {
+  io(row.holder);
+  for (auto& effect : row.effects) {
+    io(effect.kind, effect.expires_at, effect.value);
+    io.require(valid_value(effect.value));
+  }
+}
+
 namespace {
-
-void write_holder(const Holder& holder, ByteWriter& out) {
-  out.sized(holder.id.home);
-  out.u64(holder.id.begun.value);
-  out.u64(holder.coordinator.node.value);
-  out.u64(holder.coordinator.attempt);
-  out.u64(holder.since.value);
-}
-
-Holder read_holder(ByteReader& in) {
-  Holder holder{{std::string(in.sized()), Revision(in.u64())},
-                {NodeId(in.u64()), in.u64()},
-                WallTime(in.u64())};
-  if (!valid_key(holder.id.home)) in.fail();
-  return holder;
-}
 
 /// The user's key at the beginning of a row's key. It ends with two zero bytes.
 std::string user_key_of(std::string_view row) {
@@ -49,50 +52,28 @@ std::string record_row_key(const TxnId& id) {
   return row;
 }
 
-std::string encode_lock_row(const LockRow& row) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  write_holder(row.holder, out);
-  for (const Effect& effect : row.effects) {
-    out.u8(static_cast<uint8_t>(effect.kind));
-    out.u64(effect.expires_at.value);
-    out.sized(effect.value);
-  }
-  return bytes;
-}
+std::string encode_lock_row(const LockRow& row) { return encode_fields(row); }
 
 std::optional<LockRow> decode_lock_row(std::string_view value) {
-  ByteReader in(value);
-  LockRow row{read_holder(in)};
-  for (Effect& effect : row.effects) {
-    effect = {static_cast<Effect::Kind>(in.u8()), WallTime(in.u64()), in.sized()};
-    if (effect.kind > Effect::Kind::kDelete || !valid_value(effect.value)) in.fail();
-  }
-  return in.complete() ? std::optional(std::move(row)) : std::nullopt;
+  LockRow row;
+  return decode_fields(value, row) ? std::optional(std::move(row)) : std::nullopt;
 }
 
 std::string encode_record_row(const RecordRow& row) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  write_holder(row.holder, out);
-  if (row.decision) out.bytes(encode_decision(*row.decision));
-  return bytes;
+  return encode_fields(row.holder) + (row.decision ? encode_decision(*row.decision) : "");
 }
 
 std::optional<RecordRow> decode_record_row(std::string_view value) {
   ByteReader in(value);
-  RecordRow row{read_holder(in)};
+  RecordRow row;
+  FieldDecoder{in}(row.holder);
   if (in.failed()) return std::nullopt;
   if (in.remaining() == 0) return row;
   row.decision = decode_decision(in.bytes(in.remaining()));
   return row.decision ? std::optional(std::move(row)) : std::nullopt;
 }
 
-std::string encode_fence_row(uint64_t version) {
-  std::string bytes;
-  ByteWriter(bytes).u64(version);
-  return bytes;
-}
+std::string encode_fence_row(uint64_t version) { return encode_fields(version); }
 
 Status TxnRows::add(const Record& row) {
   const std::optional<StoredValue> stored = decode_stored(row.stored);
