@@ -355,6 +355,8 @@ Status not_owned_status(GroupId group) {
           "the keys are not, or not all, those of range " + to_string(group)};
 }
 
+Status closed_status() { return {StatusCode::kUnavailable, "the replica is being removed"}; }
+
 Status neighbour_missing(const MergeStep& step) {
   return {StatusCode::kInternal, "range " + to_string(step.left) + " cannot absorb range " +
                                      to_string(step.right) + ", which is not frozen on this node"};

@@ -123,6 +123,8 @@ class Applier {
 
 /// The error for a read of keys that belong, at least partly, to another range.
 Status not_owned_status(GroupId group);
+/// The error for a group whose state machine is gone.
+Status closed_status();
 /// The error of RowStore::take_rows().
 Status neighbour_missing(const MergeStep& step);
 /// True if this split of the range is possible.

@@ -18,8 +18,17 @@ Result<std::unique_ptr<StateMachine>> KvEngine::open(GroupId group) {
   return std::unique_ptr<StateMachine>(std::move(*machine));
 }
 
+std::optional<Offspring> KvStateMachine::offspring_of(std::string_view command) const {
+  CommandView view;
+  if (!is_split(command) || decode_command(command, view) != ResultCode::kApplied) {
+    return std::nullopt;
+  }
+  return std::move(view.split.child);
+}
+
 std::vector<ReplicaId> KvStateMachine::voters_assumed(std::string_view command) const {
-  return kv::voters_assumed(command);
+  std::optional<MergeStep> step = absorb_of(command);
+  return step ? std::move(step->voters) : std::vector<ReplicaId>();
 }
 
 Result<std::unique_ptr<StoreRows>> KvReader::store_rows(ReadTier) const {

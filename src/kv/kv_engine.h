@@ -132,6 +132,8 @@ class KvReader {
 class KvStateMachine : public StateMachine {
  public:
   virtual std::shared_ptr<const KvReader> reader() const = 0;
+  bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
+  std::optional<Offspring> offspring_of(std::string_view command) const override;
   std::vector<ReplicaId> voters_assumed(std::string_view command) const final;
 
   Result<std::optional<KvValue>> get(std::string_view key, ReadTier tier = ReadTier::kAny) const {

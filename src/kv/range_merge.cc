@@ -26,11 +26,6 @@ std::optional<MergeStep> absorb_of(std::string_view command) {
   return std::move(view.merge);
 }
 
-std::vector<ReplicaId> voters_assumed(std::string_view command) {
-  std::optional<MergeStep> step = absorb_of(command);
-  return step ? std::move(step->voters) : std::vector<ReplicaId>();
-}
-
 bool is_undecided(const MergeStep& step, const RangeDescriptor& left) {
   return left.version == step.left_version && !left.frozen;
 }

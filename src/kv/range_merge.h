@@ -31,8 +31,6 @@ bool is_keeping_absorb(std::string_view command);
 
 /// The step in this payload if it is a kAbsorb.
 std::optional<MergeStep> absorb_of(std::string_view command);
-/// See StateMachine::voters_assumed().
-std::vector<ReplicaId> voters_assumed(std::string_view command);
 
 /// True if a kAbsorb or kCancelMerge with this step has an effect on the left range.
 bool is_undecided(const MergeStep& step, const RangeDescriptor& left);

@@ -2,24 +2,13 @@
 // How a split changes the descriptor of a range; used by both engines.
 
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "kv/command.h"
 #include "kv/range_descriptor.h"
 
 namespace multiraft::kv {
-
-/// See StateMachine::offspring_of().
-inline std::optional<Offspring> offspring_of(std::string_view command) {
-  CommandView view;
-  if (!is_split(command) || decode_command(command, view) != ResultCode::kApplied) {
-    return std::nullopt;
-  }
-  return std::move(view.split.child);
-}
 
 /// The descriptor of the part that leaves, for a split by the entry at `index`. Its log starts at
 /// kOffspringIndex. Revisions continue those of the parent, so that a key never repeats one.

@@ -41,6 +41,7 @@ class SnapshotEncoder {
   /// The hash of all records so far, the index and the descriptor. Before the first record of
   /// Space::kExpiry it is the result of StateMachine::hash().
   uint64_t hash() const;
+  const Position& position() const { return position_; }
 
  private:
   const Position position_;
@@ -61,7 +62,9 @@ class SnapshotDecoder {
   Status append(std::string_view chunk, const Sink& sink);
   /// Ok if the end item has arrived and matches the records.
   Status finish() const;
-  /// From the snapshot. Valid after the first record, or when finish() returns ok.
+  /// The descriptor is from the snapshot: valid after the first record, or when finish() returns
+  /// ok.
+  const Position& position() const { return position_; }
   const RangeDescriptor& descriptor() const { return position_.descriptor; }
 
  private:

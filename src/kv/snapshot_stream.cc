@@ -6,13 +6,10 @@ namespace {
 class StreamReader final : public SnapshotReader {
  public:
   StreamReader(Position position, std::unique_ptr<RecordCursor> cursor)
-      : index_(position.index),
-        term_(position.term),
-        encoder_(std::move(position)),
-        cursor_(std::move(cursor)) {}
+      : encoder_(std::move(position)), cursor_(std::move(cursor)) {}
 
-  LogIndex applied_index() const override { return index_; }
-  Term applied_term() const override { return term_; }
+  LogIndex applied_index() const override { return encoder_.position().index; }
+  Term applied_term() const override { return encoder_.position().term; }
 
   Status next(size_t bytes_target, std::string& chunk) override {
     chunk.clear();
@@ -41,8 +38,6 @@ class StreamReader final : public SnapshotReader {
   }
 
  private:
-  LogIndex index_;
-  Term term_;
   SnapshotEncoder encoder_;
   std::unique_ptr<RecordCursor> cursor_;
   Status error_;

@@ -113,11 +113,7 @@ class MemoryWriter final : public SnapshotWriter {
  public:
   MemoryWriter(std::shared_ptr<MemoryState> state, const KvListeners& listeners, LogIndex index,
                Term term)
-      : state_(std::move(state)),
-        listeners_(listeners),
-        index_(index),
-        term_(term),
-        decoder_(index, term) {}
+      : state_(std::move(state)), listeners_(listeners), decoder_(index, term) {}
 
   Status append(std::string_view chunk) override {
     return decoder_.append(chunk, [this](const Record& record) {
@@ -136,9 +132,9 @@ class MemoryWriter final : public SnapshotWriter {
   Status finish() override {
     MR_RETURN_IF_ERROR(decoder_.finish());
     std::unique_lock lock(state_->mutex);
-    if (state_->closed) return {StatusCode::kUnavailable, "the replica is being removed"};
+    if (state_->closed) return closed_status();
     std::swap(state_->rows, staged_);
-    state_->position = {index_, term_, decoder_.descriptor()};
+    state_->position = decoder_.position();
     state_->locks->replace(state_->rows.transactions());
     ++state_->restores;
     state_->changes.clear();
@@ -159,8 +155,6 @@ class MemoryWriter final : public SnapshotWriter {
  private:
   std::shared_ptr<MemoryState> state_;
   const KvListeners listeners_;
-  LogIndex index_;
-  Term term_;
   SnapshotDecoder decoder_;
   RowMaps staged_;
 };
@@ -235,12 +229,8 @@ class MemoryStateMachine final : public KvStateMachine {
   }
 
   Status check(std::string_view command) const override { return applier_.store().check(command); }
-  bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
   Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
                std::span<ApplyResult> results) override;
-  std::optional<Offspring> offspring_of(std::string_view command) const override {
-    return kv::offspring_of(command);
-  }
   Status apply_split(const Command& command, ReplicaId newborn, ApplyResult& result) override;
   Prefetch prefetch(std::span<const Command> commands) override;
 

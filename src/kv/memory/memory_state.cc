@@ -16,8 +16,6 @@ namespace {
 constexpr std::array<Space, 4> kSpaces{Space::kTransactions, Space::kData, Space::kIdempotency,
                                        Space::kExpiry};
 
-Status removed_status() { return {StatusCode::kUnavailable, "the replica is being removed"}; }
-
 /// Cannot fail, because this program wrote the bytes.
 StoredValue decode(const CowMap::Entry& entry) {
   const std::optional<StoredValue> stored = decode_stored(entry.value.view());
@@ -112,7 +110,7 @@ TxnRows RowMaps::transactions() const {
 
 Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) const {
   const std::lock_guard lock(mutex);
-  if (closed) return removed_status();
+  if (closed) return closed_status();
   if (valid_key(key) && !position.descriptor.owns(key)) return not_owned_status(group);
   const CowMap::Entry* entry = rows.of(Space::kData).find(key);
   if (entry == nullptr) return std::optional<KvValue>();
@@ -123,7 +121,7 @@ Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) 
 
 Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
   const std::lock_guard lock(mutex);
-  if (closed) return removed_status();
+  if (closed) return closed_status();
   if (!position.descriptor.owns(whole.start, whole.end)) return not_owned_status(group);
   const PageBeforeLock part(whole,
                             locks->first_change(whole.start, whole.end, whole.reverse, [] {}));
@@ -158,7 +156,7 @@ Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
 
 Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) const {
   const std::lock_guard lock(mutex);
-  if (closed) return removed_status();
+  if (closed) return closed_status();
   if (!owns_all(position.descriptor, transaction)) return not_owned_status(group);
   if (locks->changes_any(transaction, [] {}))
     return Outcome{.code = ResultCode::kLocked, .revision = revision()};
@@ -170,7 +168,7 @@ Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) cons
 
 Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_max) const {
   const std::lock_guard lock(mutex);
-  if (closed) return removed_status();
+  if (closed) return closed_status();
   schedule.begin_check(group);
   WallTime first;
   std::vector<ExpiredKey> keys;
@@ -188,13 +186,13 @@ Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_m
 
 Result<uint64_t> MemoryState::approximate_bytes() const {
   const std::lock_guard lock(mutex);
-  if (closed) return removed_status();
+  if (closed) return closed_status();
   return rows.of(Space::kData).approximate_bytes();
 }
 
 Result<std::optional<std::string>> MemoryState::split_key() const {
   const std::lock_guard lock(mutex);
-  if (closed) return removed_status();
+  if (closed) return closed_status();
   const CowMap::Entry* middle = rows.of(Space::kData).middle();
   if (middle == nullptr) return std::optional<std::string>();
   CowMap::Iterator before = rows.of(Space::kData).lower_bound(middle->key.view());

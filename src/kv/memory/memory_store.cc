@@ -89,7 +89,7 @@ std::unique_ptr<StoreRows> rows_of_store(const CowMap& map) {
 
 Result<std::unique_ptr<StoreRows>> MemoryState::store_rows(ReadTier tier) const {
   const std::lock_guard lock(mutex);
-  if (closed) return Status(StatusCode::kUnavailable, "the replica is being removed");
+  if (closed) return closed_status();
   const bool is_store = position.descriptor.kind == RangeDescriptor::Kind::kStore;
   if (is_store && tier == ReadTier::kCached) {
     return std::unique_ptr<StoreRows>(std::make_unique<LiveRows>(*this));

@@ -187,7 +187,6 @@ class DataKey {
 /// The status of a read of this group. kUnavailable if a kCached read would need the disk.
 Status read_status(const rocksdb::Status& status, GroupId group);
 Status damaged_value(GroupId group);
-Status closed_status();
 
 /// After so many RocksState::expiry_doubts the index is sampled.
 inline constexpr uint64_t kExpiryDoubtsMax = 1'024;

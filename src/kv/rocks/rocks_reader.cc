@@ -33,8 +33,6 @@ rocksdb::ReadOptions read_options(ReadTier tier) {
 
 }  // namespace
 
-Status closed_status() { return {StatusCode::kUnavailable, "the replica is being removed"}; }
-
 Status damaged_value(GroupId group) {
   return {StatusCode::kCorruption, "a value of group " + to_string(group) + " does not decode"};
 }

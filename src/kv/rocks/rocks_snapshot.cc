@@ -166,8 +166,6 @@ class RocksWriter final : public SnapshotWriter {
  public:
   RocksWriter(std::shared_ptr<RocksState> state, LogIndex index, Term term)
       : state_(std::move(state)),
-        index_(index),
-        term_(term),
         tablet_(state_->engine.new_tablet()),
         decoder_(index, term),
         replacement_(state_->engine) {}
@@ -184,8 +182,6 @@ class RocksWriter final : public SnapshotWriter {
 
  private:
   std::shared_ptr<RocksState> state_;
-  const LogIndex index_;
-  const Term term_;
   const TabletId tablet_;
   bool expires_ = false;
   TxnRows locks_;
@@ -214,7 +210,7 @@ Status RocksWriter::finish() {
   MR_RETURN_IF_ERROR(engine.settle(*state_));
   Result<StatePosition> old = engine.read_position(state_->position_key, rocksdb::ReadOptions());
   if (!old) return old.status();
-  StatePosition position{{index_, term_, decoder_.descriptor()}, expires_, tablet_};
+  StatePosition position{decoder_.position(), expires_, tablet_};
   // While a range is frozen its rows do not change. They stay where they are, because its
   // neighbour may take them over at any moment.
   const bool keeps_rows = position.position.descriptor.frozen &&
@@ -238,7 +234,7 @@ Status RocksWriter::finish() {
   if (installed) {
     const std::lock_guard lock(state_->mutex);
     state_->set_applied(position);
-    state_->durability = Durability(index_);
+    state_->durability = Durability(position.position.index);
     state_->prefetched = {};
     state_->locks->replace(std::move(locks_));
   }

@@ -99,13 +99,8 @@ class RocksStateMachine final : public KvStateMachine {
   }
 
   Status check(std::string_view command) const override { return applier_.store().check(command); }
-  bool takes_time(std::string_view command) const override { return kv::takes_time(command); }
   Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
                std::span<ApplyResult> results) override;
-
-  std::optional<Offspring> offspring_of(std::string_view command) const override {
-    return kv::offspring_of(command);
-  }
   Status apply_split(const Command& command, ReplicaId newborn, ApplyResult& result) override;
   Prefetch prefetch(std::span<const Command> commands) override;
 

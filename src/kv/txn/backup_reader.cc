@@ -36,7 +36,7 @@ class BackupReader final : public SnapshotReader {
  private:
   SnapshotEncoder& encoder(std::string& chunk) {
     if (!encoder_) {
-      encoder_.emplace(Position{applied_index(), applied_term(), decoder_.descriptor()});
+      encoder_.emplace(decoder_.position());
       encoder_->begin(chunk);
     }
     return *encoder_;
