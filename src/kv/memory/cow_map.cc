@@ -32,13 +32,8 @@ size_t CowMap::slot_of(const Leaf& leaf, std::string_view key) {
   return static_cast<size_t>(at - leaf.entries.begin());
 }
 
+/// The map must not be empty.
 CowMap::Index::iterator CowMap::leaf_of(std::string_view key) {
-  if (index_.empty()) return index_.end();
-  return std::prev(index_.upper_bound(key));
-}
-
-CowMap::Index::const_iterator CowMap::leaf_of(std::string_view key) const {
-  if (index_.empty()) return index_.end();
   return std::prev(index_.upper_bound(key));
 }
 
@@ -50,7 +45,7 @@ const CowMap::Entry* CowMap::find(std::string_view key) const {
 CowMap::Iterator CowMap::lower_bound(std::string_view key) const {
   Iterator at = end();
   if (index_.empty()) return at;
-  at.leaf_ = leaf_of(key);
+  at.leaf_ = std::prev(index_.upper_bound(key));
   at.slot_ = slot_of(*at.leaf_->second, key);
   if (at.slot_ == at.leaf_->second->entries.size()) {
     ++at.leaf_;
@@ -74,25 +69,27 @@ CowMap::Leaf& CowMap::writable(Index::iterator leaf) {
   return *leaf->second;
 }
 
-void CowMap::add_leaf(Entry first) {
+std::shared_ptr<CowMap::Leaf> CowMap::new_leaf() const {
   auto leaf = std::make_shared<Leaf>();
   leaf->generation = generation_;
-  SharedBytes key = index_.empty() ? SharedBytes() : first.key;
   leaf->entries.reserve(kLeafEntriesMax);
-  leaf->entries.push_back(std::move(first));
-  index_.emplace_hint(index_.end(), std::move(key), std::move(leaf));
+  return leaf;
 }
 
-void CowMap::split(Index::iterator at) {
-  Leaf& left = *at->second;
-  auto right = std::make_shared<Leaf>();
-  right->generation = generation_;
-  right->entries.reserve(kLeafEntriesMax);
-  const auto middle = left.entries.begin() + kLeafEntriesMax / 2;
-  std::move(middle, left.entries.end(), std::back_inserter(right->entries));
-  left.entries.erase(middle, left.entries.end());
-  SharedBytes key = right->entries.front().key;
-  index_.emplace(std::move(key), std::move(right));
+void CowMap::add_leaf(Entry first) {
+  SharedBytes key = index_.empty() ? SharedBytes() : first.key;
+  const auto added = index_.emplace_hint(index_.end(), std::move(key), new_leaf());
+  added->second->entries.push_back(std::move(first));
+}
+
+/// Moves the entries from this slot on to a new leaf, which is in no index yet.
+std::shared_ptr<CowMap::Leaf> CowMap::cut(Index::iterator leaf, size_t slot) {
+  auto& entries = writable(leaf).entries;
+  const auto from = entries.begin() + static_cast<std::ptrdiff_t>(slot);
+  std::shared_ptr<Leaf> tail = new_leaf();
+  std::move(from, entries.end(), std::back_inserter(tail->entries));
+  entries.erase(from, entries.end());
+  return tail;
 }
 
 size_t CowMap::count(const Iterator& from, const Iterator& to) const {
@@ -119,8 +116,8 @@ void CowMap::put(SharedBytes new_key, SharedBytes value) {
   if (at->second->entries.size() == kLeafEntriesMax) {
     // Do not split the last leaf if keys only grow: that would leave many half-filled leaves.
     if (slot == kLeafEntriesMax && std::next(at) == index_.end()) return add_leaf(std::move(entry));
-    writable(at);
-    split(at);
+    const std::shared_ptr<Leaf> right = cut(at, kLeafEntriesMax / 2);
+    index_.emplace(right->entries.front().key, right);
     at = leaf_of(key);
     slot = slot_of(*at->second, key);
   }
@@ -158,13 +155,7 @@ CowMap CowMap::split_off(std::string_view key) {
   const size_t slot = slot_of(*first->second, key);
   if (slot > 0) {
     if (slot < first->second->entries.size()) {
-      auto& entries = writable(first).entries;
-      const auto from = entries.begin() + static_cast<std::ptrdiff_t>(slot);
-      auto leaf = std::make_shared<Leaf>();
-      leaf->generation = generation_;
-      leaf->entries.reserve(kLeafEntriesMax);
-      std::move(from, entries.end(), std::back_inserter(leaf->entries));
-      entries.erase(from, entries.end());
+      std::shared_ptr<Leaf> leaf = cut(first, slot);
       right.size_ += leaf->entries.size();
       right.index_.emplace(SharedBytes(), std::move(leaf));
     }

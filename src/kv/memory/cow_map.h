@@ -95,10 +95,10 @@ class CowMap {
 
  private:
   Index::iterator leaf_of(std::string_view key);
-  Index::const_iterator leaf_of(std::string_view key) const;
   Leaf& writable(Index::iterator leaf);
+  std::shared_ptr<Leaf> new_leaf() const;
   void add_leaf(Entry first);
-  void split(Index::iterator leaf);
+  std::shared_ptr<Leaf> cut(Index::iterator leaf, size_t slot);
   static size_t slot_of(const Leaf& leaf, std::string_view key);
 
   Index index_;

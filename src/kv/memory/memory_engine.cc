@@ -36,8 +36,7 @@ class MemoryRows final : public RowStore {
       : state_(state), sink_(sink), neighbour_(neighbour) {}
 
   Result<std::string_view> find(Space space, std::string_view key) override {
-    const CowMap::Entry* entry = state_.rows.of(space).find(key);
-    return entry == nullptr ? std::string_view() : entry->value.view();
+    return state_.rows.find(space, key);
   }
   void put(Space space, std::string_view key, const ValueHead& head,
            std::string_view value) override {
@@ -183,13 +182,8 @@ class MemoryEngine final : public KvEngine {
   }
 
   const KvListeners& listeners() const { return listeners_; }
-  /// Call this before the first command since the last commit.
-  void will_change(const std::shared_ptr<MemoryState>& state);
-  /// Call this before commands of a store are applied.
-  void will_report(const std::shared_ptr<MemoryState>& state) {
-    const std::lock_guard lock(mutex_);
-    reporting_[this_thread()].push_back(state);
-  }
+  /// Call this before commands are applied, so that commit() tells the listeners about them.
+  void will_change(const std::shared_ptr<MemoryState>& state, bool has_store_commands = false);
   void closed(GroupId group);
   /// The right range of the step, if it is open and frozen.
   std::optional<FrozenRange> frozen_range(const MergeStep& step);
@@ -201,18 +195,15 @@ class MemoryEngine final : public KvEngine {
   ExpirySchedule& schedule() { return schedule_; }
 
  private:
-  void tell_stores();
-
   const KvListeners listeners_;
   ExpirySchedule schedule_;
   std::mutex mutex_;
   absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> open_groups_;
   /// States made by splits, until they are opened.
   absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> offspring_;
-  /// Watched groups with uncommitted changes, by the thread that has applied them.
+  /// Watched groups and stores with uncommitted changes, by the thread that has applied them. A
+  /// state may occur several times.
   absl::flat_hash_map<const void*, std::vector<std::shared_ptr<MemoryState>>> changed_;
-  /// The same for stores with effects.
-  absl::flat_hash_map<const void*, std::vector<std::shared_ptr<MemoryState>>> reporting_;
 };
 
 class MemoryStateMachine final : public KvStateMachine {
@@ -250,9 +241,7 @@ class MemoryStateMachine final : public KvStateMachine {
     return make_snapshot_reader(state_->position, make_memory_cursor(state_->rows.freeze()));
   }
   Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
-    std::unique_ptr<SnapshotWriter> writer =
-        std::make_unique<MemoryWriter>(state_, engine_.listeners(), index, term);
-    return writer;
+    return {std::make_unique<MemoryWriter>(state_, engine_.listeners(), index, term)};
   }
   Result<uint64_t> hash() override {
     const std::lock_guard lock(state_->mutex);
@@ -301,8 +290,7 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
   CommandView view;
   const std::lock_guard lock(state_->mutex);
   const auto stored_bytes = [this](std::string_view key) {
-    const CowMap::Entry* entry = state_->rows.of(Space::kData).find(key);
-    return entry == nullptr ? 0 : entry->value.size();
+    return state_->rows.find(Space::kData, key).size();
   };
   while (covered < commands.size() && !answers.used_up() &&
          !is_merge_step(commands[covered].data) && !is_store_command(commands[covered].data)) {
@@ -317,9 +305,8 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
 
 Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
                                  Term last_term, std::span<ApplyResult> results) {
-  if (engine_.listeners().changes != nullptr) engine_.will_change(state_);
   const auto is_for_store = [](const Command& each) { return is_store_command(each.data); };
-  if (std::any_of(commands.begin(), commands.end(), is_for_store)) engine_.will_report(state_);
+  engine_.will_change(state_, std::ranges::any_of(commands, is_for_store));
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<FrozenRange> neighbour = std::exchange(neighbour_, std::nullopt);
   const std::lock_guard lock(state_->mutex);
@@ -356,7 +343,7 @@ Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex las
 
 Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn,
                                        ApplyResult& result) {
-  if (engine_.listeners().changes != nullptr) engine_.will_change(state_);
+  engine_.will_change(state_);
   CommandView view;
   MR_ASSERT(decode_command(command.data, view) == ResultCode::kApplied);
   const SplitRange& split = view.split;
@@ -406,9 +393,7 @@ Result<std::unique_ptr<KvStateMachine>> MemoryEngine::open_kv(GroupId group) {
     state = std::make_shared<MemoryState>(group, schedule_, listeners_.transactions);
   }
   open_groups_[group] = state;
-  std::unique_ptr<KvStateMachine> machine =
-      std::make_unique<MemoryStateMachine>(*this, std::move(state));
-  return machine;
+  return {std::make_unique<MemoryStateMachine>(*this, std::move(state))};
 }
 
 std::optional<FrozenRange> MemoryEngine::frozen_range(const MergeStep& step) {
@@ -424,44 +409,33 @@ std::optional<FrozenRange> MemoryEngine::frozen_range(const MergeStep& step) {
   return FrozenRange{step.right, state->position.descriptor, state->rows.freeze()};
 }
 
-void MemoryEngine::will_change(const std::shared_ptr<MemoryState>& state) {
-  if (state->watched) return;
-  if (!listeners_.changes->wants(state->group)) return;
-  state->watched = true;
-  state->changed_after = state->revision();
+void MemoryEngine::will_change(const std::shared_ptr<MemoryState>& state, bool has_store_commands) {
+  if (listeners_.changes != nullptr && !state->watched && listeners_.changes->wants(state->group)) {
+    state->watched = true;
+    state->changed_after = state->revision();
+  } else if (!has_store_commands) {
+    return;
+  }
   const std::lock_guard lock(mutex_);
   changed_[this_thread()].push_back(state);
 }
 
-void MemoryEngine::tell_stores() {
-  std::vector<std::shared_ptr<MemoryState>> states;
+Status MemoryEngine::commit(uint32_t) {
+  std::vector<std::shared_ptr<MemoryState>> changed;
   {
     const std::lock_guard lock(mutex_);
-    const auto it = reporting_.find(this_thread());
-    if (it != reporting_.end()) states.swap(it->second);
+    const auto it = changed_.find(this_thread());
+    if (it != changed_.end()) changed.swap(it->second);
   }
-  for (const auto& state : states) {
+  for (const auto& state : changed) {
     std::unique_lock lock(state->mutex);
     const auto effects = std::exchange(state->store_effects, {});
     lock.unlock();
     if (!effects.empty() && !state->closed) listeners_.stores->committed(state->group, effects);
   }
-}
-
-Status MemoryEngine::commit(uint32_t) {
-  if (listeners_.stores != nullptr) tell_stores();
-  if (listeners_.changes == nullptr) return Status::ok();
-  std::vector<std::shared_ptr<MemoryState>> changed;
-  {
-    const std::lock_guard lock(mutex_);
-    const auto it = changed_.find(this_thread());
-    if (it == changed_.end()) return Status::ok();
-    changed = std::exchange(it->second, {});
-  }
   std::vector<Change> changes;
   for (const auto& state : changed) {
-    state->watched = false;
-    if (state->closed) continue;
+    if (!std::exchange(state->watched, false) || state->closed) continue;
     changes.clear();
     for (const OwnedChange& change : state->changes) {
       Change& told = changes.emplace_back(Change{change.revision, change.key.view()});

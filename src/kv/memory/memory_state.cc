@@ -13,9 +13,6 @@
 namespace multiraft::kv {
 namespace {
 
-constexpr std::array<Space, 4> kSpaces{Space::kTransactions, Space::kData, Space::kIdempotency,
-                                       Space::kExpiry};
-
 /// Cannot fail, because this program wrote the bytes.
 StoredValue decode(const CowMap::Entry& entry) {
   const std::optional<StoredValue> stored = decode_stored(entry.value.view());
@@ -30,21 +27,22 @@ SharedBytes value_of(const CowMap::Entry& entry, const StoredValue& stored) {
 
 class FrozenCursor final : public RecordCursor {
  public:
-  explicit FrozenCursor(RowMaps rows) : rows_(std::move(rows)), at_(rows_.of(kSpaces[0]).begin()) {}
+  explicit FrozenCursor(RowMaps rows) : rows_(std::move(rows)), at_(rows_.of(space_).begin()) {}
 
   Result<bool> next(Record& out) override {
     while (at_.at_end()) {
-      if (space_ + 1 == kSpaces.size()) return false;
-      at_ = rows_.of(kSpaces[++space_]).begin();
+      if (space_ == Space::kExpiry) return false;
+      space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
+      at_ = rows_.of(space_).begin();
     }
-    out = {kSpaces[space_], at_->key.view(), at_->value.view()};
+    out = {space_, at_->key.view(), at_->value.view()};
     at_.advance();
     return true;
   }
 
  private:
   const RowMaps rows_;
-  size_t space_ = 0;
+  Space space_ = Space::kTransactions;
   CowMap::Iterator at_;
 };
 
@@ -160,10 +158,8 @@ Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) cons
   if (!owns_all(position.descriptor, transaction)) return not_owned_status(group);
   if (locks->changes_any(transaction, [] {}))
     return Outcome{.code = ResultCode::kLocked, .revision = revision()};
-  return run_reads(transaction, revision(), [&](std::string_view key) {
-    const CowMap::Entry* entry = rows.of(Space::kData).find(key);
-    return Result<std::string_view>(entry == nullptr ? std::string_view() : entry->value.view());
-  });
+  return run_reads(transaction, revision(),
+                   [&](std::string_view key) { return rows.find(Space::kData, key); });
 }
 
 Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_max) const {

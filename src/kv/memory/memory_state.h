@@ -24,6 +24,11 @@ class RowMaps {
  public:
   CowMap& of(Space space) { return maps_[static_cast<size_t>(space)]; }
   const CowMap& of(Space space) const { return maps_[static_cast<size_t>(space)]; }
+  /// The contents of the row; empty if there is none.
+  std::string_view find(Space space, std::string_view key) const {
+    const CowMap::Entry* entry = of(space).find(key);
+    return entry == nullptr ? std::string_view() : entry->value.view();
+  }
   void put(Space space, std::string_view key, std::string_view head, std::string_view value);
   /// Removes the expiry row of the key's current value, if it has one.
   void drop_expiry(std::string_view key);

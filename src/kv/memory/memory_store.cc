@@ -11,9 +11,10 @@ namespace multiraft::kv {
 namespace {
 
 /// Reads a map that does not change meanwhile.
-class MapRows : public StoreRows {
+class MapRows final : public StoreRows {
  public:
   explicit MapRows(const CowMap& map) : map_(map) {}
+  explicit MapRows(CowMap&& frozen) : frozen_(std::move(frozen)), map_(frozen_) {}
 
   Result<std::string_view> find(std::string_view key) override {
     const CowMap::Entry* entry = map_.find(key);
@@ -29,16 +30,9 @@ class MapRows : public StoreRows {
   }
 
  private:
+  const CowMap frozen_{};
   const CowMap& map_;
   SharedBytes found_;
-};
-
-class FrozenRows final : public MapRows {
- public:
-  explicit FrozenRows(std::unique_ptr<CowMap> map) : MapRows(*map), frozen_(std::move(map)) {}
-
- private:
-  const std::unique_ptr<CowMap> frozen_;
 };
 
 /// For short reads, which are not worth a frozen copy. Fails once the state has moved on.
@@ -91,11 +85,8 @@ Result<std::unique_ptr<StoreRows>> MemoryState::store_rows(ReadTier tier) const 
   const std::lock_guard lock(mutex);
   if (closed) return closed_status();
   const bool is_store = position.descriptor.kind == RangeDescriptor::Kind::kStore;
-  if (is_store && tier == ReadTier::kCached) {
-    return std::unique_ptr<StoreRows>(std::make_unique<LiveRows>(*this));
-  }
-  auto frozen = std::make_unique<CowMap>(is_store ? rows.of(Space::kData).freeze() : CowMap());
-  return std::unique_ptr<StoreRows>(std::make_unique<FrozenRows>(std::move(frozen)));
+  if (is_store && tier == ReadTier::kCached) return {std::make_unique<LiveRows>(*this)};
+  return {std::make_unique<MapRows>(is_store ? rows.of(Space::kData).freeze() : CowMap())};
 }
 
 }  // namespace multiraft::kv
