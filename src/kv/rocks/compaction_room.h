@@ -1,6 +1,7 @@
 #pragma once
 // Corrects RocksDB's estimate of the free space for compactions; only rocks_*.cc include this.
 
+#include <absl/cleanup/cleanup.h>
 #include <rocksdb/file_system.h>
 
 #include <atomic>
@@ -22,17 +23,11 @@ class CompactionRoom final : public rocksdb::FileSystemWrapper {
 
   const char* Name() const override { return "CompactionRoom"; }
 
-  /// While this object exists every compaction may begin. One at a time.
-  class Vouched {
-   public:
-    explicit Vouched(CompactionRoom& room) : room_(room) { room_.vouched_ = true; }
-    ~Vouched() { room_.vouched_ = false; }
-    Vouched(const Vouched&) = delete;
-    Vouched& operator=(const Vouched&) = delete;
-
-   private:
-    CompactionRoom& room_;
-  };
+  /// While the result exists every compaction may begin. One at a time.
+  [[nodiscard]] auto vouch() {
+    vouched_ = true;
+    return absl::MakeCleanup([this] { vouched_ = false; });
+  }
 
   rocksdb::IOStatus GetFreeSpace(const std::string& path, const rocksdb::IOOptions& options,
                                  uint64_t* free_bytes, rocksdb::IODebugContext* context) override {

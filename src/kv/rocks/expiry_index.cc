@@ -322,10 +322,8 @@ Result<size_t> ExpiryIndex::remove_outdated(const Rows& rows) {
   if (batch.Count() == 0) return size_t{0};
   MR_COVERAGE("kv: outdated rows of the expiry index removed");
   // Flushes keep the order of writes, so no crash brings a key back without its row.
-  rocksdb::WriteOptions options;
-  options.disableWAL = true;
-  options.no_slowdown = true;
-  MR_RETURN_IF_ERROR(from_rocks(db_.Write(options, &batch), "write to the expiry index"));
+  const rocksdb::Status written = db_.Write(unlogged(/*no_slowdown=*/true), &batch);
+  MR_RETURN_IF_ERROR(from_rocks(written, "write to the expiry index"));
   removed_bytes_ += batch.GetDataSize() + batch.Count() * kTombstoneBytes;
   return size_t{batch.Count()};
 }

@@ -35,11 +35,6 @@ constexpr uint64_t kStepsReportedMin = 1'000;
 constexpr uint64_t kCompactionOverheadBytes = 4 * limits::kMiB;
 constexpr size_t kObstaclesMax = 64;
 
-uint64_t property_of(rocksdb::DB& db, const std::string& name) {
-  uint64_t value = 0;
-  return db.GetIntProperty(name, &value) ? value : 0;
-}
-
 uint64_t deleted_rows_stepped() {
   return rocksdb::get_perf_context()->internal_delete_skipped_count;
 }
@@ -130,7 +125,7 @@ void GarbageCollector::describe_old_files(const std::atomic<bool>& cancelled) {
   std::vector<rocksdb::LiveFileMetaData> files = survey_.undescribed();
   if (files.empty()) return;
   files.resize(std::min<size_t>(files.size(), kCompactionsPerRound));
-  const CompactionRoom::Vouched vouched(room_);
+  const auto vouched = room_.vouch();
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // As configured for the level.
   for (const rocksdb::LiveFileMetaData& file : files) {
@@ -211,7 +206,7 @@ bool GarbageCollector::compact(const KeySpan& span, std::atomic<bool>& cancelled
   options.canceled = &cancelled;
   const rocksdb::Slice begin = to_slice(span.begin);
   const rocksdb::Slice end = to_slice(span.end);
-  const CompactionRoom::Vouched vouched(room_);
+  const auto vouched = room_.vouch();
   // A failure that matters stops the database, and the next commit reports it.
   return engine_.db().CompactRange(options, &begin, &end).ok();
 }

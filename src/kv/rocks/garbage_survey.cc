@@ -82,12 +82,6 @@ void GarbageSurvey::read_properties(const File& file) {
   }
 }
 
-uint64_t GarbageSurvey::disk_bytes() const {
-  uint64_t bytes = 0;
-  for (const File& file : files_) bytes += file.size;
-  return bytes;
-}
-
 std::vector<rocksdb::LiveFileMetaData> GarbageSurvey::undescribed() const {
   std::vector<File> found;
   for (const File& file : files_) {

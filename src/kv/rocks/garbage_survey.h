@@ -33,7 +33,6 @@ class GarbageSurvey {
 
   /// Looks which files exist. The other methods describe those.
   void refresh();
-  uint64_t disk_bytes() const;
   /// The spans of which at least a fifth is garbage that no snapshot needs. Some may overlap.
   std::vector<Garbage> find();
   /// The size of the files that a compaction of the span reads. `flushes`: it begins with a flush.

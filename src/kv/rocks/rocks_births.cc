@@ -60,11 +60,8 @@ Result<std::vector<StateMachineEngine::Birth>> RocksEngine::births() {
 }
 
 void RocksEngine::forget_birth(GroupId group) {
-  rocksdb::WriteOptions options;
-  options.disableWAL = true;
-  options.no_slowdown = true;
   // If this fails the next start repeats it.
-  db_->Delete(options, birth_key(group)).PermitUncheckedError();
+  db_->Delete(unlogged(/*no_slowdown=*/true), birth_key(group)).PermitUncheckedError();
 }
 
 }  // namespace multiraft::kv

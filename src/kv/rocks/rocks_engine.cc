@@ -48,6 +48,18 @@ Status from_rocks(const rocksdb::Status& status, std::string_view what) {
   return {code, std::string(what) + ": " + status.ToString()};
 }
 
+rocksdb::WriteOptions unlogged(bool no_slowdown) {
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  options.no_slowdown = no_slowdown;
+  return options;
+}
+
+uint64_t property_of(rocksdb::DB& db, const std::string& name) {
+  uint64_t value = 0;
+  return db.GetIntProperty(name, &value) ? value : 0;
+}
+
 RocksEngine::RocksEngine(const RocksOptions& options)
     : options_(options),
       env_(with_passing_errors(options.env ? *options.env : *rocksdb::Env::Default())),
@@ -63,12 +75,6 @@ RocksEngine::RocksEngine(const RocksOptions& options)
 }
 
 RocksEngine::~RocksEngine() { MR_ASSERT_MSG(open_groups_.empty(), "state machines outlive it"); }
-
-Result<std::unique_ptr<KvEngine>> RocksEngine::open_database(const RocksOptions& options) {
-  auto engine = std::make_unique<RocksEngine>(options);
-  MR_RETURN_IF_ERROR(engine->start());
-  return std::unique_ptr<KvEngine>(std::move(engine));
-}
 
 Status RocksEngine::start() {
   rocksdb::Env& env = *rocks_options_.env;
@@ -129,7 +135,7 @@ Status RocksEngine::find_tablets() {
 
 Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   // Before reading the position: no installation can begin for a closed state machine.
-  if (is_installing(group)) {
+  if (const auto former = closed_state(group); former && former->installing) {
     return Status(StatusCode::kConflict,
                   "a snapshot is being installed for group " + to_string(group));
   }
@@ -192,21 +198,10 @@ std::optional<StatePosition> RocksEngine::frozen_range(const MergeStep& step) {
   return frozen ? std::optional(state.applied) : std::nullopt;
 }
 
-bool RocksEngine::is_installing(GroupId group) {
+std::shared_ptr<RocksState> RocksEngine::closed_state(GroupId group) {
   const std::lock_guard lock(mutex_);
   const auto former = closed_groups_.find(group);
-  return former != closed_groups_.end() && former->second->installing;
-}
-
-void RocksEngine::wait_for_installation(GroupId group) {
-  std::shared_ptr<RocksState> state;
-  {
-    const std::lock_guard lock(mutex_);
-    const auto it = closed_groups_.find(group);
-    if (it == closed_groups_.end()) return;
-    state = it->second;
-  }
-  const std::lock_guard install(state->install_mutex);
+  return former != closed_groups_.end() ? former->second : nullptr;
 }
 
 Status RocksEngine::destroy(std::span<const GroupId> groups) {
@@ -229,7 +224,9 @@ Status RocksEngine::destroy(std::span<const GroupId> groups) {
 Status RocksEngine::prepare_destroy(std::span<const GroupId> groups,
                                     std::vector<GroupId>& present) {
   for (const GroupId group : groups) {
-    wait_for_installation(group);
+    if (const auto former = closed_state(group)) {
+      const std::lock_guard wait_for_installation(former->install_mutex);
+    }
     const std::lock_guard lock(mutex_);
     if (open_groups_.contains(group)) return open_conflict(group);
     const auto closed = closed_groups_.find(group);
@@ -287,13 +284,10 @@ Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
   rocksdb::WriteBatch& writes = batch.rows.batch();
   writes.SetSavePoint();
   for (const auto& state : batch.dirty) writes.Put(state->position_key, state->stored_position);
-  rocksdb::WriteOptions options;
-  options.disableWAL = true;
-  options.no_slowdown = no_slowdown;
   for (const auto& state : batch.dirty) state->begin_reshape();
   std::shared_lock<std::shared_mutex> indexing;
   if (batch.has_expiry_rows) indexing = expiry_->writing();
-  const rocksdb::Status written = db_->Write(options, &writes);
+  const rocksdb::Status written = db_->Write(unlogged(no_slowdown), &writes);
   if (indexing && written.ok()) expiry_->committed(batch.rows);
   indexing = {};
   for (const auto& state : batch.dirty) state->end_reshape(written.ok());
@@ -451,17 +445,13 @@ Status RocksEngine::flush() {
 }
 
 KvEngineStats RocksEngine::stats() const {
-  const auto property = [this](const std::string& name) {
-    uint64_t value = 0;
-    return db_->GetIntProperty(name, &value) ? value : 0;
-  };
+  using Properties = rocksdb::DB::Properties;
   KvEngineStats stats;
-  stats.memtable_bytes = property(rocksdb::DB::Properties::kSizeAllMemTables);
-  stats.block_cache_bytes = property(rocksdb::DB::Properties::kBlockCacheUsage);
-  stats.table_reader_bytes = property(rocksdb::DB::Properties::kEstimateTableReadersMem);
-  stats.disk_bytes = property(rocksdb::DB::Properties::kTotalSstFilesSize);
-  stats.compaction_bytes_pending =
-      property(rocksdb::DB::Properties::kEstimatePendingCompactionBytes);
+  stats.memtable_bytes = property_of(*db_, Properties::kSizeAllMemTables);
+  stats.block_cache_bytes = property_of(*db_, Properties::kBlockCacheUsage);
+  stats.table_reader_bytes = property_of(*db_, Properties::kEstimateTableReadersMem);
+  stats.disk_bytes = property_of(*db_, Properties::kTotalSstFilesSize);
+  stats.compaction_bytes_pending = property_of(*db_, Properties::kEstimatePendingCompactionBytes);
   stats.l0_files = level0_files(*db_);
   stats.keeps_up = !listener_->pressure().high();
   stats.batches_refused = batches_refused_.load(std::memory_order_relaxed);
@@ -490,7 +480,9 @@ void RocksEngine::remove_files(const std::vector<std::string>& paths) {
 }
 
 Result<std::unique_ptr<KvEngine>> make_rocksdb_engine(const RocksOptions& options) {
-  return RocksEngine::open_database(options);
+  auto engine = std::make_unique<RocksEngine>(options);
+  MR_RETURN_IF_ERROR(engine->start());
+  return std::unique_ptr<KvEngine>(std::move(engine));
 }
 
 }  // namespace multiraft::kv

@@ -10,6 +10,7 @@
 
 #include <array>
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -42,6 +43,10 @@ class RocksEngine;
 
 /// Converts an error; `what` describes the attempted operation.
 Status from_rocks(const rocksdb::Status& status, std::string_view what);
+/// For every write: the Raft log takes the place of RocksDB's own.
+rocksdb::WriteOptions unlogged(bool no_slowdown);
+/// 0 if it is not known.
+uint64_t property_of(rocksdb::DB& db, const std::string& name);
 /// Without the environment and the manager for table files, which the engine adds.
 rocksdb::Options make_rocks_options(const RocksOptions& options,
                                     std::shared_ptr<rocksdb::EventListener> listener);
@@ -123,12 +128,8 @@ class RocksState final : public KvReader {
     using is_transparent = void;
     size_t operator()(std::string_view v) const { return absl::HashOf(v); }
   };
-  struct Equal {
-    using is_transparent = void;
-    bool operator()(std::string_view a, std::string_view b) const { return a == b; }
-  };
   /// Key -> contents of its row; empty if there is none.
-  using Rows = absl::flat_hash_map<std::string, std::string, Hash, Equal>;
+  using Rows = absl::flat_hash_map<std::string, std::string, Hash, std::equal_to<>>;
   struct Prefetched {
     LogIndex at;
     Rows rows;
@@ -184,6 +185,7 @@ class DataKey {
   size_t size_;
 };
 
+rocksdb::ReadOptions read_options(ReadTier tier);
 /// The status of a read of this group. kUnavailable if a kCached read would need the disk.
 Status read_status(const rocksdb::Status& status, GroupId group);
 Status damaged_value(GroupId group);
@@ -213,9 +215,10 @@ struct RocksBatch {
 
 class RocksEngine final : public KvEngine {
  public:
-  static Result<std::unique_ptr<KvEngine>> open_database(const RocksOptions& options);
   explicit RocksEngine(const RocksOptions& options);
   ~RocksEngine() override;
+  /// Opens the database. Must succeed before anything else is called.
+  Status start();
 
   Result<std::unique_ptr<KvStateMachine>> open_kv(GroupId group) override;
   Status destroy(std::span<const GroupId> groups) override;
@@ -262,9 +265,8 @@ class RocksEngine final : public KvEngine {
   void closed(const std::shared_ptr<RocksState>& state);
 
  private:
-  /// True if a snapshot is being installed for a closed state machine of the group.
-  bool is_installing(GroupId group);
-  void wait_for_installation(GroupId group);
+  /// The group's entry in `closed_groups_`; null if it has none.
+  std::shared_ptr<RocksState> closed_state(GroupId group);
   Result<bool> has_state(GroupId group);
   Status find_tablets();
   void committed(RocksBatch& batch);
@@ -274,7 +276,6 @@ class RocksEngine final : public KvEngine {
   /// kOverloaded if a worker's batch has effects of one of the groups; kConflict if one is open.
   /// Waits for installations. `present` gets the groups that have a state.
   Status prepare_destroy(std::span<const GroupId> groups, std::vector<GroupId>& present);
-  Status start();
   Status write(RocksBatch& batch, bool no_slowdown);
 
   const RocksOptions options_;

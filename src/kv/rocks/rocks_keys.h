@@ -54,21 +54,15 @@ class TabletPrefix {
   char bytes_[kTabletPrefixBytes];
 };
 
-inline std::string position_key(GroupId group) {
-  std::string key(TabletPrefix(TabletId(), kPositionSpace).view());
+/// The key of a row in tablet 0.
+inline std::string group_key(uint8_t space, GroupId group) {
+  std::string key(TabletPrefix(TabletId(), space).view());
   append_big_endian(group.value, key);
   return key;
 }
-inline std::string birth_key(GroupId group) {
-  std::string key(TabletPrefix(TabletId(), kBirthSpace).view());
-  append_big_endian(group.value, key);
-  return key;
-}
-inline std::string absorbed_key(GroupId group) {
-  std::string key(TabletPrefix(TabletId(), kAbsorbedSpace).view());
-  append_big_endian(group.value, key);
-  return key;
-}
+inline std::string position_key(GroupId group) { return group_key(kPositionSpace, group); }
+inline std::string birth_key(GroupId group) { return group_key(kBirthSpace, group); }
+inline std::string absorbed_key(GroupId group) { return group_key(kAbsorbedSpace, group); }
 /// True for the rows of tablet 0 that come after all positions.
 inline bool follows_positions(std::string_view key) {
   return key >= TabletPrefix(TabletId(), kBirthSpace).view();

@@ -1,5 +1,6 @@
 #include "kv/rocks/rocks_listener.h"
 
+#include <cstdlib>
 #include <string>
 
 namespace multiraft::kv {
@@ -22,11 +23,7 @@ void RocksListener::OnExternalFileIngested(rocksdb::DB* db,
 uint64_t level0_files(rocksdb::DB& db) {
   std::string text;
   if (!db.GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text)) return 0;
-  uint64_t files = 0;
-  for (const char c : text) {
-    if (c >= '0' && c <= '9') files = 10 * files + static_cast<uint64_t>(c - '0');
-  }
-  return files;
+  return std::strtoull(text.c_str(), nullptr, 10);
 }
 
 void RocksListener::measure(rocksdb::DB& db) {

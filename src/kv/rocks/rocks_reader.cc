@@ -13,6 +13,7 @@
 #include "kv/command.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_get.h"
+#include "kv/rocks/rocks_rows.h"
 #include "kv/rocks/sparing_iterator.h"
 #include "kv/scan_page.h"
 #include "kv/txn/locked_page.h"
@@ -25,13 +26,13 @@ constexpr uint64_t kDeletedKeysAtOnce = 1'000;
 /// How many keys a worker counts at a time.
 constexpr uint64_t kKeysCountedAtOnce = 10'000;
 
+}  // namespace
+
 rocksdb::ReadOptions read_options(ReadTier tier) {
   rocksdb::ReadOptions options;
   options.read_tier = tier == ReadTier::kCached ? rocksdb::kBlockCacheTier : rocksdb::kReadAllTier;
   return options;
 }
-
-}  // namespace
 
 Status damaged_value(GroupId group) {
   return {StatusCode::kCorruption, "a value of group " + to_string(group) + " does not decode"};
@@ -247,16 +248,11 @@ Result<Outcome> RocksState::read(const Transaction& transaction, ReadTier tier) 
   if (is_locked)
     return Outcome{.code = ResultCode::kLocked, .revision = view.at().position.revision()};
   rocksdb::PinnableSlice stored;
-  Result<Outcome> outcome = run_reads(
-      transaction, view.at().position.revision(),
-      [&](std::string_view key) -> Result<std::string_view> {
-        const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
-        const rocksdb::Status read =
-            get_row(engine.db(), view.options(tier), DataKey(prefix.view(), key).slice(), stored);
-        if (read.IsNotFound()) return std::string_view();
-        MR_RETURN_IF_ERROR(read_status(read, group));
-        return to_view(stored);
-      });
+  const auto find_row = [&](std::string_view key) {
+    const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
+    return find_committed(*this, prefix.view(), key, view.options(tier), stored);
+  };
+  Result<Outcome> outcome = run_reads(transaction, view.at().position.revision(), find_row);
   if (closed) return closed_status();
   return outcome;
 }

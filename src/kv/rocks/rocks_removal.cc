@@ -64,9 +64,8 @@ Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups) {
     const rocksdb::Status buffered = batch.DeleteRange(to_slice(span.begin), to_slice(span.end));
     MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a removal"));
   }
-  rocksdb::WriteOptions options;
-  options.disableWAL = true;
-  MR_RETURN_IF_ERROR(from_rocks(engine.db().Write(options, &batch), "remove groups"));
+  const rocksdb::Status written = engine.db().Write(unlogged(/*no_slowdown=*/false), &batch);
+  MR_RETURN_IF_ERROR(from_rocks(written, "remove groups"));
   erasure.leave_tablets();
   return engine.flush();
 }

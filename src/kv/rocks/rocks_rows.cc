@@ -44,10 +44,8 @@ rocksdb::Status list_more(RocksEngine& engine, rocksdb::ReadOptions options, uin
 }  // namespace
 
 Result<std::string_view> find_committed(const RocksState& state, std::string_view prefix,
-                                        std::string_view key, ReadTier tier,
+                                        std::string_view key, const rocksdb::ReadOptions& options,
                                         rocksdb::PinnableSlice& found) {
-  rocksdb::ReadOptions options;
-  options.read_tier = tier == ReadTier::kCached ? rocksdb::kBlockCacheTier : rocksdb::kReadAllTier;
   const rocksdb::Status read =
       get_row(state.engine.db(), options, DataKey(prefix, key).slice(), found);
   if (read.IsNotFound()) return std::string_view();
@@ -72,7 +70,7 @@ Result<std::string_view> RocksRows::find(Space space, std::string_view key) {
     const auto it = prefetched_.find(key);
     if (it != prefetched_.end()) return std::string_view(it->second);
   }
-  return find_committed(state_, prefix.view(), key, ReadTier::kAny, found_);
+  return find_committed(state_, prefix.view(), key, rocksdb::ReadOptions(), found_);
 }
 
 void RocksRows::put(Space space, std::string_view key, const ValueHead& head,
@@ -221,7 +219,8 @@ void read_rows(const RocksState& state, std::vector<std::string> keys,
       if (misses > kMissesMax) it.reset();
       if (taken) continue;
     }
-    const Result<std::string_view> stored = find_committed(state, key, {}, ReadTier::kAny, found);
+    const Result<std::string_view> stored =
+        find_committed(state, key, {}, rocksdb::ReadOptions(), found);
     if (stored) take(key, *stored);
   }
 }

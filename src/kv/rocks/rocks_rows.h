@@ -61,7 +61,7 @@ class RocksRows final : public RowStore {
 
 /// The committed contents of a key's row; empty if there is none.
 Result<std::string_view> find_committed(const RocksState& state, std::string_view prefix,
-                                        std::string_view key, ReadTier tier,
+                                        std::string_view key, const rocksdb::ReadOptions& options,
                                         rocksdb::PinnableSlice& found);
 
 /// Passes the committed contents of many rows to `take`, by their keys in the database; empty if

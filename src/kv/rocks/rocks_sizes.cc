@@ -60,61 +60,38 @@ std::string between(std::string_view low, std::string_view high) {
   return key;
 }
 
-/// Searches the row before which about so many bytes are stored.
-class Bisection {
- public:
-  Bisection(rocksdb::DB& db, const KeySpan& span)
-      : db_(db), span_(span), end_(to_slice(span_.end)) {
-    rocksdb::ReadOptions options;
-    options.iterate_upper_bound = &end_;
-    it_.reset(db_.NewIterator(options));
-  }
-
-  /// Empty if there is only one row.
-  Result<std::string> run(uint64_t bytes_before) {
-    it_->Seek(to_slice(span_.begin));
-    if (!it_->Valid()) return done(std::string());
-    const std::string first = it_->key().ToString();
-    it_->Next();
-    if (!it_->Valid()) return done(std::string());
-    std::string low = it_->key().ToString();  // Only later rows can be the border.
-    it_->SeekToLast();
-    if (!it_->Valid()) return done(std::move(low));
-    // Both are existing rows, so the common beginning of all keys in between is known.
-    std::string high = it_->key().ToString();
-    for (int step = 0; step < kStepsMax && low < high; ++step) {
-      const std::string middle = between(low, high);
-      if (middle <= low) break;
-      it_->Seek(to_slice(middle));
-      if (!it_->Valid()) break;
-      std::string row = it_->key().ToString();
-      const Result<uint64_t> before = bytes_between(db_, span_.begin, row);
-      if (!before) return before.status();
-      if (*before <= bytes_before) {
-        low = std::move(row);
-        continue;
-      }
-      it_->SeekForPrev(to_slice(middle));
-      if (!it_->Valid()) break;
-      high = it_->key().ToString();
+/// Searches the row before which about so many bytes are stored; empty if there is only one row.
+/// `it` ends with the span, and the caller must check its status.
+Result<std::string> bisect(rocksdb::DB& db, rocksdb::Iterator& it, const KeySpan& span,
+                           uint64_t bytes_before) {
+  it.Seek(to_slice(span.begin));
+  if (it.Valid()) it.Next();
+  if (!it.Valid()) return std::string();
+  std::string low = it.key().ToString();  // Only later rows can be the border.
+  it.SeekToLast();
+  if (!it.Valid()) return low;
+  // Both are existing rows, so the common beginning of all keys in between is known.
+  std::string high = it.key().ToString();
+  for (int step = 0; step < kStepsMax && low < high; ++step) {
+    const std::string middle = between(low, high);
+    if (middle <= low) break;
+    it.Seek(to_slice(middle));
+    if (!it.Valid()) break;
+    std::string row = it.key().ToString();
+    const Result<uint64_t> before = bytes_between(db, span.begin, row);
+    if (!before) return before.status();
+    if (*before <= bytes_before) {
+      low = std::move(row);
+      continue;
     }
-    it_->SeekForPrev(to_slice(low));
-    if (it_->Valid()) it_->Prev();
-    if (!it_->Valid()) return done(std::move(low));
-    return done(shortest_border(to_view(it_->key()), low));
+    it.SeekForPrev(to_slice(middle));
+    if (!it.Valid()) break;
+    high = it.key().ToString();
   }
-
- private:
-  Result<std::string> done(std::string row) const {
-    MR_RETURN_IF_ERROR(from_rocks(it_->status(), "look for the middle of a range"));
-    return row;
-  }
-
-  rocksdb::DB& db_;
-  const KeySpan span_;
-  const rocksdb::Slice end_;
-  std::unique_ptr<rocksdb::Iterator> it_;
-};
+  it.SeekForPrev(to_slice(low));
+  if (it.Valid()) it.Prev();
+  return it.Valid() ? shortest_border(to_view(it.key()), low) : low;
+}
 
 }  // namespace
 
@@ -147,10 +124,15 @@ Result<std::optional<std::string>> RocksState::split_key() const {
   uint64_t wanted = std::accumulate(sizes->begin(), sizes->end(), uint64_t{0}) / 2;
   size_t middle = 0;
   while (middle + 1 < extents.size() && (*sizes)[middle] <= wanted) wanted -= (*sizes)[middle++];
-  const Result<std::string> row =
-      Bisection(engine.db(), span_of(extents[middle], Space::kData)).run(wanted);
+  const KeySpan span = span_of(extents[middle], Space::kData);
+  const rocksdb::Slice upper_bound = to_slice(span.end);
+  rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &upper_bound;
+  const std::unique_ptr<rocksdb::Iterator> it(engine.db().NewIterator(options));
+  const Result<std::string> row = bisect(engine.db(), *it, span, wanted);
   if (closed) return closed_status();
   if (!row) return row.status();
+  MR_RETURN_IF_ERROR(from_rocks(it->status(), "look for the middle of a range"));
   if (!row->empty()) return std::optional<std::string>(row->substr(kTabletPrefixBytes));
   if (extents.size() == 1) return std::optional<std::string>();
   return std::optional(extents[std::max<size_t>(middle, 1)].position.descriptor.start);

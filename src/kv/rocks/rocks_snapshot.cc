@@ -6,7 +6,9 @@
 // a tombstone hides only older entries. So the old state disappears and the new one appears with
 // the single manifest record that names the files.
 
+#include <absl/cleanup/cleanup.h>
 #include <rocksdb/iterator.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_writer.h>
 
 #include "base/assert.h"
@@ -23,13 +25,7 @@ class RocksCursor final : public RecordCursor {
       : engine_(engine),
         state_(state),
         space_(state.position.descriptor.version > 0 ? Space::kTransactions : Space::kData),
-        snapshot_(snapshot) {}
-  ~RocksCursor() override {
-    rows_.reset();
-    engine_.db().ReleaseSnapshot(snapshot_);
-  }
-  RocksCursor(const RocksCursor&) = delete;
-  RocksCursor& operator=(const RocksCursor&) = delete;
+        snapshot_(&engine.db(), snapshot) {}
 
   Result<bool> next(Record& out) override {
     Result<bool> more = step(out);
@@ -69,7 +65,7 @@ class RocksCursor final : public RecordCursor {
 
   void resume() {
     rocksdb::ReadOptions options;
-    options.snapshot = snapshot_;
+    options.snapshot = snapshot_.snapshot();
     options.fill_cache = false;  // Reading everything must not evict hot data.
     rows_.emplace(engine_.db(), options, state_, space_, from_);
     check_.emplace(engine_.db(), options, engine_.table_borders(), state_, space_, from_);
@@ -78,8 +74,8 @@ class RocksCursor final : public RecordCursor {
   RocksEngine& engine_;
   const StatePosition state_;
   Space space_;
-  std::string from_;  ///< Where to go on in the current space.
-  const rocksdb::Snapshot* snapshot_;
+  std::string from_;                   ///< Where to go on in the current space.
+  rocksdb::ManagedSnapshot snapshot_;  ///< Must outlive the iterators in `rows_`.
   std::optional<RowWalker> rows_;
   std::optional<WalkCheck> check_;
   bool ended_ = false;
@@ -189,23 +185,12 @@ class RocksWriter final : public SnapshotWriter {
   Replacement replacement_;
 };
 
-/// Sets RocksState::installing while it exists.
-class InstallingFlag {
- public:
-  explicit InstallingFlag(std::atomic<bool>& flag) : flag_(flag) { flag_ = true; }
-  ~InstallingFlag() { flag_ = false; }
-  InstallingFlag(const InstallingFlag&) = delete;
-  InstallingFlag& operator=(const InstallingFlag&) = delete;
-
- private:
-  std::atomic<bool>& flag_;
-};
-
 Status RocksWriter::finish() {
   MR_RETURN_IF_ERROR(decoder_.finish());
   RocksEngine& engine = state_->engine;
   const std::lock_guard install(state_->install_mutex);
-  const InstallingFlag installing(state_->installing);
+  state_->installing = true;
+  const absl::Cleanup lower_flag = [this] { state_->installing = false; };
   if (state_->closed) return closed_status();
   MR_RETURN_IF_ERROR(engine.settle(*state_));
   Result<StatePosition> old = engine.read_position(state_->position_key, rocksdb::ReadOptions());

@@ -44,10 +44,6 @@ WalkCheck::WalkCheck(rocksdb::DB& db, const rocksdb::ReadOptions& options,
   }
 }
 
-std::string_view WalkCheck::witness() const {
-  return left_.empty() ? std::string_view() : left_.front().front();
-}
-
 Status WalkCheck::saw(const Record& row) {
   while (!left_.empty()) {
     const int order = witness().substr(kTabletPrefixBytes).compare(row.key);

@@ -51,8 +51,8 @@ class WalkCheck {
   Status ended();
 
  private:
-  /// The next witness, as a key of the database; empty if there is none.
-  std::string_view witness() const;
+  /// The next witness, as a key of the database. There must be one.
+  std::string_view witness() const { return left_.front().front(); }
   /// Compares the next witness with what the walk has returned for it; empty: nothing.
   Status take_witness(std::string_view stored);
 
