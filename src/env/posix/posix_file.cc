@@ -29,50 +29,16 @@ bool representable(uint64_t offset, uint64_t size) {
   return offset <= kMax && size <= kMax - offset;
 }
 
-/// Writes many parts without copying them, and continues after partial writes.
-class GatherWrite {
- public:
-  explicit GatherWrite(std::span<const std::string_view> parts) : parts_(parts) {}
-
-  /// Fills `vector` with what is still to be written; returns 0 at the end.
-  int next(std::array<iovec, kPartsPerWrite>& vector) {
-    skip_empty();
-    size_t count = 0;
-    size_t skip = skip_;
-    for (size_t i = part_; i < parts_.size() && count < vector.size(); ++i) {
-      const std::string_view rest = parts_[i].substr(skip);
-      skip = 0;
-      if (rest.empty()) continue;
-      vector[count++] = {const_cast<char*>(rest.data()), rest.size()};
-    }
-    return static_cast<int>(count);
+/// Fills `vector` with the first parts, without the `skip` bytes of the first one that are written
+/// already. Returns how many elements it has used.
+int gather(std::span<const std::string_view> parts, size_t skip, std::span<iovec> vector) {
+  size_t count = 0;
+  for (size_t i = 0; i < parts.size() && count < vector.size(); ++i) {
+    const std::string_view rest = parts[i].substr(i == 0 ? skip : 0);
+    if (!rest.empty()) vector[count++] = {const_cast<char*>(rest.data()), rest.size()};
   }
-
-  void advance(size_t n) {
-    while (n > 0) {
-      const size_t left = parts_[part_].size() - skip_;
-      if (n < left) {
-        skip_ += n;
-        return;
-      }
-      n -= left;
-      skip_ = 0;
-      ++part_;
-    }
-  }
-
- private:
-  void skip_empty() {
-    while (part_ < parts_.size() && skip_ == parts_[part_].size()) {
-      ++part_;
-      skip_ = 0;
-    }
-  }
-
-  std::span<const std::string_view> parts_;
-  size_t part_ = 0;
-  size_t skip_ = 0;  ///< Bytes of parts_[part_] already written.
-};
+  return static_cast<int>(count);
+}
 
 }  // namespace
 
@@ -108,9 +74,14 @@ Status PosixFile::write_at(uint64_t offset, std::span<const std::string_view> pa
     return {StatusCode::kInvalidArgument,
             at("write", path_, offset, left) + ": past the largest offset"};
   }
-  GatherWrite gather(parts);
+  size_t written = 0;  // From the beginning of `parts`.
   std::array<iovec, kPartsPerWrite> vector;
-  while (const int count = gather.next(vector)) {
+  while (left > 0) {
+    while (written >= parts.front().size()) {
+      written -= parts.front().size();
+      parts = parts.subspan(1);
+    }
+    const int count = gather(parts, written, vector);
     const ssize_t n = ::pwritev(fd_.get(), vector.data(), count, static_cast<off_t>(offset));
     if (n < 0) {
       if (errno == EINTR) continue;
@@ -118,7 +89,7 @@ Status PosixFile::write_at(uint64_t offset, std::span<const std::string_view> pa
     }
     // Disks do not return 0; repeating the call could loop forever.
     if (n == 0) return SystemError{EIO, at("write", path_, offset, left)}.status();
-    gather.advance(static_cast<size_t>(n));
+    written += static_cast<size_t>(n);
     offset += static_cast<uint64_t>(n);
     left -= static_cast<uint64_t>(n);
   }
