@@ -112,7 +112,7 @@ class Connector final : public ExecutorResident, public std::enable_shared_from_
     }
     UniqueFd fd = socket_->release();
     socket_.reset();
-    finish(PosixStream::adopt(core_, std::move(fd), remote));
+    finish(adopt_stream(core_, std::move(fd), remote));
   }
 
   void set_timer(MonotonicTime when) {

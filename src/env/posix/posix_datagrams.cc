@@ -41,8 +41,6 @@ SocketAddress for_family(const SocketAddress& address, int family) {
   return mapped;
 }
 
-}  // namespace
-
 class DatagramState final : public ExecutorResident,
                             public std::enable_shared_from_this<DatagramState> {
  public:
@@ -61,7 +59,6 @@ class DatagramState final : public ExecutorResident,
   void start() {
     if (closed_) return;
     core_->attach(*this);
-    attached_ = true;
     for (Socket& socket : sockets_) {
       // The original descriptor is used for sending; a duplicate of the same socket is watched.
       UniqueFd watched(::fcntl(socket.fd.get(), F_DUPFD_CLOEXEC, 0));
@@ -96,14 +93,13 @@ class DatagramState final : public ExecutorResident,
   void close() {
     if (closed_) return;
     MR_ASSERT_MSG(core_->in_executor() || core_->ended(), "a socket belongs to its executor");
-    if (attached_) core_->detach(*this);
+    core_->detach(*this);
     executor_ended();
   }
 
   void executor_ended() override {
     const std::shared_ptr<DatagramState> self = shared_from_this();
     closed_ = true;
-    attached_ = false;
     for (Socket& socket : sockets_) {
       if (socket.signal) socket.signal->close();
       socket.fd = UniqueFd();
@@ -178,14 +174,30 @@ class DatagramState final : public ExecutorResident,
   OnDatagram on_datagram_;
   std::vector<char> buffer_;
   std::map<std::string, Name> names_;
-  bool attached_ = false;
   bool closed_ = false;
   bool receiving_ = false;
 };
 
-Result<std::unique_ptr<DatagramSocket>> PosixDatagrams::open(
-    const std::shared_ptr<ExecutorCore>& core, Resolver& resolver, const Address& address,
-    OnDatagram on_datagram) {
+class PosixDatagrams final : public DatagramSocket {
+ public:
+  PosixDatagrams(std::shared_ptr<DatagramState> state, uint16_t port)
+      : state_(std::move(state)), port_(port) {}
+  ~PosixDatagrams() override { close(); }
+
+  uint16_t port() const override { return port_; }
+  void send(const Address& to, std::string_view bytes) override { state_->send(to, bytes); }
+  void close() override { state_->close(); }
+
+ private:
+  const std::shared_ptr<DatagramState> state_;
+  const uint16_t port_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<DatagramSocket>> open_datagrams(const std::shared_ptr<ExecutorCore>& core,
+                                                       Resolver& resolver, const Address& address,
+                                                       OnDatagram on_datagram) {
   Result<std::vector<UniqueFd>> fds = bind_sockets(address, SocketKind::kDatagrams);
   if (!fds) return fds.status();
   const SocketAddress local = SocketAddress::local_of(fds->front().get());
@@ -195,11 +207,5 @@ Result<std::unique_ptr<DatagramSocket>> PosixDatagrams::open(
   return std::unique_ptr<DatagramSocket>(
       std::make_unique<PosixDatagrams>(std::move(state), local.port()));
 }
-
-PosixDatagrams::PosixDatagrams(std::shared_ptr<DatagramState> state, uint16_t port)
-    : state_(std::move(state)), port_(port) {}
-PosixDatagrams::~PosixDatagrams() { close(); }
-void PosixDatagrams::send(const Address& to, std::string_view bytes) { state_->send(to, bytes); }
-void PosixDatagrams::close() { state_->close(); }
 
 }  // namespace multiraft::env

@@ -29,7 +29,7 @@ class PosixNetwork final : public Network {
   Result<std::unique_ptr<Listener>> listen(
       Executor& executor, const Address& address,
       Callback<void(std::unique_ptr<Stream>)> on_accept) override {
-    return PosixListener::open(core_of(executor), address, std::move(on_accept));
+    return open_listener(core_of(executor), address, std::move(on_accept));
   }
 
   void connect(Executor& executor, const Address& address, int64_t timeout_ns,
@@ -39,7 +39,7 @@ class PosixNetwork final : public Network {
 
   Result<std::unique_ptr<DatagramSocket>> bind_datagrams(Executor& executor, const Address& address,
                                                          OnDatagram on_datagram) override {
-    return PosixDatagrams::open(core_of(executor), resolver_, address, std::move(on_datagram));
+    return open_datagrams(core_of(executor), resolver_, address, std::move(on_datagram));
   }
 
  private:

@@ -1,5 +1,7 @@
 #include "env/posix/posix_listener.h"
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 
 #include "base/assert.h"
@@ -17,7 +19,12 @@ constexpr int kAcceptsPerRound = 64;
 /// How long to wait for a free file descriptor.
 constexpr int64_t kPauseNs = 50 * kMillisecond;
 
-}  // namespace
+/// accept(2) also returns errors of the new connection itself.
+bool is_about_one_connection(int error) {
+  constexpr std::array kErrors{EINTR,     ECONNABORTED, EPROTO, ENOPROTOOPT, ENETDOWN, ENETUNREACH,
+                               EHOSTDOWN, EHOSTUNREACH, ENONET, EOPNOTSUPP,  EPERM};
+  return std::ranges::find(kErrors, error) != kErrors.end();
+}
 
 class ListenerState final : public ExecutorResident,
                             public std::enable_shared_from_this<ListenerState> {
@@ -30,7 +37,6 @@ class ListenerState final : public ExecutorResident,
     if (closed_) return;
     socket_ = std::make_unique<ReactorDescriptor>(core_->reactor());
     core_->attach(*this);
-    attached_ = true;
     // epoll only refuses if memory or watches are exhausted right at the start. Without this socket
     // the node could not be reached, so it is better to end.
     const int error = socket_->assign(std::move(fd));
@@ -41,14 +47,13 @@ class ListenerState final : public ExecutorResident,
   void close() {
     if (closed_) return;
     MR_ASSERT_MSG(core_->in_executor() || core_->ended(), "a listener belongs to its executor");
-    if (attached_) core_->detach(*this);
+    core_->detach(*this);
     executor_ended();
   }
 
   void executor_ended() override {
     const std::shared_ptr<ListenerState> self = shared_from_this();
     closed_ = true;
-    attached_ = false;
     if (socket_) socket_->close();
     if (core_->in_executor()) core_->cancel(pause_);
     // A running callback cannot be destroyed; accept_some() does that afterwards.
@@ -84,43 +89,41 @@ class ListenerState final : public ExecutorResident,
     UniqueFd fd(
         ::accept4(socket_->fd(), remote.raw(), &remote.length, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!fd) return is_about_one_connection(errno) ? 0 : errno;
-    Result<std::unique_ptr<Stream>> stream = PosixStream::adopt(core_, std::move(fd), remote);
+    Result<std::unique_ptr<Stream>> stream = adopt_stream(core_, std::move(fd), remote);
     if (stream) on_accept_(std::move(*stream));
     return 0;
-  }
-
-  /// accept(2) also returns errors of the new connection itself.
-  static bool is_about_one_connection(int error) {
-    switch (error) {
-      case EINTR:
-      case ECONNABORTED:
-      case EPROTO:
-      case ENOPROTOOPT:
-      case ENETDOWN:
-      case ENETUNREACH:
-      case EHOSTDOWN:
-      case EHOSTUNREACH:
-      case ENONET:
-      case EOPNOTSUPP:
-      case EPERM:
-        return true;
-      default:
-        return false;
-    }
   }
 
   const std::shared_ptr<ExecutorCore> core_;
   Callback<void(std::unique_ptr<Stream>)> on_accept_;
   std::unique_ptr<ReactorDescriptor> socket_;
   TimerId pause_ = 0;
-  bool attached_ = false;
   bool closed_ = false;
   bool accepting_ = false;
 };
 
-Result<std::unique_ptr<Listener>> PosixListener::open(
-    const std::shared_ptr<ExecutorCore>& core, const Address& address,
-    Callback<void(std::unique_ptr<Stream>)> on_accept) {
+class PosixListener final : public Listener {
+ public:
+  PosixListener(std::vector<std::shared_ptr<ListenerState>> sockets, uint16_t port)
+      : sockets_(std::move(sockets)), port_(port) {}
+  ~PosixListener() override { close(); }
+
+  uint16_t port() const override { return port_; }
+  void close() override {
+    // A copy: the last socket destroys the callback, which may own this listener.
+    for (const auto& socket : std::vector(sockets_)) socket->close();
+  }
+
+ private:
+  const std::vector<std::shared_ptr<ListenerState>> sockets_;
+  const uint16_t port_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Listener>> open_listener(const std::shared_ptr<ExecutorCore>& core,
+                                                const Address& address,
+                                                Callback<void(std::unique_ptr<Stream>)> on_accept) {
   Result<std::vector<UniqueFd>> fds = bind_sockets(address, SocketKind::kListener);
   if (!fds) return fds.status();
   const uint16_t port = SocketAddress::local_of(fds->front().get()).port();
@@ -133,15 +136,6 @@ Result<std::unique_ptr<Listener>> PosixListener::open(
         [state = sockets.back(), fd = std::move(fd)]() mutable { state->start(std::move(fd)); });
   }
   return std::unique_ptr<Listener>(std::make_unique<PosixListener>(std::move(sockets), port));
-}
-
-PosixListener::PosixListener(std::vector<std::shared_ptr<ListenerState>> sockets, uint16_t port)
-    : sockets_(std::move(sockets)), port_(port) {}
-PosixListener::~PosixListener() { close(); }
-
-void PosixListener::close() {
-  // A copy: the last socket destroys the callback, which may own this listener.
-  for (const auto& socket : std::vector(sockets_)) socket->close();
 }
 
 }  // namespace multiraft::env

@@ -17,8 +17,8 @@ namespace {
 /// The kernel's limit (IOV_MAX).
 constexpr size_t kPartsPerCall = 1024;
 
-}  // namespace
-
+/// The socket and its pending callbacks. Lives longer than its PosixStream if an operation is still
+/// pending, and then knows that nobody waits for it.
 class StreamState final : public ExecutorResident,
                           public std::enable_shared_from_this<StreamState> {
  public:
@@ -108,7 +108,7 @@ class StreamState final : public ExecutorResident,
     closed_ = true;
     target->post([fd = std::move(fd), remote = remote_, core = target->core(),
                   ready = std::move(ready)]() mutable {
-      Result<std::unique_ptr<Stream>> stream = PosixStream::adopt(core, std::move(fd), remote);
+      Result<std::unique_ptr<Stream>> stream = adopt_stream(core, std::move(fd), remote);
       // If epoll accepts no more sockets, the connection is dropped, and the other side sees that
       // it was closed.
       if (stream) ready(std::move(*stream));
@@ -200,30 +200,38 @@ class StreamState final : public ExecutorResident,
   size_t first_unsent_ = 0;
 };
 
-Result<std::unique_ptr<Stream>> PosixStream::adopt(const std::shared_ptr<ExecutorCore>& core,
-                                                   UniqueFd fd, const SocketAddress& remote) {
+class PosixStream final : public Stream {
+ public:
+  explicit PosixStream(std::shared_ptr<StreamState> state) : state_(std::move(state)) {}
+  ~PosixStream() override { close(); }
+
+  void read_some(std::span<char> buffer, Callback<void(Result<size_t>)> done) override {
+    state_->read_some(buffer, std::move(done));
+  }
+  void write(std::span<const std::string_view> parts, Callback<void(Status)> done) override {
+    state_->write(parts, std::move(done));
+  }
+  void shutdown_write() override { state_->shutdown_write(); }
+  void close() override { state_->close(); }
+  std::string local_address() const override { return state_->local_address(); }
+  std::string remote_address() const override { return state_->remote_address(); }
+  void move_to(Executor& other, Callback<void(std::unique_ptr<Stream>)> ready) override {
+    state_->move_to(other, std::move(ready));
+  }
+
+ private:
+  const std::shared_ptr<StreamState> state_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Stream>> adopt_stream(const std::shared_ptr<ExecutorCore>& core, UniqueFd fd,
+                                             const SocketAddress& remote) {
   auto state = std::make_shared<StreamState>(core, remote);
   if (const int error = state->open(std::move(fd))) {
     return SystemError{error, "watch the connection with " + remote.to_string()}.status();
   }
   return std::unique_ptr<Stream>(std::make_unique<PosixStream>(std::move(state)));
-}
-
-PosixStream::PosixStream(std::shared_ptr<StreamState> state) : state_(std::move(state)) {}
-PosixStream::~PosixStream() { close(); }
-
-void PosixStream::read_some(std::span<char> buffer, Callback<void(Result<size_t>)> done) {
-  state_->read_some(buffer, std::move(done));
-}
-void PosixStream::write(std::span<const std::string_view> parts, Callback<void(Status)> done) {
-  state_->write(parts, std::move(done));
-}
-void PosixStream::shutdown_write() { state_->shutdown_write(); }
-void PosixStream::close() { state_->close(); }
-std::string PosixStream::local_address() const { return state_->local_address(); }
-std::string PosixStream::remote_address() const { return state_->remote_address(); }
-void PosixStream::move_to(Executor& other, Callback<void(std::unique_ptr<Stream>)> ready) {
-  state_->move_to(other, std::move(ready));
 }
 
 }  // namespace multiraft::env
