@@ -6,12 +6,11 @@
 
 namespace multiraft::env {
 
-BlockingPool::BlockingPool(Environment& env, const std::string& name, size_t threads) {
+BlockingPool::BlockingPool(Environment& env, const std::string& name, size_t threads)
+    : threads_(threads) {
   MR_ASSERT_MSG(threads >= 2, "one thread would let urgent tasks wait for bulk tasks");
   for (size_t i = 0; i < threads; ++i) {
-    auto thread = std::make_unique<Thread>();
-    thread->executor = env.start_blocking_executor(name + "-" + std::to_string(i));
-    threads_.push_back(std::move(thread));
+    threads_[i].executor = env.start_blocking_executor(name + "-" + std::to_string(i));
   }
 }
 
@@ -30,22 +29,12 @@ bool BlockingPool::has_work() const {
 
 void BlockingPool::start_thread() {
   if (!has_work()) return;
-  for (auto& thread : threads_) {
-    if (thread->busy) continue;
-    thread->busy = true;
-    thread->executor->post([this, self = thread.get()] { run(*self); });
+  for (Thread& thread : threads_) {
+    if (thread.busy) continue;
+    thread.busy = true;
+    thread.executor->post([this, &thread] { run(thread); });
     return;
   }
-}
-
-Task BlockingPool::take(bool& bulk) {
-  if (!has_work()) return nullptr;
-  bulk = urgent_.empty();
-  std::deque<Task>& queue = bulk ? bulk_ : urgent_;
-  if (bulk) ++bulk_running_;
-  Task task = std::move(queue.front());
-  queue.pop_front();
-  return task;
 }
 
 // Runs one task per call, so that a simulation can run other work in between.
@@ -54,7 +43,13 @@ void BlockingPool::run(Thread& thread) {
   Task task;
   {
     MutexLock lock(mutex_);
-    task = take(bulk);
+    if (has_work()) {
+      bulk = urgent_.empty();
+      std::deque<Task>& queue = bulk ? bulk_ : urgent_;
+      if (bulk) ++bulk_running_;
+      task = std::move(queue.front());
+      queue.pop_front();
+    }
   }
   if (task) std::exchange(task, nullptr)();
   MutexLock lock(mutex_);
@@ -72,7 +67,7 @@ void BlockingPool::stop() {
     urgent.swap(urgent_);
     bulk.swap(bulk_);
   }
-  for (auto& thread : threads_) thread->executor->stop();
+  for (Thread& thread : threads_) thread.executor->stop();
 }
 
 size_t BlockingPool::waiting() const {

@@ -42,8 +42,6 @@ class BlockingPool {
     bool busy = false;
   };
 
-  /// The next task for a free thread; null if none may start now.
-  Task take(bool& bulk) MR_REQUIRES(mutex_);
   bool has_work() const MR_REQUIRES(mutex_);
   void start_thread() MR_REQUIRES(mutex_);
   void run(Thread& thread);
@@ -53,7 +51,7 @@ class BlockingPool {
   std::deque<Task> bulk_ MR_GUARDED_BY(mutex_);
   size_t bulk_running_ MR_GUARDED_BY(mutex_) = 0;
   bool stopped_ MR_GUARDED_BY(mutex_) = false;
-  std::vector<std::unique_ptr<Thread>> threads_;
+  std::vector<Thread> threads_;  ///< Never resized.
 };
 
 }  // namespace multiraft::env

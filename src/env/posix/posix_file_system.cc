@@ -74,31 +74,29 @@ void write_holder(int fd) {
 
 }  // namespace
 
-DescriptorReserve::DescriptorReserve(size_t count) : count_(count) { refill(); }
-
-bool DescriptorReserve::release_one() {
+bool PosixFileSystem::release_reserved() {
   MutexLock lock(mutex_);
-  if (held_.empty()) return false;
-  held_.pop_back();
+  if (reserve_.empty()) return false;
+  reserve_.pop_back();
   return true;
 }
 
-void DescriptorReserve::refill() {
+void PosixFileSystem::refill_reserve() {
   MutexLock lock(mutex_);
-  while (held_.size() < count_) {
+  while (reserve_.size() < kReservedDescriptors) {
     UniqueFd fd = open_retrying("/", O_PATH);
     if (!fd) return;
-    held_.push_back(std::move(fd));
+    reserve_.push_back(std::move(fd));
   }
 }
 
 UniqueFd PosixFileSystem::open_descriptor(const std::string& path, int flags) {
-  reserve_.refill();
+  refill_reserve();
   for (;;) {
     UniqueFd fd = open_retrying(path.c_str(), flags);
     const int error = errno;
     // Another thread may take the released descriptor. Ends when the reserve is empty.
-    if (fd || (error != EMFILE && error != ENFILE) || !reserve_.release_one()) {
+    if (fd || (error != EMFILE && error != ENFILE) || !release_reserved()) {
       errno = error;
       return fd;
     }

@@ -16,23 +16,10 @@ inline constexpr size_t kReservedDescriptors = 16;
 
 /// Keeps some file descriptors in reserve, so that the log can always open its next segment, even
 /// if connections have used up all others. Thread-safe.
-class DescriptorReserve {
- public:
-  explicit DescriptorReserve(size_t count);
-  /// Closes one reserved descriptor. False if none is left.
-  bool release_one();
-  /// Fills the reserve again, as far as descriptors are available.
-  void refill();
-
- private:
-  const size_t count_;
-  Mutex mutex_;
-  std::vector<UniqueFd> held_ MR_GUARDED_BY(mutex_);
-};
-
-/// Thread-safe.
 class PosixFileSystem final : public FileSystem {
  public:
+  PosixFileSystem() { refill_reserve(); }
+
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode,
                                      bool direct = false) override;
   Status create_directories(const std::string& path) override;
@@ -48,8 +35,13 @@ class PosixFileSystem final : public FileSystem {
  private:
   /// Like open(2), but uses the reserve if there are no more descriptors.
   UniqueFd open_descriptor(const std::string& path, int flags);
+  /// Closes one reserved descriptor. False if none is left.
+  bool release_reserved();
+  /// As far as descriptors are available.
+  void refill_reserve();
 
-  DescriptorReserve reserve_{kReservedDescriptors};
+  Mutex mutex_;
+  std::vector<UniqueFd> reserve_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::env

@@ -19,10 +19,6 @@ const sockaddr_in6& v6(const SocketAddress& a) {
   return reinterpret_cast<const sockaddr_in6&>(a.storage);
 }
 
-struct AddressListDeleter {
-  void operator()(addrinfo* list) const { ::freeaddrinfo(list); }
-};
-
 Result<std::vector<SocketAddress>> look_up(const Address& address, int flags) {
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
@@ -36,7 +32,7 @@ Result<std::vector<SocketAddress>> look_up(const Address& address, int flags) {
     const std::string why = error == EAI_SYSTEM ? errno_text(errno) : ::gai_strerror(error);
     return Status(StatusCode::kUnavailable, "cannot resolve \"" + address.host + "\": " + why);
   }
-  const std::unique_ptr<addrinfo, AddressListDeleter> owner(list);
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(list, ::freeaddrinfo);
   std::vector<SocketAddress> found;
   for (const addrinfo* one = list; one != nullptr; one = one->ai_next) {
     SocketAddress a;

@@ -4,8 +4,7 @@
 #include <fcntl.h>
 #include <liburing.h>
 
-#include <algorithm>
-#include <cstdlib>
+#include <array>
 #include <deque>
 #include <utility>
 #include <vector>
@@ -251,13 +250,8 @@ Status probe(FileSystem& files, const std::string& path, DirectWriter& writer) {
   auto file = files.open(path, OpenMode::kReadWrite, true);
   if (!file) return file.status();
   if ((*file)->descriptor() < 0) return {StatusCode::kUnavailable, "no file descriptors here"};
-  struct Free {
-    void operator()(char* p) const { std::free(p); }
-  };
-  const std::unique_ptr<char, Free> block(
-      static_cast<char*>(std::aligned_alloc(kProbeBytes, kProbeBytes)));
-  std::fill_n(block.get(), kProbeBytes, '\0');
-  const DirectWriter::Write write{file->get(), 0, {block.get(), kProbeBytes}};
+  alignas(kProbeBytes) std::array<char, kProbeBytes> block{};
+  const DirectWriter::Write write{file->get(), 0, block};
   Status result;
   writer.submit({&write, 1}, [&](Status status) { result = std::move(status); });
   writer.drain();
