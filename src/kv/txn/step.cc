@@ -14,10 +14,20 @@ constexpr size_t kStepKindOffset = 4;
 
 bool step_takes_time(const Step& step) { return step.takes_locks() || !step.token.empty(); }
 
-bool read_step_flag(ByteReader& in) {
-  const uint8_t flag = in.u8();
-  if (flag > 1) in.fail();
-  return flag == 1;
+bool has_decision(const Step& step) {
+  return step.kind == Step::Kind::kCommit || step.kind == Step::Kind::kFinish;
+}
+
+/// The fields after the token. `part` and `decision` are the encodings of these two members.
+template <class Io, MaybeConst<Step> T>
+void step_fields(Io& io, T& step, auto& part, auto& decision) {
+  io(step.id.home, step.id.begun);
+  if (step.takes_locks() || step.kind == Step::Kind::kCut) {
+    io(step.coordinator.node, step.coordinator.attempt);
+  }
+  if (step.takes_locks()) io(step.waits, step.age_ms, part);
+  if (has_decision(step)) io(decision);
+  if (!step.token.empty()) io(step.fingerprint, step.answer);
 }
 
 /// A part is encoded as a whole command. Its times to live count from the time of the step.
@@ -71,32 +81,17 @@ std::string_view Step::key() const {
 }
 
 SharedBytes encode_step(const Step& step) {
+  const SharedBytes part = step.takes_locks() ? encode_step_part(step.part) : SharedBytes();
+  const std::string_view part_bytes = part;
+  const std::string decision = has_decision(step) ? encode_decision(step.decision) : "";
   std::string bytes;
   ByteWriter out(bytes);
-  out.u8(kCommandVersion);
-  out.u8(static_cast<uint8_t>(CommandKind::kStep));
-  out.u8(step_takes_time(step) ? kTimed : 0);
-  out.u8(static_cast<uint8_t>(step.token.size()));
-  out.u8(static_cast<uint8_t>(step.kind));
+  FieldEncoder io(out);
+  const uint8_t flags = step_takes_time(step) ? kTimed : 0;
+  io(kCommandVersion, CommandKind::kStep, flags, static_cast<uint8_t>(step.token.size()),
+     step.kind);
   out.bytes(step.token);
-  out.sized(step.id.home);
-  out.u64(step.id.begun.value);
-  if (step.takes_locks() || step.kind == Step::Kind::kCut) {
-    out.u64(step.coordinator.node.value);
-    out.u64(step.coordinator.attempt);
-  }
-  if (step.takes_locks()) {
-    out.u8(step.waits ? 1 : 0);
-    out.u32(step.age_ms);
-    out.sized(encode_step_part(step.part));
-  }
-  if (step.kind == Step::Kind::kCommit || step.kind == Step::Kind::kFinish) {
-    out.sized(encode_decision(step.decision));
-  }
-  if (!step.token.empty()) {
-    out.u64(step.fingerprint);
-    out.sized(step.answer);
-  }
+  step_fields(io, step, part_bytes, decision);
   return SharedBytes::copy_of(bytes);
 }
 
@@ -104,32 +99,23 @@ std::optional<Step> decode_step(std::string_view payload) {
   if (!step_kind(payload)) return std::nullopt;
   ByteReader in(payload);
   in.u16();
-  const bool timed = read_step_flag(in);
+  const uint8_t flags = in.u8();
   const size_t token_bytes = in.u8();
   Step step;
   step.kind = static_cast<Step::Kind>(in.u8());
   step.token = in.bytes(token_bytes);
-  step.id.home = in.sized();
-  step.id.begun = Revision(in.u64());
-  if (step.takes_locks() || step.kind == Step::Kind::kCut) {
-    step.coordinator = {NodeId(in.u64()), in.u64()};
+  std::string_view part;
+  std::string_view decision;
+  FieldDecoder io(in);
+  step_fields(io, step, part, decision);
+  if (step.takes_locks() && !decode_step_part(part, step.part)) return std::nullopt;
+  if (has_decision(step)) {
+    std::optional<Decision> decoded = decode_decision(decision);
+    if (!decoded) return std::nullopt;
+    step.decision = std::move(*decoded);
   }
-  if (step.takes_locks()) {
-    step.waits = read_step_flag(in);
-    step.age_ms = in.u32();
-    if (!decode_step_part(in.sized(), step.part)) return std::nullopt;
-  }
-  if (step.kind == Step::Kind::kCommit || step.kind == Step::Kind::kFinish) {
-    std::optional<Decision> decision = decode_decision(in.sized());
-    if (!decision) return std::nullopt;
-    step.decision = std::move(*decision);
-  }
-  if (!step.token.empty()) {
-    step.fingerprint = in.u64();
-    step.answer = in.sized();
-  }
-  if (timed && in.remaining() > 0) step.time = WallTime(in.u64());
-  if (!in.complete() || timed != step_takes_time(step) || !is_well_formed(step)) {
+  if (flags == kTimed && in.remaining() > 0) step.time = WallTime(in.u64());
+  if (!in.complete() || flags != (step_takes_time(step) ? kTimed : 0) || !is_well_formed(step)) {
     return std::nullopt;
   }
   return step;
@@ -168,7 +154,8 @@ std::string encode_decision(const Decision& decision) {
 
 std::optional<Decision> decode_decision(std::string_view bytes) {
   ByteReader in(bytes);
-  Decision decision{read_step_flag(in)};
+  Decision decision;
+  FieldDecoder{in}(decision.succeeded);
   while (in.remaining() > 0 && decision.parts.size() < limits::kTransactionItemsMax) {
     TxnPart part{std::string(in.sized()), std::string(in.sized()), Revision(in.u64())};
     const std::string next = key_after(part.start);
