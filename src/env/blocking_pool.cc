@@ -70,9 +70,4 @@ void BlockingPool::stop() {
   for (Thread& thread : threads_) thread.executor->stop();
 }
 
-size_t BlockingPool::waiting() const {
-  MutexLock lock(mutex_);
-  return urgent_.size() + bulk_.size();
-}
-
 }  // namespace multiraft::env

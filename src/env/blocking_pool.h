@@ -33,8 +33,6 @@ class BlockingPool {
   void post(Lane lane, Task task);
   /// Waits for running tasks and destroys waiting ones. Not to be called from a task. Idempotent.
   void stop();
-  /// Number of tasks that wait for a thread.
-  size_t waiting() const;
 
  private:
   struct Thread {
@@ -46,7 +44,7 @@ class BlockingPool {
   void start_thread() MR_REQUIRES(mutex_);
   void run(Thread& thread);
 
-  mutable Mutex mutex_;
+  Mutex mutex_;
   std::deque<Task> urgent_ MR_GUARDED_BY(mutex_);
   std::deque<Task> bulk_ MR_GUARDED_BY(mutex_);
   size_t bulk_running_ MR_GUARDED_BY(mutex_) = 0;

@@ -22,7 +22,6 @@ TEST(BlockingPoolTest, Tasks_OfBothLanes_AllRun) {
   EXPECT_EQ(ran, 0);
   env.run_until_idle();
   EXPECT_EQ(ran, 50);
-  EXPECT_EQ(pool.waiting(), 0u);
 }
 
 TEST(BlockingPoolTest, BulkTasksThatHang_LeaveAThreadForUrgentOnes) {

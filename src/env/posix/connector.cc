@@ -40,14 +40,13 @@ class Connector final : public ExecutorResident, public std::enable_shared_from_
 
   void executor_ended() override {
     const std::shared_ptr<Connector> self = shared_from_this();
-    over_ = true;
     socket_.reset();
     const auto dropped = std::exchange(done_, nullptr);
   }
 
  private:
   void found(Resolver::Answer found) {
-    if (over_) return;
+    if (!done_) return;
     if (!found) {
       finish(Status(StatusCode::kUnavailable, what() + found.status().message()));
       return;
@@ -121,7 +120,7 @@ class Connector final : public ExecutorResident, public std::enable_shared_from_
   }
 
   void timed_out() {
-    if (over_) return;
+    if (!done_) return;
     if (candidates_.empty()) {
       return finish(
           Status(StatusCode::kUnavailable, what() + "the look-up of \"" + address_.host +
@@ -138,7 +137,6 @@ class Connector final : public ExecutorResident, public std::enable_shared_from_
   std::string what() const { return "connect to " + address_.to_string() + ": "; }
 
   void finish(Result<std::unique_ptr<Stream>> result) {
-    over_ = true;
     core_->cancel(timer_);
     core_->detach(*this);
     // Some failures are known at once, but `done` must not be called before connect() returns.
@@ -149,7 +147,7 @@ class Connector final : public ExecutorResident, public std::enable_shared_from_
 
   const std::shared_ptr<ExecutorCore> core_;
   const Address address_;
-  Callback<void(Result<std::unique_ptr<Stream>>)> done_;
+  Callback<void(Result<std::unique_ptr<Stream>>)> done_;  ///< Null when it is over.
   int64_t timeout_ns_ = 0;
   MonotonicTime deadline_;  ///< For connecting, once the name is resolved.
   TimerId timer_ = 0;
@@ -157,7 +155,6 @@ class Connector final : public ExecutorResident, public std::enable_shared_from_
   size_t next_ = 0;  ///< candidates_[next_ - 1] is being tried.
   int last_error_ = ETIMEDOUT;
   std::unique_ptr<ReactorDescriptor> socket_;  ///< The current attempt.
-  bool over_ = false;
 };
 
 }  // namespace

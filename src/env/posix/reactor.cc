@@ -186,11 +186,6 @@ bool ReactorDescriptor::complete_read() {
 
 void ReactorDescriptor::close() {
   if (!fd_) return;
-  // A duplicate of the descriptor would otherwise keep it in the epoll set.
-  (void)::epoll_ctl(reactor_.epoll_.get(), EPOLL_CTL_DEL, fd_.get(), nullptr);
-  fd_ = UniqueFd();
-  if (enqueued_) reactor_.forget(*this);
-  enqueued_ = false;
   if (read_) {
     reactor_.cancelled_.push_back(
         [done = std::exchange(read_, nullptr)]() mutable { done(ECANCELED, 0); });
@@ -200,10 +195,12 @@ void ReactorDescriptor::close() {
     reactor_.cancelled_.push_back(
         [done = std::exchange(*handler, nullptr)]() mutable { done(ECANCELED); });
   }
+  const UniqueFd closed = release();
 }
 
 UniqueFd ReactorDescriptor::release() {
   MR_ASSERT(!read_ && !wait_readable_ && !wait_writable_);
+  // Also before a close: a duplicate of the descriptor would otherwise keep it in the epoll set.
   (void)::epoll_ctl(reactor_.epoll_.get(), EPOLL_CTL_DEL, fd_.get(), nullptr);
   if (enqueued_) reactor_.forget(*this);
   enqueued_ = false;

@@ -39,7 +39,6 @@ struct Resolver::State {
   std::map<std::string, Name> names MR_GUARDED_BY(mutex);
   std::deque<Address> queue MR_GUARDED_BY(mutex);
   size_t threads MR_GUARDED_BY(mutex) = 0;
-  bool closed MR_GUARDED_BY(mutex) = false;
 };
 
 Resolver::Resolver(LookUp look_up, StartThread start_thread)
@@ -48,7 +47,6 @@ Resolver::Resolver(LookUp look_up, StartThread start_thread)
 Resolver::~Resolver() {
   std::map<std::string, State::Name> dropped;
   MutexLock lock(state_->mutex);
-  state_->closed = true;
   state_->queue.clear();
   dropped.swap(state_->names);
 }
@@ -109,7 +107,7 @@ void Resolver::State::run(const std::shared_ptr<State>& state) {
     {
       MutexLock lock(state->mutex);
       const auto name = state->names.find(next.to_string());
-      if (state->closed || name == state->names.end()) continue;
+      if (name == state->names.end()) continue;  // The resolver is gone.
       name->second.wanted = false;
       if (answer) name->second.found = *answer;
       waiting.swap(name->second.waiting);
