@@ -116,7 +116,6 @@ class Replacement {
       MR_RETURN_IF_ERROR(begin_file());
       const rocksdb::Status erased = writer_->DeleteRange(to_slice(span.begin), to_slice(span.end));
       MR_RETURN_IF_ERROR(from_rocks(erased, "write " + paths_.back()));
-      empty_ = false;
       MR_RETURN_IF_ERROR(end_file());
     }
     if (in_memtable) MR_RETURN_IF_ERROR(engine_.flush());
@@ -127,12 +126,11 @@ class Replacement {
 
  private:
   Status put(const std::string& key, std::string_view value) {
-    empty_ = false;
     return from_rocks(writer_->Put(key, to_slice(value)), "write " + paths_.back());
   }
+  /// Tables cannot be empty, so something must be written next.
   Status begin_file() {
     if (writer_ != nullptr) return Status::ok();
-    empty_ = true;
     paths_.push_back(engine_.staging_path());
     writer_ =
         std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), engine_.rocks_options());
@@ -140,13 +138,6 @@ class Replacement {
   }
   Status end_file() {
     if (writer_ == nullptr) return Status::ok();
-    if (empty_) {
-      // There are no rows, and tables cannot be empty.
-      writer_.reset();
-      engine_.remove_files({paths_.back()});
-      paths_.pop_back();
-      return Status::ok();
-    }
     const rocksdb::Status status = writer_->Finish();
     writer_.reset();
     return from_rocks(status, "write " + paths_.back());
@@ -154,7 +145,6 @@ class Replacement {
 
   RocksEngine& engine_;
   std::unique_ptr<rocksdb::SstFileWriter> writer_;
-  bool empty_ = true;  ///< Refers to the current file.
   std::vector<std::string> paths_;
 };
 
