@@ -1,8 +1,6 @@
 // backup: the state of a whole cluster in a directory, and back.
 
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <memory>
 #include <string>
@@ -19,8 +17,6 @@
 
 namespace multiraft::cli {
 namespace {
-
-namespace json = boost::json;
 
 const ArgumentSpec kDirectory = {"DIR", "the directory of the backup"};
 
@@ -47,13 +43,11 @@ Exit explain(Session& session, const Status& status) {
 Exit explain_remote(Session& session, const Status& status) {
   const Exit exit = explain(session, status);
   if (status.code() != StatusCode::kInvalidArgument) return exit;
-  client::Request request;
-  request.target = "/v1/auth/users";
+  client::Request request = make_request("GET", "/v1/auth/users");
   request.retry = false;
   const auto response = session.client().call(std::move(request));
   if (!response || exit_of(response->status) != Exit::kNotAllowed) return exit;
-  session.complain("backups need the role admin");
-  return Exit::kNotAllowed;
+  return session.fail(Exit::kNotAllowed, "backups need the role admin");
 }
 
 backup::Progress progress_of(Session& session) {
@@ -86,15 +80,19 @@ void show(Session& session, const backup::Archive& archive, json::array files) {
                     "files");
 }
 
+void show(Session& session, const backup::Archive& archive) {
+  json::array files;
+  for (const backup::ArchiveFile& file : archive.files) files.push_back(describe(file));
+  show(session, archive, std::move(files));
+}
+
 Exit run_save(Session& session, const Arguments& arguments) {
   const auto env = env::make_posix_environment();
   using Extent = backup::Saver::Extent;
   backup::Saver saver(session.client(), *env, arguments.text("DIR"), progress_of(session));
   const auto saved = saver.run(arguments.has("partial") ? Extent::kReachable : Extent::kWhole);
   if (!saved) return explain_remote(session, saved.status());
-  json::array files;
-  for (const backup::ArchiveFile& file : saved->files) files.push_back(describe(file));
-  show(session, *saved, std::move(files));
+  show(session, *saved);
   return saved->missing.empty() ? Exit::kOk : Exit::kUnhealthy;
 }
 
@@ -102,9 +100,7 @@ Exit run_inspect(Session& session, const Arguments& arguments) {
   const auto env = env::make_posix_environment();
   const auto archive = backup::read_archive(env->file_system(), arguments.text("DIR"));
   if (!archive) return explain(session, archive.status());
-  json::array files;
-  for (const backup::ArchiveFile& file : archive->files) files.push_back(describe(file));
-  show(session, *archive, std::move(files));
+  show(session, *archive);
   return Exit::kOk;
 }
 
@@ -151,11 +147,15 @@ std::string read_part(const Arguments& arguments, backup::Restorer::Options& opt
   return {};
 }
 
-auto warnings_of(Session& session) {
-  return [&session](const std::string& text) {
+backup::Restorer::Options restorer_options(Session& session, const Arguments& arguments) {
+  backup::Restorer::Options options;
+  options.goes_on = arguments.has("continue");
+  options.progress = progress_of(session);
+  options.warn = [&session](const std::string& text) {
     session.show_progress("");
     session.complain(text);
   };
+  return options;
 }
 
 Exit run_restore(Session& session, const Arguments& arguments) {
@@ -163,7 +163,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   const std::string& directory = arguments.text("DIR");
   const auto archive = backup::read_archive(env->file_system(), directory);
   if (!archive) return explain(session, archive.status());
-  backup::Restorer::Options options;
+  backup::Restorer::Options options = restorer_options(session, arguments);
   if (const std::string wrong = read_part(arguments, options); !wrong.empty()) {
     return session.refuse_usage(wrong);
   }
@@ -172,13 +172,10 @@ Exit run_restore(Session& session, const Arguments& arguments) {
                                ? "the chosen part"
                                : std::to_string(archive->files.size() - 1) + " groups and ranges";
   const std::string plan = "brings " + what + " of cluster " + to_string(archive->cluster) +
-                           " into the cluster at " + session.options().endpoints.front();
+                           " into the cluster at " + session.options().client.endpoints.front();
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
   options.directory = directory;
-  options.goes_on = arguments.has("continue");
   options.accepts_partial = arguments.has("partial");
-  options.progress = progress_of(session);
-  options.warn = warnings_of(session);
   const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run();
   return restored ? Exit::kOk : explain_remote(session, restored);
 }
@@ -196,12 +193,9 @@ Exit run_restore_store(Session& session, const Arguments& arguments) {
   const Result<json::object> settings = read_store_options(arguments);
   if (!settings) return session.refuse_usage(settings.status().message());
   file.settings_json = json::serialize(*settings);
-  backup::Restorer::Options options;
-  options.goes_on = arguments.has("continue");
-  options.progress = progress_of(session);
-  options.warn = warnings_of(session);
   const auto env = env::make_posix_environment();
-  const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run(file);
+  const Status restored =
+      backup::Restorer(session.client(), *env, restorer_options(session, arguments)).run(file);
   if (!restored) return explain_remote(session, restored);
   return show_endpoints(session, to_string(file.group));
 }

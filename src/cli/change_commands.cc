@@ -1,8 +1,5 @@
 // Commands that change groups, members and nodes, and the resulting operations.
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <cmath>
 #include <optional>
 #include <string>
@@ -14,8 +11,6 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
 const ArgumentSpec kNode = {"NODE", "the number of a node"};
 const ArgumentSpec kGroup = {"GROUP", "the number of a group"};
 const ArgumentSpec kOperation = {"ID", "the number of an operation"};
@@ -25,27 +20,20 @@ const OptionSpec kForce = {"force", "",
                            "proceed even if a group loses its majority of live voters"};
 const OptionSpec kYes = {"yes", "", "do not ask for confirmation"};
 
-const std::vector<Column>& operation_columns() {
-  static const std::vector<Column> columns = {
-      {"ID", "id"},       {"KIND", "kind"},         {"GROUP", "group"},     {"NODE", "node"},
-      {"STATE", "state"}, {"PROGRESS", "progress"}, {"STARTED", "started"}, {"DETAIL", "detail"},
-  };
-  return columns;
-}
+const std::vector<Column> kOperationColumns = {
+    {"ID", "id"},       {"KIND", "kind"},         {"GROUP", "group"},     {"NODE", "node"},
+    {"STATE", "state"}, {"PROGRESS", "progress"}, {"STARTED", "started"}, {"DETAIL", "detail"},
+};
 
-std::string text_of(const json::value& document, std::string_view field) {
-  const json::value* value = document.is_object()
-                                 ? document.as_object().if_contains({field.data(), field.size()})
-                                 : nullptr;
-  return value != nullptr && value->is_string() ? std::string(value->as_string()) : std::string();
+std::string operation_target(const std::string& id) {
+  return "/v1/operations/" + client::percent_encode(id);
 }
 
 /// Shows the progress of the operation until it ends. `is_started`: a server has reported this id.
 Exit follow(Session& session, const std::string& id, bool is_started) {
   for (;;) {
-    client::Request request;
-    request.target = "/v1/operations/" + client::percent_encode(id) + "?wait=500ms";
-    auto response = session.client().call(std::move(request));
+    auto response =
+        session.client().call(make_request("GET", operation_target(id) + "?wait=500ms"));
     // A poll that fails says nothing about the operation.
     if (!response || response->status >= 500 || response->status == 429 ||
         (is_started && response->status != 200)) {
@@ -60,52 +48,47 @@ Exit follow(Session& session, const std::string& id, bool is_started) {
     const Answer answer = session.judge(std::move(response));
     if (!answer) return answer.exit;
     const json::value operation = answer.json();
-    const std::string state = text_of(operation, "state");
+    const std::string state = text_in(operation, "state");
     if (state == "running") {
-      const json::value* progress = operation.as_object().if_contains("progress");
+      const json::value* progress = find_field(operation, "progress");
       const double part =
           progress != nullptr && progress->is_number() ? progress->to_number<double>() : 0;
       session.show_progress(std::to_string(std::lround(100 * part)) +
-                            " %: " + text_of(operation, "detail"));
+                            " %: " + text_in(operation, "detail"));
       continue;
     }
     session.show_progress("");
     if (state == "done") return Exit::kOk;
-    const std::string detail = text_of(operation, "detail");
-    session.complain("operation " + id + " " + state + (detail.empty() ? "" : ": " + detail));
-    return Exit::kFailure;
+    const std::string detail = text_in(operation, "detail");
+    return session.fail(Exit::kFailure,
+                        "operation " + id + " " + state + (detail.empty() ? "" : ": " + detail));
   }
 }
 
 /// Sends a change and follows the operation until it ends, unless --no-wait is given.
 Exit change(Session& session, const Arguments& arguments, std::string method, std::string target,
             const json::value& body = nullptr) {
-  client::Request request;
-  request.method = std::move(method);
   // Ask for the operation's id at once, so that it is known even if the connection breaks later.
-  request.target = std::move(target) + "?wait=0s";
-  if (arguments.has("force")) request.target += "&force=true";
-  if (!body.is_null()) {
-    request.body = json::serialize(body);
-    request.content_type = "application/json";
-  }
-  const Answer answer = session.call(std::move(request));
+  target += arguments.has("force") ? "?wait=0s&force=true" : "?wait=0s";
+  const Answer answer = session.call(make_request(std::move(method), std::move(target), body));
   if (!answer) return answer.exit;
-  const std::string id = answer.response.body.empty() ? "" : text_of(answer.json(), "operation");
+  const std::string id = text_in(answer.json(), "operation");
   if (id.empty()) return Exit::kOk;  // Nothing had to change.
   if (!arguments.has("no-wait")) return follow(session, id, /*is_started=*/true);
   session.write(id + "\n");
   return Exit::kOk;
 }
 
-std::optional<std::string> members_target(Session& session, const Arguments& arguments) {
-  if (session.options().group.empty()) {
-    session.complain("name a group with --group");
-    return std::nullopt;
-  }
-  std::string target = "/v1/groups/" + session.options().group + "/members";
-  if (arguments.has("NODE")) target += "/" + client::percent_encode(arguments.text("NODE"));
-  return target;
+/// Changes the members of the group that --group names. `rest` follows their path.
+Exit change_members(Session& session, const Arguments& arguments, std::string method,
+                    const std::string& rest, const json::value& body = nullptr) {
+  if (!session.require_group()) return Exit::kUsage;
+  return change(session, arguments, std::move(method), session.keyspace() + "/members" + rest,
+                body);
+}
+
+std::string node_segment(const Arguments& arguments) {
+  return "/" + client::percent_encode(arguments.text("NODE"));
 }
 
 /// "1,2,3" are voters; "4:learner" is a learner.
@@ -136,16 +119,12 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
   }
   json::object body{{"id", *group}, {"members", *members}};
   if (!store->empty()) body["etcd"] = *store;
-  client::Request request;
-  request.method = "POST";
-  request.target = "/v1/groups?" + session.wait_parameter();
-  request.body = json::serialize(body);
-  request.content_type = "application/json";
-  const Answer answer = session.call(std::move(request));
+  const Answer answer =
+      session.call(make_request("POST", "/v1/groups?" + session.wait_parameter(), body));
   if (!answer) return answer.exit;
   if (answer.response.status == 202) {
-    session.complain("group " + std::to_string(*group) + " exists, but has no leader yet");
-    return Exit::kUnknown;
+    return session.fail(Exit::kUnknown,
+                        "group " + std::to_string(*group) + " exists, but has no leader yet");
   }
   return store->empty() ? Exit::kOk : show_endpoints(session, std::to_string(*group));
 }
@@ -154,12 +133,8 @@ Exit run_group_set(Session& session, const Arguments& arguments) {
   const Result<json::object> store = read_store_options(arguments);
   if (!store) return session.refuse_usage(store.status().message());
   if (store->empty()) return session.refuse_usage("as in: group set 7 --quota-bytes 1000000");
-  client::Request request;
-  request.method = "PATCH";
-  request.target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
-  request.body = json::serialize(json::object{{"etcd", *store}});
-  request.content_type = "application/json";
-  return session.call(std::move(request)).exit;
+  const std::string target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
+  return session.call(make_request("PATCH", target, json::object{{"etcd", *store}})).exit;
 }
 
 Exit run_group_delete(Session& session, const Arguments& arguments) {
@@ -175,10 +150,8 @@ Exit run_group_delete(Session& session, const Arguments& arguments) {
   // Not followed to the end of the operation: dead members clear their disks when they return, and
   // nobody waits for that.
   for (bool begun = false;; begun = true) {
-    client::Request request;
-    request.method = "DELETE";
-    request.target = target + "?" + session.wait_parameter();
-    const Answer answer = session.call(std::move(request));
+    const Answer answer =
+        session.call(make_request("DELETE", target + "?" + session.wait_parameter()));
     if (begun && answer.exit == Exit::kNotFound) return Exit::kOk;
     if (!answer || answer.response.status != 202) return answer.exit;
     session.show_progress("the members clear their disks");
@@ -188,16 +161,14 @@ Exit run_group_delete(Session& session, const Arguments& arguments) {
 Exit run_member_add(Session& session, const Arguments& arguments) {
   const auto node = parse_number(arguments.text("NODE"));
   if (!node) return session.refuse_usage("NODE is the number of a node");
-  const auto target = members_target(session, {});
-  if (!target) return Exit::kUsage;
   const char* type = arguments.has("learner") ? "learner" : "voter";
-  return change(session, arguments, "POST", *target, json::object{{"id", *node}, {"type", type}});
+  return change_members(session, arguments, "POST", "",
+                        json::object{{"id", *node}, {"type", type}});
 }
 
 Exit set_role(Session& session, const Arguments& arguments, const char* type) {
-  const auto target = members_target(session, arguments);
-  if (!target) return Exit::kUsage;
-  return change(session, arguments, "PATCH", *target, json::object{{"type", type}});
+  return change_members(session, arguments, "PATCH", node_segment(arguments),
+                        json::object{{"type", type}});
 }
 Exit run_member_promote(Session& session, const Arguments& arguments) {
   return set_role(session, arguments, "voter");
@@ -207,36 +178,30 @@ Exit run_member_demote(Session& session, const Arguments& arguments) {
 }
 
 Exit run_member_remove(Session& session, const Arguments& arguments) {
-  const auto target = members_target(session, arguments);
-  return target ? change(session, arguments, "DELETE", *target) : Exit::kUsage;
+  return change_members(session, arguments, "DELETE", node_segment(arguments));
 }
 
 Exit run_member_set(Session& session, const Arguments& arguments) {
   const auto members = parse_members(arguments.text("NODES"));
   if (!members) return session.refuse_usage("as in: member set 1,2,3:learner");
-  const auto target = members_target(session, {});
-  return target ? change(session, arguments, "PUT", *target, *members) : Exit::kUsage;
+  return change_members(session, arguments, "PUT", "", *members);
 }
 
 Exit run_snapshot_take(Session& session, const Arguments&) {
-  if (session.options().group.empty()) return session.refuse_usage("name a group with --group");
-  client::Request request;
-  request.method = "POST";
-  request.target = "/v1/groups/" + session.options().group + "/snapshot";
-  const Answer answer = session.call(std::move(request));
-  if (answer) session.show_card({{"index", "index"}}, answer.json());
-  return answer.exit;
+  if (!session.require_group()) return Exit::kUsage;
+  return session.show_card({{"index", "index"}},
+                           session.call(make_request("POST", session.keyspace() + "/snapshot")));
 }
 
 std::string node_target(const Arguments& arguments) {
-  return "/v1/nodes/" + client::percent_encode(arguments.text("NODE"));
+  return "/v1/nodes" + node_segment(arguments);
 }
 Exit run_node_drain(Session& session, const Arguments& arguments) {
   if (arguments.has("watch") && arguments.has("no-wait")) {
     return session.refuse_usage("--watch and --no-wait exclude each other");
   }
   const Exit exit = change(session, arguments, "POST", node_target(arguments) + "/drain");
-  if (exit == Exit::kOk && arguments.has("watch") && session.options().format == Format::kTable) {
+  if (exit == Exit::kOk && arguments.has("watch") && session.shows_tables()) {
     session.write("node " + arguments.text("NODE") + " is drained\n");
   }
   return exit;
@@ -250,11 +215,10 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
   const Answer known = session.get(node_target(arguments));
   if (!known) return known.exit;
   const json::value document = known.json();
-  const json::value* groups = document.as_object().if_contains("groups");
-  const size_t count = groups != nullptr && groups->is_array() ? groups->as_array().size() : 0;
+  const size_t count = list_in(document, "groups").size();
   if (!session.is_confirmed(
           arguments,
-          "Node " + node + " (" + text_of(document, "state") + ") will leave its " +
+          "Node " + node + " (" + text_in(document, "state") + ") will leave its " +
               std::to_string(count) +
               " explicit groups and all its ranges (other nodes take its place if there are any) "
               "and then the cluster. Its process will end.")) {
@@ -266,9 +230,8 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
 // -- Operations.
 
 Exit run_operation_list(Session& session, const Arguments&) {
-  const Answer answer = session.get("/v1/operations?limit=10000");
-  if (answer) session.show_rows(operation_columns(), answer.json(), "operations");
-  return answer.exit;
+  return session.show_rows(kOperationColumns, session.get("/v1/operations?limit=10000"),
+                           "operations");
 }
 
 Exit run_range_move(Session& session, const Arguments& arguments) {
@@ -287,22 +250,14 @@ Exit run_range_merge(Session& session, const Arguments& arguments) {
                 "/v1/ranges/" + client::percent_encode(arguments.text("RANGE")) + "/merge");
 }
 
-std::string operation_target(const Arguments& arguments) {
-  return "/v1/operations/" + client::percent_encode(arguments.text("ID"));
-}
 Exit run_operation_show(Session& session, const Arguments& arguments) {
-  const Answer answer = session.get(operation_target(arguments));
-  if (answer) session.show_card(operation_columns(), answer.json());
-  return answer.exit;
+  return session.show_card(kOperationColumns, session.get(operation_target(arguments.text("ID"))));
 }
 Exit run_operation_wait(Session& session, const Arguments& arguments) {
   return follow(session, arguments.text("ID"), /*is_started=*/false);
 }
 Exit run_operation_cancel(Session& session, const Arguments& arguments) {
-  client::Request request;
-  request.method = "DELETE";
-  request.target = operation_target(arguments);
-  return session.call(std::move(request)).exit;
+  return session.call(make_request("DELETE", operation_target(arguments.text("ID")))).exit;
 }
 
 }  // namespace

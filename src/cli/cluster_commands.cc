@@ -1,7 +1,5 @@
 // The commands cluster, node and health.
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <chrono>
 #include <string>
@@ -14,40 +12,31 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
-const std::vector<Column>& node_columns() {
-  static const std::vector<Column> columns = {
-      {"ID", "id"},           {"STATE", "state"},
-      {"API", "api_address"}, {"RAFT", "raft_address"},
-      {"VERSION", "version"}, {"GROUPS", "groups"},
-      {"LEADS", "leaders"},   {"FREE", "disk.free_bytes"},
-  };
-  return columns;
-}
+const std::vector<Column> kNodeColumns = {
+    {"ID", "id"},           {"STATE", "state"},
+    {"API", "api_address"}, {"RAFT", "raft_address"},
+    {"VERSION", "version"}, {"GROUPS", "groups"},
+    {"LEADS", "leaders"},   {"FREE", "disk.free_bytes"},
+};
 
 Exit run_cluster_status(Session& session, const Arguments&) {
-  const Answer answer = session.get("/v1/cluster");
-  if (!answer) return answer.exit;
-  session.show_card({{"cluster", "id"},
-                     {"nodes", "nodes"},
-                     {"groups", "groups"},
-                     {"registry leader", "registry_leader"},
-                     {"cluster version", "cluster_version"},
-                     {"answered by node", "node"},
-                     {"its program", "version"},
-                     {"its security", "security"}},
-                    answer.json());
-  return Exit::kOk;
+  return session.show_card({{"cluster", "id"},
+                            {"nodes", "nodes"},
+                            {"groups", "groups"},
+                            {"registry leader", "registry_leader"},
+                            {"cluster version", "cluster_version"},
+                            {"answered by node", "node"},
+                            {"its program", "version"},
+                            {"its security", "security"}},
+                           session.get("/v1/cluster"));
 }
 
 /// Only the fields whose change is worth another list: free space and ages change all the time.
 std::string state_of(const json::value& document) {
-  std::vector<Column> columns = node_columns();
+  std::vector<Column> columns = kNodeColumns;
   std::erase_if(columns, [](const Column& column) { return column.title == "FREE"; });
-  const json::value* nodes =
-      document.is_object() ? document.as_object().if_contains("nodes") : nullptr;
-  return nodes != nullptr && nodes->is_array() ? to_table(columns, nodes->as_array()) : "";
+  const json::array* nodes = find_list(document, "nodes");
+  return nodes != nullptr ? to_table(columns, *nodes) : "";
 }
 
 /// Runs until interrupted: prints the list again whenever a node has changed.
@@ -62,10 +51,10 @@ Exit watch_nodes(Session& session) {
     if (std::string state = state_of(document); answer && state != shown) {
       if (session.out_is_terminal()) {
         session.write(kClearScreen);
-      } else if (!shown.empty() && session.options().format == Format::kTable) {
+      } else if (!shown.empty() && session.shows_tables()) {
         session.write("\n");
       }
-      session.show_rows(node_columns(), document, "nodes");
+      session.show_rows(kNodeColumns, document, "nodes");
       session.flush();
       shown = std::move(state);
     }
@@ -75,27 +64,20 @@ Exit watch_nodes(Session& session) {
 
 Exit run_node_list(Session& session, const Arguments& arguments) {
   if (arguments.has("watch")) return watch_nodes(session);
-  const Answer answer = session.get("/v1/nodes?limit=10000");
-  if (answer) session.show_rows(node_columns(), answer.json(), "nodes");
-  return answer.exit;
+  return session.show_rows(kNodeColumns, session.get("/v1/nodes?limit=10000"), "nodes");
 }
 
 Exit run_node_show(Session& session, const Arguments& arguments) {
   const Answer answer = session.get("/v1/nodes?limit=10000");
   if (!answer) return answer.exit;
   const json::value document = answer.json();
-  const json::value* nodes =
-      document.is_object() ? document.as_object().if_contains("nodes") : nullptr;
-  if (nodes != nullptr && nodes->is_array()) {
-    for (const json::value& node : nodes->as_array()) {
-      const json::value* id = node.is_object() ? node.as_object().if_contains("id") : nullptr;
-      if (id == nullptr || json::serialize(*id) != arguments.text("ID")) continue;
-      session.show_card(node_columns(), node);
-      return Exit::kOk;
-    }
+  for (const json::value& node : list_in(document, "nodes")) {
+    const json::value* id = find_field(node, "id");
+    if (id == nullptr || json::serialize(*id) != arguments.text("ID")) continue;
+    session.show_card(kNodeColumns, node);
+    return Exit::kOk;
   }
-  session.complain("there is no node " + arguments.text("ID"));
-  return Exit::kNotFound;
+  return session.fail(Exit::kNotFound, "there is no node " + arguments.text("ID"));
 }
 
 void show_health(Session& session, const json::value& health) {
@@ -107,10 +89,8 @@ void show_health(Session& session, const json::value& health) {
                      {"suspect nodes", "nodes.suspect"},
                      {"dead nodes", "nodes.dead"}},
                     health);
-  if (session.options().format != Format::kTable) return;
-  const json::value* reasons = health.as_object().if_contains("reasons");
-  if (reasons == nullptr || !reasons->is_array()) return;
-  for (const json::value& reason : reasons->as_array()) {
+  if (!session.shows_tables()) return;
+  for (const json::value& reason : list_in(health, "reasons")) {
     session.write("- " + printable_message(std::string_view(reason.as_string())) + "\n");
   }
 }
@@ -122,9 +102,7 @@ Exit run_health(Session& session, const Arguments& arguments) {
     const bool goes_on = arguments.has("watch") || arguments.has("exit-when-healthy");
     if (!answer && !goes_on) return answer.exit;
     const json::value health = answer ? answer.json() : json::value(nullptr);
-    const json::value* status =
-        health.is_object() ? health.as_object().if_contains("status") : nullptr;
-    const bool well = status != nullptr && *status == "ok";
+    const bool well = text_in(health, "status") == "ok";
     if (const std::string text = json::serialize(health); answer && text != shown) {
       show_health(session, health);
       session.flush();

@@ -1,9 +1,5 @@
 // The commands group, member and leader.
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -12,61 +8,24 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
-const std::vector<Column>& member_columns() {
-  static const std::vector<Column> columns = {
-      {"NODE", "id"},     {"TYPE", "type"}, {"LEADER", "leader"},   {"STATE", "state"},
-      {"MATCH", "match"}, {"LAG", "lag"},   {"API", "api_address"},
-  };
-  return columns;
-}
-
-/// These commands need --group, because the sharded keyspace as a whole has no members.
-std::optional<std::string> group_target(Session& session, std::string_view rest) {
-  if (session.options().group.empty()) {
-    session.complain("name a group with --group");
-    return std::nullopt;
-  }
-  return "/v1/groups/" + session.options().group + std::string(rest);
-}
-
-Answer send(Session& session, std::string method, std::string target, const json::value& body) {
-  client::Request request;
-  request.method = std::move(method);
-  request.target = std::move(target);
-  if (!body.is_null()) {
-    request.body = json::serialize(body);
-    request.content_type = "application/json";
-  }
-  return session.call(std::move(request));
-}
+const std::vector<Column> kMemberColumns = {
+    {"NODE", "id"},     {"TYPE", "type"}, {"LEADER", "leader"},   {"STATE", "state"},
+    {"MATCH", "match"}, {"LAG", "lag"},   {"API", "api_address"},
+};
 
 Exit run_group_list(Session& session, const Arguments&) {
   json::array groups;
-  std::string token;
-  do {
-    const Answer answer =
-        session.get("/v1/groups?limit=1000" + (token.empty() ? "" : "&page_token=" + token));
-    if (!answer) return answer.exit;
-    const json::value page = answer.json();
-    if (!page.is_object() || !page.as_object().contains("groups")) {
-      session.complain("the answer is not a list of groups");
-      return Exit::kFailure;
-    }
-    for (const json::value& group : page.at("groups").as_array()) groups.push_back(group);
-    const json::value* next = page.as_object().if_contains("next_page_token");
-    token = next != nullptr ? std::string(next->as_string()) : "";
-  } while (!token.empty());
   bool has_stores = false;
-  for (json::value& group : groups) {
-    has_stores |= group.as_object().contains("etcd");
-    json::array nodes;
-    if (const json::value* members = group.as_object().if_contains("members")) {
-      for (const json::value& member : members->as_array()) nodes.push_back(member.at("id"));
+  Page page;
+  do {
+    page = session.get_page("/v1/groups?limit=1000" + page.next, "groups", "a list of groups");
+    if (page.exit != Exit::kOk) return page.exit;
+    for (json::value& group : page.items) {
+      has_stores |= group.as_object().contains("etcd");
+      group.as_object()["nodes"] = member_ids(group);
+      groups.push_back(std::move(group));
     }
-    group.as_object()["nodes"] = std::move(nodes);
-  }
+  } while (!page.next.empty());
   std::vector<Column> columns = {{"GROUP", "id"},       {"NODES", "nodes"}, {"LEADER", "leader"},
                                  {"ROLE HERE", "role"}, {"TERM", "term"},   {"APPLIED", "applied"}};
   if (has_stores) columns.push_back({"ETCD PORT", "etcd.port"});
@@ -107,43 +66,35 @@ Exit run_group_show(Session& session, const Arguments& arguments) {
                      {"bytes", "size_bytes"},
                      {"stopped", "stopped"}},
                     group);
-  if (session.options().format == Format::kTable) {
-    if (const json::value* store = group.as_object().if_contains("etcd"))
-      show_store(session, *store);
+  if (session.shows_tables()) {
+    if (const json::value* store = find_field(group, "etcd")) show_store(session, *store);
     session.write("\n");
-    session.show_rows(member_columns(), group, "members");
+    session.show_rows(kMemberColumns, group, "members");
   }
   return Exit::kOk;
 }
 
-Exit show_members(Session& session, const Answer& answer) {
-  if (answer) session.show_rows(member_columns(), answer.json(), "members");
-  return answer.exit;
-}
-
 Exit run_member_list(Session& session, const Arguments&) {
-  const auto target = group_target(session, "/members");
-  return target ? show_members(session, session.get(*target)) : Exit::kUsage;
+  if (!session.require_group()) return Exit::kUsage;
+  return session.show_rows(kMemberColumns, session.get(session.keyspace() + "/members"), "members");
 }
 
 Exit run_leader_show(Session& session, const Arguments&) {
-  const auto target = group_target(session, "");
-  if (!target) return Exit::kUsage;
-  const Answer answer = session.get(*target);
-  if (answer) session.show_card({{"leader", "leader"}, {"term", "term"}}, answer.json());
-  return answer.exit;
+  if (!session.require_group()) return Exit::kUsage;
+  return session.show_card({{"leader", "leader"}, {"term", "term"}},
+                           session.get(session.keyspace()));
 }
 
 Exit run_leader_transfer(Session& session, const Arguments& arguments) {
-  const auto target = group_target(session, "/leader");
-  if (!target) return Exit::kUsage;
+  if (!session.require_group()) return Exit::kUsage;
   json::object body;
   if (arguments.has("NODE")) {
     const auto node = parse_number(arguments.text("NODE"));
     if (!node) return session.refuse_usage("NODE is the number of a node");
     body["id"] = *node;
   }
-  return show_members(session, send(session, "POST", *target, body));
+  const Answer answer = session.call(make_request("POST", session.keyspace() + "/leader", body));
+  return session.show_rows(kMemberColumns, answer, "members");
 }
 
 }  // namespace

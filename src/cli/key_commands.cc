@@ -1,10 +1,7 @@
 // The commands get, put, del, scan, txn and watch.
 
 #include <absl/strings/escaping.h>
-#include <boost/json/array.hpp>
 
-#include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -20,16 +17,17 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
 const OptionSpec kConsistency = {"consistency", "HOW",
                                  "linearizable (default), lease, or local: possibly stale"};
 const OptionSpec kIfMatch = {"if-match", "ETAG",
                              "only if the last write of the key has this ETag; *: if there is one"};
 
-/// Makes a header field from an ETag as it is printed, with or without quotes.
-std::string etag_field(const std::string& etag) {
-  return etag == "*" || etag.starts_with('"') ? etag : "\"" + etag + "\"";
+/// Makes a header field from --if-match: an ETag as it is printed, with or without quotes.
+void add_if_match(client::Request& request, const Arguments& arguments) {
+  if (!arguments.has("if-match")) return;
+  const std::string& etag = arguments.text("if-match");
+  request.fields.push_back(
+      {"If-Match", etag == "*" || etag.starts_with('"') ? etag : "\"" + etag + "\""});
 }
 
 std::string without_quotes(std::string_view etag) {
@@ -37,8 +35,10 @@ std::string without_quotes(std::string_view etag) {
   return std::string(etag);
 }
 
-std::string key_target(const Session& session, const std::string& key) {
-  return session.keyspace() + "/kv/" + client::percent_encode(key);
+client::Request key_request(std::string method, const Session& session,
+                            const Arguments& arguments) {
+  return make_request(std::move(method),
+                      session.keyspace() + "/kv/" + client::percent_encode(arguments.text("KEY")));
 }
 
 void add_parameter(std::string& target, std::string_view name, const std::string& value) {
@@ -54,12 +54,11 @@ void add_key_parameter(std::string& target, std::string_view name, const std::st
 }
 
 Exit run_get(Session& session, const Arguments& arguments) {
-  client::Request request;
-  request.target = key_target(session, arguments.text("KEY"));
+  client::Request request = key_request("GET", session, arguments);
   if (arguments.has("consistency")) {
     add_parameter(request.target, "consistency", arguments.text("consistency"));
   }
-  const bool is_document = session.options().format != Format::kTable;
+  const bool is_document = !session.shows_tables();
   if (is_document) request.fields.push_back({"Accept", "application/json"});
   const Answer answer =
       is_document ? session.read(std::move(request)) : session.call(std::move(request));
@@ -69,11 +68,7 @@ Exit run_get(Session& session, const Arguments& arguments) {
                          ? "that is in the sharded keyspace; --group looks into a group"
                          : "that is in group " + group + ", as --group or MULTIRAFTCTL_GROUP says");
   }
-  if (!answer) return answer.exit;
-  if (is_document) {
-    session.show_card({}, answer.json());
-    return Exit::kOk;
-  }
+  if (!answer || is_document) return session.show_card({}, answer);
   const std::string& value = answer.response.body;
   if (session.out_is_terminal()) {
     session.write(printable_lines(value) + (value.ends_with('\n') ? "" : "\n"));
@@ -84,9 +79,7 @@ Exit run_get(Session& session, const Arguments& arguments) {
 }
 
 Exit run_put(Session& session, const Arguments& arguments) {
-  client::Request request;
-  request.method = "PUT";
-  request.target = key_target(session, arguments.text("KEY"));
+  client::Request request = key_request("PUT", session, arguments);
   request.content_type = "application/octet-stream";
   request.body = arguments.text("VALUE");
   if (request.body == "-") {
@@ -95,13 +88,11 @@ Exit run_put(Session& session, const Arguments& arguments) {
     request.body = std::move(*input);
   }
   if (arguments.has("ttl")) add_parameter(request.target, "ttl", arguments.text("ttl"));
-  if (arguments.has("if-match")) {
-    request.fields.push_back({"If-Match", etag_field(arguments.text("if-match"))});
-  }
+  add_if_match(request, arguments);
   if (arguments.has("if-none-match")) request.fields.push_back({"If-None-Match", "*"});
   const Answer answer = session.call(std::move(request));
-  if (answer && session.options().format != Format::kTable) {
-    session.show_card({}, json::object{{"etag", without_quotes(answer.response.field("ETag"))}});
+  if (answer) {
+    session.show("", json::object{{"etag", without_quotes(answer.response.field("ETag"))}});
   }
   return answer.exit;
 }
@@ -114,24 +105,18 @@ Exit delete_by_prefix(Session& session, const Arguments& arguments) {
       !session.is_confirmed(arguments, "The prefix is empty: this deletes ALL keys of " + place)) {
     return Exit::kUsage;
   }
-  client::Request request;
-  request.method = "DELETE";
-  request.target = session.keyspace() + "/kv";
-  add_key_parameter(request.target, "prefix", arguments.text("KEY"));
-  return session.call(std::move(request)).exit;
+  std::string target = session.keyspace() + "/kv";
+  add_key_parameter(target, "prefix", arguments.text("KEY"));
+  return session.call(make_request("DELETE", std::move(target))).exit;
 }
 
 Exit run_del(Session& session, const Arguments& arguments) {
   if (arguments.has("prefix")) return delete_by_prefix(session, arguments);
-  client::Request request;
-  request.method = "DELETE";
-  request.target = key_target(session, arguments.text("KEY"));
-  if (arguments.has("if-match")) {
-    request.fields.push_back({"If-Match", etag_field(arguments.text("if-match"))});
-  }
+  client::Request request = key_request("DELETE", session, arguments);
+  add_if_match(request, arguments);
   const Answer answer = session.call(std::move(request));
-  if (answer && session.options().format != Format::kTable) {
-    session.show_card({}, json::object{{"deleted", answer.response.field("Multiraft-Deleted")}});
+  if (answer) {
+    session.show("", json::object{{"deleted", answer.response.field("Multiraft-Deleted")}});
   }
   return answer.exit;
 }
@@ -140,12 +125,9 @@ Exit count_keys(Session& session, std::string target) {
   add_parameter(target, "count_only", "true");
   const Answer answer = session.get(std::move(target));
   if (!answer) return answer.exit;
-  json::value document = answer.json();
-  if (session.options().format == Format::kTable) {
-    session.write(to_json(document.as_object()["count"]));
-  } else {
-    session.show_card({}, document);
-  }
+  const json::value document = answer.json();
+  const json::value* count = find_field(document, "count");
+  session.show(to_json(count != nullptr ? *count : json::value()), document);
   return Exit::kOk;
 }
 
@@ -171,69 +153,49 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   }
   if (arguments.has("keys-only")) add_parameter(target, "keys_only", "true");
 
-  std::string page_token;
+  Page page;
   do {
-    std::string page = target;
-    add_parameter(page, "limit", std::to_string(std::min<uint64_t>(left, 1000)));
+    std::string query = target;
+    add_parameter(query, "limit", std::to_string(std::min<uint64_t>(left, 1000)));
     // A token takes the place of the start.
-    if (!page_token.empty()) {
-      add_parameter(page, "page_token", page_token);
-    } else if (arguments.has("start")) {
-      add_key_parameter(page, "start", arguments.text("start"));
+    if (page.next.empty() && arguments.has("start")) {
+      add_key_parameter(query, "start", arguments.text("start"));
     }
-    const Answer answer = session.get(std::move(page));
-    if (!answer) return answer.exit;
-    const json::value document = answer.json();
-    const json::value* items =
-        document.is_object() ? document.as_object().if_contains("items") : nullptr;
-    if (items == nullptr || !items->is_array()) {
-      session.complain("the answer is not a page of keys");
-      return Exit::kFailure;
-    }
-    for (const json::value& item : items->as_array()) {
-      if (session.options().format != Format::kTable) {
+    page = session.get_page(query + page.next, "items", "a page of keys");
+    if (page.exit != Exit::kOk) return page.exit;
+    for (const json::value& item : page.items) {
+      if (!session.shows_tables()) {
         session.show_item(item);
       } else {
-        session.write(printable(bytes_of(item, "key")));
+        session.write(printable(bytes_in(item, "key")));
         if (!arguments.has("keys-only")) {
-          session.write("\t" + printable(bytes_of(item, "value")));
+          session.write("\t" + printable(bytes_in(item, "value")));
         }
         session.write("\n");
       }
     }
-    left -= std::min<uint64_t>(left, items->as_array().size());
-    const json::value* next = document.as_object().if_contains("next_page_token");
-    page_token = next != nullptr ? std::string(next->as_string()) : "";
-  } while (!page_token.empty() && left > 0);
+    left -= std::min<uint64_t>(left, page.items.size());
+  } while (!page.next.empty() && left > 0);
   return Exit::kOk;
 }
 
 Exit run_txn(Session& session, const Arguments& arguments) {
   auto text = read_input(arguments.text("FILE"));
   if (!text) return session.refuse_usage(text.status().message());
-  client::Request request;
-  request.method = "POST";
-  request.target = session.keyspace() + "/txn";
-  request.content_type = "application/json";
-  request.body = std::move(*text);
-  const Answer answer = session.call(std::move(request));
+  const Answer answer = session.call(make_post(session.keyspace() + "/txn", std::move(*text)));
   if (!answer) return answer.exit;
   const json::value document = answer.json();
-  const bool is_yaml = session.options().format == Format::kYaml;
-  session.write(is_yaml ? to_yaml(document) : to_json(document));
-  const json::value* succeeded =
-      document.is_object() ? document.as_object().if_contains("succeeded") : nullptr;
-  const bool held = succeeded == nullptr || !succeeded->is_bool() || succeeded->as_bool();
-  return held ? Exit::kOk : Exit::kPrecondition;
+  session.show(to_json(document), document);
+  const json::value* succeeded = find_field(document, "succeeded");
+  return succeeded != nullptr && *succeeded == false ? Exit::kPrecondition : Exit::kOk;
 }
 
 void print_event(Session& session, const ServerEvent& event) {
-  boost::system::error_code error;
-  const json::value data = json::parse(event.data, error);
-  if (error || !data.is_object()) return;
-  if (session.options().format == Format::kTable) {
-    session.write(event.name + "\t" + printable(bytes_of(data, "key")) + "\t" +
-                  printable(bytes_of(data, "value")) + "\n");
+  const json::value data = parse_json(event.data);
+  if (!data.is_object()) return;
+  if (session.shows_tables()) {
+    session.write(event.name + "\t" + printable(bytes_in(data, "key")) + "\t" +
+                  printable(bytes_in(data, "value")) + "\n");
   } else {
     json::object line = data.as_object();
     line["event"] = event.name;
@@ -245,12 +207,10 @@ void print_event(Session& session, const ServerEvent& event) {
 
 /// Only the last change of an index has the index as its id, but all have it as their etag.
 ServerEvent with_own_index(ServerEvent event) {
-  boost::system::error_code error;
-  const json::value data = json::parse(event.data, error);
-  if (error || !data.is_object()) return event;
-  if (std::string etag = bytes_of(data, "etag"); !etag.empty()) event.id = std::move(etag);
+  const json::value data = parse_json(event.data);
+  if (std::string etag = bytes_in(data, "etag"); !etag.empty()) event.id = std::move(etag);
   // Except the values of transactions across ranges, which name their index.
-  if (std::string index = bytes_of(data, "index"); !index.empty()) event.id = std::move(index);
+  if (std::string index = bytes_in(data, "index"); !index.empty()) event.id = std::move(index);
   return event;
 }
 
@@ -301,8 +261,7 @@ Exit run_watch(Session& session, const Arguments& arguments) {
   std::string merged_id;  // Replaces `position` once the keys are in several ranges.
   bool has_begun = false;
   for (;;) {
-    client::Request request;
-    request.target = target;
+    client::Request request = make_request("GET", target);
     if (!merged_id.empty()) {
       request.fields.push_back({"Last-Event-ID", merged_id});
     } else if (const auto after = position.resume(); after && has_begun) {

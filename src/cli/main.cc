@@ -17,8 +17,8 @@ int run(int argc, const char* const* argv) {
   const CommandLine line = parse_command_line(argc, argv);
   if (line.command == nullptr) {
     if (line.exit == Exit::kOk) {
-      write_or_exit(line.text, stdout, stderr);
-      flush_or_exit(stdout, stderr);
+      write_or_exit(line.text, stdout);
+      flush_or_exit(stdout);
     } else {
       std::fputs(printable_lines(line.text).c_str(), stderr);
     }
@@ -28,14 +28,14 @@ int run(int argc, const char* const* argv) {
   // MULTIRAFTCTL_SECURITY_DIR may name the very directory that is about to be created.
   if (line.command->name.starts_with("security ")) globals.set("security-dir", "");
   auto options = Session::read_options(globals);
-  auto client = options ? client::Client::create(options->client_options())
+  auto client = options ? client::Client::create(options->client)
                         : Result<std::unique_ptr<client::Client>>(options.status());
   if (!client) {
     std::fprintf(stderr, "multiraftctl: %s\n",
                  printable_message(client.status().message()).c_str());
     return static_cast<int>(Exit::kUsage);
   }
-  Session session(std::move(*options), std::move(*client), stdout, stderr);
+  Session session(std::move(*options), std::move(*client));
   const Exit exit = line.command->run(session, line.arguments);
   session.flush();
   return static_cast<int>(exit);

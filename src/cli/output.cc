@@ -7,10 +7,10 @@
 #include <cmath>
 #include <cstdio>
 
+#include "cli/documents.h"
+
 namespace multiraft::cli {
 namespace {
-
-namespace json = boost::json;
 
 struct Character {
   uint32_t code = 0;
@@ -85,19 +85,6 @@ std::string serialize_safely(const json::value& value) {
   return out;
 }
 
-/// Finds "disk.free_bytes" in {"disk":{"free_bytes":1}}. Null if it is absent.
-const json::value* find(const json::value& value, std::string_view path) {
-  const json::value* at = &value;
-  while (!path.empty()) {
-    if (!at->is_object()) return nullptr;
-    const size_t dot = std::min(path.find('.'), path.size());
-    at = at->as_object().if_contains({path.data(), dot});
-    if (at == nullptr) return nullptr;
-    path.remove_prefix(std::min(dot + 1, path.size()));
-  }
-  return at;
-}
-
 /// Sentences may contain commas, so `between_sentences` separates them.
 std::string list_text(const json::array& items, std::string_view between_sentences) {
   std::string list;
@@ -111,7 +98,7 @@ std::string list_text(const json::array& items, std::string_view between_sentenc
 }
 
 std::string cell(const json::value& row, const Column& column, std::string_view between_sentences) {
-  const json::value* value = find(row, column.field);
+  const json::value* value = find_field(row, column.field);
   if (value == nullptr || value->is_null()) return "-";
   if (value->is_string()) {
     const std::string text = printable(std::string_view(value->as_string()));

@@ -2,9 +2,6 @@
 
 #include <absl/strings/escaping.h>
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <string>
 #include <utility>
 
@@ -14,19 +11,8 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
-client::Request put_request(std::string target, const json::object& body) {
-  client::Request request;
-  request.method = "PUT";
-  request.target = std::move(target);
-  request.content_type = "application/json";
-  request.body = json::serialize(body);
-  return request;
-}
-
 Exit put(Session& session, std::string target, const json::object& body) {
-  return session.call(put_request(std::move(target), body)).exit;
+  return session.call(make_request("PUT", std::move(target), body)).exit;
 }
 
 Exit show_status(Session& session, const Answer& answer) {
@@ -41,7 +27,7 @@ Exit show_status(Session& session, const Answer& answer) {
                      {"unmet ranges", "unmet_ranges"},
                      {"unmet rules", "unmet_rules"}},
                     status);
-  if (session.options().format != Format::kTable) return Exit::kOk;
+  if (!session.shows_tables()) return Exit::kOk;
   session.write("\n");
   session.show_rows({{"NODE", "id"},
                      {"LABELS", "labels"},
@@ -62,8 +48,8 @@ Exit run_status(Session& session, const Arguments&) {
   return show_status(session, session.get("/v1/placement"));
 }
 Exit run_force(Session& session, const Arguments&) {
-  return show_status(session,
-                     session.call(put_request("/v1/placement", json::object{{"force", true}})));
+  return show_status(
+      session, session.call(make_request("PUT", "/v1/placement", json::object{{"force", true}})));
 }
 Exit run_pause(Session& session, const Arguments&) {
   return put(session, "/v1/placement", json::object{{"paused", true}});
@@ -73,20 +59,17 @@ Exit run_resume(Session& session, const Arguments&) {
 }
 
 Exit run_rule_list(Session& session, const Arguments&) {
-  const Answer answer = session.get("/v1/placement/rules");
-  if (!answer) return answer.exit;
-  session.show_rows({{"RULE", "id"},
-                     {"PRIORITY", "priority"},
-                     {"START", "start"},
-                     {"END", "end"},
-                     {"VOTERS", "voters"},
-                     {"LEARNERS", "learners"},
-                     {"CONSTRAINTS", "constraints"},
-                     {"SPREAD", "spread"},
-                     {"ISOLATION", "isolation"},
-                     {"LEADERS", "leaders"}},
-                    answer.json(), "rules");
-  return Exit::kOk;
+  return session.show_rows({{"RULE", "id"},
+                            {"PRIORITY", "priority"},
+                            {"START", "start"},
+                            {"END", "end"},
+                            {"VOTERS", "voters"},
+                            {"LEARNERS", "learners"},
+                            {"CONSTRAINTS", "constraints"},
+                            {"SPREAD", "spread"},
+                            {"ISOLATION", "isolation"},
+                            {"LEADERS", "leaders"}},
+                           session.get("/v1/placement/rules"), "rules");
 }
 
 std::string rule_target(const Arguments& arguments) {
@@ -122,10 +105,7 @@ Exit run_rule_set(Session& session, const Arguments& arguments) {
 }
 
 Exit run_rule_remove(Session& session, const Arguments& arguments) {
-  client::Request request;
-  request.method = "DELETE";
-  request.target = rule_target(arguments);
-  return session.call(std::move(request)).exit;
+  return session.call(make_request("DELETE", rule_target(arguments))).exit;
 }
 
 }  // namespace

@@ -2,9 +2,6 @@
 
 #include <absl/strings/escaping.h>
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <string>
 #include <utility>
 
@@ -13,16 +10,10 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
 /// A border as it appears in a table. Keys that are not text arrive as base64.
-std::string border_of(const json::object& range, std::string_view name, std::string_view if_empty) {
-  std::string key;
-  if (const json::value* text = range.if_contains({name.data(), name.size()})) {
-    key = std::string(text->as_string());
-  } else if (const json::value* encoded = range.if_contains(std::string(name) + "_base64")) {
-    absl::Base64Unescape({encoded->as_string().data(), encoded->as_string().size()}, &key);
-  }
+std::string border_of(const json::value& range, const std::string& name,
+                      std::string_view if_empty) {
+  const std::string key = bytes_in(range, name);
   return key.empty() ? std::string(if_empty) : "\"" + printable(key) + "\"";
 }
 
@@ -30,57 +21,33 @@ std::string border_of(const json::object& range, std::string_view name, std::str
 void make_readable(json::value& range) {
   if (!range.is_object()) return;
   json::object& fields = range.as_object();
-  fields["from"] = border_of(fields, "start", "(first key)");
-  fields["to"] = border_of(fields, "end", "(last key)");
-  json::array nodes;
-  if (const json::value* members = fields.if_contains("members"); members && members->is_array()) {
-    for (const json::value& member : members->as_array()) nodes.push_back(member.at("id"));
-  }
-  fields["nodes"] = std::move(nodes);
+  fields["from"] = border_of(range, "start", "(first key)");
+  fields["to"] = border_of(range, "end", "(last key)");
+  fields["nodes"] = member_ids(range);
 }
 
-const std::vector<Column>& replica_columns() {
-  static const std::vector<Column> columns = {{"NODE", "id"},
-                                              {"TYPE", "type"},
-                                              {"LEADER", "leader"},
-                                              {"LAG", "lag"},
-                                              {"API", "api_address"}};
-  return columns;
-}
+const std::vector<Column> kReplicaColumns = {
+    {"NODE", "id"}, {"TYPE", "type"}, {"LEADER", "leader"}, {"LAG", "lag"}, {"API", "api_address"}};
 
-const std::vector<Column>& range_columns() {
-  static const std::vector<Column> columns = {{"RANGE", "id"},      {"FROM", "from"},
-                                              {"TO", "to"},         {"VERSION", "version"},
-                                              {"LEADER", "leader"}, {"NODES", "nodes"}};
-  return columns;
-}
+const std::vector<Column> kRangeColumns = {{"RANGE", "id"},      {"FROM", "from"},
+                                           {"TO", "to"},         {"VERSION", "version"},
+                                           {"LEADER", "leader"}, {"NODES", "nodes"}};
 
 Exit run_range_list(Session& session, const Arguments& arguments) {
   json::array ranges;
-  std::string token;
+  Page page;
   do {
-    std::string target = "/v1/ranges?limit=1000";
-    if (arguments.has("key")) {
-      target = "/v1/ranges?key=" + client::percent_encode(arguments.text("key"));
-    } else if (!token.empty()) {
-      target += "&page_token=" + token;
-    }
-    const Answer answer = session.get(std::move(target));
-    if (!answer) return answer.exit;
-    json::value page = answer.json();
-    json::value* list = page.is_object() ? page.as_object().if_contains("ranges") : nullptr;
-    if (list == nullptr || !list->is_array()) {
-      session.complain("the answer is not a list of ranges");
-      return Exit::kFailure;
-    }
-    for (json::value& range : list->as_array()) {
-      if (session.options().format == Format::kTable) make_readable(range);
+    const std::string query = arguments.has("key")
+                                  ? "key=" + client::percent_encode(arguments.text("key"))
+                                  : "limit=1000" + page.next;
+    page = session.get_page("/v1/ranges?" + query, "ranges", "a list of ranges");
+    if (page.exit != Exit::kOk) return page.exit;
+    for (json::value& range : page.items) {
+      if (session.shows_tables()) make_readable(range);
       ranges.push_back(std::move(range));
     }
-    const json::value* next = page.as_object().if_contains("next_page_token");
-    token = next != nullptr ? std::string(next->as_string()) : "";
-  } while (!token.empty());
-  std::vector<Column> columns = range_columns();
+  } while (!page.next.empty());
+  std::vector<Column> columns = kRangeColumns;
   columns.push_back({"SIZE", "size_bytes"});
   columns.push_back({"WRITES/S", "writes_per_s"});
   columns.push_back({"READS/S", "reads_per_s"});
@@ -94,8 +61,7 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
       session.get("/v1/ranges/" + client::percent_encode(arguments.text("RANGE")));
   if (!answer) return answer.exit;
   json::value range = answer.json();
-  const bool is_table = session.options().format == Format::kTable;
-  if (is_table) make_readable(range);
+  if (session.shows_tables()) make_readable(range);
   session.show_card({{"range", "id"},
                      {"from", "from"},
                      {"to", "to"},
@@ -113,11 +79,10 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
                      {"operation", "operation"},
                      {"locks", "locks.count"}},
                     range);
-  if (is_table) {
+  if (session.shows_tables()) {
     session.write("\n");
-    session.show_rows(replica_columns(), range, "members");
-    if (const json::value* locks =
-            range.is_object() ? range.get_object().if_contains("locks") : nullptr) {
+    session.show_rows(kReplicaColumns, range, "members");
+    if (const json::value* locks = find_field(range, "locks")) {
       session.write("\n");
       session.show_rows({{"LOCKED KEY", "key"},
                          {"HOME", "home"},
@@ -130,26 +95,20 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
 }
 
 Exit run_range_split(Session& session, const Arguments& arguments) {
-  client::Request request;
-  request.method = "POST";
-  request.target = "/v1/ranges/split";
-  request.content_type = "application/json";
-  std::string key;
-  absl::Base64Escape(arguments.text("KEY"), &key);
+  const std::string key = absl::Base64Escape(arguments.text("KEY"));
   json::object body{{"keys_base64", json::array{key}}};
   if (arguments.has("sticky")) {
     const auto seconds = parse_number(arguments.text("sticky"));
     if (!seconds) return session.refuse_usage("--sticky takes a number of seconds");
     body["sticky_seconds"] = *seconds;
   }
-  request.body = json::serialize(body);
-  const Answer answer = session.call(std::move(request));
+  const Answer answer = session.call(make_request("POST", "/v1/ranges/split", body));
   if (!answer) return answer.exit;
   json::value document = answer.json();
-  if (session.options().format == Format::kTable) {
+  if (session.shows_tables()) {
     for (json::value& range : document.at("ranges").as_array()) make_readable(range);
   }
-  session.show_rows(range_columns(), document, "ranges");
+  session.show_rows(kRangeColumns, document, "ranges");
   return Exit::kOk;
 }
 

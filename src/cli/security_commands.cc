@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <boost/json/object.hpp>
 #include <optional>
 #include <string>
 
@@ -35,10 +34,8 @@ Exit run_security_init(Session& session, const Arguments& arguments) {
   if (directory.empty()) return session.refuse_usage("DIR is empty");
   const Status made = security::create_directory(*env::make_posix_environment(), directory);
   if (!made) return explain_security_failure(session, made);
-  session.show_card(
-      {{"directory", "directory"}, {"next", "next"}},
-      boost::json::object{{"directory", directory},
-                          {"next", "copy it to every node, and start them with -security_dir"}});
+  session.show_fields({{"directory", directory},
+                       {"next", "copy it to every node, and start them with -security_dir"}});
   return Exit::kOk;
 }
 
@@ -51,10 +48,9 @@ Exit run_security_cert(Session& session, const Arguments& arguments) {
   const auto expires = security::issue_client_certificate(
       *env::make_posix_environment(), arguments.text("DIR"), {user, folder, *days});
   if (!expires) return explain_security_failure(session, expires.status());
-  session.show_card({{"certificate", "certificate"}, {"key", "key"}, {"expires", "expires"}},
-                    boost::json::object{{"certificate", folder + "/" + user + ".crt"},
-                                        {"key", folder + "/" + user + ".key"},
-                                        {"expires", *expires}});
+  session.show_fields({{"certificate", folder + "/" + user + ".crt"},
+                       {"key", folder + "/" + user + ".key"},
+                       {"expires", *expires}});
   return Exit::kOk;
 }
 
@@ -69,18 +65,14 @@ Exit run_security_tenant(Session& session, const Arguments& arguments) {
   const auto expires =
       security::issue_client_certificate(*env, directory, {"client", directory, *days});
   if (!expires) return explain_security_failure(session, expires.status());
-  session.show_card({{"authority", "authority"},
-                     {"certificate", "certificate"},
-                     {"key", "key"},
-                     {"expires", "expires"}},
-                    boost::json::object{{"authority", directory + "/client-ca.crt"},
-                                        {"certificate", directory + "/client.crt"},
-                                        {"key", directory + "/client.key"},
-                                        {"expires", *expires}});
+  session.show_fields({{"authority", directory + "/client-ca.crt"},
+                       {"certificate", directory + "/client.crt"},
+                       {"key", directory + "/client.key"},
+                       {"expires", *expires}});
   return Exit::kOk;
 }
 
-boost::json::object describe_rotation(security::RotationStep step) {
+json::object describe_rotation(security::RotationStep step) {
   const char* done = "only the new authority, gossip key and admin token are left";
   const char* next = "copy the directory to every node; then the rotation is complete";
   if (step == security::RotationStep::kTrustNew) {
@@ -107,14 +99,15 @@ Exit run_security_rotate(Session& session, const Arguments& arguments) {
   if (!step) return explain_security_failure(session, step.status());
   const std::string number = std::to_string(static_cast<int>(*step));
   if (arguments.has("step") && arguments.text("step") != number) {
-    session.complain("the next step of " + directory + " is " + number + "; nothing was changed");
-    return Exit::kPrecondition;
+    return session.fail(Exit::kPrecondition, "the next step of " + directory + " is " + number +
+                                                 "; nothing was changed");
   }
   if (belongs_to_another_user(directory + "/" + security::kAuthorityKeyFile)) {
-    session.complain("the files in " + directory +
-                     " belong to another user; nothing was changed. Run this as that user, for "
-                     "example with `sudo -u multiraft`");
-    return Exit::kPrecondition;
+    return session.fail(
+        Exit::kPrecondition,
+        "the files in " + directory +
+            " belong to another user; nothing was changed. Run this as that user, for "
+            "example with `sudo -u multiraft`");
   }
   const Status taken = security::take_rotation_step(*env, directory);
   if (!taken) return explain_security_failure(session, taken);

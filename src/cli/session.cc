@@ -1,10 +1,8 @@
 #include "cli/session.h"
 
-#include <absl/strings/escaping.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
 #include <cerrno>
 #include <charconv>
 #include <cstdlib>
@@ -18,23 +16,14 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
-std::string_view field(const json::value& problem, std::string_view name) {
-  if (!problem.is_object()) return {};
-  const json::value* value = problem.as_object().if_contains({name.data(), name.size()});
-  if (value == nullptr || !value->is_string()) return {};
-  return {value->as_string().data(), value->as_string().size()};
-}
-
 Status wrong(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 /// Any thread may write, also from within a call that never returns, so this ends the process.
-[[noreturn]] void end_without_output(std::FILE* err) {
+[[noreturn]] void end_without_output() {
   // A reader that has seen enough, such as `head`, needs no message.
   if (errno != EPIPE) {
-    std::fprintf(err, "multiraftctl: cannot write the output: %s\n", std::strerror(errno));
-    std::fflush(err);
+    std::fprintf(stderr, "multiraftctl: cannot write the output: %s\n", std::strerror(errno));
+    std::fflush(stderr);
   }
   std::_Exit(static_cast<int>(Exit::kFailure));
 }
@@ -48,26 +37,20 @@ Exit exit_of_foreign(int http_status) {
 
 }  // namespace
 
-void write_or_exit(std::string_view text, std::FILE* out, std::FILE* err) {
-  if (std::fwrite(text.data(), 1, text.size(), out) != text.size()) end_without_output(err);
+void write_or_exit(std::string_view text, std::FILE* out) {
+  if (std::fwrite(text.data(), 1, text.size(), out) != text.size()) end_without_output();
 }
 
-void flush_or_exit(std::FILE* out, std::FILE* err) {
-  if (std::fflush(out) != 0 || std::ferror(out) != 0) end_without_output(err);
-}
-
-json::value Answer::json() const {
-  boost::system::error_code error;
-  json::value value = json::parse(response.body, error);
-  return error ? json::value() : value;
+void flush_or_exit(std::FILE* out) {
+  if (std::fflush(out) != 0 || std::ferror(out) != 0) end_without_output();
 }
 
 Result<Session::Options> Session::read_options(const Arguments& arguments) {
   Options options;
   for (const std::string_view endpoint : typed_list(arguments.text("endpoints"))) {
-    if (!endpoint.empty()) options.endpoints.emplace_back(endpoint);
+    if (!endpoint.empty()) options.client.endpoints.emplace_back(endpoint);
   }
-  if (options.endpoints.empty()) options.endpoints = {"localhost:9090"};
+  if (options.client.endpoints.empty()) options.client.endpoints = {"localhost:9090"};
 
   const std::string& format = arguments.text("output");
   if (format == "json") {
@@ -82,37 +65,25 @@ Result<Session::Options> Session::read_options(const Arguments& arguments) {
     if (!seconds || *seconds == 0 || *seconds > 86'400) {
       return wrong("--timeout must be a number of seconds from 1 to 86400");
     }
-    options.timeout_ms = static_cast<int64_t>(*seconds) * 1000;
+    options.client.timeout_ms = static_cast<int64_t>(*seconds) * 1000;
   }
   options.group = arguments.text("group");
   if (!options.group.empty() && !parse_number(options.group)) {
     return wrong("--group must be the number of a group, not \"" + options.group + "\"");
   }
-  MR_RETURN_IF_ERROR(read_credentials(arguments, options.credentials));
+  MR_RETURN_IF_ERROR(read_credentials(arguments, options.client));
   return options;
 }
 
-client::Options Session::Options::client_options() const {
-  client::Options options = credentials;
-  options.endpoints = endpoints;
-  options.timeout_ms = timeout_ms;
-  return options;
-}
-
-Session::Session(Options options, std::unique_ptr<client::Client> client, std::FILE* out,
-                 std::FILE* err)
-    : options_(std::move(options)), client_(std::move(client)), out_(out), err_(err) {}
-
-Answer Session::call(client::Request request, client::BodySink sink) {
-  if (request.method == "GET") return judge(client_->call(std::move(request), std::move(sink)));
+Answer Session::call(client::Request request) {
+  if (request.method == "GET") return judge(client_->call(std::move(request)));
   // A write to an endpoint that hangs would end in doubt. A read can pass over it, and the client
   // then stays with the one that has answered.
-  if (options_.endpoints.size() > 1 && !std::exchange(has_chosen_endpoint_, true)) {
-    client::Request probe;
-    probe.target = "/livez";
-    if (auto alive = client_->call(std::move(probe)); !alive) return judge(std::move(alive));
+  if (options_.client.endpoints.size() > 1 && !std::exchange(has_chosen_endpoint_, true)) {
+    auto alive = client_->call(make_request("GET", "/livez"));
+    if (!alive) return judge(std::move(alive));
   }
-  return conclude(client_->call(std::move(request), std::move(sink)), /*is_write=*/true);
+  return conclude(client_->call(std::move(request)), /*is_write=*/true);
 }
 
 Answer Session::judge(Result<client::Response> response) {
@@ -146,19 +117,35 @@ Answer Session::read(client::Request request) {
   return answer;
 }
 
-Answer Session::get(std::string target) {
-  client::Request request;
-  request.target = std::move(target);
-  return read(std::move(request));
+Page Session::get_page(std::string target, std::string_view field, std::string_view what) {
+  const Answer answer = get(std::move(target));
+  if (!answer) return {answer.exit};
+  json::value page = answer.json();
+  json::array* items = find_list(page, field);
+  if (items == nullptr) return {fail(Exit::kFailure, "the answer is not " + std::string(what))};
+  const std::string token = client::percent_encode(text_in(page, "next_page_token"));
+  return {Exit::kOk, std::move(*items), token.empty() ? "" : "&page_token=" + token};
+}
+
+json::value Session::peek(std::string target) {
+  client::Request request = make_request("GET", std::move(target));
+  request.retry = false;
+  const auto response = client_->call(std::move(request));
+  return response ? parse_json(response->body) : json::value();
 }
 
 std::string Session::keyspace() const {
   return options_.group.empty() ? "/v1" : "/v1/groups/" + options_.group;
 }
 
+bool Session::require_group() {
+  if (options_.group.empty()) complain("name a group with --group");
+  return !options_.group.empty();
+}
+
 std::string Session::wait_parameter() const {
   constexpr int64_t kWaitMaxMs = 300'000;  // Servers refuse more.
-  return "wait=" + std::to_string(std::min(options_.timeout_ms * 2 / 3, kWaitMaxMs)) + "ms";
+  return "wait=" + std::to_string(std::min(options_.client.timeout_ms * 2 / 3, kWaitMaxMs)) + "ms";
 }
 
 /// Servers send errors as application/problem+json; a proxy may send anything.
@@ -168,43 +155,52 @@ Exit Session::explain(const client::Response& response, bool is_write) {
              ", but not as a multiraft node does; check the endpoint and any proxy before it");
     return exit_of_foreign(response.status);
   }
-  boost::system::error_code error;
-  const json::value problem = json::parse(response.body, error);
-  const std::string_view code = field(problem, "code");
+  const json::value problem = parse_json(response.body);
+  const std::string code = text_in(problem, "code");
   if (options_.group.empty() && code == "no_such_path") {
     complain("the node at " + response.endpoint + " is too old for this request: upgrade it. " +
              "If it has no sharded keyspace, name a group with --group or MULTIRAFTCTL_GROUP");
     return Exit::kUsage;
   }
-  std::string text(field(problem, "title"));
+  std::string text = text_in(problem, "title");
   if (text.empty())
     text = "the server answered with HTTP status " + std::to_string(response.status);
-  if (const auto detail = field(problem, "detail"); !detail.empty()) {
-    text += ": " + std::string(detail);
-  }
-  if (is_write && field(problem, "outcome") == "unknown") {
-    text += "; the request may have been applied";
-  }
-  complain(text + " (" + std::string(code) + ", " + response.endpoint + ")");
-  if (field(problem, "outcome") == "unknown") return Exit::kUnknown;
-  return exit_of(response.status);
+  if (const std::string detail = text_in(problem, "detail"); !detail.empty()) text += ": " + detail;
+  const bool is_unknown = text_in(problem, "outcome") == "unknown";
+  if (is_write && is_unknown) text += "; the request may have been applied";
+  complain(text + " (" + code + ", " + response.endpoint + ")");
+  return is_unknown ? Exit::kUnknown : exit_of(response.status);
+}
+
+void Session::show(std::string_view text, const json::value& document) {
+  if (shows_tables()) return write(text);
+  write(options_.format == Format::kYaml ? to_yaml(document) : to_json(document));
 }
 
 void Session::show_rows(const std::vector<Column>& columns, const json::value& document,
                         std::string_view rows_field) {
-  if (options_.format == Format::kJson) return write(to_json(document));
-  if (options_.format == Format::kYaml) return write(to_yaml(document));
-  const json::value* rows =
-      document.is_object()
-          ? document.as_object().if_contains({rows_field.data(), rows_field.size()})
-          : nullptr;
-  write(to_table(columns, rows != nullptr && rows->is_array() ? rows->as_array() : json::array()));
+  show(shows_tables() ? to_table(columns, list_in(document, rows_field)) : "", document);
 }
 
 void Session::show_card(const std::vector<Column>& columns, const json::value& document) {
-  if (options_.format == Format::kJson) return write(to_json(document));
-  if (options_.format == Format::kYaml) return write(to_yaml(document));
-  write(to_card(columns, document));
+  show(shows_tables() ? to_card(columns, document) : "", document);
+}
+
+Exit Session::show_rows(const std::vector<Column>& columns, const Answer& answer,
+                        std::string_view rows_field) {
+  if (answer) show_rows(columns, answer.json(), rows_field);
+  return answer.exit;
+}
+
+Exit Session::show_card(const std::vector<Column>& columns, const Answer& answer) {
+  if (answer) show_card(columns, answer.json());
+  return answer.exit;
+}
+
+void Session::show_fields(const json::object& fields) {
+  std::vector<Column> columns;
+  for (const auto& field : fields) columns.push_back({field.key(), field.key()});
+  show_card(columns, fields);
 }
 
 void Session::show_item(const json::value& item) {
@@ -212,54 +208,43 @@ void Session::show_item(const json::value& item) {
 }
 
 void Session::complain(std::string_view text) {
-  std::fprintf(err_, "multiraftctl: %s\n", printable_message(text).c_str());
+  std::fprintf(stderr, "multiraftctl: %s\n", printable_message(text).c_str());
 }
 
-Exit Session::refuse_usage(std::string_view text) {
+Exit Session::fail(Exit exit, std::string_view text) {
   complain(text);
-  return Exit::kUsage;
+  return exit;
 }
 
-bool Session::out_is_terminal() const { return isatty(fileno(out_)) != 0; }
+bool Session::out_is_terminal() const { return isatty(STDOUT_FILENO) != 0; }
 
 void Session::show_progress(const std::string& text) {
-  const bool terminal = isatty(fileno(err_)) != 0;
+  const bool terminal = isatty(STDERR_FILENO) != 0;
   if (text == progress_) return;
   if (terminal) {
     // Deletes the old text first.
-    std::fprintf(err_, "\r\033[K%s%s", printable_message(text).c_str(), text.empty() ? "" : " ");
+    std::fprintf(stderr, "\r\033[K%s%s", printable_message(text).c_str(), text.empty() ? "" : " ");
   } else if (!text.empty()) {
-    std::fprintf(err_, "%s\n", printable_message(text).c_str());
+    std::fprintf(stderr, "%s\n", printable_message(text).c_str());
   }
-  std::fflush(err_);
+  std::fflush(stderr);
   progress_ = text;
 }
 
 bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
   if (arguments.has("yes")) return true;
-  std::fprintf(err_, "%s\n", printable_lines(plan).c_str());
+  std::fprintf(stderr, "%s\n", printable_lines(plan).c_str());
   if (isatty(STDIN_FILENO) == 0) {
     complain("nothing was changed: repeat the command with --yes to confirm");
     return false;
   }
-  std::fprintf(err_, "Type yes to continue: ");
-  std::fflush(err_);
+  std::fprintf(stderr, "Type yes to continue: ");
+  std::fflush(stderr);
   char answer[8] = {};
   const bool agreed =
       std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n";
   if (!agreed) complain("nothing was changed");
   return agreed;
-}
-
-std::string bytes_of(const json::value& item, const std::string& name) {
-  const json::object& object = item.as_object();
-  if (const json::value* text = object.if_contains(name)) return std::string(text->as_string());
-  if (const json::value* encoded = object.if_contains(name + "_base64")) {
-    std::string bytes;
-    absl::Base64Unescape({encoded->as_string().data(), encoded->as_string().size()}, &bytes);
-    return bytes;
-  }
-  return {};
 }
 
 Exit exit_of(int http_status) {

@@ -2,25 +2,25 @@
 // What a command uses: the cluster, the terminal, and common rules for showing answers and
 // errors.
 
-#include <boost/json/value.hpp>
-
 #include <cstdio>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cli/command.h"
+#include "cli/documents.h"
 #include "cli/output.h"
 #include "multiraft/client.h"
 
 namespace multiraft::cli {
 
 /// If the output cannot be written, these end the process with Exit::kFailure. They write the
-/// reason to `err`, unless it is a closed pipe.
-void write_or_exit(std::string_view text, std::FILE* out, std::FILE* err);
-void flush_or_exit(std::FILE* out, std::FILE* err);
+/// reason to stderr, unless it is a closed pipe.
+void write_or_exit(std::string_view text, std::FILE* out);
+void flush_or_exit(std::FILE* out);
 
 /// The answer to a successful request, or the exit status after a failed one.
 struct Answer {
@@ -29,59 +29,80 @@ struct Answer {
 
   explicit operator bool() const { return exit == Exit::kOk; }
   /// Parses the body as JSON; null if there is none.
-  boost::json::value json() const;
+  boost::json::value json() const { return parse_json(response.body); }
 };
 
+/// One page of a list, or the exit status after a failed request.
+struct Page {
+  Exit exit = Exit::kOk;
+  json::array items{};
+  std::string next{};  ///< "&page_token=...", which asks for the next page. Empty on the last one.
+};
+
+/// Data is written to stdout, everything else to stderr.
 class Session {
  public:
   struct Options {
-    std::vector<std::string> endpoints;
+    client::Options client;
     Format format = Format::kTable;
-    int64_t timeout_ms = 15'000;
-    std::string group;            ///< Empty: the sharded keyspace.
-    client::Options credentials;  ///< Only its files and its token are set.
-
-    client::Options client_options() const;
+    std::string group;  ///< Empty: the sharded keyspace.
   };
   /// Reads the global options. kInvalidArgument names the one that is wrong.
   static Result<Options> read_options(const Arguments& arguments);
 
-  /// Data is written to `out`, everything else to `err`.
-  Session(Options options, std::unique_ptr<client::Client> client, std::FILE* out, std::FILE* err);
+  Session(Options options, std::unique_ptr<client::Client> client)
+      : options_(std::move(options)), client_(std::move(client)) {}
 
   const Options& options() const { return options_; }
+  bool shows_tables() const { return options_.format == Format::kTable; }
   client::Client& client() { return *client_; }
 
-  /// Sends the request. Explains an error on `err` and returns its exit status.
-  Answer call(client::Request request, client::BodySink sink = nullptr);
+  /// Sends the request. Explains an error on stderr and returns its exit status.
+  Answer call(client::Request request);
   /// The same for a request that changes nothing and is answered with a JSON object. It never
   /// ends with Exit::kUnknown.
   Answer read(client::Request request);
-  Answer get(std::string target);
+  Answer get(std::string target) { return read(make_request("GET", std::move(target))); }
   /// The same for an existing result of a read, with any body.
   Answer judge(Result<client::Response> response);
+  /// Gets the list in `field`. Without one it complains that the answer is not `what`.
+  Page get_page(std::string target, std::string_view field, std::string_view what);
+  /// For optional data: asks once and does not complain. Null without an answer.
+  json::value peek(std::string target);
   /// After a failure: the next write first looks for an endpoint that answers.
   void choose_endpoint_again() { has_chosen_endpoint_ = false; }
 
   /// The path before /kv, /txn and /watch: "/v1/groups/7", or "/v1" if there is no --group.
   std::string keyspace() const;
+  /// For commands that make no sense for the sharded keyspace. Complains if there is no --group.
+  bool require_group();
   /// "wait=10000ms": makes the server answer before this program gives up.
   std::string wait_parameter() const;
 
-  /// Writes to `out`. A failure ends the process.
-  void write(std::string_view text) { write_or_exit(text, out_, err_); }
-  void flush() { flush_or_exit(out_, err_); }
+  /// Writes to stdout. A failure ends the process.
+  void write(std::string_view text) { write_or_exit(text, stdout); }
+  void flush() { flush_or_exit(stdout); }
+  /// Writes the document in the chosen format; in place of a table, `text`.
+  void show(std::string_view text, const json::value& document);
   /// Writes rows in the chosen format; a table has these columns.
-  void show_rows(const std::vector<Column>& columns, const boost::json::value& document,
+  void show_rows(const std::vector<Column>& columns, const json::value& document,
                  std::string_view rows_field);
-  void show_card(const std::vector<Column>& columns, const boost::json::value& document);
+  void show_card(const std::vector<Column>& columns, const json::value& document);
+  /// These show the body of a successful answer, and return the exit status of any.
+  Exit show_rows(const std::vector<Column>& columns, const Answer& answer,
+                 std::string_view rows_field);
+  Exit show_card(const std::vector<Column>& columns, const Answer& answer);
+  /// A card of all fields, with their names as titles.
+  void show_fields(const json::object& fields);
   /// Writes one item of a stream: a line of JSON, or a YAML document. Not for tables.
-  void show_item(const boost::json::value& item);
-  /// Writes "multiraftctl: TEXT" to `err`.
+  void show_item(const json::value& item);
+  /// Writes "multiraftctl: TEXT" to stderr.
   void complain(std::string_view text);
-  Exit refuse_usage(std::string_view text);
+  /// Complains, and returns `exit`.
+  Exit fail(Exit exit, std::string_view text);
+  Exit refuse_usage(std::string_view text) { return fail(Exit::kUsage, text); }
   bool out_is_terminal() const;
-  /// Shows progress on `err`: on a terminal in a single line that is overwritten, otherwise in a
+  /// Shows progress on stderr: on a terminal in a single line that is overwritten, otherwise in a
   /// new line if the text has changed. An empty text ends it.
   void show_progress(const std::string& text);
   /// For commands that cannot be undone: explains what will happen. True if there is --yes, or if
@@ -94,15 +115,10 @@ class Session {
 
   const Options options_;
   const std::unique_ptr<client::Client> client_;
-  std::FILE* const out_;
-  std::FILE* const err_;
   std::string progress_;  ///< The last text shown.
   bool has_chosen_endpoint_ = false;
 };
 
-/// The field `name` of an object or, for bytes that are not text, `name`_base64. Empty if it has
-/// neither.
-std::string bytes_of(const boost::json::value& item, const std::string& name);
 /// The exit status for an HTTP status.
 Exit exit_of(int http_status);
 /// Parses a decimal number; nullopt for any other text.

@@ -1,7 +1,6 @@
 #include "cli/store_options.h"
 
 #include <array>
-#include <boost/json/array.hpp>
 #include <utility>
 
 #include "cli/input.h"
@@ -21,7 +20,7 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
   return options;
 }
 
-Result<boost::json::object> read_store_options(const Arguments& arguments) {
+Result<json::object> read_store_options(const Arguments& arguments) {
   constexpr std::array<std::pair<const char*, const char*>, 6> kFieldOfOption = {
       {{"etcd-port", "port"},
        {"quota-bytes", "quota_bytes"},
@@ -29,7 +28,7 @@ Result<boost::json::object> read_store_options(const Arguments& arguments) {
        {"progress", "progress_s"},
        {"rate", "requests_per_s"},
        {"first-revision", "first_revision"}}};
-  boost::json::object store;
+  json::object store;
   for (const auto& [option, field] : kFieldOfOption) {
     if (!arguments.has(option)) continue;
     const std::optional<uint64_t> number = parse_number(arguments.text(option));
@@ -48,20 +47,15 @@ Result<boost::json::object> read_store_options(const Arguments& arguments) {
 
 Exit show_endpoints(Session& session, const std::string& group) {
   const Answer answer = session.get("/v1/groups/" + client::percent_encode(group));
-  if (!answer) return answer.exit;
-  const boost::json::value document = answer.json();
-  if (session.options().format != Format::kTable) {
-    session.show_card({}, document);
-    return Exit::kOk;
-  }
-  boost::system::error_code missing;
-  const boost::json::value* endpoints = document.find_pointer("/etcd/endpoints", missing);
-  if (endpoints == nullptr || !endpoints->is_array() || endpoints->as_array().empty()) {
+  if (!answer || !session.shows_tables()) return session.show_card({}, answer);
+  const json::value document = answer.json();
+  const json::array& endpoints = list_in(document, "etcd.endpoints");
+  if (endpoints.empty()) {
     session.complain("the store has no endpoints yet: start its members with -etcd HOST");
     return Exit::kOk;
   }
   std::string line;
-  for (const boost::json::value& url : endpoints->as_array()) {
+  for (const json::value& url : endpoints) {
     if (url.is_string()) line.append(line.empty() ? "" : ",").append(url.as_string().c_str());
   }
   session.write(printable(line) + "\n");

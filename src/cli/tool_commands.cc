@@ -1,6 +1,5 @@
 // The commands bench, completion, man and version, and the list of all commands.
 
-#include <boost/json/object.hpp>
 #include <cmath>
 #include <string>
 #include <utility>
@@ -13,8 +12,6 @@
 
 namespace multiraft::cli {
 namespace {
-
-namespace json = boost::json;
 
 /// Reads a numeric option. If it is out of bounds, complains and returns nullopt.
 std::optional<uint64_t> number_option(Session& session, const Arguments& arguments,
@@ -38,7 +35,7 @@ Exit bench(Session& session, const Arguments& arguments, bool writes) {
   if (!connections || !seconds || !value_bytes || !keys) return Exit::kUsage;
 
   BenchOptions options;
-  options.client = session.options().client_options();
+  options.client = session.options().client;
   options.keyspace = session.keyspace();
   options.writes = writes;
   options.conditional = arguments.has("conditional");
@@ -73,8 +70,7 @@ Exit bench(Session& session, const Arguments& arguments, bool writes) {
                                  {"p999_ms", milliseconds(latency.percentile(99.9))},
                                  {"max_ms", milliseconds(latency.max())}});
   if (report->failed == 0) return Exit::kOk;
-  session.complain("last failure: " + report->last_failure);
-  return Exit::kFailure;
+  return session.fail(Exit::kFailure, "last failure: " + report->last_failure);
 }
 
 Exit run_bench_put(Session& session, const Arguments& arguments) {
@@ -97,14 +93,10 @@ Exit run_man(Session& session, const Arguments&) {
 }
 
 Exit run_version(Session& session, const Arguments&) {
-  if (session.options().format == Format::kTable) {
-    session.write(std::string("multiraftctl " MULTIRAFT_VERSION " (commit ") + built_commit() +
-                  ")\n");
-  } else {
-    session.show_card({}, json::object{{"program", "multiraftctl"},
-                                       {"version", MULTIRAFT_VERSION},
-                                       {"commit", built_commit()}});
-  }
+  session.show(
+      std::string("multiraftctl " MULTIRAFT_VERSION " (commit ") + built_commit() + ")\n",
+      json::object{
+          {"program", "multiraftctl"}, {"version", MULTIRAFT_VERSION}, {"commit", built_commit()}});
   return Exit::kOk;
 }
 

@@ -1,7 +1,5 @@
 // unsafe: what is left to do when a majority is lost for good.
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <optional>
 #include <string>
@@ -13,8 +11,6 @@
 
 namespace multiraft::cli {
 namespace {
-
-namespace json = boost::json;
 
 std::optional<json::array> parse_nodes(std::string_view text) {
   json::array nodes;
@@ -31,44 +27,33 @@ std::optional<json::array> parse_nodes(std::string_view text) {
 constexpr int kRecoveryRequestsMax = 60;
 
 client::Request recovery_request(const json::array& lost, bool dry_run, bool removes) {
-  client::Request request;
-  request.method = "POST";
-  request.target = "/v1/unsafe/recover?wait=10s";
-  request.content_type = "application/json";
   json::object body{{"lost", lost}, {"dry_run", dry_run}};
   if (removes) body["remove_lost"] = true;
-  request.body = json::serialize(body);
-  return request;
-}
-
-/// Empty also for an answer of an older node, which lacks the field.
-json::array list_in(const json::value& answer, const char* name) {
-  const json::value* list = answer.as_object().if_contains(name);
-  return list != nullptr && list->is_array() ? list->as_array() : json::array();
+  return make_request("POST", "/v1/unsafe/recover?wait=10s", body);
 }
 
 bool is_incomplete(const json::value& answer) {
-  const json::value* complete = answer.as_object().if_contains("complete");
+  const json::value* complete = find_field(answer, "complete");
   return complete != nullptr && *complete == false;
 }
 
 /// Says what the table of the recovered groups does not.
 void explain_losses(Session& session, const json::value& answer, bool removes) {
-  const json::value* survivor = answer.as_object().if_contains("registry_survivor");
+  const json::value* survivor = find_field(answer, "registry_survivor");
   if (survivor != nullptr) {
     session.complain("the registry continues from the copy of node " + json::serialize(*survivor));
   }
-  if (const json::array gone = list_in(answer, "gone"); !gone.empty()) {
+  if (const json::array& gone = list_in(answer, "gone"); !gone.empty()) {
     session.complain("no copy is left of the groups " + json::serialize(gone) +
                      (removes ? ". Explicit groups among them are deleted"
                               : ". Delete the explicit groups among them") +
                      "; backup restore DIR --only GROUP brings one back");
   }
-  if (const json::array emptied = list_in(answer, "emptied"); !emptied.empty()) {
+  if (const json::array& emptied = list_in(answer, "emptied"); !emptied.empty()) {
     session.complain("these keys start empty: " + json::serialize(emptied) +
                      ". backup restore DIR --start KEY --end KEY brings them back");
   }
-  if (const json::array removed = list_in(answer, "removed"); !removed.empty()) {
+  if (const json::array& removed = list_in(answer, "removed"); !removed.empty()) {
     session.complain("the nodes " + json::serialize(removed) +
                      " leave the cluster; they can join again with empty state directories");
   }
@@ -80,8 +65,8 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
   if (!list_in(total, "removed").empty()) lost.clear();
   for (int requests = 1; is_incomplete(total); ++requests) {
     if (requests == kRecoveryRequestsMax) {
-      session.complain("the recovery has not ended yet: look at health, and repeat the command");
-      return Exit::kUnavailable;
+      return session.fail(Exit::kUnavailable,
+                          "the recovery has not ended yet: look at health, and repeat the command");
     }
     Result<client::Response> response =
         session.client().call(recovery_request(lost, false, removes));
@@ -102,12 +87,9 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
   return Exit::kOk;
 }
 
-const std::vector<Column>& group_columns() {
-  static const std::vector<Column> columns = {{"GROUP", "id"},       {"FROM NODE", "survivor"},
-                                              {"TERM", "last_term"}, {"INDEX", "last_index"},
-                                              {"LOST", "lost"},      {"LEADER", "has_leader"}};
-  return columns;
-}
+const std::vector<Column> kRecoveredColumns = {{"GROUP", "id"},       {"FROM NODE", "survivor"},
+                                               {"TERM", "last_term"}, {"INDEX", "last_index"},
+                                               {"LOST", "lost"},      {"LEADER", "has_leader"}};
 
 Exit run_recover(Session& session, const Arguments& arguments) {
   const auto lost = parse_nodes(arguments.text("lost"));
@@ -123,7 +105,7 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   if (!removes && !lost->empty()) plan.as_object().erase("emptied");
   if (arguments.has("dry-run") || !arguments.has("yes")) {
     explain_losses(session, plan, removes);
-    session.show_rows(group_columns(), plan, "groups");
+    session.show_rows(kRecoveredColumns, plan, "groups");
   }
   if (arguments.has("dry-run")) return Exit::kOk;
   const std::string consequences =
@@ -143,16 +125,13 @@ Exit run_recover(Session& session, const Arguments& arguments) {
         "the cluster's version is too old to give up nodes and ranges: take the lost nodes out "
         "with node remove NODE --no-wait");
   }
-  session.show_rows(group_columns(), total, "groups");
+  session.show_rows(kRecoveredColumns, total, "groups");
   return exit;
 }
 
 Answer rebuild(Session& session, bool dry_run) {
-  client::Request request;
-  request.method = "POST";
-  request.target = "/v1/unsafe/rebuild-registry";
-  request.content_type = "application/json";
-  request.body = json::serialize(json::object{{"dry_run", dry_run}});
+  client::Request request =
+      make_request("POST", "/v1/unsafe/rebuild-registry", json::object{{"dry_run", dry_run}});
   return dry_run ? session.read(std::move(request)) : session.call(std::move(request));
 }
 

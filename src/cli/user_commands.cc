@@ -2,9 +2,6 @@
 
 #include <absl/strings/escaping.h>
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <string>
 #include <utility>
 
@@ -14,22 +11,8 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
 std::string user_target(const Arguments& arguments) {
   return "/v1/auth/users/" + client::percent_encode(arguments.text("USER"));
-}
-
-Answer change_user(Session& session, std::string method, std::string target,
-                   const json::object& body = {}) {
-  client::Request request;
-  request.method = std::move(method);
-  request.target = std::move(target);
-  if (!body.empty()) {
-    request.content_type = "application/json";
-    request.body = json::serialize(body);
-  }
-  return session.call(std::move(request));
 }
 
 /// From ROLE[:GROUP[:PREFIX]]. The server checks role and group.
@@ -70,14 +53,13 @@ std::string grant_as_typed(const json::object& grant) {
 
 /// For a table, replaces the grants of a user by the short form in which they are typed.
 void shorten_grants(const Session& session, json::value& user) {
-  json::value* grants = user.is_object() ? user.get_object().if_contains("grants") : nullptr;
-  if (session.options().format != Format::kTable || grants == nullptr || !grants->is_array())
-    return;
+  const json::array* grants = find_list(user, "grants");
+  if (!session.shows_tables() || grants == nullptr) return;
   std::string list;
-  for (const json::value& grant : grants->get_array()) {
+  for (const json::value& grant : *grants) {
     if (grant.is_object()) list += (list.empty() ? "" : ",") + grant_as_typed(grant.get_object());
   }
-  *grants = list;
+  user.at("grants") = list;
 }
 
 Exit show_with_grants(Session& session, const Answer& answer, const std::vector<Column>& columns) {
@@ -102,9 +84,8 @@ Exit run_user_list(Session& session, const Arguments&) {
   const Answer answer = session.get("/v1/auth/users");
   if (!answer) return answer.exit;
   json::value list = answer.json();
-  json::value* users = list.is_object() ? list.get_object().if_contains("users") : nullptr;
-  if (users != nullptr && users->is_array()) {
-    for (json::value& user : users->get_array()) shorten_grants(session, user);
+  if (json::array* users = find_list(list, "users")) {
+    for (json::value& user : *users) shorten_grants(session, user);
   }
   session.show_rows({{"USER", "name"}, {"TOKENS", "tokens"}, {"GRANTS", "grants"}}, list, "users");
   return Exit::kOk;
@@ -118,42 +99,36 @@ Exit run_user_set(Session& session, const Arguments& arguments) {
     grants.push_back(std::move(*grant));
   }
   const json::object body{{"grants", std::move(grants)}};
-  return change_user(session, "PUT", user_target(arguments), body).exit;
+  return session.call(make_request("PUT", user_target(arguments), body)).exit;
 }
 
 Exit run_user_remove(Session& session, const Arguments& arguments) {
-  return change_user(session, "DELETE", user_target(arguments)).exit;
+  return session.call(make_request("DELETE", user_target(arguments))).exit;
 }
 
 Exit run_token_create(Session& session, const Arguments& arguments) {
-  json::object body;
+  json::value body;
   if (arguments.has("ttl")) {
     const auto seconds = parse_number(arguments.text("ttl"));
     if (!seconds) return session.refuse_usage("--ttl must be a number of seconds");
-    body["ttl"] = *seconds;
+    body.emplace_object()["ttl"] = *seconds;
   }
-  const Answer answer = change_user(session, "POST", user_target(arguments) + "/tokens", body);
+  const Answer answer =
+      session.call(make_request("POST", user_target(arguments) + "/tokens", body));
   if (!answer) return answer.exit;
   const json::value made = answer.json();
-  const json::value* token = made.is_object() ? made.get_object().if_contains("token") : nullptr;
+  const json::value* token = find_field(made, "token");
   if (token == nullptr || !token->is_string()) {
-    session.complain("the answer has no token: is the endpoint a multiraft node?");
-    return Exit::kFailure;
+    return session.fail(Exit::kFailure,
+                        "the answer has no token: is the endpoint a multiraft node?");
   }
-  if (session.options().format == Format::kTable) {
-    session.write(printable(std::string_view(token->get_string())) + "\n");
-  } else {
-    session.show_card({}, made);
-  }
+  session.show(printable(std::string_view(token->get_string())) + "\n", made);
   return Exit::kOk;
 }
 
 Exit run_token_list(Session& session, const Arguments& arguments) {
-  const Answer answer = session.get(user_target(arguments) + "/tokens");
-  if (!answer) return answer.exit;
-  session.show_rows({{"ID", "id"}, {"CREATED", "created_at"}, {"EXPIRES", "expires_at"}},
-                    answer.json(), "tokens");
-  return Exit::kOk;
+  return session.show_rows({{"ID", "id"}, {"CREATED", "created_at"}, {"EXPIRES", "expires_at"}},
+                           session.get(user_target(arguments) + "/tokens"), "tokens");
 }
 
 Exit run_token_revoke(Session& session, const Arguments& arguments) {
@@ -161,7 +136,7 @@ Exit run_token_revoke(Session& session, const Arguments& arguments) {
   // A token that is given by mistake must not get into a URL.
   if (id.size() != 16) return session.refuse_usage("ID has 16 digits; `token list` shows them");
   const std::string target = user_target(arguments) + "/tokens/" + client::percent_encode(id);
-  return change_user(session, "DELETE", target).exit;
+  return session.call(make_request("DELETE", target)).exit;
 }
 
 }  // namespace

@@ -1,8 +1,5 @@
 // The verbs top and events.
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <chrono>
 #include <cmath>
@@ -19,18 +16,10 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
 using Clock = std::chrono::steady_clock;
 
-std::string text_field(const json::value& document, std::string_view field) {
-  const json::value* value = document.is_object()
-                                 ? document.as_object().if_contains({field.data(), field.size()})
-                                 : nullptr;
-  return value != nullptr && value->is_string() ? std::string(value->as_string()) : std::string();
-}
-
 std::unique_ptr<client::Client> client_for(const Session& session, const std::string& endpoint) {
-  client::Options options = session.options().client_options();
+  client::Options options = session.options().client;
   const bool is_https = options.endpoints.front().starts_with("https://");
   options.endpoints = {is_https ? "https://" + endpoint : endpoint};
   auto client = client::Client::create(std::move(options));
@@ -49,9 +38,9 @@ class Top {
     Answer answer = session_.get("/v1/nodes?limit=10000");
     if (!answer) return answer;
     document = answer.json();
-    json::value* nodes = document.is_object() ? document.as_object().if_contains("nodes") : nullptr;
-    if (nodes == nullptr || !nodes->is_array()) return answer;
-    for (json::value& node : nodes->as_array()) {
+    json::array* nodes = find_list(document, "nodes");
+    if (nodes == nullptr) return answer;
+    for (json::value& node : *nodes) {
       if (!node.is_object()) continue;
       add_traffic(node.as_object());
       add_numbers(node.as_object(), answer.response.endpoint);
@@ -69,12 +58,8 @@ class Top {
 
   /// These come through the endpoint, so they are there even if the node itself cannot be reached.
   void add_traffic(json::object& node) {
-    client::Request request;
-    request.target = "/v1/traffic?limit=1&node=" + json::serialize(node["id"]);
-    request.retry = false;
-    auto response = session_.client().call(std::move(request));
-    if (!response) return;
-    const json::value traffic = Answer{Exit::kOk, std::move(*response)}.json();
+    const json::value traffic =
+        session_.peek("/v1/traffic?limit=1&node=" + json::serialize(node["id"]));
     boost::system::error_code error;
     for (const auto& [ours, theirs] : {std::pair{"requests_per_s", "/samples/0/requests_per_s"},
                                        {"errors_per_s", "/samples/0/errors_per_s"},
@@ -85,14 +70,13 @@ class Top {
   }
 
   void add_numbers(json::object& node, const std::string& asked) {
-    std::string address = text_field(node, "api_address");
+    std::string address = text_in(node, "api_address");
     // An address without a host is on the machine that answered.
     if (address.starts_with(':')) address = asked.substr(0, asked.rfind(':')) + address;
     Seen& seen = seen_[json::serialize(node["id"])];
     if (seen.address != address) seen = {client_for(session_, address), address, {}, {}};
-    if (text_field(node, "state") == "dead" || !seen.client) return;
-    client::Request request;
-    request.target = "/metrics";
+    if (text_in(node, "state") == "dead" || !seen.client) return;
+    client::Request request = make_request("GET", "/metrics");
     request.retry = false;
     const auto response = seen.client->call(std::move(request));
     if (!response || response->status != 200) return;
@@ -157,14 +141,15 @@ Exit run_top(Session& session, const Arguments& arguments) {
 // -- events
 
 void print_cluster_event(Session& session, const json::value& event) {
-  if (session.options().format != Format::kTable) return session.show_item(event);
-  std::string line = text_field(event, "time") + "  " + text_field(event, "severity");
-  line.resize(std::max(line.size(), text_field(event, "time").size() + 10), ' ');
-  line += " " + printable(text_field(event, "text"));
-  const json::value* fields = event.as_object().if_contains("fields");
+  if (!session.shows_tables()) return session.show_item(event);
+  std::string line = text_in(event, "time") + "  " + text_in(event, "severity");
+  line.resize(std::max(line.size(), text_in(event, "time").size() + 10), ' ');
+  line += " " + printable(text_in(event, "text"));
+  const json::value* fields = find_field(event, "fields");
   if (fields != nullptr && fields->is_object()) {
     for (const auto& field : fields->as_object()) {
-      line += " " + std::string(field.key()) + "=" + printable(text_field(*fields, field.key()));
+      const json::string* text = field.value().if_string();
+      line += " " + std::string(field.key()) + "=" + (text != nullptr ? printable(*text) : "");
     }
   }
   session.write(line + "\n");
@@ -175,15 +160,13 @@ Exit follow_events(Session& session, const std::string& endpoint, std::string la
   const std::unique_ptr<client::Client> client = client_for(session, endpoint);
   bool reachable = true;
   for (;;) {
-    client::Request request;
-    request.target = "/v1/events";
+    client::Request request = make_request("GET", "/v1/events");
     request.fields.push_back({"Accept", "text/event-stream"});
     if (!last_id.empty()) request.fields.push_back({"Last-Event-ID", last_id});
     EventStream events([&](const ServerEvent& event) {
       last_id = event.id;
-      boost::system::error_code error;
-      const json::value data = json::parse(event.data, error);
-      if (!error && data.is_object()) print_cluster_event(session, data);
+      const json::value data = parse_json(event.data);
+      if (data.is_object()) print_cluster_event(session, data);
       session.flush();
     });
     const auto response = client->call(std::move(request), [&](std::string_view bytes) {
@@ -206,18 +189,14 @@ Exit run_events(Session& session, const Arguments& arguments) {
       session.get("/v1/events?limit=10000" + (since.empty() ? "" : "&since=" + since));
   if (!answer) return answer.exit;
   const json::value document = answer.json();
-  const json::value* events =
-      document.is_object() ? document.as_object().if_contains("events") : nullptr;
-  if (events == nullptr || !events->is_array()) return Exit::kFailure;
+  const json::array* events = find_list(document, "events");
+  if (events == nullptr) return Exit::kFailure;
   const bool goes_on = arguments.has("watch");
-  if (!goes_on && session.options().format != Format::kTable) {
-    session.show_rows({}, document, "events");
-    return Exit::kOk;
-  }
+  if (!goes_on && !session.shows_tables()) return session.show_rows({}, answer, "events");
   std::string last_id = since;
-  for (const json::value& event : events->as_array()) {
+  for (const json::value& event : *events) {
     print_cluster_event(session, event);
-    last_id = text_field(event, "id");
+    last_id = text_in(event, "id");
   }
   session.flush();
   return goes_on ? follow_events(session, answer.response.endpoint, last_id) : Exit::kOk;

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <atomic>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <chrono>
 #include <csignal>
@@ -20,7 +19,6 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
 using AttemptKind = LockKey::Attempt::Kind;
 
 constexpr uint64_t kLockTtlDefault = 15;
@@ -50,7 +48,7 @@ std::string holder_text(const std::string& value) {
 /// Repeats `attempt` until the cluster answers. After --timeout, or a refusal, it explains why not.
 template <class Make>
 LockKey::Attempt answered(Session& session, Make make, Exit& exit) {
-  const int64_t end_ms = boot_time_ms() + session.options().timeout_ms;
+  const int64_t end_ms = boot_time_ms() + session.options().client.timeout_ms;
   for (;; absl::SleepFor(absl::Milliseconds(kAttemptPauseMs))) {
     LockKey::Attempt attempt = make();
     exit = Exit::kOk;
@@ -138,8 +136,8 @@ Exit run_lock(Session& session, const Arguments& arguments) {
     if (taken.kind == AttemptKind::kOurs && boot_time_ms() < times.renewal(taken.sent_ms)) break;
     if (taken.kind == AttemptKind::kOurs || !taken.holder) continue;
     if (boot_time_ms() >= end_ms) {
-      session.complain("the lock is taken: " + taken.holder->substr(0, 200));
-      return Exit::kPrecondition;
+      return session.fail(Exit::kPrecondition,
+                          "the lock is taken: " + taken.holder->substr(0, 200));
     }
     if (isatty(STDERR_FILENO) != 0) {
       session.show_progress("waiting for " + taken.holder->substr(0, 60));
@@ -157,7 +155,7 @@ Exit run_lock(Session& session, const Arguments& arguments) {
                                                : "the lock is lost, so the command was stopped");
   }
   // If this fails, the key expires.
-  for (size_t i = 0; i <= session.options().endpoints.size(); ++i) {
+  for (size_t i = 0; i <= session.options().client.endpoints.size(); ++i) {
     if (key.release().kind != AttemptKind::kNoAnswer) break;
   }
   return exit.value_or(Exit::kPrecondition);
@@ -172,9 +170,8 @@ Exit listen_to_election(Session& session, const Arguments& arguments) {
         session, [&] { return key.look(); }, exit);
     if (exit != Exit::kOk) return exit;
     if (std::exchange(shown, seen.holder) != seen.holder) {
-      boost::system::error_code error;
-      const json::value holder = json::parse(seen.holder.value_or(""), error);
-      const json::value* value = holder.find_pointer("/value", error);
+      const json::value holder = parse_json(seen.holder.value_or(""));
+      const json::value* value = find_field(holder, "value");
       session.write(printable(value != nullptr && value->is_string()
                                   ? std::string(value->get_string())
                                   : seen.holder.value_or("")) +

@@ -20,7 +20,7 @@ LockKey::LockKey(const Session& session, std::string key, std::string value, uin
       ttl_seconds_(ttl_seconds) {}
 
 client::Options LockKey::options_for_next_endpoint(int64_t timeout_ms) const {
-  client::Options options = session_.options().client_options();
+  client::Options options = session_.options().client;
   options.endpoints = {options.endpoints[endpoint_ % options.endpoints.size()]};
   options.timeout_ms = options.silence_timeout_ms = timeout_ms;
   options.connect_timeout_ms = std::min(options.connect_timeout_ms, timeout_ms);
@@ -29,8 +29,8 @@ client::Options LockKey::options_for_next_endpoint(int64_t timeout_ms) const {
 
 LockKey::Attempt LockKey::transact(const std::string& compare, const std::string& then) {
   // Several attempts fit between two renewals' deadlines.
-  const int64_t timeout_ms =
-      std::min(static_cast<int64_t>(ttl_seconds_) * 1'000 / 8, session_.options().timeout_ms);
+  const int64_t timeout_ms = std::min(static_cast<int64_t>(ttl_seconds_) * 1'000 / 8,
+                                      session_.options().client.timeout_ms);
   Attempt attempt;
   if (!client_) {
     auto created = client::Client::create(options_for_next_endpoint(timeout_ms));
@@ -40,20 +40,15 @@ LockKey::Attempt LockKey::transact(const std::string& compare, const std::string
     }
     client_ = std::move(*created);
   }
-  client::Request request;
-  request.method = "POST";
-  request.target = session_.keyspace() + "/txn";
-  request.content_type = "application/json";
-  request.body = R"({"compare":[)" + compare + R"(],"then":[)" + then + R"(],"else":[{"get":{)" +
-                 key_field_ + "}}]}";
+  const std::string body = R"({"compare":[)" + compare + R"(],"then":[)" + then +
+                           R"(],"else":[{"get":{)" + key_field_ + "}}]}";
+  client::Request request = make_post(session_.keyspace() + "/txn", body);
   request.retry = false;
   attempt.sent_ms = boot_time_ms();
   attempt.response = client_->call(std::move(request));
   const int status = attempt.response ? attempt.response->status : 0;
-  const boost::json::value answer =
-      status == 200 ? Answer{Exit::kOk, *attempt.response}.json() : nullptr;
-  boost::system::error_code error;
-  const boost::json::value* succeeded = answer.find_pointer("/succeeded", error);
+  const json::value answer = status == 200 ? parse_json(attempt.response->body) : nullptr;
+  const json::value* succeeded = find_field(answer, "succeeded");
   if (succeeded == nullptr) {
     const bool is_final = status >= 400 && exit_of(status) != Exit::kUnavailable && status < 500 &&
                           !client::problem_code(*attempt.response).empty();
@@ -62,10 +57,11 @@ LockKey::Attempt LockKey::transact(const std::string& compare, const std::string
     ++endpoint_;
     return attempt;
   }
-  attempt.index = bytes_of(answer, "index");
-  const boost::json::value* read = answer.find_pointer("/results/0/get", error);
+  attempt.index = bytes_in(answer, "index");
+  boost::system::error_code error;
+  const json::value* read = answer.find_pointer("/results/0/get", error);
   if (read != nullptr && read->as_object().contains("etag")) {
-    attempt.holder = bytes_of(*read, "value");
+    attempt.holder = bytes_in(*read, "value");
   }
   const bool is_ours = *succeeded == true && read == nullptr;
   attempt.kind = is_ours ? Attempt::Kind::kOurs : Attempt::Kind::kNotOurs;

@@ -3,7 +3,6 @@
 //
 // Every request compares that value, so any of them may be repeated or arrive late.
 
-#include <boost/json/value.hpp>
 #include <cstdint>
 #include <memory>
 #include <optional>

@@ -13,8 +13,6 @@
 namespace multiraft::cli {
 namespace {
 
-namespace json = boost::json;
-
 std::string export_text(RowFormat format, const json::object& item) {
   if (format == RowFormat::kJsonLines) {
     json::object row;
@@ -78,14 +76,9 @@ std::string export_target(const Session& session, std::string prefix) {
 /// 0 if nobody looks, or if the cluster cannot tell.
 uint64_t count_for_progress(Session& session, const std::string& prefix) {
   if (isatty(STDERR_FILENO) == 0) return 0;
-  client::Request request;
-  request.target = session.keyspace() + "/kv?count_only=true" + bound_parameter("prefix", prefix);
-  request.retry = false;
-  auto response = session.client().call(std::move(request));
-  if (!response) return 0;
-  const json::value answer = Answer{Exit::kOk, std::move(*response)}.json();
-  const json::value* count =
-      answer.is_object() ? answer.get_object().if_contains("count") : nullptr;
+  const json::value answer =
+      session.peek(session.keyspace() + "/kv?count_only=true" + bound_parameter("prefix", prefix));
+  const json::value* count = find_field(answer, "count");
   return count != nullptr && count->is_int64() ? static_cast<uint64_t>(count->get_int64()) : 0;
 }
 
@@ -94,32 +87,26 @@ Exit export_pages(Session& session, const std::string& prefix, RowFormat format,
   const uint64_t total = out == stdout && session.out_is_terminal()  // Rows would break the bar.
                              ? 0
                              : count_for_progress(session, prefix);
-  if (format == RowFormat::kCsv && done.bytes == 0) write_or_exit(csv_header(), out, stderr);
+  if (format == RowFormat::kCsv && done.bytes == 0) write_or_exit(csv_header(), out);
   const std::string target = export_target(session, prefix);
   // The last key itself is skipped below: with one more byte it might be too long.
   const std::string first = std::max(prefix, done.last_key);
   const std::string start = first.empty() ? "" : bound_parameter("start", first);
-  std::string token;
+  Page page;
   do {
-    const Answer answer = session.get(target + (token.empty() ? start : "&page_token=" + token));
-    if (!answer) return answer.exit;
-    const json::value page = answer.json();
-    const json::value* items = page.get_object().if_contains("items");
-    if (items == nullptr || !items->is_array()) {
-      session.complain("the answer is not a page of keys");
-      return Exit::kFailure;
-    }
-    for (const json::value& item : items->get_array()) {
-      if (!done.last_key.empty() && std::exchange(done.last_key, {}) == bytes_of(item, "key")) {
+    page = session.get_page(target + (page.next.empty() ? start : page.next), "items",
+                            "a page of keys");
+    if (page.exit != Exit::kOk) return page.exit;
+    for (const json::value& item : page.items) {
+      if (!done.last_key.empty() && std::exchange(done.last_key, {}) == bytes_in(item, "key")) {
         continue;
       }
-      write_or_exit(export_text(format, item.as_object()), out, stderr);
+      write_or_exit(export_text(format, item.as_object()), out);
       ++done.keys;
     }
-    flush_or_exit(out, stderr);
+    flush_or_exit(out);
     show_transfer(session, done.keys, total);
-    token = client::percent_encode(bytes_of(page, "next_page_token"));
-  } while (!token.empty());
+  } while (!page.next.empty());
   return Exit::kOk;
 }
 
@@ -154,14 +141,12 @@ Exit run_export(Session& session, const Arguments& arguments) {
   Exit exit = export_pages(session, prefix, *format, done, file.get());
   session.show_progress("");
   if (exit == Exit::kOk && fsync(fileno(file.get())) != 0) {
-    session.complain(file_error(path));
-    exit = Exit::kFailure;
+    exit = session.fail(Exit::kFailure, file_error(path));
   }
   if (exit != Exit::kOk) {
-    session.complain("the export is not complete: repeat the command with --continue");
-    return exit;
+    return session.fail(exit, "the export is not complete: repeat the command with --continue");
   }
-  session.show_card({{"keys", "keys"}}, json::object{{"keys", done.keys}});
+  session.show_fields(json::object{{"keys", done.keys}});
   return exit;
 }
 

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/json/object.hpp>
 #include <functional>
 #include <utility>
 
@@ -16,8 +15,6 @@
 
 namespace multiraft::cli {
 namespace {
-
-namespace json = boost::json;
 
 constexpr size_t kBatchRowsMax = 1'000;
 constexpr size_t kBatchBytesMax = size_t{1} << 20;
@@ -102,12 +99,11 @@ class ImportBatch {
   Exit send() {
     if (std::exchange(rows_, 0) == 0) return Exit::kOk;
     const bool is_sharded = session_.options().group.empty();
-    client::Request request;
-    request.method = "POST";
-    request.target = session_.keyspace() + (is_sharded ? "/batch" : "/txn");
-    request.content_type = "application/json";
-    request.body = (is_sharded ? "{\"ops\":[" : "{\"then\":[") + std::exchange(puts_, {}) + "]}";
-    const absl::Time end = absl::Now() + absl::Milliseconds(4 * session_.options().timeout_ms);
+    const client::Request request =
+        make_post(session_.keyspace() + (is_sharded ? "/batch" : "/txn"),
+                  (is_sharded ? "{\"ops\":[" : "{\"then\":[") + std::exchange(puts_, {}) + "]}");
+    const absl::Time end =
+        absl::Now() + absl::Milliseconds(4 * session_.options().client.timeout_ms);
     for (;; absl::SleepFor(absl::Milliseconds(200))) {
       const Answer answer = session_.call(request);
       std::string why;
@@ -124,16 +120,15 @@ class ImportBatch {
 
  private:
   static Exit exit_of_results(const json::value& answer, std::string& why) {
-    const json::value* results =
-        answer.is_object() ? answer.get_object().if_contains("results") : nullptr;
-    if (results == nullptr || !results->is_array()) {
+    const json::array* results = find_list(answer, "results");
+    if (results == nullptr) {
       why = "the answer has no results";
       return Exit::kFailure;
     }
-    for (const json::value& result : results->get_array()) {
+    for (const json::value& result : *results) {
       const json::value* status = result.as_object().if_contains("status");
       if (status == nullptr || *status == 204) continue;
-      why = bytes_of(result, "detail");
+      why = bytes_in(result, "detail");
       return exit_of(static_cast<int>(status->as_int64()));
     }
     return Exit::kOk;
@@ -169,14 +164,10 @@ class Import {
       checksum = crc32c(row.value, crc32c(row.key, checksum));
       return Exit::kOk;
     });
-    if (checked != Exit::kOk) {
-      session_.complain("nothing was imported");
-      return checked;
-    }
+    if (checked != Exit::kOk) return session_.fail(checked, "nothing was imported");
     // A cluster that cannot be reached at all is not waited for.
-    client::Request probe;
-    probe.target = "/livez";
-    if (const Answer alive = session_.call(std::move(probe)); !alive) return alive.exit;
+    const Answer alive = session_.call(make_request("GET", "/livez"));
+    if (!alive) return alive.exit;
     const ImportMark mark(path_, std::to_string(checksum) + " " + std::to_string(total_) + " " +
                                      session_.keyspace() + " " + endpoints_text());
     const std::optional<uint64_t> skipped = continues ? mark.read() : 0;
@@ -189,9 +180,8 @@ class Import {
     session_.show_progress("");
     if (exit != Exit::kOk) {
       const bool can_continue = path_ != "-" && mark.read().value_or(0) > 0;
-      session_.complain(std::string("the import is not complete") +
-                        (can_continue ? ": once that is mended, add --continue" : ""));
-      return exit;
+      return session_.fail(exit, std::string("the import is not complete") +
+                                     (can_continue ? ": once that is mended, add --continue" : ""));
     }
     mark.remove();
     session_.show_card(
@@ -205,7 +195,7 @@ class Import {
  private:
   std::string endpoints_text() const {
     std::string text;
-    for (const std::string& endpoint : session_.options().endpoints) text += endpoint + ",";
+    for (const std::string& endpoint : session_.options().client.endpoints) text += endpoint + ",";
     return text;
   }
 
@@ -247,8 +237,7 @@ class Import {
     });
     if (exit != Exit::kOk) return exit;
     if (passed == total_) return batch.send();
-    session_.complain(path_ + " has changed during the import");
-    return Exit::kFailure;
+    return session_.fail(Exit::kFailure, path_ + " has changed during the import");
   }
 
   Session& session_;
