@@ -1,10 +1,10 @@
 #include "cli/bench.h"
 
+#include <future>
 #include <map>
 #include <memory>
 #include <utility>
 
-#include "base/mutex.h"
 #include "base/prng.h"
 #include "client/access.h"
 #include "client/caller.h"
@@ -26,14 +26,14 @@ class Bench {
       started_ = env_.clock().now();
       end_ = started_ + options_.duration_ns;
       clients_.resize(options_.connections);
+      running_ = clients_.size();
       for (size_t i = 0; i < clients_.size(); ++i) {
         clients_[i].caller = std::make_unique<client::Caller>(
             env_, *thread_, std::vector{access.endpoints[i % access.endpoints.size()]},
             client::Caller::Times(), access.credentials);
-        ++running_;
         next(i);
       }
-      if (options_.on_progress) report_later();
+      report_later();
     });
   }
   ~Bench() {
@@ -42,10 +42,7 @@ class Bench {
   }
 
   BenchReport wait() {
-    {
-      MutexLock lock(mutex_);
-      while (!done_) changed_.wait(mutex_);
-    }
+    all_ended_.get_future().wait();
     thread_->run_and_wait([this] { report_.elapsed_ns = env_.clock().now() - started_; });
     return std::move(report_);
   }
@@ -123,15 +120,13 @@ class Bench {
   }
 
   void finish() {
-    if (--running_ > 0) return;
-    MutexLock lock(mutex_);
-    done_ = true;
-    changed_.notify_one();
+    if (--running_ == 0) all_ended_.set_value();
   }
 
   const BenchOptions& options_;
   env::Environment& env_;
   const std::unique_ptr<env::Executor> thread_;
+  std::promise<void> all_ended_;
   // -- Used on the thread only.
   Prng random_;
   const std::string value_;
@@ -140,10 +135,6 @@ class Bench {
   std::vector<Client> clients_;
   size_t running_ = 0;
   BenchReport report_;
-
-  Mutex mutex_;
-  Condition changed_;
-  bool done_ MR_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace

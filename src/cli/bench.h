@@ -22,8 +22,7 @@ struct BenchOptions {
   int64_t duration_ns = 0;
   size_t value_bytes = 128;
   uint64_t keys = 100'000;  ///< Random keys "bench/0", "bench/1" ...
-  /// Called once per second, on another thread, with the number of successful requests. Can be
-  /// null.
+  /// Called once per second, on another thread, with the number of successful requests.
   std::function<void(int64_t elapsed_ns, uint64_t requests)> on_progress;
 };
 

@@ -30,14 +30,13 @@ struct Slot {
 
 struct Parser {
   CLI::App app{"Works with a multiraft cluster over HTTP.", "multiraftctl"};
-  std::deque<Slot> slots;                     ///< CLI11 refers to its elements.
-  std::map<std::string, CLI::App*> subjects;  ///< "member"
-  std::map<const CLI::App*, std::vector<Slot*>> slots_of;
+  std::map<std::string, CLI::App*> subjects;             ///< "member"
+  std::map<const CLI::App*, std::deque<Slot>> slots_of;  ///< CLI11 refers to the slots.
   std::map<const CLI::App*, const Command*> command_of;
 };
 
 void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
-  Slot& slot = parser.slots.emplace_back();
+  Slot& slot = parser.slots_of[&app].emplace_back();
   slot.name = &app == &parser.app && spec.name == "key" ? kClientKeyArgument : spec.name;
   slot.is_switch = spec.value.empty();
   slot.is_seconds = spec.value == "SECONDS";
@@ -55,7 +54,6 @@ void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
     for (const char c : spec.name) variable += c == '-' ? '_' : static_cast<char>(std::toupper(c));
     if (&app == &parser.app) slot.option->envname(variable);
   }
-  parser.slots_of[&app].push_back(&slot);
 }
 
 void add_argument(Parser& parser, CLI::App& app, const ArgumentSpec& spec) {
@@ -63,11 +61,10 @@ void add_argument(Parser& parser, CLI::App& app, const ArgumentSpec& spec) {
     app.footer(std::string(spec.name) + ": " + std::string(spec.help) + ".");
     return;
   }
-  Slot& slot = parser.slots.emplace_back();
+  Slot& slot = parser.slots_of[&app].emplace_back();
   slot.name = spec.name;
   slot.option = app.add_option(std::string(spec.name), slot.value, std::string(spec.help));
   slot.option->required(spec.required);
-  parser.slots_of[&app].push_back(&slot);
 }
 
 std::string subject_help(const std::string& subject) {
@@ -166,17 +163,17 @@ Status collect(const Parser& parser, const CLI::App& app, std::span<const char* 
                Arguments& out) {
   const auto slots = parser.slots_of.find(&app);
   if (slots == parser.slots_of.end()) return Status::ok();
-  for (const Slot* slot : slots->second) {
-    if (slot->option->count() == 0) continue;
-    if (!slot->is_switch) {
-      const Result<std::string> value = in_seconds(*slot);
+  for (const Slot& slot : slots->second) {
+    if (slot.option->count() == 0) continue;
+    if (!slot.is_switch) {
+      const Result<std::string> value = in_seconds(slot);
       if (!value) return value.status();
-      out.set(slot->name, *value);
+      out.set(slot.name, *value);
       continue;
     }
-    const Result<bool> is_on = switch_value(slot->name, words);
+    const Result<bool> is_on = switch_value(slot.name, words);
     if (!is_on) return is_on.status();
-    if (*is_on) out.set(slot->name, "true");
+    if (*is_on) out.set(slot.name, "true");
   }
   return Status::ok();
 }
@@ -242,6 +239,10 @@ std::vector<const char*> usual_words(std::span<const char* const> given) {
   return words;
 }
 
+CommandLine usage_error(const std::string& why) {
+  return {.exit = Exit::kUsage, .text = "multiraftctl: " + why + "\n"};
+}
+
 }  // namespace
 
 CommandLine parse_command_line(int argc, const char* const* argv) {
@@ -250,11 +251,8 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   build(parser);
   std::vector<const char*> words = usual_words({argv, static_cast<size_t>(argc)});
   const CLI::App* named = nullptr;
-  if (const std::string wrong = find_command(parser, words, named); !wrong.empty()) {
-    out.exit = Exit::kUsage;
-    out.text = "multiraftctl: " + wrong + "\n";
-    return out;
-  }
+  const std::string unknown = find_command(parser, words, named);
+  if (!unknown.empty()) return usage_error(unknown);
   const auto command = parser.command_of.find(named);
   if (command != parser.command_of.end() &&
       std::ranges::count(command->second->arguments, kCommandArgument, &ArgumentSpec::name) > 0) {
@@ -267,18 +265,13 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   } catch (const CLI::ParseError& error) {
     std::ostringstream text, wrong;
     const int status = parser.app.exit(error, text, wrong);
-    out.exit = status == 0 ? Exit::kOk : Exit::kUsage;
-    out.text = status == 0 ? text.str() : wrong.str();
-    return out;
+    if (status == 0) return {.exit = Exit::kOk, .text = text.str()};
+    return {.exit = Exit::kUsage, .text = wrong.str()};
   }
   const CLI::App* app = &parser.app;
   for (;; app = app->get_subcommands().front()) {
     const Status read = collect(parser, *app, words, out.arguments);
-    if (!read) {
-      out.exit = Exit::kUsage;
-      out.text = "multiraftctl: " + read.message() + "\n";
-      return out;
-    }
+    if (!read) return usage_error(read.message());
     if (app->get_subcommands().empty()) break;
   }
   out.command = parser.command_of.at(app);

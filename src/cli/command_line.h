@@ -9,7 +9,7 @@ namespace multiraft::cli {
 
 struct CommandLine {
   const Command* command = nullptr;  ///< Null: print `text` and exit.
-  Arguments arguments;               ///< Includes global options.
+  Arguments arguments{};             ///< Includes global options.
   Exit exit = Exit::kOk;             ///< If there is no command.
   std::string text;                  ///< The help, or an error.
 };

@@ -1,5 +1,6 @@
 #include "cli/manual.h"
 
+#include <absl/strings/str_replace.h>
 #include <absl/strings/str_split.h>
 
 #include <map>
@@ -36,7 +37,7 @@ std::map<std::string, std::string, std::less<>> words_after() {
 }
 
 /// The script looks for the command: the first one or two words that are not options.
-constexpr std::string_view kBash = R"(_multiraftctl() {
+constexpr const char* kBash = R"(_multiraftctl() {
   local current=${COMP_WORDS[COMP_CWORD]} verb= word
   for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
     [[ $word == -* ]] && continue
@@ -62,17 +63,9 @@ std::string fish_script() {
   return script;
 }
 
-std::string replace(std::string text, std::string_view mark, const std::string& with) {
-  return text.replace(text.find(mark), mark.size(), with);
-}
-
 /// Escapes characters that have a meaning in roff: backslashes, leading dots and hyphens.
 std::string roff(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '-' || c == '\\') out += '\\';
-    out += c == '\\' ? 'e' : c;
-  }
+  const std::string out = absl::StrReplaceAll(std::string(text), {{"-", "\\-"}, {"\\", "\\e"}});
   return out.starts_with('.') ? "\\&" + out : out;
 }
 
@@ -96,7 +89,7 @@ std::string completion_script(const std::string& shell) {
     words +=
         "    \"" + before + "\") COMPREPLY=($(compgen -W \"" + after + "\" -- \"$current\")) ;;\n";
   }
-  const std::string bash = replace(replace(std::string(kBash), "@VERBS@", verbs), "@WORDS@", words);
+  const std::string bash = absl::StrReplaceAll(kBash, {{"@VERBS@", verbs}, {"@WORDS@", words}});
   if (shell == "bash") return bash;
   if (shell == "zsh") return "autoload -U +X bashcompinit && bashcompinit\n" + bash;
   return {};

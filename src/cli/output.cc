@@ -1,5 +1,7 @@
 #include "cli/output.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <array>
 #include <boost/json/serialize.hpp>
@@ -141,12 +143,9 @@ bool is_plain(std::string_view text) {
   constexpr std::array<std::string_view, 9> kWords = {"true", "false", "null", "yes", "no",
                                                       "on",   "off",   "y",    "n"};
   if (text.empty() || text.find_first_not_of(kSafe) != std::string_view::npos) return false;
-  const char first = text.front();
-  if (!((first >= 'a' && first <= 'z') || (first >= 'A' && first <= 'Z') || first == '/')) {
-    return false;
-  }
-  std::string lower(text);
-  for (char& c : lower) c = static_cast<char>(std::tolower(c));
+  const auto first = static_cast<unsigned char>(text.front());
+  if (!absl::ascii_isalpha(first) && first != '/') return false;
+  const std::string lower = absl::AsciiStrToLower(std::string(text));
   return std::find(kWords.begin(), kWords.end(), lower) == kWords.end();
 }
 

@@ -248,30 +248,16 @@ bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
 }
 
 Exit exit_of(int http_status) {
-  switch (http_status) {
-    case 400:
-    case 413:
-    case 414:
-    case 422:
-      return Exit::kUsage;
-    case 401:
-    case 403:
-      return Exit::kNotAllowed;
-    case 404:
-      return Exit::kNotFound;
-    case 412:
-      return Exit::kPrecondition;
-    case 421:
-    case 429:
-    case 503:
-    case 507:
-      return Exit::kUnavailable;
-    case 500:
-    case 504:
-      return Exit::kUnknown;
-    default:
-      return http_status / 100 == 2 ? Exit::kOk : Exit::kFailure;
-  }
+  const auto is_one_of = [http_status](std::initializer_list<int> statuses) {
+    return std::ranges::count(statuses, http_status) > 0;
+  };
+  if (is_one_of({400, 413, 414, 422})) return Exit::kUsage;
+  if (is_one_of({401, 403})) return Exit::kNotAllowed;
+  if (http_status == 404) return Exit::kNotFound;
+  if (http_status == 412) return Exit::kPrecondition;
+  if (is_one_of({421, 429, 503, 507})) return Exit::kUnavailable;
+  if (is_one_of({500, 504})) return Exit::kUnknown;
+  return http_status / 100 == 2 ? Exit::kOk : Exit::kFailure;
 }
 
 std::optional<uint64_t> parse_number(std::string_view text) {

@@ -45,12 +45,12 @@ std::string holder_text(const std::string& value) {
       json::object{{"value", value}, {"host", printable(host)}, {"pid", getpid()}, {"id", id}});
 }
 
-/// Repeats `attempt` until the cluster answers. After --timeout, or a refusal, it explains why not.
-template <class Make>
-LockKey::Attempt answered(Session& session, Make make, Exit& exit) {
+/// Repeats `step` until the cluster answers. After --timeout, or a refusal, it explains why not.
+LockKey::Attempt answered(Session& session, LockKey& key, LockKey::Attempt (LockKey::*step)(),
+                          Exit& exit) {
   const int64_t end_ms = boot_time_ms() + session.options().client.timeout_ms;
   for (;; absl::SleepFor(absl::Milliseconds(kAttemptPauseMs))) {
-    LockKey::Attempt attempt = make();
+    LockKey::Attempt attempt = (key.*step)();
     exit = Exit::kOk;
     if (attempt.kind == AttemptKind::kOurs || attempt.kind == AttemptKind::kNotOurs) return attempt;
     if (attempt.kind == AttemptKind::kNoAnswer && boot_time_ms() < end_ms) continue;
@@ -129,8 +129,7 @@ Exit run_lock(Session& session, const Arguments& arguments) {
 
   LockKey::Attempt taken;
   for (Exit exit{};;) {
-    taken = answered(
-        session, [&] { return key.acquire(); }, exit);
+    taken = answered(session, key, &LockKey::acquire, exit);
     if (exit != Exit::kOk) return exit;
     // An answer that has waited for a frozen process is no reason to start the command.
     if (taken.kind == AttemptKind::kOurs && boot_time_ms() < times.renewal(taken.sent_ms)) break;
@@ -166,8 +165,7 @@ Exit listen_to_election(Session& session, const Arguments& arguments) {
   LockKey key(session, arguments.text("NAME"), "", kLockTtlDefault);
   std::optional<std::string> shown = "";
   for (Exit exit{};; absl::SleepFor(absl::Milliseconds(kAttemptPauseMs))) {
-    const LockKey::Attempt seen = answered(
-        session, [&] { return key.look(); }, exit);
+    const LockKey::Attempt seen = answered(session, key, &LockKey::look, exit);
     if (exit != Exit::kOk) return exit;
     if (std::exchange(shown, seen.holder) != seen.holder) {
       const json::value holder = parse_json(seen.holder.value_or(""));
