@@ -48,12 +48,7 @@ Status StateReader::finish() {
 }
 
 StateSummary StateReader::summary() const {
-  StateSummary summary;
-  summary.header = *stream_.header();
-  if (decoder_) summary.descriptor = decoder_->descriptor();
-  summary.keys = keys_;
-  summary.state_bytes = stream_.state_bytes();
-  return summary;
+  return {*stream_.header(), decoder_ ? decoder_->descriptor() : kv::RangeDescriptor(), keys_};
 }
 
 Result<uint64_t> read_path(env::FileSystem& fs, const std::string& path, StateReader& reader) {

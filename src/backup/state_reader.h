@@ -24,7 +24,6 @@ struct StateSummary {
   StreamHeader header;
   kv::RangeDescriptor descriptor;  ///< Not of the registry.
   uint64_t keys = 0;
-  uint64_t state_bytes = 0;
 
   kv::Revision revision() const { return descriptor.revision_at(header.index); }
 };

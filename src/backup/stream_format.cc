@@ -27,56 +27,39 @@ constexpr size_t kDigestBytes = 32;
 /// What was taken is dropped once it is so much.
 constexpr size_t kTakenBytesMax = 1 * limits::kMiB;
 
+Status at_offset(uint64_t offset, const Status& status) {
+  return {status.code(), "offset " + std::to_string(offset) + ": " + status.message()};
+}
+
+Status corrupt_at(uint64_t offset, std::string what) {
+  return at_offset(offset, {StatusCode::kCorruption, std::move(what)});
+}
+
+/// A piece, or with the length 0 the end.
+void append_frame(size_t length, std::string_view body, std::string& out) {
+  out += encode_fields(static_cast<uint32_t>(length), crc32c(body));
+  out += body;
+}
+
 }  // namespace
 
 void StreamWriter::header(const StreamHeader& header, std::string& out) const {
-  std::string body;
-  ByteWriter fields(body);
-  fields.u64(header.cluster.value);
-  fields.u64(header.group.value);
-  fields.u64(header.index.value);
-  fields.u64(header.term.value);
-  if (header.store) {
-    FieldEncoder io{fields};
-    registry::fields(io, *header.store);
-  }
-  std::string preamble;
-  ByteWriter to(preamble);
-  to.u64(kMagic);
-  to.u32(header.store ? kStoreVersion : kVersion);
-  to.u32(static_cast<uint32_t>(body.size()));
-  to.u32(crc32c(body, crc32c(preamble)));
-  out += preamble;
-  out += body;
+  std::string body = encode_fields(header.cluster, header.group, header.index, header.term);
+  if (header.store) body += encode_fields(*header.store);
+  const uint32_t version = header.store ? kStoreVersion : kVersion;
+  const std::string preamble = encode_fields(kMagic, version, static_cast<uint32_t>(body.size()));
+  out += preamble + encode_fields(crc32c(body, crc32c(preamble))) + body;
 }
 
 void StreamWriter::piece(std::string_view piece, std::string& out) {
   MR_ASSERT(!piece.empty() && piece.size() <= kPieceBytesMax);
-  ByteWriter to(out);
-  to.u32(static_cast<uint32_t>(piece.size()));
-  to.u32(crc32c(piece));
-  to.bytes(piece);
+  append_frame(piece.size(), piece, out);
   ++pieces_;
   bytes_ += piece.size();
 }
 
 void StreamWriter::end(std::string& out) const {
-  std::string sums;
-  ByteWriter fields(sums);
-  fields.u64(pieces_);
-  fields.u64(bytes_);
-  ByteWriter to(out);
-  to.u32(0);
-  to.u32(crc32c(sums));
-  to.bytes(sums);
-}
-
-Status StreamReader::at_offset(uint64_t offset, const Status& status) const {
-  return {status.code(), "offset " + std::to_string(offset) + ": " + status.message()};
-}
-
-Status StreamReader::corrupt(uint64_t offset, std::string_view what) const {
-  return at_offset(offset, Status(StatusCode::kCorruption, std::string(what)));
+  append_frame(0, encode_fields(pieces_, bytes_), out);
 }
 
 Status StreamReader::append(std::string_view bytes, const Sink& sink) {
@@ -95,16 +78,16 @@ Status StreamReader::take(const Sink& sink) {
   if (!header_) MR_RETURN_IF_ERROR(take_header());
   while (header_ && has(1)) {
     const uint64_t offset = offset_ + at_;
-    if (ended_) return has(trailer_bytes() + 1) ? corrupt(offset, "bytes after the end") : Status();
-    if (!has(kFrameBytes)) return Status::ok();
+    if (ended_ && has(trailer_bytes() + 1)) return corrupt_at(offset, "bytes after the end");
+    if (ended_ || !has(kFrameBytes)) return Status::ok();
     ByteReader frame(std::string_view(buffer_).substr(at_, kFrameBytes));
     const size_t size = frame.u32();
     const uint32_t crc = frame.u32();
-    if (size > kPieceBytesMax) return corrupt(offset, "a piece has an impossible length");
+    if (size > kPieceBytesMax) return corrupt_at(offset, "a piece has an impossible length");
     const size_t body_size = size == 0 ? kEndBytes : size;
     if (!has(kFrameBytes + body_size)) return Status::ok();
     const auto body = std::string_view(buffer_).substr(at_ + kFrameBytes, body_size);
-    if (crc32c(body) != crc) return corrupt(offset, "a piece fails its checksum");
+    if (crc32c(body) != crc) return corrupt_at(offset, "a piece fails its checksum");
     if (size == 0) {
       if (Status status = take_end(body); !status) return at_offset(offset, status);
     } else {
@@ -120,15 +103,15 @@ Status StreamReader::take(const Sink& sink) {
 Status StreamReader::take_header() {
   if (!has(kPreambleBytes)) return Status::ok();
   ByteReader in(buffer_);
-  if (in.u64() != kMagic) return corrupt(0, "this is no backup of a group");
+  if (in.u64() != kMagic) return corrupt_at(0, "this is no backup of a group");
   const uint32_t version = in.u32();
   const size_t size = in.u32();
   const uint32_t crc = in.u32();
-  if (size > kHeaderBytesMax) return corrupt(12, "the header has an impossible length");
+  if (size > kHeaderBytesMax) return corrupt_at(12, "the header has an impossible length");
   if (!has(kPreambleBytes + size)) return Status::ok();
   const std::string_view all(buffer_);
   if (crc32c(all.substr(kPreambleBytes, size), crc32c(all.substr(0, kPreambleBytes - 4))) != crc) {
-    return corrupt(0, "the header fails its checksum");
+    return corrupt_at(0, "the header fails its checksum");
   }
   if (version != kVersion && version != kStoreVersion) {
     return at_offset(8, Status(StatusCode::kUnsupported,
@@ -137,15 +120,10 @@ Status StreamReader::take_header() {
   }
   ByteReader body(all.substr(kPreambleBytes, size));
   StreamHeader header;
-  header.cluster = ClusterId(body.u64());
-  header.group = GroupId(body.u64());
-  header.index = LogIndex(body.u64());
-  header.term = Term(body.u64());
-  if (version == kStoreVersion) {
-    FieldDecoder io{body};
-    registry::fields(io, header.store.emplace());
-  }
-  if (!body.complete()) return corrupt(kPreambleBytes, "the header is malformed");
+  FieldDecoder io{body};
+  io(header.cluster, header.group, header.index, header.term);
+  if (version == kStoreVersion) io(header.store.emplace());
+  if (!body.complete()) return corrupt_at(kPreambleBytes, "the header is malformed");
   header_ = header;
   at_ = kPreambleBytes + size;
   return Status::ok();
@@ -173,7 +151,7 @@ size_t StreamReader::trailer_bytes() const {
 Status StreamReader::finish() const {
   MR_RETURN_IF_ERROR(error_);
   if (ended_ && (!has(1) || has(trailer_bytes()))) return Status::ok();
-  return corrupt(offset_ + buffer_.size(), "the backup is cut off here");
+  return corrupt_at(offset_ + buffer_.size(), "the backup is cut off here");
 }
 
 }  // namespace multiraft::backup

@@ -50,8 +50,6 @@ class StreamReader {
   Status finish() const;
   /// Null until it is here.
   const StreamHeader* header() const { return header_ ? &*header_ : nullptr; }
-  /// Total size of the pieces so far.
-  uint64_t state_bytes() const { return bytes_; }
 
  private:
   Status take(const Sink& sink);
@@ -61,8 +59,6 @@ class StreamReader {
   size_t trailer_bytes() const;
   /// Whether `size` bytes are here from the present offset on.
   bool has(size_t size) const { return buffer_.size() - at_ >= size; }
-  Status at_offset(uint64_t offset, const Status& status) const;
-  Status corrupt(uint64_t offset, std::string_view what) const;
 
   std::string buffer_;   ///< What has come and is not taken.
   size_t at_ = 0;        ///< Taken of the buffer.
