@@ -3,8 +3,6 @@
 #include <absl/strings/escaping.h>
 
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
 #include <charconv>
 #include <optional>
@@ -57,10 +55,13 @@ std::string key(const json::value& range, const std::string& name) {
   return bytes;
 }
 
+/// In the standard alphabet, percent-encoded, the longest keys do not fit into a request line.
+std::string key_parameter(const std::string& name, std::string_view bytes) {
+  return name + "_base64=" + absl::WebSafeBase64Escape({bytes.data(), bytes.size()});
+}
+
 Result<json::value> get(client::Client& client, std::string target) {
-  client::Request request;
-  request.target = std::move(target);
-  auto answer = client.call(std::move(request));
+  auto answer = client.call({"GET", std::move(target), {}, {}, {}});
   if (!answer) return answer.status();
   if (answer->status != 200) return problem_of(*answer);
   return parse(answer->body);
@@ -89,11 +90,8 @@ Status problem_of(const client::Response& response) {
 }
 
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) {
-  // In the standard alphabet, percent-encoded, the longest keys do not fit into a request line.
-  const std::string query =
-      wanted.empty() ? "limit=1"
-                     : "key_base64=" + absl::WebSafeBase64Escape({wanted.data(), wanted.size()});
-  const auto answer = get(client, "/v1/ranges?" + query);
+  const auto answer =
+      get(client, "/v1/ranges?" + (wanted.empty() ? "limit=1" : key_parameter("key", wanted)));
   if (!answer) return answer.status();
   const json::value* ranges = field(*answer, "ranges");
   if (ranges == nullptr || !ranges->is_array() || ranges->as_array().empty()) {
@@ -110,10 +108,7 @@ Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
   const auto cluster = get(client, "/v1/cluster");
   if (!cluster) return cluster.status();
   if (number(*cluster, "cluster_version").value_or(0) < kv::kStepsVersion) return kept;
-  client::Request request;
-  request.method = "POST";
-  request.target = "/v1/ranges/cut";
-  const auto answer = client.call(std::move(request));
+  const auto answer = client.call({"POST", "/v1/ranges/cut", {}, {}, {}});
   // A cut changes no keys, so it does not matter whether it was made.
   if (!answer) return Status(StatusCode::kUnavailable, answer.status().message());
   if (answer->status != 200) return problem_of(*answer);
@@ -172,10 +167,8 @@ Result<PlacementAnswer> ask_placement(client::Client& client) {
 Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
                                std::string_view start, std::string_view end) {
   std::string target = keyspace + "/kv?count_only=true";
-  if (!start.empty()) {
-    target += "&start_base64=" + absl::WebSafeBase64Escape({start.data(), start.size()});
-  }
-  if (!end.empty()) target += "&end_base64=" + absl::WebSafeBase64Escape({end.data(), end.size()});
+  if (!start.empty()) target += "&" + key_parameter("start", start);
+  if (!end.empty()) target += "&" + key_parameter("end", end);
   const auto answer = get(client, std::move(target));
   if (!answer) return answer.status();
   const auto count = number(*answer, "count");
@@ -189,12 +182,6 @@ Result<ClusterId> ask_cluster(client::Client& client) {
   const auto id = number(*answer, "id");
   if (!id) return no_answer("a cluster");
   return ClusterId(*id);
-}
-
-std::string to_base64(std::string_view bytes) {
-  std::string out;
-  absl::Base64Escape({bytes.data(), bytes.size()}, &out);
-  return out;
 }
 
 }  // namespace multiraft::backup

@@ -51,7 +51,4 @@ struct PlacementAnswer {
 Result<PlacementAnswer> ask_placement(client::Client& client);
 Result<ClusterId> ask_cluster(client::Client& client);
 
-/// With padding.
-std::string to_base64(std::string_view bytes);
-
 }  // namespace multiraft::backup

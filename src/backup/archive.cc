@@ -1,5 +1,7 @@
 #include "backup/archive.h"
 
+#include <absl/strings/str_cat.h>
+
 #include <algorithm>
 #include <charconv>
 #include <optional>
@@ -18,11 +20,7 @@ constexpr std::string_view kLostAndFound = "lost+found";
 Status corrupt(const std::string& what) { return {StatusCode::kCorruption, what}; }
 
 std::string checksum_line(std::string_view text) {
-  constexpr std::string_view kHex = "0123456789abcdef";
-  std::string line = "crc32c ";
-  const uint32_t crc = crc32c(text);
-  for (int shift = 28; shift >= 0; shift -= 4) line += kHex[(crc >> shift) & 15];
-  return line + "\n";
+  return absl::StrCat("crc32c ", absl::Hex(crc32c(text), absl::kZeroPad8), "\n");
 }
 
 /// The words of a line, with one blank between.
@@ -53,12 +51,9 @@ class Words {
 /// True for the names that this program gives its files. None of them leads out of the directory.
 bool is_file_name(std::string_view name) {
   if (name == kRegistryFile) return true;
-  const size_t dash = name.find('-');
-  if (dash == std::string_view::npos) return false;
-  const std::string_view kind = name.substr(0, dash);
-  const std::string_view number = name.substr(dash + 1);
-  return (kind == "group" || kind == "range") && !number.empty() &&
-         std::all_of(number.begin(), number.end(), [](char c) { return c >= '0' && c <= '9'; });
+  if (!name.starts_with("group-") && !name.starts_with("range-")) return false;
+  const std::string_view number = name.substr(name.find('-') + 1);
+  return !number.empty() && number.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 }  // namespace

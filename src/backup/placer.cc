@@ -40,11 +40,8 @@ std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
   for (auto& node : load_) {
     if (contains(former, node.second)) take(node);
   }
-  std::vector<std::pair<size_t, NodeId>*> emptiest_first;
-  for (auto& node : load_) emptiest_first.push_back(&node);
-  std::sort(emptiest_first.begin(), emptiest_first.end(),
-            [](const auto* a, const auto* b) { return *a < *b; });
-  for (auto* node : emptiest_first) take(*node);
+  std::sort(load_.begin(), load_.end());  // The emptiest first.
+  for (auto& node : load_) take(node);
   std::sort(chosen.begin(), chosen.end());
   return chosen;
 }

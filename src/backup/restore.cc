@@ -1,5 +1,7 @@
 #include "backup/restore.h"
 
+#include <absl/strings/escaping.h>
+
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -88,25 +90,26 @@ Status Restorer::run() {
       read_file(env_.file_system(), options_.directory, archive_.files.front(), registry_reader));
   const registry::RegistryView& former = registry_reader.registry();
   MR_RETURN_IF_ERROR(find_stores(former));
-  MR_RETURN_IF_ERROR(is_part() ? restore_part(former) : restore_all(former));
+  if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
+  MR_RETURN_IF_ERROR(create_groups(former));
+  // Also where there are no keys, the revisions go on above those of the former cluster.
+  for (const GroupId group : explicit_groups()) MR_RETURN_IF_ERROR(send(group));
+  MR_RETURN_IF_ERROR(is_part() ? restore_part() : restore_all(former));
   for (const auto& store : stores_) MR_RETURN_IF_ERROR(open_store(store.first));
   options_.progress("");
   return Status::ok();
 }
 
-Status Restorer::restore_all(const registry::RegistryView& former) {
-  const bool has_ranges = former.ranges().size() > 0;
-  if (!options_.goes_on) {
-    for (const GroupId group : explicit_groups()) {
-      MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(group)));
-    }
-    if (has_ranges) MR_RETURN_IF_ERROR(check_empty("/v1"));
+Status Restorer::check_all_empty(const registry::RegistryView& former) {
+  for (const GroupId group : explicit_groups()) {
+    MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(group)));
   }
+  for (const RangePart& part : range_parts_) MR_RETURN_IF_ERROR(check_empty("/v1", part.keys));
+  return !is_part() && former.ranges().size() > 0 ? check_empty("/v1") : Status::ok();
+}
 
-  MR_RETURN_IF_ERROR(create_groups(former));
-  // Also where there are no keys, the revisions go on above those of the former cluster.
-  for (const GroupId group : explicit_groups()) MR_RETURN_IF_ERROR(send(group));
-  if (has_ranges) MR_RETURN_IF_ERROR(raise_ranges());
+Status Restorer::restore_all(const registry::RegistryView& former) {
+  if (former.ranges().size() > 0) MR_RETURN_IF_ERROR(raise_ranges());
   // The rules say where ranges may be cut and where their keys may be, so they come first.
   MR_RETURN_IF_ERROR(set_rules(former.rules()));
   MR_RETURN_IF_ERROR(divide_ranges(former));
@@ -160,15 +163,7 @@ Status Restorer::pause_placement(bool paused) {
   return call("/v1/placement", json::serialize(json::object{{"paused", paused}}), "PUT");
 }
 
-Status Restorer::restore_part(const registry::RegistryView& former) {
-  if (!options_.goes_on) {
-    for (const GroupId group : explicit_groups()) {
-      MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(group)));
-    }
-    for (const RangePart& part : range_parts_) MR_RETURN_IF_ERROR(check_empty("/v1", part.keys));
-  }
-  MR_RETURN_IF_ERROR(create_groups(former));
-  for (const GroupId group : explicit_groups()) MR_RETURN_IF_ERROR(send(group));
+Status Restorer::restore_part() {
   for (const ArchiveFile& file : archive_.files) {
     if (!is_range_group(file.group) && file.name != kRegistryFile) MR_RETURN_IF_ERROR(load(file));
   }
@@ -332,7 +327,7 @@ Status Restorer::divide_ranges(const registry::RegistryView& former) {
     for (size_t first = 0; first < borders.size(); first += kBordersAtOnce) {
       json::array keys;
       const size_t end = std::min(borders.size(), first + kBordersAtOnce);
-      for (size_t i = first; i < end; ++i) keys.emplace_back(to_base64(borders[i]));
+      for (size_t i = first; i < end; ++i) keys.emplace_back(absl::Base64Escape(borders[i]));
       done += keys.size();
       options_.progress("divides the keyspace: " + std::to_string(done) + " of " +
                         std::to_string(former.ranges().size() - 1) + " borders");
@@ -349,8 +344,8 @@ Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
     LabelFilter labels;
     const bool is_isolated = !rule.isolation.empty() && labels.keeps(rule.isolation);
     const json::object body{{"priority", rule.priority},
-                            {"start_base64", to_base64(rule.start)},
-                            {"end_base64", to_base64(rule.end)},
+                            {"start_base64", absl::Base64Escape(rule.start)},
+                            {"end_base64", absl::Base64Escape(rule.end)},
                             {"voters", rule.voters},
                             {"learners", rule.learners},
                             {"constraints", labels.kept(rule.constraints)},
@@ -370,12 +365,8 @@ Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
 }
 
 Status Restorer::call(std::string target, std::string body, std::string method) {
-  client::Request request;
-  request.method = std::move(method);
-  request.target = std::move(target);
-  request.body = std::move(body);
-  request.content_type = "application/json";
-  const auto response = client_.call(std::move(request));
+  const auto response =
+      client_.call({std::move(method), std::move(target), {}, std::move(body), "application/json"});
   if (!response) return response.status();
   return response->status / 100 == 2 ? Status::ok() : problem_of(*response);
 }
@@ -446,12 +437,10 @@ Result<size_t> Restorer::send_piece(GroupId group, size_t first) {
 
 /// A piece that was applied already changes nothing when it comes again.
 Result<bool> Restorer::post(GroupId group, const kv::Load& piece) {
-  client::Request request;
-  request.method = "POST";
-  request.target = "/v1/groups/" + to_string(group) + "/load";
-  request.body = kv::encode_load(piece).view();
-  request.content_type = "application/octet-stream";
-  const auto answer = client_.call(std::move(request));
+  const std::string target = "/v1/groups/" + to_string(group) + "/load";
+  std::string body(kv::encode_load(piece).view());
+  const auto answer =
+      client_.call({"POST", target, {}, std::move(body), "application/octet-stream"});
   if (!answer) return answer.status();
   if (answer->status == 204) return true;
   const std::string_view code = client::problem_code(*answer);

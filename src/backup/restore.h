@@ -76,7 +76,8 @@ class Restorer {
   Status check();
   /// Reduces the archive to the chosen files and checks them.
   Status choose_files();
-  Status restore_part(const registry::RegistryView& former);
+  Status check_all_empty(const registry::RegistryView& former);
+  Status restore_part();
   Status restore_all(const registry::RegistryView& former);
   Status load_with_placement_paused(const registry::RegistryView& former);
   Status await_moves();

@@ -1,12 +1,12 @@
 // The part of Restorer that brings back users and the hashes of their tokens.
 
+#include <absl/strings/escaping.h>
 #include <absl/time/time.h>
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
-#include "backup/answers.h"
 #include "backup/restore.h"
 
 namespace multiraft::backup {
@@ -18,7 +18,7 @@ std::string user_body(const auth::User& user) {
     boost::json::object object{{"role", std::string(auth::name_of(grant.role))}};
     if (auth::is_for_keys(grant.role)) {
       object["group"] = auth::group_text(grant);
-      object["prefix_base64"] = to_base64(grant.prefix);
+      object["prefix_base64"] = absl::Base64Escape(grant.prefix);
     }
     grants.push_back(std::move(object));
   }

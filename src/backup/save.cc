@@ -31,25 +31,6 @@ bool reaches_beyond(const kv::RangeDescriptor& state, const RangeAnswer& listed)
   return !listed.end.empty() && (state.end.empty() || state.end > listed.end);
 }
 
-/// A file that is written from its beginning to its end.
-class NewFile {
- public:
-  explicit NewFile(std::unique_ptr<env::File> file) : file_(std::move(file)) {}
-  Status append(std::string_view bytes) {
-    MR_RETURN_IF_ERROR(file_->write_at(bytes_, std::span(&bytes, 1)));
-    bytes_ += bytes.size();
-    return Status::ok();
-  }
-  Status finish() {
-    MR_RETURN_IF_ERROR(file_->truncate(bytes_));  // What a broken attempt has written is longer.
-    return file_->sync_all();
-  }
-
- private:
-  const std::unique_ptr<env::File> file_;
-  uint64_t bytes_ = 0;
-};
-
 }  // namespace
 
 Result<Archive> Saver::run(Extent extent) {
@@ -225,11 +206,11 @@ Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& n
                                              StateReader& reader) {
   Status last;
   for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
-    std::optional<NewFile> file;
+    std::unique_ptr<env::File> file;
     if (!name.empty()) {
       auto opened = env_.file_system().open(directory_ + "/" + name, env::OpenMode::kCreate);
       if (!opened) return opened.status();
-      file.emplace(std::move(*opened));
+      file = std::move(*opened);
     }
     reader = StateReader();
     last = Status::ok();
@@ -241,7 +222,7 @@ Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& n
     if (asks_for_forwarding_) request.target += view_.empty() ? "?forward=1" : "&forward=1";
     const Result<client::Response> answer =
         client_.call(std::move(request), [&](std::string_view bytes) {
-          if (file) written = file->append(bytes);
+          if (file) written = file->write_at(received, std::span(&bytes, 1));
           last = written ? reader.append(bytes) : written;
           received += bytes.size();
           report(name, received);
@@ -263,7 +244,10 @@ Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& n
     if (reader.summary().header.group != group) {
       return Status(StatusCode::kInternal, answer->endpoint + " has sent another group");
     }
-    if (file) MR_RETURN_IF_ERROR(file->finish());
+    if (file) {
+      MR_RETURN_IF_ERROR(file->truncate(received));  // What a broken attempt has written is longer.
+      MR_RETURN_IF_ERROR(file->sync_all());
+    }
     return std::optional(received);
   }
   return Status(last.code(),
