@@ -44,7 +44,6 @@ class Walk {
   Result<uint64_t> highest_mark_from(size_t at, uint64_t offset);
   /// Position of the next intact batch in this segment that is newer than those read so far.
   Result<std::optional<uint64_t>> next_intact(size_t at, uint64_t offset);
-  void note_torn(size_t at, uint64_t offset, const BatchHeader* header);
   void damage(size_t at, uint64_t offset, std::string what, std::vector<GroupId> groups = {});
   bool follows(const BatchHeader& header) const {
     return !any_ || (header.sequence == sequence_ + 1 && header.previous == checksum_);
@@ -222,24 +221,17 @@ Status Walk::judge(size_t at, uint64_t offset, bool& stop) {
   BatchHeader header;
   auto state = segments_[at].scanner->read_header(offset, header);
   if (!state) return state.status();
-  if (*state == BatchState::kValid && header.sequence > sequence_) {
-    note_torn(at, offset, &header);
-  } else {
+  const bool has_header = *state == BatchState::kValid && header.sequence > sequence_;
+  if (!has_header) {
     auto head = segments_[at].scanner->bytes(offset, log::kBatchHeaderBytes);
     if (!head) return head.status();
-    if (log::looks_like_batch(*head, sequence_ + 1)) note_torn(at, offset, nullptr);
+    if (!log::looks_like_batch(*head, sequence_ + 1)) return Status::ok();
   }
+  const uint64_t bytes = has_header ? header.total_bytes() : kBlockBytes;
+  const std::string what = "an incomplete write of " + std::to_string(bytes) +
+                           " bytes that was never confirmed to anybody; the next start removes it";
+  report_.torn_tail = Damage{report_.segments[at].file, offset, what, {}};
   return Status::ok();
-}
-
-void Walk::note_torn(size_t at, uint64_t offset, const BatchHeader* header) {
-  const uint64_t bytes = header != nullptr ? header->total_bytes() : kBlockBytes;
-  report_.torn_tail =
-      Damage{report_.segments[at].file,
-             offset,
-             "an incomplete write of " + std::to_string(bytes) +
-                 " bytes that was never confirmed to anybody; the next start removes it",
-             {}};
 }
 
 Result<uint64_t> Walk::highest_mark_from(size_t at, uint64_t offset) {

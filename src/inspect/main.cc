@@ -4,7 +4,6 @@
 
 #include <cstdio>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -47,6 +46,7 @@ struct Arguments {
   std::map<std::string, std::string> flags;
 
   bool has(const std::string& name) const { return flags.contains(name); }
+  bool wants_json() const { return has("o") && flags.at("o") == "json"; }
 };
 
 Status usage(std::string message) {
@@ -101,31 +101,15 @@ Result<Arguments> parse(int argc, char** argv) {
   return out;
 }
 
-Result<std::optional<uint64_t>> number(const Arguments& arguments, const std::string& name) {
-  const auto found = arguments.flags.find(name);
-  if (found == arguments.flags.end()) return std::optional<uint64_t>();
-  const std::string& text = found->second;
-  if (text.empty() || text.size() > 19 ||
-      text.find_first_not_of("0123456789") != std::string::npos) {
-    return usage("-" + name + "=" + text + " is not a number");
-  }
-  return std::optional<uint64_t>(std::stoull(text));
+Exit complain(Exit exit, const std::string& text) {
+  std::fprintf(stderr, "multiraft-log: %s\n", text.c_str());
+  return exit;
 }
 
-int fail(const Status& status) {
-  std::fprintf(stderr, "multiraft-log: %s\n", status.message().c_str());
-  switch (status.code()) {
-    case StatusCode::kIoError:
-    case StatusCode::kNoSpace:
-      return static_cast<int>(Exit::kDisk);
-    default:
-      return static_cast<int>(Exit::kRefused);
-  }
-}
-
-void print(const boost::json::value& value, bool json) {
-  const std::string text = json ? boost::json::serialize(value) + "\n" : to_text(value);
-  std::fputs(text.c_str(), stdout);
+Exit fail(const Status& status) {
+  const bool is_disk =
+      status.code() == StatusCode::kIoError || status.code() == StatusCode::kNoSpace;
+  return complain(is_disk ? Exit::kDisk : Exit::kRefused, status.message());
 }
 
 /// Locks the directory: changes by a running node would look like damage. Null without a lock.
@@ -142,38 +126,37 @@ Result<std::unique_ptr<env::FileLock>> hold(env::FileSystem& fs, const std::stri
                 lock.status().message() + ". Stop the node first, or look with -live");
 }
 
-int report(env::Environment& env, const Arguments& arguments, Depth depth) {
-  ReadOnlyFiles files(env.file_system());
+Exit report(env::FileSystem& files, const Arguments& arguments, Depth depth) {
   auto report = report_on(files, arguments.path, depth);
   if (!report) return fail(report.status());
-  const auto format = arguments.flags.find("o");
-  print(report->value, format != arguments.flags.end() && format->second == "json");
-  return static_cast<int>(report->damages > 0 ? Exit::kDamage : Exit::kOk);
+  const std::string text = arguments.wants_json() ? boost::json::serialize(report->value) + "\n"
+                                                  : to_text(report->value);
+  std::fputs(text.c_str(), stdout);
+  return report->damages > 0 ? Exit::kDamage : Exit::kOk;
 }
 
-int run_dump(env::Environment& env, const Arguments& arguments) {
-  DumpFilter filter;
-  auto group = number(arguments, "group");
-  auto segment = number(arguments, "segment");
-  auto from = number(arguments, "from");
-  auto to = number(arguments, "to");
-  for (const auto* each : {&group, &segment, &from, &to}) {
-    if (*each) continue;
-    std::fprintf(stderr, "multiraft-log: %s\n", each->status().message().c_str());
-    return static_cast<int>(Exit::kUsage);
+Exit run_dump(env::FileSystem& files, const Arguments& arguments) {
+  std::map<std::string, uint64_t> numbers;
+  for (const std::string name : {"group", "segment", "from", "to"}) {
+    if (!arguments.has(name)) continue;
+    const std::string& text = arguments.flags.at(name);
+    if (text.empty() || text.size() > 19 ||
+        text.find_first_not_of("0123456789") != std::string::npos) {
+      return complain(Exit::kUsage, usage("-" + name + "=" + text + " is not a number").message());
+    }
+    numbers[name] = std::stoull(text);
   }
-  if (*group) filter.group = GroupId(**group);
-  filter.segment = *segment;
-  if (*from) filter.from = LogIndex(**from);
-  if (*to) filter.to = LogIndex(**to);
-  const auto format = arguments.flags.find("o");
-  const bool json = format != arguments.flags.end() && format->second == "json";
-  ReadOnlyFiles files(env.file_system());
+  DumpFilter filter;
+  if (numbers.contains("group")) filter.group = GroupId(numbers["group"]);
+  if (numbers.contains("segment")) filter.segment = numbers["segment"];
+  if (numbers.contains("from")) filter.from = LogIndex(numbers["from"]);
+  if (numbers.contains("to")) filter.to = LogIndex(numbers["to"]);
+  const bool json = arguments.wants_json();
   auto damages = dump(files, arguments.path, filter, [json](const boost::json::value& line) {
     std::puts((json ? boost::json::serialize(line) : to_line(line)).c_str());
   });
   if (!damages) return fail(damages.status());
-  return static_cast<int>(*damages > 0 ? Exit::kDamage : Exit::kOk);
+  return *damages > 0 ? Exit::kDamage : Exit::kOk;
 }
 
 void show(const state_dir::RepairPlan& plan, bool done) {
@@ -190,12 +173,11 @@ void show(const state_dir::RepairPlan& plan, bool done) {
   if (!done) std::printf("nothing was changed: add -yes to do it\n");
 }
 
-int repair(env::Environment& env, const Arguments& arguments) {
+Exit repair(env::Environment& env, const Arguments& arguments) {
   if (!arguments.has("from_peers")) {
-    std::fprintf(stderr,
-                 "multiraft-log: the only repair is -from_peers: the node gets its data again from "
-                 "the other members\n");
-    return static_cast<int>(Exit::kUsage);
+    return complain(
+        Exit::kUsage,
+        "the only repair is -from_peers: the node gets its data again from the other members");
   }
   auto plan = state_dir::plan_repair(env.file_system(), arguments.path);
   if (!plan) return fail(plan.status());
@@ -204,30 +186,25 @@ int repair(env::Environment& env, const Arguments& arguments) {
     if (Status done = state_dir::apply_repair(env, *plan); !done) return fail(done);
   }
   show(*plan, yes);
-  return static_cast<int>(Exit::kOk);
+  return Exit::kOk;
 }
 
-int run(int argc, char** argv) {
+Exit run(int argc, char** argv) {
   auto arguments = parse(argc, argv);
-  if (!arguments) {
-    std::fprintf(stderr, "multiraft-log: %s\n", arguments.status().message().c_str());
-    return static_cast<int>(Exit::kUsage);
-  }
+  if (!arguments) return complain(Exit::kUsage, arguments.status().message());
   if (arguments->has("help")) {
     std::fputs(std::string(kHelp).c_str(), stdout);
-    return static_cast<int>(Exit::kOk);
+    return Exit::kOk;
   }
   if (arguments->has("version")) {
     std::printf("multiraft-log " MULTIRAFT_VERSION " (commit %s)\n", built_commit());
-    return static_cast<int>(Exit::kOk);
+    return Exit::kOk;
   }
   const auto env = env::make_posix_environment();
   const std::string& command = arguments->command;
   if (command == "repair") return repair(*env, *arguments);
   if (command != "inspect" && command != "verify" && command != "dump") {
-    std::fprintf(stderr, "multiraft-log: \"%s\" is no command. See multiraft-log -help\n",
-                 command.c_str());
-    return static_cast<int>(Exit::kUsage);
+    return complain(Exit::kUsage, usage("\"" + command + "\" is no command").message());
   }
   std::unique_ptr<env::FileLock> lock;
   if (!arguments->has("live")) {
@@ -235,11 +212,12 @@ int run(int argc, char** argv) {
     if (!held) return fail(held.status());
     lock = std::move(*held);
   }
-  if (command == "dump") return run_dump(*env, *arguments);
-  return report(*env, *arguments, command == "verify" ? Depth::kVerify : Depth::kSummary);
+  ReadOnlyFiles files(env->file_system());
+  if (command == "dump") return run_dump(files, *arguments);
+  return report(files, *arguments, command == "verify" ? Depth::kVerify : Depth::kSummary);
 }
 
 }  // namespace
 }  // namespace multiraft::inspect
 
-int main(int argc, char** argv) { return multiraft::inspect::run(argc, argv); }
+int main(int argc, char** argv) { return static_cast<int>(multiraft::inspect::run(argc, argv)); }

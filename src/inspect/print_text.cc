@@ -13,10 +13,6 @@ std::string scalar(const value& v) {
   return boost::json::serialize(v);
 }
 
-bool is_nested(const value& v) {
-  return (v.is_object() && !v.as_object().empty()) || (v.is_array() && !v.as_array().empty());
-}
-
 /// True if the value fits on one line: it contains no array of objects.
 bool is_flat(const value& v) {
   if (v.is_array()) {
@@ -32,38 +28,21 @@ bool is_flat(const value& v) {
   return true;
 }
 
-void write(const value& v, size_t indent, std::string& out);
-
-void write_member(std::string_view key, const value& v, size_t indent, std::string& out) {
-  out.append(indent, ' ');
-  out += key;
-  out += ':';
-  if (is_nested(v) && !is_flat(v)) {
-    out += '\n';
-    write(v, indent + 2, out);
-  } else {
-    out += ' ';
-    out += to_line(v);
-    out += '\n';
-  }
-}
-
 void write(const value& v, size_t indent, std::string& out) {
+  // What does not fit behind its key or dash goes below it.
+  const auto write_item = [&](const std::string& lead, const value& item) {
+    out += std::string(indent, ' ') + lead;
+    if (is_flat(item)) {
+      out += " " + to_line(item) + "\n";
+    } else {
+      out += '\n';
+      write(item, indent + 2, out);
+    }
+  };
   if (v.is_object()) {
-    for (const auto& item : v.as_object()) {
-      write_member({item.key().data(), item.key().size()}, item.value(), indent, out);
-    }
+    for (const auto& item : v.as_object()) write_item(std::string(item.key()) + ":", item.value());
   } else if (v.is_array()) {
-    for (const value& item : v.as_array()) {
-      if (is_flat(item)) {
-        out.append(indent, ' ');
-        out += "- " + to_line(item) + "\n";
-      } else {
-        out.append(indent, ' ');
-        out += "-\n";
-        write(item, indent + 2, out);
-      }
-    }
+    for (const value& item : v.as_array()) write_item("-", item);
   }
 }
 

@@ -25,12 +25,24 @@ constexpr std::string_view kSnapshotMagic = "RMFTSNAP";
 constexpr std::string_view kNodeMagic = "RMFTNODE";
 constexpr std::string_view kPeersMagic = "RMFTPEER";
 
-Status damaged_or(Status status, const std::string& file, std::vector<Damage>& damages) {
-  if (status.code() != StatusCode::kCorruption && status.code() != StatusCode::kNotFound) {
-    return status;
-  }
-  damages.push_back({file, 0, status.message(), {}});
-  return Status::ok();
+/// The paths of the entries of a directory whose names pass the test, sorted.
+Result<std::vector<std::string>> paths_in(env::FileSystem& files, const std::string& directory,
+                                          bool (*is_wanted)(const std::string& name)) {
+  auto names = files.list(directory);
+  if (!names) return names;
+  std::erase_if(*names, std::not_fn(is_wanted));
+  std::sort(names->begin(), names->end());
+  for (std::string& name : *names) name = directory + "/" + name;
+  return names;
+}
+
+bool is_log_name(const std::string& name) {
+  return name.find_first_not_of("0123456789") == std::string::npos;
+}
+
+/// The next start deletes files that end in .tmp and incomplete snapshots.
+bool is_snapshot_name(const std::string& name) {
+  return name.starts_with("state-") && !name.ends_with(".tmp");
 }
 
 /// Builds the report on a whole directory.
@@ -44,6 +56,11 @@ class Reporter {
   Report finish();
 
  private:
+  void add_damage(const std::string& file, std::string what, std::vector<GroupId> groups = {}) {
+    damages_.push_back({file, 0, std::move(what), std::move(groups)});
+  }
+  /// Notes an error as damage of the file, unless it is the disk that has failed.
+  Status damaged_or(Status status, const std::string& file);
   Status node_file(const std::string& path);
   Status peers_file(const std::string& path);
   Status snapshot_file(const std::string& path);
@@ -69,11 +86,19 @@ class Reporter {
   array notes_;
 };
 
+Status Reporter::damaged_or(Status status, const std::string& file) {
+  if (status.code() != StatusCode::kCorruption && status.code() != StatusCode::kNotFound) {
+    return status;
+  }
+  add_damage(file, status.message());
+  return Status::ok();
+}
+
 Status Reporter::node_file(const std::string& path) {
   auto bytes = files_.read_file(path);
-  if (!bytes) return damaged_or(bytes.status(), path, damages_);
+  if (!bytes) return damaged_or(bytes.status(), path);
   auto facts = state_dir::decode_facts(*bytes);
-  if (!facts) return damaged_or(facts.status(), path, damages_);
+  if (!facts) return damaged_or(facts.status(), path);
   out_["node"] = to_json(*facts);
   return Status::ok();
 }
@@ -85,7 +110,7 @@ Status Reporter::peers_file(const std::string& path) {
   auto bytes = files_.read_file(path);
   if (!bytes) return bytes.status();
   auto book = state_dir::decode_known_nodes(*bytes);
-  if (!book) return damaged_or(book.status(), path, damages_);
+  if (!book) return damaged_or(book.status(), path);
   out_["peers"] = to_json(*book);
   return Status::ok();
 }
@@ -118,7 +143,7 @@ Status Reporter::snapshot_file(const std::string& path) {
     return key_values ? content.finish() : Status::ok();
   };
   const Status status = read();
-  if (!status) MR_RETURN_IF_ERROR(damaged_or(status, path, damages_));
+  if (!status) MR_RETURN_IF_ERROR(damaged_or(status, path));
   if (depth_ == Depth::kVerify) {
     out["chunks"] = chunks;
     out["bytes"] = bytes;
@@ -132,7 +157,7 @@ Status Reporter::snapshot_file(const std::string& path) {
 /// both.
 Status Reporter::engine(const std::string& directory) {
   auto positions = kv::verify_rocks(directory, depth_ == Depth::kVerify);
-  if (!positions) return damaged_or(positions.status(), directory, damages_);
+  if (!positions) return damaged_or(positions.status(), directory);
   array states;
   for (const kv::StoredPosition& state : *positions) {
     states.push_back(object{{"group", api::group_id_json(state.group)},
@@ -143,12 +168,11 @@ Status Reporter::engine(const std::string& directory) {
     if (log == logs_of_groups_.end() || log->second.installing) continue;
     const LogBounds& bounds = log->second;
     if (state.index + 1 >= bounds.first && state.index <= bounds.last) continue;
-    damages_.push_back({directory,
-                        0,
-                        "the state has applied index " + to_string(state.index) +
-                            ", but its log holds the entries " + to_string(bounds.first) + ".." +
-                            to_string(bounds.last),
-                        {state.group}});
+    add_damage(directory,
+               "the state has applied index " + to_string(state.index) +
+                   ", but its log holds the entries " + to_string(bounds.first) + ".." +
+                   to_string(bounds.last),
+               {state.group});
   }
   out_["states"] = std::move(states);
   return Status::ok();
@@ -160,11 +184,9 @@ Status Reporter::check_footers(const std::string& directory, const log::GroupMap
   log::GroupMap by_footers;
   log::Recovery recovery(files_, directory, 0, context, by_footers);
   auto recovered = recovery.run();
-  if (!recovered) return damaged_or(recovered.status(), directory, damages_);
+  if (!recovered) return damaged_or(recovered.status(), directory);
   const std::string what = log::difference(groups, by_footers);
-  if (!what.empty()) {
-    damages_.push_back({directory, 0, "footers and records disagree in " + what, {}});
-  }
+  if (!what.empty()) add_damage(directory, "footers and records disagree in " + what);
   by_footers.clear();
   return Status::ok();
 }
@@ -174,16 +196,15 @@ void Reporter::check_configurations(const std::string& directory, log::GroupStat
   for (LogIndex index : group.conf_change_indexes(group.first_index(), group.last_index() + 1)) {
     auto read = group.entries(index, index + 1, 1);
     if (!read) {
-      damages_.push_back({directory, 0, read.status().message(), {group.group()}});
+      add_damage(directory, read.status().message(), {group.group()});
       continue;
     }
     auto change = raft::decode_conf_change(read->front().type, read->front().data);
     if (change) continue;
-    damages_.push_back({directory,
-                        0,
-                        "entry " + to_string(index) +
-                            " is listed as a configuration change: " + change.status().message(),
-                        {group.group()}});
+    add_damage(directory,
+               "entry " + to_string(index) +
+                   " is listed as a configuration change: " + change.status().message(),
+               {group.group()});
   }
 }
 
@@ -200,7 +221,7 @@ Status Reporter::recover(const std::string& directory, object& out) {
     const bool known = std::any_of(damages_.begin(), damages_.end(), [&](const Damage& damage) {
       return damage.file.starts_with(directory);
     });
-    if (!known) damages_.push_back({directory, 0, recovered.status().message(), {}});
+    if (!known) add_damage(directory, recovered.status().message());
     return Status::ok();
   }
   out["served"] = true;
@@ -259,13 +280,9 @@ Status Reporter::state_directory(const std::string& path) {
   auto logs = files_.exists(path + "/log");
   if (!logs) return logs.status();
   if (*logs) {
-    auto names = files_.list(path + "/log");
-    if (!names) return names.status();
-    std::sort(names->begin(), names->end());
-    for (const std::string& name : *names) {
-      if (name.find_first_not_of("0123456789") != std::string::npos) continue;
-      MR_RETURN_IF_ERROR(log_directory(path + "/log/" + name));
-    }
+    auto paths = paths_in(files_, path + "/log", is_log_name);
+    if (!paths) return paths.status();
+    for (const std::string& each : *paths) MR_RETURN_IF_ERROR(log_directory(each));
   }
   auto rocks = files_.exists(path + "/kv/CURRENT");
   if (!rocks) return rocks.status();
@@ -273,15 +290,9 @@ Status Reporter::state_directory(const std::string& path) {
   auto snapshots = files_.exists(path + "/snap");
   if (!snapshots) return snapshots.status();
   if (!*snapshots) return Status::ok();
-  auto names = files_.list(path + "/snap");
-  if (!names) return names.status();
-  std::sort(names->begin(), names->end());
-  for (const std::string& name : *names) {
-    // The next start deletes files that end in .tmp and incomplete snapshots.
-    if (name.starts_with("state-") && !name.ends_with(".tmp")) {
-      MR_RETURN_IF_ERROR(snapshot_file(path + "/snap/" + name));
-    }
-  }
+  auto paths = paths_in(files_, path + "/snap", is_snapshot_name);
+  if (!paths) return paths.status();
+  for (const std::string& each : *paths) MR_RETURN_IF_ERROR(snapshot_file(each));
   return Status::ok();
 }
 
@@ -301,17 +312,13 @@ Status Reporter::single_file(const std::string& path) {
 }
 
 Report Reporter::finish() {
-  Report report;
   if (!logs_.empty()) out_["logs"] = std::move(logs_);
   if (!snapshots_.empty()) out_["snapshots"] = std::move(snapshots_);
   if (!notes_.empty()) out_["notes"] = std::move(notes_);
-  array damages;
+  array& damages = out_["damage"].emplace_array();
   for (const Damage& damage : damages_) damages.push_back(to_json(damage));
-  report.damages = damages_.size();
-  out_["damage"] = std::move(damages);
-  if (report.damages > 0) out_["how_to_heal"] = std::string(log::kHowToHeal);
-  report.value = std::move(out_);
-  return report;
+  if (!damages_.empty()) out_["how_to_heal"] = std::string(log::kHowToHeal);
+  return {std::move(out_), damages_.size()};
 }
 
 enum class PathKind : uint8_t { kStateDirectory, kLogDirectory, kFile };
@@ -371,21 +378,11 @@ Result<uint64_t> dump(env::FileSystem& files, const std::string& path, const Dum
   };
   auto kind = kind_of(files, path);
   if (!kind) return kind.status();
-  std::vector<std::string> logs;
-  if (*kind == PathKind::kStateDirectory) {
-    auto names = files.list(path + "/log");
-    if (!names) return names.status();
-    std::sort(names->begin(), names->end());
-    for (const std::string& name : *names) {
-      if (name.find_first_not_of("0123456789") == std::string::npos) {
-        logs.push_back(path + "/log/" + name);
-      }
-    }
-  } else {
-    logs.push_back(path);
-  }
+  Result<std::vector<std::string>> logs = std::vector{path};
+  if (*kind == PathKind::kStateDirectory) logs = paths_in(files, path + "/log", is_log_name);
+  if (!logs) return logs.status();
   uint64_t damages = 0;
-  for (const std::string& each : logs) {
+  for (const std::string& each : *logs) {
     auto walked =
         *kind == PathKind::kFile ? walk_segment(files, each, visit) : walk_log(files, each, visit);
     if (!walked) return walked.status();
