@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/field_codec.h"
 #include "raft/encoding.h"
 
 namespace multiraft::legacy {
@@ -270,15 +271,9 @@ Result<std::optional<OldLog::Batch>> OldLog::header_at(size_t segment, uint64_t 
   ByteReader in(*bytes);
   if (in.u32() != kBatchMagic) return std::optional<Batch>();
   Batch batch;
-  batch.checksum = in.u32();
-  batch.sequence = in.u64();
-  batch.synced = in.u64();
-  in.u64();  // The epoch.
-  batch.needed_segment = in.u64();
-  batch.previous = in.u32();
-  batch.body_checksum = in.u32();
-  batch.body_bytes = in.u32();
-  batch.records = in.u32();
+  uint64_t epoch = 0;
+  FieldDecoder{in}(batch.checksum, batch.sequence, batch.synced, epoch, batch.needed_segment,
+                   batch.previous, batch.body_checksum, batch.body_bytes, batch.records);
   batch.is_footer = in.u8() != 0;
   const bool is_intact = !in.failed() && batch.sequence != 0 &&
                          batch.checksum == crc32c(std::string_view(*bytes).substr(8), in_file.seed);
@@ -340,13 +335,7 @@ Result<raft::Entry> OldLog::entry(GroupId group, LogIndex index) const {
   const uint32_t type = in.u32() >> kEntryTypeShift;
   const uint32_t checksum = in.u32();
   const std::string_view data = in.bytes(place.data_bytes);
-  std::string covered;
-  ByteWriter out(covered);
-  out.u64(group.value);
-  out.u64(index.value);
-  out.u64(term.value);
-  out.u32(type);
-  out.u32(place.data_bytes);
+  const std::string covered = encode_fields(group, index, term, type, place.data_bytes);
   if (in.failed() || type > static_cast<uint32_t>(raft::EntryType::kConfChangeV2) ||
       checksum != crc32c(data, crc32c(covered))) {
     return damage_at(file, place.offset,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/field_codec.h"
 #include "registry/codec.h"
 
 namespace multiraft::legacy {
@@ -25,12 +26,6 @@ constexpr uint32_t kClusterVersion = 1;
 
 StateDirId read_uuid(ByteReader& in) { return {in.u64(), in.u64()}; }
 
-bool read_flag(ByteReader& in) {
-  const uint8_t flag = in.u8();
-  if (flag > 1) in.fail();
-  return flag == 1;
-}
-
 std::string read_address(ByteReader& in) {
   const std::string_view address = in.sized();
   if (address.empty() || address.size() > kOldAddressBytesMax) in.fail();
@@ -51,9 +46,7 @@ Result<OldRegistry> OldRegistry::read(std::string_view snapshot) {
   ByteReader in(snapshot);
   if (in.u32() != 1) in.fail();
   OldRegistry state;
-  state.cluster_ = ClusterId(in.u64());
-  state.next_serial_ = in.u32();
-  state.version_ = LogIndex(in.u64());
+  FieldDecoder{in}(state.cluster_, state.next_serial_, state.version_);
   const uint32_t nodes = in.u32();
   const uint32_t groups = in.u32();
   for (uint32_t i = 0; i < nodes && !in.failed(); ++i) {
@@ -88,37 +81,23 @@ std::string OldRegistry::snapshot() const {
 std::string OldRegistry::encode(const std::set<GroupId>& groups) const {
   std::string bytes;
   ByteWriter out(bytes);
-  out.u32(3);
-  out.u64(cluster_.value);
-  out.u32(cluster_ ? kClusterVersion : 0);
-  out.u32(next_serial_);
-  out.u64(version_.value);
-  out.u64(0);  // It was not restored from another registry,
-  out.u32(0);  // so no serial numbers are lost.
-  out.u32(static_cast<uint32_t>(nodes_.size()));
-  out.u32(static_cast<uint32_t>(groups.size()));
+  FieldEncoder io{out};
+  io(uint32_t{3}, cluster_, cluster_ ? kClusterVersion : uint32_t{0}, next_serial_, version_);
+  // It was not restored from another registry, so no serial numbers are lost.
+  io(uint64_t{0}, uint32_t{0});
+  io(static_cast<uint32_t>(nodes_.size()), static_cast<uint32_t>(groups.size()));
   for (const auto& [id, node] : nodes_) {
-    out.u64(id.value);
-    out.u64(node.uuid.high);
-    out.u64(node.uuid.low);
-    out.u8(node.leaving ? kLeavingState : kMemberState);
-    out.u32(node.serial_floor);
-    out.sized(node.raft_address);
-    out.sized(node.api_address);
-    out.u32(kClusterVersion);
-    out.u32(kClusterVersion);
+    io(id, node.uuid, node.leaving ? kLeavingState : kMemberState, node.serial_floor);
+    io(node.raft_address, node.api_address, kClusterVersion, kClusterVersion);
   }
   for (const GroupId id : groups) {
     const Group& group = groups_.at(id);
-    out.u64(id.value);
-    out.u32(static_cast<uint32_t>(group.members.size()));
+    io(id, static_cast<uint32_t>(group.members.size()));
     for (const auto& [replica, member] : group.members) {
-      out.u64(replica.value);
-      out.u8(static_cast<uint8_t>((member.voter ? kVoterFlag : 0) |
-                                  (member.leaving ? kLeavingFlag : 0)));
+      const int flags = (member.voter ? kVoterFlag : 0) | (member.leaving ? kLeavingFlag : 0);
+      io(replica, static_cast<uint8_t>(flags));
     }
-    out.u32(static_cast<uint32_t>(group.founders.size()));
-    for (const ReplicaId founder : group.founders) out.u64(founder.value);
+    io(std::vector<ReplicaId>(group.founders.begin(), group.founders.end()));
   }
   return bytes;
 }
@@ -213,7 +192,8 @@ bool OldRegistry::create_group(ByteReader& in) {
 bool OldRegistry::add_member(ByteReader& in) {
   const GroupId id(in.u64());
   const auto node = nodes_.find(NodeId(in.u64()));
-  const bool voter = read_flag(in);
+  bool voter = false;
+  FieldDecoder{in}(voter);
   const Group* group = user_group(id);
   if (!in.complete() || !group || node == nodes_.end() || node->second.leaving) return false;
   if (group->member_on(node->first) || group->members.size() >= kOldMembersMax) return false;
@@ -247,7 +227,8 @@ bool OldRegistry::replica_removed(ByteReader& in) {
 bool OldRegistry::set_role(ByteReader& in) {
   const GroupId id(in.u64());
   const ReplicaId replica(in.u64());
-  const bool voter = read_flag(in);
+  bool voter = false;
+  FieldDecoder{in}(voter);
   const Group* group = user_group(id);
   if (!in.complete() || !group || !group->members.contains(replica)) return false;
   const Member& member = group->members.at(replica);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/field_codec.h"
 #include "kv/command.h"
 #include "legacy/old_log.h"
 #include "raft/encoding.h"
@@ -111,10 +112,7 @@ bool KeysTranslator::record(ByteReader& in, std::string& out) {
     return false;
   }
   // The index of the last write is the revision of the key.
-  std::string stored;
-  ByteWriter row(stored);
-  row.u64(modified);
-  row.bytes(value);
+  const std::string stored = encode_fields(modified).append(value);
   out_.record({kv::Space::kData, key, stored}, out);
   last_key_ = key;
   ++records_;
@@ -122,8 +120,7 @@ bool KeysTranslator::record(ByteReader& in, std::string& out) {
 }
 
 bool KeysTranslator::end(ByteReader& in, std::string& out) {
-  std::string index;
-  ByteWriter(index).u64(index_.value);
+  const std::string index = encode_fields(index_);
   has_ended_ = in.u64() == records_ && in.u64() == kv::crc64(index, hash_) && !in.failed();
   if (has_ended_) out_.end(out);
   return has_ended_;

@@ -9,7 +9,7 @@
 #include <memory>
 #include <vector>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 #include "kv/range_descriptor.h"
 #include "kv/rocks/rocks_open.h"
 
@@ -54,9 +54,7 @@ rocksdb::Options options_for(const OldTables& tables) {
 }
 
 std::string big_endian(uint64_t number) {
-  std::string bytes;
-  ByteWriter(bytes).u64(__builtin_bswap64(number));
-  return bytes;
+  return encode_fields(uint64_t{__builtin_bswap64(number)});
 }
 
 std::string old_position_key(GroupId group) { return big_endian(group.value) + '\0'; }
@@ -84,17 +82,10 @@ Result<std::vector<OldPosition>> read_positions(const OldTables& tables, rocksdb
 
 /// Version 2, with one extent (docs/formats/kv.md).
 std::string converted(const OldPosition& position) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(2);
-  out.u64(position.index.value);
-  out.u64(position.term.value);
-  out.u8(0);  // No key expires.
+  constexpr bool kAnyKeyExpires = false;
+  std::string bytes = encode_fields(uint8_t{2}, position.index, position.term, kAnyKeyExpires);
   kv::encode_descriptor(kv::RangeDescriptor(), bytes);
-  out.u16(1);
-  out.u64(position.group.value);
-  out.sized({});
-  return bytes;
+  return bytes + encode_fields(uint16_t{1}, position.group, std::string_view());
 }
 
 }  // namespace

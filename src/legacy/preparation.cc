@@ -29,6 +29,22 @@ Status check_group_number(GroupId group) {
               "the keys to a new cluster, into a group with a lower number"};
 }
 
+/// Gives the new log the group with all its entries. `registry` translates the commands of group 0,
+/// and is null for other groups.
+Status copy_group(GroupId id, OldLog& from, NewLog& to, OldRegistry* registry) {
+  const OldGroup& group = from.groups().at(id);
+  MR_RETURN_IF_ERROR(to.create(id, group));
+  for (LogIndex index(group.first); index <= group.last_index(); index = index + 1) {
+    Result<raft::Entry> entry = from.entry(id, index);
+    if (!entry) return entry.status();
+    if (registry != nullptr && entry->type == raft::EntryType::kNormal) {
+      entry->data = SharedBytes::copy_of(registry->translate(entry->data.view(), index));
+    }
+    MR_RETURN_IF_ERROR(to.append(id, std::move(*entry)));
+  }
+  return Status::ok();
+}
+
 class Preparation {
  public:
   Preparation(env::Environment& env, const MigrationOptions& options)
@@ -144,15 +160,7 @@ Status Preparation::convert_registry(OldLog& from, NewLog& to) {
     // Without the entry, the state came as a snapshot, and the node ended before its log knew.
     group.has(position) ? group.compact(position) : group.reset(position);
   }
-  MR_RETURN_IF_ERROR(to.create(id, group));
-  for (LogIndex index(group.first); index <= group.last_index(); index = index + 1) {
-    Result<raft::Entry> entry = from.entry(id, index);
-    if (!entry) return entry.status();
-    if (entry->type == raft::EntryType::kNormal) {
-      entry->data = SharedBytes::copy_of(registry->translate(entry->data.view(), index));
-    }
-    MR_RETURN_IF_ERROR(to.append(id, std::move(*entry)));
-  }
+  MR_RETURN_IF_ERROR(copy_group(id, from, to, &*registry));
   return check_group_number(registry->highest_group());
 }
 
@@ -168,13 +176,7 @@ Status Preparation::convert_group(GroupId id, OldLog& from, NewLog& to) {
       options_.memory_engine ? convert_keys(id, group) : Result<LogIndex>(applied_in_tables_[id]);
   if (!applied) return applied.status();
   MR_RETURN_IF_ERROR(check_state(id, group, *applied));
-  MR_RETURN_IF_ERROR(to.create(id, group));
-  for (LogIndex index(group.first); index <= group.last_index(); index = index + 1) {
-    Result<raft::Entry> entry = from.entry(id, index);
-    if (!entry) return entry.status();
-    MR_RETURN_IF_ERROR(to.append(id, std::move(*entry)));
-  }
-  return Status::ok();
+  return copy_group(id, from, to, nullptr);
 }
 
 Result<std::optional<OldStateFile>> Preparation::open_state(GroupId id) {
