@@ -72,12 +72,10 @@ Caller::Caller(env::Environment& env, env::Executor& executor, std::vector<env::
 
 Caller::~Caller() {
   if (timer_ != 0) executor_.cancel(timer_);
-  ++*call_number_;
 }
 
 void Caller::call(Request request, BodySink sink, Done done) {
   MR_ASSERT(!done_);
-  ++*call_number_;
   request_ = std::move(request);
   target_ = request_.target;
   authorization_ = credentials_.token.empty() ? "" : "Bearer " + credentials_.token;
@@ -128,22 +126,16 @@ void Caller::ask(const env::Address& address) {
   if (connection_ && connection_->is_open() && connected_to_ == address) return send();
   connection_.reset();
   env::Network& network = credentials_.tls ? *credentials_.tls : env_.network();
-  network.connect(executor_, address,
-                  std::min(times_.connect_ns, std::max<int64_t>(time_left(), 1)),
-                  [this, address, number = *call_number_,
-                   current = call_number_](Result<std::unique_ptr<env::Stream>> stream) {
-                    if (*current == number) on_connected(address, std::move(stream));
-                  });
-}
-
-void Caller::on_connected(const env::Address& address,
-                          Result<std::unique_ptr<env::Stream>> stream) {
-  if (!stream) return ask_next(address, stream.status().message());
-  connected_to_ = address;
-  const std::string host = address.host.empty() ? "localhost" : address.host;
-  connection_ = std::make_unique<Connection>(env_, executor_, std::move(*stream),
-                                             env::Address{host, address.port}.to_string());
-  send();
+  const auto on_connected = [this, address](Result<std::unique_ptr<env::Stream>> stream) {
+    if (!stream) return ask_next(address, stream.status().message());
+    connected_to_ = address;
+    const std::string host = address.host.empty() ? "localhost" : address.host;
+    connection_ = std::make_unique<Connection>(env_, executor_, std::move(*stream),
+                                               env::Address{host, address.port}.to_string());
+    send();
+  };
+  const int64_t connect_ns = std::min(times_.connect_ns, std::max<int64_t>(time_left(), 1));
+  network.connect(executor_, address, connect_ns, if_alive(lifetime_, on_connected));
 }
 
 void Caller::send() {

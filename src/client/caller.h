@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/backoff.h"
+#include "base/lifetime.h"
 #include "client/access.h"
 #include "client/connection.h"
 #include "env/env.h"
@@ -48,7 +49,6 @@ class Caller {
   void begin_round();
   void ask(const env::Address& address);
   void set_authorization(const env::Address& address);
-  void on_connected(const env::Address& address, Result<std::unique_ptr<env::Stream>> stream);
   void send();
   void on_answer(Result<Response> response);
   void on_no_answer(const std::string& why);
@@ -84,8 +84,7 @@ class Caller {
   std::string failures_;       ///< Errors of this round, by endpoint.
   Backoff backoff_{kPauseMinNs, kPauseMaxNs};
   env::TimerId timer_ = 0;
-  /// A connection attempt cannot be cancelled. Its result is ignored if the number has changed.
-  std::shared_ptr<uint64_t> call_number_ = std::make_shared<uint64_t>(0);
+  Lifetime lifetime_;  ///< A connection attempt cannot be cancelled.
 };
 
 }  // namespace multiraft::client

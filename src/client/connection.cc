@@ -90,12 +90,8 @@ void Connection::on_read(const Result<size_t>& n) {
     }
     return fail(n ? "the server closed the connection before it answered" : n.status().message());
   }
-  if (Status status = parser_->feed({buffer_.data(), *n}); !status) {
-    open_ = false;
-    return fail(status.message());
-  }
+  if (Status status = parser_->feed({buffer_.data(), *n}); !status) return fail(status.message());
   if (too_long_) {
-    open_ = false;
     return fail("the answer is longer than " + std::to_string(limits_.body_bytes_max) + " bytes");
   }
   if (sink_ended_) {
@@ -151,7 +147,6 @@ void Connection::on_timer() {
   timer_ = 0;
   if (!done_) return;
   if (env_.clock().now() < deadline_) return arm_timer();
-  open_ = false;
   fail(parser_->has_head() ? "the answer stopped in the middle" : "no answer came in time");
 }
 
@@ -162,6 +157,7 @@ void Connection::complete() {
 }
 
 void Connection::fail(std::string why, StatusCode code) {
+  open_ = false;
   if (timer_ != 0) executor_.cancel(std::exchange(timer_, 0));
   stream_->close();
   Done done = std::exchange(done_, nullptr);

@@ -65,13 +65,9 @@ ResponseParser::ResponseParser(bool answers_head, Events events)
 
 ResponseParser::~ResponseParser() = default;
 
+/// Beast needs the whole head in one piece, and leaves what it cannot process yet.
 Status ResponseParser::feed(std::string_view bytes) {
   unparsed_.append(bytes);
-  return advance();
-}
-
-/// Beast needs the whole head in one piece, and leaves what it cannot process yet.
-Status ResponseParser::advance() {
   while (!unparsed_.empty() && !impl_->is_done()) {
     BeastError error;
     const size_t used = impl_->put({unparsed_.data(), unparsed_.size()}, error);

@@ -36,7 +36,6 @@ class ResponseParser {
 
  private:
   class Impl;
-  Status advance();
 
   const bool answers_head_;
   const Events events_;
