@@ -111,6 +111,11 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
     if (!may_wait()) return std::nullopt;
     return wait_for<T>(std::forward<Begin>(begin));
   }
+  /// The same for a Status or a Result, which is kCancelled if the node stops first.
+  template <class T = Status, class Begin>
+  T await_status(Begin&& begin) {
+    return await<T>(std::forward<Begin>(begin)).value_or(cancelled());
+  }
 
   Options options_;
   LateCalls late_calls_;
@@ -196,20 +201,19 @@ bool EmbeddedNode::may_wait() {
 
 Status EmbeddedNode::wait_ready(int64_t timeout_ms) {
   const env::MonotonicTime deadline = env_->clock().now() + wait_ns(timeout_ms);
-  return await<Status>([&](SlotFiller<Status> filler) {
-           env::Executor& executor = node_.host().executor(0);
-           const auto first = std::make_shared<SlotFiller<Status>>(std::move(filler));
-           reports_.when_ready([this, &executor, deadline, first](Status status) {
-             if (!status) return (*first)(std::move(status));
-             executor.post([this, deadline, first] { await_replicas(deadline, first); });
-           });
-           executor.post([&executor, deadline, first] {
-             executor.run_at(deadline, [first] {
-               (*first)({StatusCode::kUnavailable, "the node is not ready yet"});
-             });
-           });
-         })
-      .value_or(cancelled());
+  return await_status([&](SlotFiller<Status> filler) {
+    env::Executor& executor = node_.host().executor(0);
+    const auto first = std::make_shared<SlotFiller<Status>>(std::move(filler));
+    reports_.when_ready([this, &executor, deadline, first](Status status) {
+      if (!status) return (*first)(std::move(status));
+      executor.post([this, deadline, first] { await_replicas(deadline, first); });
+    });
+    executor.post([&executor, deadline, first] {
+      executor.run_at(deadline, [first] {
+        (*first)({StatusCode::kUnavailable, "the node is not ready yet"});
+      });
+    });
+  });
 }
 
 /// A node is ready once it has the registry. Its replica of the initial group, and the first range
@@ -287,67 +291,54 @@ void EmbeddedNode::read_async(GroupId group, Consistency consistency, OnReadable
 
 Status EmbeddedNode::visit(GroupId group, Consistency consistency,
                            absl::AnyInvocable<void(const StateMachine&)> look) {
-  return await<Status>([&](SlotFiller<Status> filler) {
-           read_async(group, consistency,
-                      [&look, filler = std::move(filler)](const Status& status,
-                                                          const StateMachine* machine) mutable {
-                        if (machine != nullptr) look(*machine);
-                        filler(status);
-                      });
-         })
-      .value_or(cancelled());
+  return await_status([&](SlotFiller<Status> filler) {
+    read_async(group, consistency,
+               [&look, filler = std::move(filler)](const Status& status,
+                                                   const StateMachine* machine) mutable {
+                 if (machine != nullptr) look(*machine);
+                 filler(status);
+               });
+  });
 }
 
 // -- Groups and members.
 
 Status EmbeddedNode::create_group(GroupId group, std::vector<NodeId> voters) {
-  return await<Status>([&](SlotFiller<Status> filler) {
-           node_.controller().create_group(group, std::move(voters), executor_of(group),
-                                           std::move(filler));
-         })
-      .value_or(cancelled());
+  return await_status([&](SlotFiller<Status> filler) {
+    node_.controller().create_group(group, std::move(voters), executor_of(group),
+                                    std::move(filler));
+  });
 }
 
 Status EmbeddedNode::change(registry::RegistryCommand command, Force force) {
   const cluster::ChangeOptions how{wait_ns(options_.change_timeout_ms), force == Force::kYes};
-  const auto result = await<cluster::ChangeResult>([&](SlotFiller<cluster::ChangeResult> filler) {
+  const auto result = await<cluster::ChangeResult>([&](auto filler) {
     node_.controller().change(std::move(command), how, node_.host().executor(0), std::move(filler));
   });
   return result ? status_of(*result) : cancelled();
 }
 
 Status EmbeddedNode::delete_group(GroupId group) {
-  registry::DeleteGroup command;
-  command.group = group;
-  return change(std::move(command));
+  return change(registry::DeleteGroup{.group = group});
 }
 
 Status EmbeddedNode::set_member(GroupId group, GroupMember member, Force force) {
-  registry::ChangeMembers command;
-  command.group = group;
-  command.members = {place_of(member)};
-  return change(std::move(command), force);
+  return change(registry::ChangeMembers{.group = group, .members = {place_of(member)}}, force);
 }
 
 Status EmbeddedNode::remove_member(GroupId group, NodeId node, Force force) {
-  registry::ChangeMembers command;
-  command.group = group;
-  command.members = {{node, registry::Place::kNone}};
-  return change(std::move(command), force);
+  const registry::MemberPlace gone{node, registry::Place::kNone};
+  return change(registry::ChangeMembers{.group = group, .members = {gone}}, force);
 }
 
 Status EmbeddedNode::set_members(GroupId group, std::vector<GroupMember> members, Force force) {
-  registry::ChangeMembers command;
-  command.group = group;
-  command.whole = true;
+  registry::ChangeMembers command{.group = group, .whole = true, .members = {}};
   for (const GroupMember& member : members) command.members.push_back(place_of(member));
   return change(std::move(command), force);
 }
 
 Status EmbeddedNode::remove_node(NodeId node, Force force) {
-  registry::RemoveNode command;
-  command.node = node;
-  return change(std::move(command), force);
+  return change(registry::RemoveNode{.node = node, .successors = {}}, force);
 }
 
 std::vector<OperationStatus> EmbeddedNode::operations() {
@@ -362,29 +353,25 @@ std::vector<OperationStatus> EmbeddedNode::operations() {
 }
 
 Status EmbeddedNode::transfer_leadership(GroupId group, NodeId to) {
-  const auto result =
-      await<service::TransferResult>([&](SlotFiller<service::TransferResult> filler) {
-        env::Executor& executor = executor_of(group);
-        executor.post([this, &executor, group, to, filler = std::move(filler)]() mutable {
-          service::transfer_leadership(node_.host(), executor, env_->clock(),
-                                       node_.controller().view(), group, to, std::move(filler));
-        });
-      });
+  const auto result = await<service::TransferResult>([&](auto filler) {
+    env::Executor& executor = executor_of(group);
+    executor.post([this, &executor, group, to, filler = std::move(filler)]() mutable {
+      service::transfer_leadership(node_.host(), executor, env_->clock(), node_.controller().view(),
+                                   group, to, std::move(filler));
+    });
+  });
   return result ? result->status : cancelled();
 }
 
 Result<LogIndex> EmbeddedNode::take_snapshot(GroupId group) {
-  return await<Result<LogIndex>>([&](SlotFiller<Result<LogIndex>> filler) {
-           node_.host().compact(group, kSnapshotNs, executor_of(group), std::move(filler));
-         })
-      .value_or(cancelled());
+  return await_status<Result<LogIndex>>([&](SlotFiller<Result<LogIndex>> filler) {
+    node_.host().compact(group, kSnapshotNs, executor_of(group), std::move(filler));
+  });
 }
 
 Result<GroupStatus> EmbeddedNode::group_status(GroupId group) {
-  using Found = Result<host::ReplicaStatus>;
-  const Found found = await<Found>([&](SlotFiller<Found> filler) {
-                        node_.host().status(group, executor_of(group), std::move(filler));
-                      }).value_or(Found(cancelled()));
+  const auto found = await_status<Result<host::ReplicaStatus>>(
+      [&](auto filler) { node_.host().status(group, executor_of(group), std::move(filler)); });
   if (!found) return found.status();
   GroupStatus status;
   status.group = group;
@@ -426,11 +413,10 @@ Result<RecoveryReport> EmbeddedNode::unsafe_recover(std::vector<NodeId> lost, Re
   if (lost.empty()) return Status(StatusCode::kInvalidArgument, "name at least one lost node");
   cluster::RecoveryRequest request{std::move(lost), mode == RepairMode::kDryRun,
                                    wait_ns(options_.change_timeout_ms)};
-  const auto result =
-      await<cluster::RecoveryResult>([&](SlotFiller<cluster::RecoveryResult> filler) {
-        node_.controller().recover_groups(std::move(request), node_.host().executor(0),
-                                          std::move(filler));
-      });
+  const auto result = await<cluster::RecoveryResult>([&](auto filler) {
+    node_.controller().recover_groups(std::move(request), node_.host().executor(0),
+                                      std::move(filler));
+  });
   if (!result) return cancelled();
   if (!result->status) return result->status;
   RecoveryReport report;
@@ -443,7 +429,7 @@ Result<RecoveryReport> EmbeddedNode::unsafe_recover(std::vector<NodeId> lost, Re
 }
 
 Result<RebuildReport> EmbeddedNode::unsafe_rebuild_registry(RepairMode mode) {
-  const auto result = await<cluster::RebuildResult>([&](SlotFiller<cluster::RebuildResult> filler) {
+  const auto result = await<cluster::RebuildResult>([&](auto filler) {
     node_.controller().rebuild_registry(mode == RepairMode::kDryRun, node_.host().executor(0),
                                         std::move(filler));
   });
