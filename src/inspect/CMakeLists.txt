@@ -1,7 +1,7 @@
 # What multiraft-log says about a node's directory.
 mr_module(inspect
   PUBLIC log_walker.h read_only_files.h report.h to_json.h
-  SOURCES log_walker.cc print_text.cc read_only_files.cc report.cc to_json.cc
+  SOURCES log_walker.cc print_text.cc report.cc to_json.cc
   DEPS mr_log mr_host mr_kv mr_registry mr_state_dir mr_raft mr_env mr_base
   PRIVATE_DEPS mr_api Boost::headers Boost::json)
 

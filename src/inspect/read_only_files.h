@@ -13,19 +13,29 @@ class ReadOnlyFiles final : public env::FileSystem {
  public:
   explicit ReadOnlyFiles(env::FileSystem& below) : below_(below) {}
 
-  Result<std::unique_ptr<env::File>> open(const std::string& path, env::OpenMode mode,
-                                          bool direct) override;
-  Status create_directories(const std::string& path) override;
-  Result<std::vector<std::string>> list(const std::string& path) override;
-  Result<bool> exists(const std::string& path) override;
-  Status rename(const std::string& from, const std::string& to) override;
-  Status remove(const std::string& path) override;
-  Status remove_all(const std::string& path) override;
-  Status sync_directory(const std::string& path) override;
-  Result<std::unique_ptr<env::FileLock>> lock(const std::string& path) override;
-  Result<env::SpaceInfo> space(const std::string& path) override;
+  Result<std::unique_ptr<env::File>> open(const std::string& path, env::OpenMode, bool) override {
+    return below_.open(path, env::OpenMode::kRead);
+  }
+  Result<std::vector<std::string>> list(const std::string& path) override {
+    return below_.list(path);
+  }
+  Result<bool> exists(const std::string& path) override { return below_.exists(path); }
+  Result<env::SpaceInfo> space(const std::string& path) override { return below_.space(path); }
+
+  Status create_directories(const std::string& path) override { return refuse(path); }
+  Status rename(const std::string& from, const std::string&) override { return refuse(from); }
+  Status remove(const std::string& path) override { return refuse(path); }
+  Status remove_all(const std::string& path) override { return refuse(path); }
+  Status sync_directory(const std::string& path) override { return refuse(path); }
+  Result<std::unique_ptr<env::FileLock>> lock(const std::string& path) override {
+    return refuse(path);
+  }
 
  private:
+  static Status refuse(const std::string& path) {
+    return {StatusCode::kConflict, path + ": opened for reading only"};
+  }
+
   env::FileSystem& below_;
 };
 

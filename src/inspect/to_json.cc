@@ -30,6 +30,21 @@ std::string hex(uint64_t value) {
   return text.data();
 }
 
+/// Writes bytes other than printable ASCII as \xNN, because keys may contain anything.
+std::string printable(std::string_view bytes) {
+  std::string out;
+  for (const char c : bytes) {
+    if (c >= ' ' && c <= '~' && c != '\\') {
+      out.push_back(c);
+    } else {
+      std::array<char, 5> text{};
+      std::snprintf(text.data(), text.size(), "\\x%02x", static_cast<unsigned char>(c));
+      out += text.data();
+    }
+  }
+  return out;
+}
+
 std::string_view phase_name(state_dir::NodePhase phase) {
   switch (phase) {
     case state_dir::NodePhase::kJoining:
@@ -169,20 +184,6 @@ object conf_change(const log::EntryView& entry) {
 }
 
 }  // namespace
-
-std::string printable(std::string_view bytes) {
-  std::string out;
-  for (const char c : bytes) {
-    if (c >= ' ' && c <= '~' && c != '\\') {
-      out.push_back(c);
-    } else {
-      std::array<char, 5> text{};
-      std::snprintf(text.data(), text.size(), "\\x%02x", static_cast<unsigned char>(c));
-      out += text.data();
-    }
-  }
-  return out;
-}
 
 object to_json(const raft::ConfState& conf) {
   object out{{"voters", ids(conf.voters)}};

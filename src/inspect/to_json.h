@@ -4,18 +4,12 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
-#include <string>
-#include <string_view>
-
 #include "inspect/log_walker.h"
 #include "raft/types.h"
 #include "state_dir/known_nodes.h"
 #include "state_dir/node_identity.h"
 
 namespace multiraft::inspect {
-
-/// Writes bytes other than printable ASCII as \xNN, because keys may contain anything.
-std::string printable(std::string_view bytes);
 
 boost::json::object to_json(const raft::ConfState& conf);
 boost::json::object to_json(const raft::Snapshot& snapshot);
