@@ -12,17 +12,12 @@
 #include "base/field_codec.h"
 #include "kv/range_descriptor.h"
 #include "kv/rocks/rocks_open.h"
+#include "kv/rocks/rocks_verify.h"
 
 namespace multiraft::legacy {
 namespace {
 
 constexpr int kOpenTablesMax = 64;
-
-struct OldPosition {
-  GroupId group;
-  LogIndex index;
-  Term term;
-};
 
 /// Otherwise RocksDB creates a log file, even in a database that is only read.
 class SilentLogger final : public rocksdb::Logger {
@@ -60,8 +55,8 @@ std::string big_endian(uint64_t number) {
 std::string old_position_key(GroupId group) { return big_endian(group.value) + '\0'; }
 
 /// Empty if the positions are converted already: those are below group 0, which had no rows.
-Result<std::vector<OldPosition>> read_positions(const OldTables& tables, rocksdb::DB& db) {
-  std::vector<OldPosition> positions;
+Result<std::vector<kv::StoredPosition>> read_positions(const OldTables& tables, rocksdb::DB& db) {
+  std::vector<kv::StoredPosition> positions;
   const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator(rocksdb::ReadOptions()));
   for (at->SeekToFirst(); at->Valid();) {
     const std::string key = at->key().ToString();
@@ -81,7 +76,7 @@ Result<std::vector<OldPosition>> read_positions(const OldTables& tables, rocksdb
 }
 
 /// Version 2, with one extent (docs/formats/kv.md).
-std::string converted(const OldPosition& position) {
+std::string converted(const kv::StoredPosition& position) {
   constexpr bool kAnyKeyExpires = false;
   std::string bytes = encode_fields(uint8_t{2}, position.index, position.term, kAnyKeyExpires);
   kv::encode_descriptor(kv::RangeDescriptor(), bytes);
@@ -103,7 +98,7 @@ Result<std::map<GroupId, LogIndex>> OldTables::applied_indexes() const {
   const auto positions = read_positions(*this, *db);
   if (!positions) return positions.status();
   std::map<GroupId, LogIndex> indexes;
-  for (const OldPosition& position : *positions) indexes[position.group] = position.index;
+  for (const kv::StoredPosition& position : *positions) indexes[position.group] = position.index;
   return indexes;
 }
 
@@ -113,7 +108,7 @@ Status OldTables::convert() const {
   const auto positions = read_positions(*this, *db);
   if (!positions) return positions.status();
   rocksdb::WriteBatch batch;
-  for (const OldPosition& position : *positions) {
+  for (const kv::StoredPosition& position : *positions) {
     const std::string key = big_endian(0) + '\x01' + big_endian(position.group.value);
     MR_RETURN_IF_ERROR(status_of(*this, batch.Put(key, converted(position))));
     MR_RETURN_IF_ERROR(status_of(*this, batch.Delete(old_position_key(position.group))));
