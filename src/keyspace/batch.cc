@@ -76,7 +76,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
         fail(part, too_large());
       } else if (!queue_time_.has_time(scope_.ranges.clock.now())) {
         // Otherwise an outage would cost one timeout for every few ranges.
-        fail(part, {StatusCode::kUnavailable, "other ranges of the batch do not answer", {}});
+        fail(part, {StatusCode::kUnavailable, "other ranges of the batch do not answer"});
       } else {
         ++reading_;
         run(std::move(part), true);
@@ -117,7 +117,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
     const auto missed = std::make_shared<Part>(std::move(part));
     Task again = [self = shared_from_this(), missed] { self->divide(*missed); };
     if (scope_.caller.forwarded || !scope_.ranges.pause(missed->retry, std::move(again))) {
-      return fail(*missed, reason == kCrossRange ? moved_error() : reply.error());
+      return fail(*missed, reason == kCrossRange ? service::range_moved() : reply.error());
     }
     MR_COVERAGE("part of a batch is tried again: its range has moved");
   }
@@ -138,8 +138,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
       std::shared_ptr<const MemoryCharge> charge = MemoryCharge::take(scope_.ranges.budget, bytes);
       if (!charge) {
         return fail(part, {writes ? StatusCode::kUnknownOutcome : StatusCode::kOverloaded,
-                           "too many bytes of answers are waiting for their clients",
-                           {}});
+                           "too many bytes of answers are waiting for their clients"});
       }
       answer_.charges.push_back(std::move(charge));
     }
@@ -152,8 +151,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
   static service::Error too_large() {
     return {StatusCode::kTooLarge,
-            "the answers of the batch are too large: ask for fewer values at a time",
-            {}};
+            "the answers of the batch are too large: ask for fewer values at a time"};
   }
 
   void fail(const Part& part, const service::Error& error) {

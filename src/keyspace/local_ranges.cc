@@ -58,7 +58,7 @@ class Recall : public std::enable_shared_from_this<Recall> {
     const std::optional<service::KeyRange> now = service_.ranges().find(range_.start);
     const bool is_unchanged =
         is_moved(reply) && now && now->id == range_.id && now->version == range_.version;
-    done_({is_unchanged ? cross_range_error() : moved_error(), {}});
+    done_({is_unchanged ? cross_range_error() : service::range_moved()});
   }
 
   service::Service& service_;
@@ -85,13 +85,6 @@ service::Error cross_range_error() {
           "POST /v1/batch accepts keys of several ranges",
           {},
           kCrossRange};
-}
-
-service::Error moved_error() {
-  return {StatusCode::kUnavailable,
-          "the range no longer holds these keys: try again",
-          {},
-          service::kRangeMoved};
 }
 
 std::optional<service::KeyRange> find_range(const service::RangeDirectory& ranges,

@@ -12,7 +12,6 @@ namespace multiraft::keyspace {
 
 service::Error no_owner_error();
 service::Error cross_range_error();
-service::Error moved_error();
 
 /// The range at which the request begins, as far as this node knows.
 std::optional<service::KeyRange> find_range(const service::RangeDirectory& ranges,

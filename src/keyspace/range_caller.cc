@@ -51,13 +51,13 @@ bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& ans
 }
 
 service::Error stopping_error() {
-  return {StatusCode::kUnavailable, "this node is shutting down: ask another one", {}};
+  return {StatusCode::kUnavailable, "this node is shutting down: ask another one"};
 }
 
 }  // namespace
 
 service::Error abandoned_error() {
-  return {StatusCode::kCancelled, "nobody waits for the answer any more", {}};
+  return {StatusCode::kCancelled, "nobody waits for the answer any more"};
 }
 
 struct RangeCaller::Call {
@@ -173,15 +173,13 @@ void RangeCaller::ask_next(CallPtr call) {
     return fail(std::move(call),
                 {StatusCode::kUnsupported,
                  "the range is on other nodes, and asking them needs cluster version " +
-                     std::to_string(kKeysOnWireVersion) + ": upgrade all nodes first",
-                 {}});
+                     std::to_string(kKeysOnWireVersion) + ": upgrade all nodes first"});
   }
   const Load& load = loads_[member->node];
   if (load.requests >= options.requests_per_node_max || load.bytes >= options.bytes_per_node_max) {
     return fail(std::move(call), {StatusCode::kOverloaded,
                                   "too many requests are waiting for node " +
-                                      to_string(member->node) + ": try again after a moment",
-                                  {}});
+                                      to_string(member->node) + ": try again after a moment"});
   }
   send(std::move(call), *member, *remote);
 }
@@ -224,9 +222,8 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
     if (charge_answer(budget, std::get<RangeAnswer>(reply.result))) {
       return finish(std::move(call), std::move(reply));
     }
-    return fail(
-        std::move(call),
-        {StatusCode::kOverloaded, "too many bytes of answers are waiting for their clients", {}});
+    return fail(std::move(call), {StatusCode::kOverloaded,
+                                  "too many bytes of answers are waiting for their clients"});
   }
   const service::Error& error = reply.error();
   if (error.code != StatusCode::kWrongNode && !is_refusal(error.code)) {
@@ -243,8 +240,8 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
     call->members.add(error.members);
     // The caller has not asked for a redirect. This is the end if a leader dies right after a split
     // that the other members have not applied yet.
-    reply.result = service::Error{
-        StatusCode::kUnavailable, "no node that was asked has the range yet: try again", {}};
+    reply.result = service::Error{StatusCode::kUnavailable,
+                                  "no node that was asked has the range yet: try again"};
   }
   if (!call->retry.has_time(clock.now())) return finish(std::move(call), std::move(reply));
   call->failure = std::move(reply);
@@ -253,8 +250,8 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
 
 void RangeCaller::lost(CallPtr call, const Status& why) {
   routes_.forget(call->range.id);
-  service::Error error{
-      why.code(), "the node that the request was passed on to: " + std::string(why.message()), {}};
+  service::Error error{why.code(),
+                       "the node that the request was passed on to: " + std::string(why.message())};
   if (why.code() == StatusCode::kUnknownOutcome) {
     call->in_doubt = call->in_doubt || changes_something(call->request);
     if (!is_idempotent(call->request)) return fail(std::move(call), std::move(error));
@@ -307,7 +304,7 @@ void RangeCaller::end_round(CallPtr call) {
   routes_.forget(call->range.id);
   if (call->failure.is_ok()) {
     call->failure.result = service::Error{
-        StatusCode::kUnavailable, "none of the nodes that have the range responds: try again", {}};
+        StatusCode::kUnavailable, "none of the nodes that have the range responds: try again"};
   }
   const std::optional<int64_t> pause_ns = call->retry.next_pause_ns(clock.now());
   if (!pause_ns || lifetime_.ended()) {
@@ -359,14 +356,13 @@ void RangeCaller::finish(CallPtr call, RangeReply reply) {
     reply.result =
         service::Error{StatusCode::kUnknownOutcome,
                        "the request may have been applied by a node that has not answered; " +
-                           reply.error().detail,
-                       {}};
+                           reply.error().detail};
   } else if (call->in_doubt && call->request.kind == Kind::kErase &&
              std::get<service::WriteAnswer>(reply.value()).outcome.code ==
                  kv::ResultCode::kOtherRequest) {
     // The "other request" may be the first attempt, made when the range had other borders.
-    reply.result = service::Error{
-        StatusCode::kUnknownOutcome, "the range has changed while its keys were being removed", {}};
+    reply.result = service::Error{StatusCode::kUnknownOutcome,
+                                  "the range has changed while its keys were being removed"};
   }
   // The node that has executed the request may know newer borders.
   if (reply.border.empty()) reply.border = border_within(call->range, call->request);

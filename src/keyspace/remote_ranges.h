@@ -26,7 +26,7 @@ std::string_view known_reason(std::string_view name);
 /// A reply, and the range that gave it. Its id is 0 if no range was found.
 template <class T>
 struct Routed : service::Reply<T> {
-  service::KeyRange range;
+  service::KeyRange range{};
 };
 
 /// A request names keys, never a range: each node that gets it looks the range up itself. One for a

@@ -23,7 +23,7 @@ using auth::Role;
 template <class T>
 bool is_refused(service::Refusal refusal, Router::Done<T>& done) {
   if (!refusal) return false;
-  done({{std::move(*refusal), {}}, {}});
+  done({{std::move(*refusal)}});
   return true;
 }
 
@@ -118,11 +118,8 @@ bool Router::can_coordinate() const {
 void Router::cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done) {
   if (is_refused(service::judge(caller, Role::kAdmin), done)) return;
   if (can_coordinate()) return cut_ranges(*ranges_, std::move(done));
-  done(
-      {{service::Error{
-            StatusCode::kUnsupported, "a cut needs cluster version 3: upgrade all nodes first", {}},
-        {}},
-       {}});
+  done({{service::Error{StatusCode::kUnsupported,
+                        "a cut needs cluster version 3: upgrade all nodes first"}}});
 }
 
 void Router::locks(const Caller& caller, GroupId range, NodeId node,

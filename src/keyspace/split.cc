@@ -56,11 +56,10 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
       if (scope_.ranges.pause(retry_, [self = shared_from_this()] { self->await_index(); })) return;
       return fail({StatusCode::kUnknownOutcome,
                    "the ranges were split, but this node does not know the new ones yet; the "
-                   "request can be repeated at any node",
-                   {}});
+                   "request can be repeated at any node"});
     }
     if (sticky_seconds_ > 0) return keep_borders();
-    done_({{std::move(ranges), {}}, {}});
+    done_({{std::move(ranges)}});
   }
 
   void keep_borders() {
@@ -71,12 +70,11 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
           self->fail({StatusCode::kUnknownOutcome,
                       "the ranges were split, but their borders may not be sticky; the request can "
                       "be repeated: " +
-                          reply.error().detail,
-                      {}});
+                          reply.error().detail});
         });
   }
 
-  void fail(service::Error error) { done_({{std::move(error), {}}, {}}); }
+  void fail(service::Error error) { done_({{std::move(error)}}); }
 
   const RequestScope scope_;
   const std::vector<std::string> keys_;

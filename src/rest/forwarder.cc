@@ -336,8 +336,7 @@ void pass_on(http::Exchange& exchange, const Result<client::Response>& response)
   if (!response) {
     const service::Error error{
         response.status().code(),
-        "the node that the request was passed on to: " + std::string(response.status().message()),
-        {}};
+        "the node that the request was passed on to: " + std::string(response.status().message())};
     return fill_problem(exchange,
                         api::status_problem(error, NodeId(), http::is_safe(exchange.method)));
   }

@@ -103,16 +103,14 @@ void GroupFinder::refer(GroupId group, Callback<void(Error)> done) {
         if (const registry::GroupRecord* record = view->group(group)) {
           done(not_here(*record, leader));
         } else {
-          done({StatusCode::kUnavailable,
-                "group " + to_string(group) + " is changing: try again",
-                {}});
+          done({StatusCode::kUnavailable, "group " + to_string(group) + " is changing: try again"});
         }
       });
 }
 
 Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
   const auto view = context_.controller->view();
-  Error error{StatusCode::kWrongNode, missing_text(group.id), {}};
+  Error error{StatusCode::kWrongNode, missing_text(group.id)};
   error.leader = leader;
   transport::Transport& transport = context_.host->transport();
   bool any_gone = false;
@@ -169,16 +167,14 @@ void GroupFinder::find(GroupId group, Callback<void(Error)> done) {
     if (answer_if_known(group, done)) return;
     if (confirmed) {
       return done({StatusCode::kNoSuchGroup,
-                   "there is no group " + to_string(group) + ": create it with POST /v1/groups",
-                   {}});
+                   "there is no group " + to_string(group) + ": create it with POST /v1/groups"});
     }
     MR_COVERAGE("service: registry silent about an unknown group");
     done({StatusCode::kUnavailable,
           "cannot find out whether group " + to_string(group) +
               " exists: the registry (group 0) does not respond, and this node knows of no such "
               "group" +
-              age_text(),
-          {}});
+              age_text()});
   };
   const int64_t patience_ns = kRegistryPatienceNs - context_.registry_silence_ns();
   if (patience_ns <= 0) return answer(false);

@@ -129,8 +129,8 @@ ChangeAnswer answer_of(cluster::ChangeResult result) {
 
 auto replying_to(Callback<void(Reply<PlacementStatus>)> done) {
   return [done = std::move(done)](Result<PlacementStatus> status) mutable {
-    if (!status) return done(failure<PlacementStatus>(service::to_error(status.status())));
-    done({std::move(*status), {}});
+    if (!status) return done({service::to_error(status.status())});
+    done({std::move(*status)});
   };
 }
 
@@ -149,16 +149,16 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
 
 void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
-  if (Refusal refused = judge(caller, role_for(change))) return done({std::move(*refused), {}});
+  if (Refusal refused = judge(caller, role_for(change))) return done({*refused});
   if (auto* creation = std::get_if<CreateGroups>(&change)) {
     auto create = [this, caller, options, done = std::move(done)](CreateGroups found) mutable {
       // Whoever chooses the port and the authority of a store can read its keys.
       if (has_forgotten_stores(found)) {
-        if (Refusal no = judge(caller, auth::Role::kAdmin)) return done({std::move(*no), {}});
+        if (Refusal no = judge(caller, auth::Role::kAdmin)) return done({std::move(*no)});
       }
       start(std::move(found), options, [this, done = std::move(done)](auto result) mutable {
-        if (!result.status) return done(failure<ChangeAnswer>(to_error(result, {}, {})));
-        done({answer_of(std::move(result)), {}});
+        if (!result.status) return done({to_error(result, {}, {})});
+        done({answer_of(std::move(result))});
       });
     };
     return find_forgotten_stores(context_, executor_, std::move(*creation), std::move(create));
@@ -172,9 +172,9 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
       Error error = to_error(result, group, not_found);
       // A merge names no member, so what is missing is the range.
       if (is_merge && error.code == StatusCode::kNotFound) error.code = StatusCode::kNoSuchGroup;
-      return done(failure<ChangeAnswer>(std::move(error)));
+      return done({std::move(error)});
     }
-    done({answer_of(std::move(result)), {}});
+    done({answer_of(std::move(result))});
   };
   if (std::holds_alternative<ChangeStore>(change)) {
     // The caller shows the new settings, which the registry here may not have yet.
@@ -249,7 +249,7 @@ void NodeAdministration::list_operations(OperationId from, size_t limit,
       if (page.more) break;
       page.operations.push_back(operation);
     }
-    done({std::move(page), {}});
+    done({std::move(page)});
   });
 }
 
@@ -263,8 +263,8 @@ void NodeAdministration::operation(OperationId id, int64_t wait_ns,
         for (const auto& known : context_.controller->view()->operations().all()) {
           if (known->id == id) page.operations.push_back(known);
         }
-        if (!page.operations.empty()) return done({std::move(page), {}});
-        done(failure<OperationPage>(to_error(result, GroupId(), "no_such_operation")));
+        if (!page.operations.empty()) return done({std::move(page)});
+        done({to_error(result, GroupId(), "no_such_operation")});
       });
 }
 
@@ -277,9 +277,7 @@ void NodeAdministration::explain_placement(GroupId range,
 
 void NodeAdministration::force_placement(const Caller& caller,
                                          Callback<void(Reply<PlacementStatus>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
-    return done({std::move(*refused), {}});
-  }
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   context_.controller->force_placement(executor_, replying_to(std::move(done)));
 }
 
@@ -296,10 +294,9 @@ uint64_t NodeAdministration::unix_ms() const {
 }
 
 void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Users>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
-  refresh_registry([this, done = std::move(done)]() mutable {
-    done({context_.controller->view()->users(), {}});
-  });
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
+  refresh_registry(
+      [this, done = std::move(done)]() mutable { done({context_.controller->view()->users()}); });
 }
 
 void NodeAdministration::list_rules(Callback<void(const std::vector<placement::Rule>&)> done) {
@@ -370,46 +367,43 @@ void NodeAdministration::group_metrics(Callback<void(std::string)> done) {
 
 void NodeAdministration::take_snapshot(const Caller& caller, GroupId group,
                                        Callback<void(Reply<SnapshotAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
-    return done({std::move(*refused), {}});
-  }
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   context_.host->compact(
       group, kSnapshotTimeoutNs, executor_,
       [this, group, done = std::move(done)](const Result<LogIndex>& index) mutable {
-        if (index) return done({SnapshotAnswer{*index}, {}});
+        if (index) return done({SnapshotAnswer{*index}});
         if (index.status().code() != StatusCode::kNotFound) {
-          return done(failure<SnapshotAnswer>(service::to_error(index.status())));
+          return done({service::to_error(index.status())});
         }
-        finder_.find(group, [done = std::move(done)](Error error) mutable {
-          done(failure<SnapshotAnswer>(std::move(error)));
-        });
+        finder_.find(group,
+                     [done = std::move(done)](Error error) mutable { done({std::move(error)}); });
       });
 }
 
 void NodeAdministration::recover(const Caller& caller, RecoveryRequest request,
                                  Callback<void(Reply<RecoveryAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
   context_.controller->recover_groups(
       std::move(request), executor_,
       [done = std::move(done)](cluster::RecoveryResult result) mutable {
         if (result.status) {
-          return done({RecoveryAnswer{std::move(result.plan), std::move(result.led)}, {}});
+          return done({RecoveryAnswer{std::move(result.plan), std::move(result.led)}});
         }
         Error error = service::to_error(result.status);
         error.reason = result.reason;
-        done(failure<RecoveryAnswer>(std::move(error)));
+        done({std::move(error)});
       });
 }
 
 void NodeAdministration::rebuild_registry(const Caller& caller, bool dry_run,
                                           Callback<void(Reply<RebuildAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
   context_.controller->rebuild_registry(
       dry_run, executor_, [done = std::move(done)](cluster::RebuildResult result) mutable {
         if (!result.status) {
-          return done(failure<RebuildAnswer>(service::to_error(result.status)));
+          return done({service::to_error(result.status)});
         }
-        done({RebuildAnswer{std::move(result.plan), std::move(result.silent)}, {}});
+        done({RebuildAnswer{std::move(result.plan), std::move(result.silent)}});
       });
 }
 
@@ -417,8 +411,7 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
   const auto record = context_.controller->view()->node(keeper);
   if (keeper == context_.node || !record) {
     return {StatusCode::kConflict,
-            "that state of range " + to_string(group) + " is no longer kept: make a new cut",
-            {}};
+            "that state of range " + to_string(group) + " is no longer kept: make a new cut"};
   }
   return {StatusCode::kWrongNode,
           "node " + to_string(keeper) + " keeps that state",
@@ -427,17 +420,15 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
 
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({std::move(*refused), {}});
+  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
   if (backups_.use_count() > kBackupsMax) {
-    return done(failure<BackupAnswer>(
-        {StatusCode::kOverloaded,
-         "this worker sends " + std::to_string(kBackupsMax) + " backups already, as many as it may",
-         {}}));
+    return done({Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
+                                                    " backups already, as many as it may"}});
   }
   std::unique_ptr<SnapshotReader> kept;
   if (view.number != 0) {
     if (view.node == context_.node) kept = context_.kept_views->take(group, view.number);
-    if (!kept) return done(failure<BackupAnswer>(view_missing(group, view.node)));
+    if (!kept) return done({view_missing(group, view.node)});
   }
   auto read = [this, group, place = backups_, wake = std::move(wake), kept = std::move(kept),
                done = std::move(done)](const host::ReadPermit& permit) mutable {
@@ -460,11 +451,10 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
         return done({std::move(answer), position});
       }
       if (reader.status().code() != StatusCode::kNotFound) {
-        return done(failure<BackupAnswer>(service::to_error(reader.status())));
+        return done({service::to_error(reader.status())});
       }
-      finder_.find(group, [done = std::move(done)](Error error) mutable {
-        done(failure<BackupAnswer>(std::move(error)));
-      });
+      finder_.find(group,
+                   [done = std::move(done)](Error error) mutable { done({std::move(error)}); });
     });
   };
   if (view.number != 0) return read({});

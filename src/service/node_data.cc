@@ -46,8 +46,7 @@ Position position_of(GroupId group, const host::ReadPermit& permit) {
 Error range_too_large(GroupId range) {
   Error error{StatusCode::kOverloaded,
               "the range accepts no more data until it is split: GET /v1/ranges/" +
-                  to_string(range) + " shows what it is waiting for",
-              {}};
+                  to_string(range) + " shows what it is waiting for"};
   error.reason = "range_too_large";
   return error;
 }
@@ -78,12 +77,12 @@ void NodeService::refuse_moved(GroupId range, const Position& position,
   if (!is_range_group(range)) {
     // Only a store refuses the keys of an explicit group.
     return on(executor_, [range, position, done = std::move(done)]() mutable {
-      done(failure<T>(is_a_store(range), position));
+      done({is_a_store(range), position});
     });
   }
   learn_borders(range, kDescendantsMax, range_moved(),
                 [position, done = std::move(done)](Error error) mutable {
-                  done(failure<T>(std::move(error), position));
+                  done({std::move(error), position});
                 });
 }
 
@@ -91,24 +90,21 @@ void NodeService::refuse_moved(GroupId range, const Position& position,
 
 void NodeService::write(const Caller& caller, GroupId group, SharedBytes command,
                         Callback<void(Reply<WriteAnswer>)> done) {
-  if (Refusal refused = judge_command(caller, group, command)) {
-    return done({std::move(*refused), {}});
-  }
+  if (Refusal refused = judge_command(caller, group, command)) return done({*refused});
   if (is_closed_store(*context_.controller, group, kv::is_load(command.view()))) {
-    return done({is_a_store(group), {}});
+    return done({is_a_store(group)});
   }
   // Commands that every supported version has need no check of the registry.
   if (const uint32_t needed = kv::version_needed(command.view()); needed > kSupportedVersions.min) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
-      return done(failure<WriteAnswer>({StatusCode::kUnsupported,
-                                        "this needs cluster version " + std::to_string(needed) +
-                                            ", and the cluster is at " + std::to_string(version) +
-                                            ": upgrade all nodes first",
-                                        {}}));
+      return done({Error{StatusCode::kUnsupported,
+                         "this needs cluster version " + std::to_string(needed) +
+                             ", and the cluster is at " + std::to_string(version) +
+                             ": upgrade all nodes first"}});
     }
   }
   if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
-    return done(failure<WriteAnswer>(range_too_large(group)));
+    return done({range_too_large(group)});
   }
   const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
   if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock) {
@@ -139,7 +135,7 @@ void NodeService::answer_write(GroupId group, host::WriteResult result, WriteDon
   const Position position{result.term, result.index, result.leader.node()};
   if (result.status) {
     Result<kv::Outcome> outcome = kv::decode_outcome(result.result, result.index);
-    if (!outcome) return done(failure<WriteAnswer>(service::to_error(outcome.status()), position));
+    if (!outcome) return done({service::to_error(outcome.status()), position});
     if (outcome->code == kv::ResultCode::kNotInRange) {
       return refuse_moved(group, position, std::move(done));
     }
@@ -149,10 +145,10 @@ void NodeService::answer_write(GroupId group, host::WriteResult result, WriteDon
     done({WriteAnswer{std::move(*outcome)}, {position.term, reached, position.leader}});
   } else if (result.status.code() == StatusCode::kNotFound) {
     finder_.find(group, [group, done = std::move(done)](Error error) mutable {
-      done(failure<WriteAnswer>(for_keys_of(group, std::move(error))));
+      done({for_keys_of(group, std::move(error))});
     });
   } else {
-    done(failure<WriteAnswer>(service::to_error(result.status), position));
+    done({service::to_error(result.status), position});
   }
 }
 
@@ -233,11 +229,11 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
     if (status.code() != StatusCode::kNotFound) {
       Error error = service::to_error(status);
       if (stale) error.reason = "too_stale";
-      done(failure<T>(std::move(error), position));
+      done({std::move(error), position});
       return;
     }
     finder_.find(group, [group, done = std::move(done)](Error error) mutable {
-      done(failure<T>(for_keys_of(group, std::move(error))));
+      done({for_keys_of(group, std::move(error))});
     });
   });
 }
@@ -247,9 +243,9 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
 void NodeService::read(const Caller& caller, GroupId group, std::string key,
                        const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) {
   if (Refusal refused = judge(caller, group, auth::Interval::key(auth::Role::kReader, key))) {
-    return done({std::move(*refused), {}});
+    return done({*refused});
   }
-  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
   permit(group, options,
          [this, group, options, key = std::move(key),
           done = std::move(done)](const host::ReadPermit& permit) mutable {
@@ -418,9 +414,9 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
 void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
                        const ReadOptions& options, Callback<void(Reply<ScanAnswer>)> done) {
   if (Refusal refused = judge(caller, group, {auth::Role::kReader, query.start, query.end})) {
-    return done({std::move(*refused), {}});
+    return done({*refused});
   }
-  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
@@ -455,10 +451,8 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
 
 void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBytes command,
                                    Callback<void(Reply<WriteAnswer>)> done) {
-  if (Refusal refused = judge_command(caller, group, command)) {
-    return done({std::move(*refused), {}});
-  }
-  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
+  if (Refusal refused = judge_command(caller, group, command)) return done({*refused});
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
   if (is_range_group(group)) done = or_through_log(group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.

@@ -48,8 +48,7 @@ Error no_registry() {
   return {
       StatusCode::kUnavailable,
       "this node does not know the cluster yet: it has not joined it, or waits for the registry. "
-      "Ask another node, or wait until /readyz says ok; the node's log says what it waits for",
-      {}};
+      "Ask another node, or wait until /readyz says ok; the node's log says what it waits for"};
 }
 
 void set_addresses(const registry::RegistryView& view, MemberInfo& member) {
@@ -162,7 +161,7 @@ void NodeService::list_groups(GroupId from, size_t limit, Callback<void(Reply<Gr
   };
   auto collecting = std::make_shared<Collecting>();
   collecting->view = context_.controller->view();
-  if (collecting->view->empty()) return done(failure<GroupPage>(no_registry()));
+  if (collecting->view->empty()) return done({no_registry()});
   collecting->done = std::move(done);
   std::vector<const registry::GroupRecord*> records =
       collecting->view->groups_from(from, limit + 1);
@@ -174,7 +173,7 @@ void NodeService::list_groups(GroupId from, size_t limit, Callback<void(Reply<Gr
   }
   // Post it even if all answers come from this thread, so that other work can run in between.
   const auto finish = [this, collecting] {
-    executor_.post([collecting] { collecting->done({std::move(collecting->page), {}}); });
+    executor_.post([collecting] { collecting->done({std::move(collecting->page)}); });
   };
   collecting->missing = records.size();
   if (records.empty()) return finish();
@@ -240,7 +239,7 @@ void NodeService::group_info(GroupId group, Callback<void(Reply<GroupInfo>)> don
             if (context_.controller->view()->group(group)) {
               describe_elsewhere(group, std::move(done));
             } else {
-              done(failure<GroupInfo>(std::move(error)));
+              done({std::move(error)});
             }
           });
         }
@@ -283,7 +282,7 @@ const NodeService::GroupsByNode& NodeService::groups_by_node(
 
 void NodeService::list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) {
   const auto view = context_.controller->view();
-  if (view->empty()) return done(failure<std::vector<NodeInfo>>(no_registry()));
+  if (view->empty()) return done({no_registry()});
   const GroupsByNode& groups = groups_by_node(view);
   std::vector<NodeInfo> nodes = list_known_nodes(*view, context_.host->transport().nodes(),
                                                  context_.node, context_.clock->now());
@@ -297,7 +296,7 @@ void NodeService::list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) 
     if (leaves) info.state = "leaving";
     info.groups.assign(of_node.all.begin(), of_node.all.end());
   }
-  done({std::move(nodes), {}});
+  done({std::move(nodes)});
 }
 
 void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
@@ -316,7 +315,7 @@ void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
         info.ranges = view->ranges().size();
         info.groups = view->group_count() - info.ranges - (view->empty() ? 0 : 1);
         if (status) info.registry_leader = status->raft.soft_state.leader.node();
-        done({std::move(info), {}});
+        done({std::move(info)});
       });
 }
 
@@ -333,41 +332,37 @@ Error NodeService::to_error(GroupId group, const Status& status) const {
 
 void NodeService::create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                                Callback<void(Reply<Done>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
-    return done({std::move(*refused), {}});
-  }
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   context_.controller->create_group(group, std::move(nodes), executor_,
                                     [done = std::move(done)](Status status) mutable {
                                       if (status) {
-                                        done({Done{}, {}});
+                                        done({Done{}});
                                       } else {
-                                        done(failure<Done>(service::to_error(status)));
+                                        done({service::to_error(status)});
                                       }
                                     });
 }
 
 void NodeService::split_range(const Caller& caller, GroupId range, std::string key,
                               Callback<void(Reply<Done>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
-    return done({std::move(*refused), {}});
-  }
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   context_.controller->split_range(
       range, std::move(key), executor_,
       [this, range, done = std::move(done)](Status status) mutable {
-        if (status) return done({Done{}, {}});
-        if (status.code() == StatusCode::kConflict) return done(failure<Done>(range_moved()));
+        if (status) return done({Done{}});
+        if (status.code() == StatusCode::kConflict) return done({range_moved()});
         if (status.code() == StatusCode::kNotFound) {
           return finder_.find(range, [range, done = std::move(done)](Error error) mutable {
-            done(failure<Done>(for_keys_of(range, std::move(error))));
+            done({for_keys_of(range, std::move(error))});
           });
         }
         if (status.code() != StatusCode::kNotLeader) {
-          return done(failure<Done>(service::to_error(status)));
+          return done({service::to_error(status)});
         }
         context_.host->status(
             range, executor_,
             [this, done = std::move(done)](const Result<host::ReplicaStatus>& replica) mutable {
-              Error error{StatusCode::kUnavailable, "the range has no leader now", {}};
+              Error error{StatusCode::kUnavailable, "the range has no leader now"};
               const auto view = context_.controller->view();
               const NodeId leader = replica ? replica->raft.soft_state.leader.node() : NodeId();
               if (const registry::NodeRecord* node = view->node(leader);
@@ -377,24 +372,21 @@ void NodeService::split_range(const Caller& caller, GroupId range, std::string k
                          {{leader, node->api_address}}};
                 error.leader = leader;
               }
-              done(failure<Done>(std::move(error)));
+              done({std::move(error)});
             });
       });
 }
 
 void NodeService::transfer_leadership(const Caller& caller, GroupId group, NodeId to,
                                       Callback<void(Reply<GroupInfo>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
-    return done({std::move(*refused), {}});
-  }
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   service::transfer_leadership(
       *context_.host, executor_, *context_.clock, context_.controller->view(), group, to,
       [this, group, done = std::move(done)](const TransferResult& result) mutable {
         if (result.status) return group_info(group, std::move(done));
         if (result.status.code() == StatusCode::kNotFound) {
-          return finder_.find(group, [done = std::move(done)](Error error) mutable {
-            done(failure<GroupInfo>(std::move(error)));
-          });
+          return finder_.find(
+              group, [done = std::move(done)](Error error) mutable { done({std::move(error)}); });
         }
         Error error = service::to_error(result.status);
         const auto view = context_.controller->view();
@@ -403,21 +395,19 @@ void NodeService::transfer_leadership(const Caller& caller, GroupId group, NodeI
           error.code = StatusCode::kWrongNode;
           error.members.push_back({leader->id, leader->api_address});
         }
-        done(failure<GroupInfo>(std::move(error), {{}, {}, result.leader}));
+        done({std::move(error), {{}, {}, result.leader}});
       });
 }
 
 void NodeService::remove_member(const Caller& caller, GroupId group, NodeId node,
                                 Callback<void(Reply<Done>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) {
-    return done({std::move(*refused), {}});
-  }
+  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   if (context_.controller->view()->cluster_version() < 2) {
     // Some nodes do not support operations yet.
     context_.controller->remove_member(
         group, node, executor_, [this, group, done = std::move(done)](Status status) mutable {
-          if (status) return done({Done{}, {}});
-          done(failure<Done>(to_error(group, status)));
+          if (status) return done({Done{}});
+          done({to_error(group, status)});
         });
     return;
   }
@@ -428,13 +418,12 @@ void NodeService::remove_member(const Caller& caller, GroupId group, NodeId node
   administration_.change(
       caller, std::move(change), {kRemovalWaitNs, false},
       [done = std::move(done)](Reply<ChangeAnswer> reply) mutable {
-        if (!reply.is_ok()) return done(failure<Done>(reply.error()));
-        if (!reply.value().goes_on) return done({Done{}, {}});
+        if (!reply.is_ok()) return done({reply.error()});
+        if (!reply.value().goes_on) return done({Done{}});
         const std::string id = to_string(reply.value().operation);
-        done(failure<Done>({StatusCode::kUnknownOutcome,
-                            "the removal continues as operation " + id + ": GET /v1/operations/" +
-                                id + " shows what it is waiting for, DELETE cancels it",
-                            {}}));
+        done({Error{StatusCode::kUnknownOutcome,
+                    "the removal continues as operation " + id + ": GET /v1/operations/" + id +
+                        " shows what it is waiting for, DELETE cancels it"}});
       });
 }
 

@@ -71,9 +71,9 @@ void NodeService::watch(const Caller& caller, GroupId group, WatchRequest reques
                         WatchDone done) {
   if (Refusal refused =
           judge(caller, group, {auth::Role::kReader, request.key, request.keys_end()})) {
-    return done({std::move(*refused), {}});
+    return done({*refused});
   }
-  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group), {}});
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
   find_watch(group, std::move(request), std::move(wake), std::move(done));
 }
 
@@ -88,12 +88,12 @@ void NodeService::find_watch(GroupId group, WatchRequest request, Task wake, Wat
         }
         on(executor_, [this, group, status = permit.status,
                        is_parent = request.split_at.has_value(), done = std::move(done)]() mutable {
-          if (is_parent) return done({WatchAnswer(), {}});
+          if (is_parent) return done({WatchAnswer()});
           if (status.code() != StatusCode::kNotFound) {
-            return done(failure<WatchAnswer>(service::to_error(status)));
+            return done({service::to_error(status)});
           }
           finder_.find(group, [group, done = std::move(done)](Error error) mutable {
-            done(failure<WatchAnswer>(for_keys_of(group, std::move(error))));
+            done({for_keys_of(group, std::move(error))});
           });
         });
       });
@@ -105,17 +105,14 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
   // be taken for that of all members.
   const bool lacks_registry = context_.controller && context_.controller->view()->empty();
   if (!request.split_at && (!is_in_contact(*context_.host, permit) || lacks_registry)) {
-    return on(executor_, [group, done = std::move(done)]() mutable {
-      done(failure<WatchAnswer>(out_of_contact(group)));
-    });
+    return on(executor_,
+              [group, done = std::move(done)]() mutable { done({out_of_contact(group)}); });
   }
   std::shared_ptr<const kv::KvReader> reader;
   if (group) reader = kv::reader_of(*permit.state_machine);
   const kv::RangeDescriptor range = reader ? reader->descriptor() : kv::RangeDescriptor();
   if (range.kind == kv::RangeDescriptor::Kind::kStore) {
-    return on(executor_, [group, done = std::move(done)]() mutable {
-      done(failure<WatchAnswer>(is_a_store(group)));
-    });
+    return on(executor_, [group, done = std::move(done)]() mutable { done({is_a_store(group)}); });
   }
   const kv::Revision revision = range.revision_at(permit.applied_index);
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
@@ -124,8 +121,7 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
     const bool fits = request.split_at ? range.version > 0 && !range.contains(request.key)
                                        : range.owns(request.key, request.keys_end());
     if (!fits) {
-      return on(executor_,
-                [done = std::move(done)]() mutable { done(failure<WatchAnswer>(range_moved())); });
+      return on(executor_, [done = std::move(done)]() mutable { done({range_moved()}); });
     }
     const std::shared_ptr<GroupFeed> own = feed;
     feed = feed_for(own, request);

@@ -9,19 +9,7 @@
 
 namespace multiraft::service {
 
-template <class T>
-Reply<T> failure(Error error, Position position = {}) {
-  return {std::move(error), position};
-}
-
-inline Error to_error(const Status& status) { return {status.code(), status.message(), {}}; }
-
-/// The borders of the range have changed since the request was sent.
-inline Error range_moved() {
-  Error error{StatusCode::kUnavailable, "the range no longer holds these keys: try again", {}};
-  error.reason = kRangeMoved;
-  return error;
-}
+inline Error to_error(const Status& status) { return {status.code(), status.message()}; }
 
 /// The error for a request about keys of a group that is not here. A range may be merged into
 /// another just after a request has found it in the index.

@@ -42,8 +42,8 @@ struct MemberAddress {
 
 struct Error {
   StatusCode code = StatusCode::kInternal;
-  std::string detail;                  ///< What happened and what to do, for people.
-  std::vector<MemberAddress> members;  ///< For kWrongNode: nodes to ask, the leader first if known.
+  std::string detail;                    ///< What happened and what to do, for people.
+  std::vector<MemberAddress> members{};  ///< For kWrongNode: whom to ask, a known leader first.
   /// More detail than `code`, for programs: "too_stale". Static text.
   std::string_view reason = {};
   NodeId leader = {};      ///< For kWrongNode: the leader, if known.
@@ -61,6 +61,12 @@ inline constexpr std::string_view kForbidden = "forbidden";
 /// With kWrongNode: the range is here, but the request must wait for locked keys at its leader.
 inline constexpr std::string_view kAtLeader = "at_leader";
 
+/// The borders of the range have changed since the request was sent.
+inline Error range_moved() {
+  return {
+      StatusCode::kUnavailable, "the range no longer holds these keys: try again", {}, kRangeMoved};
+}
+
 /// Where an answer comes from, for the Multiraft-* headers. Unknown fields are zero.
 struct Position {
   Term term;
@@ -71,7 +77,7 @@ struct Position {
 template <class T>
 struct Reply {
   std::variant<T, Error> result;
-  Position position;
+  Position position{};
   bool is_ok() const { return result.index() == 0; }
   const T& value() const { return std::get<0>(result); }
   const Error& error() const { return std::get<1>(result); }

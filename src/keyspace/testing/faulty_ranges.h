@@ -190,7 +190,7 @@ class FaultyRanges {
       if (!result.status)
         return done({service::Error{result.status.code(), result.status.message(), {}}, {}});
       const kv::Outcome outcome = *kv::decode_outcome(result.result, LogIndex());
-      if (outcome.code == kv::ResultCode::kNotInRange) return done({moved_error(), {}});
+      if (outcome.code == kv::ResultCode::kNotInRange) return done({service::range_moved(), {}});
       done({service::WriteAnswer{outcome}, {}});
     };
     if (step > kv::Step::Kind::kLock) return propose(std::move(command), std::move(answer));

@@ -122,7 +122,7 @@ void Attempt::answered(Piece piece, RangeReply reply) {
   if (outcome.code == kv::ResultCode::kFenced) return end_with(End::kFenced);
   if (outcome.code == kv::ResultCode::kTooLarge) return end_with(End::kTooLarge);
   if (outcome.code != kv::ResultCode::kApplied) {
-    error_ = {StatusCode::kInternal, "a range has refused a malformed lock", {}};
+    error_ = {StatusCode::kInternal, "a range has refused a malformed lock"};
     return end_with(End::kError);
   }
   if (!id_) id_ = kv::TxnId{std::string(plan_->home), outcome.revision};
@@ -167,7 +167,7 @@ void Attempt::take(Piece piece, kv::Outcome outcome) {
   spread(plan_->transaction.then, then_);
   spread(plan_->transaction.otherwise, otherwise_);
   if (taken != outcome.results.size()) {
-    error_ = {StatusCode::kInternal, "a range has answered a lock with other results", {}};
+    error_ = {StatusCode::kInternal, "a range has answered a lock with other results"};
     end_with(End::kError);
   }
   if (read_bytes_ - largest_read_ > limits::kTransactionBytesMax) end_with(End::kTooLarge);

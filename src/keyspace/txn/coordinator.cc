@@ -25,8 +25,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     Transactions::Attempt running = shared_.start(ranges_.new_number());
     if (!running) {
       return fail({StatusCode::kOverloaded,
-                   "this node coordinates too many transactions: try again after a moment",
-                   {}});
+                   "this node coordinates too many transactions: try again after a moment"});
     }
     // Only its steps hold the attempt meanwhile, because its callback holds this object.
     const auto attempt = std::make_shared<Attempt>(ranges_, plan_, std::move(running), in_order_);
@@ -43,7 +42,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     release(nullptr);
     if (end == Attempt::End::kTooLarge) return refuse_size();
     if (end == Attempt::End::kFenced) {
-      return again({StatusCode::kUnavailable, "transactions pause for a backup: try again", {}});
+      return again({StatusCode::kUnavailable, "transactions pause for a backup: try again"});
     }
     if (end == Attempt::End::kConflict && !std::exchange(in_order_, true)) {
       MR_COVERAGE("transaction meets a lock and starts again in order");
@@ -54,11 +53,11 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // No commit was sent, so whatever became of the step, nothing is applied.
     if (error.code == StatusCode::kUnknownOutcome) {
       return again(
-          {StatusCode::kUnavailable, "a range of the transaction has not answered: try again", {}});
+          {StatusCode::kUnavailable, "a range of the transaction has not answered: try again"});
     }
     // The other node has not heard yet that the cluster version has risen.
     if (error.code == StatusCode::kUnsupported) {
-      return again({StatusCode::kUnavailable, "the cluster is being upgraded: try again", {}});
+      return again({StatusCode::kUnavailable, "the cluster is being upgraded: try again"});
     }
     error.reason == service::kRangeMoved ? again(error) : fail(error);
   }
@@ -138,8 +137,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   static service::Error given_up() {
     return {StatusCode::kUnavailable,
-            "the transaction took so long that other nodes have ended it",
-            {}};
+            "the transaction took so long that other nodes have ended it"};
   }
 
   /// `why` is the answer if there is no time for another attempt.
@@ -160,16 +158,15 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     ++shared_.failed;
     kv::Outcome outcome;
     outcome.code = kv::ResultCode::kTooLarge;
-    done_({{service::WriteAnswer{std::move(outcome)}, {}}, {}});
+    done_({{service::WriteAnswer{std::move(outcome)}}});
   }
 
   void fail(service::Error error) {
     ++(is_unsure_ ? shared_.unknown : shared_.failed);
     if (is_unsure_) {
-      error = {
-          StatusCode::kUnknownOutcome, "the transaction may have committed; " + error.detail, {}};
+      error = {StatusCode::kUnknownOutcome, "the transaction may have committed; " + error.detail};
     }
-    done_({{std::move(error), {}}, {}});
+    done_({{std::move(error)}});
   }
 
   RangeCaller& ranges_;

@@ -75,7 +75,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
     const std::string range = "group " + to_string(reply.range.id) + " cannot be saved: ";
     if (!reply.is_ok()) {
       // The range has had all its time, so no other round follows.
-      error_ = {StatusCode::kUnavailable, range + reply.error().detail, {}};
+      error_ = {StatusCode::kUnavailable, range + reply.error().detail};
       return;
     }
     const kv::Outcome& outcome = outcome_of(reply);
@@ -109,8 +109,8 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
       cuts.push_back(std::move(each.cut));
     }
     if (next) spoil("the ranges change faster than they can be found");
-    if (error_) return done_({{std::move(*error_), {}}, {}});
-    done_({{std::move(cuts), {}}, {}});
+    if (error_) return done_({{std::move(*error_)}});
+    done_({{std::move(cuts)}});
   }
 
   /// Another round may succeed.

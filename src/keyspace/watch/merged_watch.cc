@@ -20,7 +20,7 @@ service::Error history_is_gone() {
 }
 
 service::Error watch_unavailable(std::string detail) {
-  return {StatusCode::kUnavailable, std::move(detail), {}};
+  return {StatusCode::kUnavailable, std::move(detail)};
 }
 
 }  // namespace
@@ -78,9 +78,9 @@ void MergedWatch::answer_if_open() {
   if (!error_ && never_open_ > 0) return;
   std::unique_ptr<ChangeStream> self = std::move(hub_->opening.extract(number_).mapped());
   Watches::Done done = std::exchange(done_, nullptr);
-  if (error_) return done({*error_, {}});
+  if (error_) return done({*error_});
   wake_soon();
-  done({std::move(self), {}});
+  done({std::move(self)});
 }
 
 // -- Finding a member.
@@ -91,7 +91,7 @@ MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string 
   if (parts_.size() >= ranges_max_) {
     fail({StatusCode::kConflict, "the keys are in too many ranges", {}, kTooManyRanges});
   } else if (!charge) {
-    fail({StatusCode::kOverloaded, "there is no memory to watch so many ranges", {}});
+    fail({StatusCode::kOverloaded, "there is no memory to watch so many ranges"});
   }
   if (error_) return parts_.end();
   const PartAt at = parts_.try_emplace(start).first;
@@ -167,10 +167,9 @@ void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
     std::unique_ptr<PartSource> source = hub_->connect(*this, member);
     if (!source && part.without_history > 0) return fail(history_is_gone());
     if (!source) {
-      return fail({StatusCode::kUnsupported,
-                   "watching keys on other nodes needs cluster version " +
-                       std::to_string(kKeysOnWireVersion) + ": upgrade all nodes first",
-                   {}});
+      return fail({StatusCode::kUnsupported, "watching keys on other nodes needs cluster version " +
+                                                 std::to_string(kKeysOnWireVersion) +
+                                                 ": upgrade all nodes first"});
     }
     sources_[member.node].parts = std::move(source);
   }

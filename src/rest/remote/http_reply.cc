@@ -162,8 +162,8 @@ class ReplyReader {
 
   service::Error error(std::string_view problem) {
     require("code");
-    service::Error error{
-        code_of_status(response_.status, problem), std::string(text(body_, "detail")), {}};
+    service::Error error{code_of_status(response_.status, problem),
+                         std::string(text(body_, "detail"))};
     error.reason = keyspace::known_reason(problem);
     error.leader = NodeId(number(body_, "leader"));
     for (const Json& member : list(body_, "members")) {

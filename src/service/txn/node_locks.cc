@@ -18,7 +18,7 @@ void NodeService::write_in_turn(GroupId range, SharedBytes command, WriteDone do
     const NodeId leader = permit.leader.node();
     if (permit.status && leader && leader != context_.node) {
       return on(executor_, [this, range, leader, done = std::move(done)]() mutable {
-        done(failure<WriteAnswer>(at_leader(range, leader)));
+        done({at_leader(range, leader)});
       });
     }
     auto written = [this, range, done = std::move(done)](host::WriteResult result) mutable {
@@ -45,8 +45,7 @@ NodeService::WriteDone NodeService::or_through_log(GroupId range, SharedBytes co
         range, std::move(command), [done = std::move(done)](Reply<WriteAnswer> logged) mutable {
           Error* const error = std::get_if<Error>(&logged.result);
           if (error != nullptr && error->code == StatusCode::kUnknownOutcome) {
-            *error = {
-                StatusCode::kUnavailable, "the range has not answered in time: try again", {}};
+            *error = {StatusCode::kUnavailable, "the range has not answered in time: try again"};
           }
           done(std::move(logged));
         });
@@ -54,7 +53,7 @@ NodeService::WriteDone NodeService::or_through_log(GroupId range, SharedBytes co
 }
 
 Error NodeService::at_leader(GroupId range, NodeId leader) const {
-  Error error{StatusCode::kWrongNode, "requests for locked keys wait at the range's leader", {}};
+  Error error{StatusCode::kWrongNode, "requests for locked keys wait at the range's leader"};
   error.reason = kAtLeader;
   error.leader = leader;
   error.members = {{leader, {}}};
@@ -82,7 +81,7 @@ void NodeService::keep_view(GroupId range, uint64_t cut, Reply<WriteAnswer> repl
       kept.view = context_.kept_views->keep(cut, range, kv::without_transactions(std::move(*view)));
       kv::attach(kept, outcome);
     } else {
-      reply.result = Error{StatusCode::kUnavailable, view.status().message(), {}};
+      reply.result = Error{StatusCode::kUnavailable, view.status().message()};
     }
     on(executor_,
        [reply = std::move(reply), done = std::move(done)]() mutable { done(std::move(reply)); });

@@ -19,8 +19,7 @@ bool is_in_contact(const host::NodeHost& host, const host::ReadPermit& permit) {
 Error out_of_contact(GroupId group) {
   return {StatusCode::kUnavailable,
           "this node gets no changes of group " + to_string(group) +
-              " now: it knows no leader, or its disk hangs. Watch on another node, or try again",
-          {}};
+              " now: it knows no leader, or its disk hangs. Watch on another node, or try again"};
 }
 
 ContactProbe::ContactProbe(host::NodeHost& host, GroupId group, env::Executor& executor,
