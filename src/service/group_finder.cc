@@ -14,32 +14,6 @@
 
 namespace multiraft::service {
 
-/// A linearizable read of the registry with a time limit. Its callbacks keep it alive.
-class GroupFinder::RegistryCheck final : public std::enable_shared_from_this<RegistryCheck> {
- public:
-  RegistryCheck(env::Executor& executor, Callback<void(bool)> done)
-      : executor_(executor), done_(std::move(done)) {}
-
-  void start(host::NodeHost& host, env::MonotonicTime deadline) {
-    timer_ = executor_.run_at(deadline, [self = shared_from_this()] { self->finish(false); });
-    host.read(GroupId{}, host::ReadMode::kLinearizable,
-              [self = shared_from_this()](const host::ReadPermit& permit) {
-                on(self->executor_, [self, ok = permit.status.is_ok()] { self->finish(ok); });
-              });
-  }
-
- private:
-  void finish(bool confirmed) {
-    if (!done_) return;
-    executor_.cancel(timer_);
-    std::exchange(done_, nullptr)(confirmed);
-  }
-
-  env::Executor& executor_;
-  Callback<void(bool)> done_;
-  env::TimerId timer_ = 0;
-};
-
 // -- Using gossip.
 
 NodeId GroupFinder::rumoured_leader(GroupId group) const {
@@ -65,15 +39,6 @@ NodeId GroupFinder::likely_leader(GroupId group) const {
   // A connection that broke later is newer information: another node will lead soon.
   const bool broke = known && table.contacts().contact(leader).last_failed > known->heard_at;
   return broke ? NodeId() : leader;
-}
-
-std::vector<MemberAddress> GroupFinder::rumoured(GroupId group) const {
-  // This node may be cut off from the leader, but the client need not be.
-  const NodeId leader = rumoured_leader(group);
-  if (!leader) return {};
-  const auto member = context_.host->transport().nodes().member(leader);
-  if (!member || member->facts.api_address.empty()) return {};
-  return {{leader, member->facts.api_address}};
 }
 
 std::string GroupFinder::age_text() const {
@@ -152,11 +117,15 @@ bool GroupFinder::answer_if_known(GroupId group, Callback<void(Error)>& done) {
     refer(group, std::move(done));
     return true;
   }
-  std::vector<MemberAddress> members = rumoured(group);
-  if (members.empty()) return false;
-  Error error{StatusCode::kWrongNode, missing_text(group), std::move(members)};
-  error.leader = error.members.front().node;
-  done(std::move(error));
+  // This node may be cut off from the leader, but the client need not be.
+  const NodeId leader = rumoured_leader(group);
+  const auto member = leader ? context_.host->transport().nodes().member(leader) : std::nullopt;
+  if (!member || member->facts.api_address.empty()) return false;
+  done({StatusCode::kWrongNode,
+        missing_text(group),
+        {{leader, member->facts.api_address}},
+        {},
+        leader});
   return true;
 }
 
@@ -178,8 +147,20 @@ void GroupFinder::find(GroupId group, Callback<void(Error)> done) {
   };
   const int64_t patience_ns = kRegistryPatienceNs - context_.registry_silence_ns();
   if (patience_ns <= 0) return answer(false);
-  std::make_shared<RegistryCheck>(executor_, std::move(answer))
-      ->start(*context_.host, context_.clock->now() + patience_ns);
+  // The read or its time limit answers, whichever comes first.
+  const auto waiting = std::make_shared<Callback<void(bool)>>(std::move(answer));
+  const auto finish = [waiting](bool confirmed) {
+    if (*waiting) std::exchange(*waiting, nullptr)(confirmed);
+  };
+  const env::TimerId timer =
+      executor_.run_at(context_.clock->now() + patience_ns, [finish] { finish(false); });
+  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+                      [&executor = executor_, timer, finish](const host::ReadPermit& permit) {
+                        on(executor, [&executor, timer, finish, ok = permit.status.is_ok()] {
+                          executor.cancel(timer);
+                          finish(ok);
+                        });
+                      });
 }
 
 }  // namespace multiraft::service

@@ -3,8 +3,9 @@
 // if the registry here is outdated or unreachable.
 
 #include <cstdint>
-#include <vector>
+#include <utility>
 
+#include "base/range_groups.h"
 #include "base/task.h"
 #include "env/executor.h"
 #include "multiraft/types.h"
@@ -29,6 +30,22 @@ class GroupFinder {
   /// `done` gets kWrongNode with the members, kNoSuchGroup, or kUnavailable: no node can serve the
   /// group now, or this node cannot find out.
   void find(GroupId group, Callback<void(Error)> done);
+  /// What a request is about.
+  enum Subject : uint8_t { kGroup, kKeys };
+  /// Answers a request that has failed here with `status`. kNotFound means that there is no
+  /// replica, and then find() gives the error.
+  template <class T>
+  void refuse(Subject subject, GroupId group, const Status& status, Callback<void(Reply<T>)> done,
+              const Position& position = {}) {
+    if (status.code() != StatusCode::kNotFound) {
+      return done({Error{status.code(), status.message()}, position});
+    }
+    find(group, [subject, group, done = std::move(done)](Error error) mutable {
+      // A range may be merged into another just after a request has found it in the index.
+      const bool is_merged = is_range_group(group) && error.code == StatusCode::kNoSuchGroup;
+      done({subject == kKeys && is_merged ? range_moved() : std::move(error)});
+    });
+  }
   /// The leader according to gossip; 0 if unknown or dead, or if the voters report that they have
   /// none.
   NodeId rumoured_leader(GroupId group) const;
@@ -36,15 +53,11 @@ class GroupFinder {
   NodeId likely_leader(GroupId group) const;
 
  private:
-  class RegistryCheck;
-
   /// For a group in the registry: asks its members for the leader.
   void refer(GroupId group, Callback<void(Error)> done);
   Error not_here(const registry::GroupRecord& group, NodeId leader);
   /// Answers without asking other nodes, if possible. False if nothing is known.
   bool answer_if_known(GroupId group, Callback<void(Error)>& done);
-  /// For a group that is missing in the registry here: the leader according to gossip, if any.
-  std::vector<MemberAddress> rumoured(GroupId group) const;
   /// " (as of 12 s ago...)" if the registry is unreachable; otherwise empty.
   std::string age_text() const;
   /// "node 5 has no replica of group 7", with the age of this information.

@@ -372,11 +372,7 @@ void NodeAdministration::take_snapshot(const Caller& caller, GroupId group,
       group, kSnapshotTimeoutNs, executor_,
       [this, group, done = std::move(done)](const Result<LogIndex>& index) mutable {
         if (index) return done({SnapshotAnswer{*index}});
-        if (index.status().code() != StatusCode::kNotFound) {
-          return done({service::to_error(index.status())});
-        }
-        finder_.find(group,
-                     [done = std::move(done)](Error error) mutable { done({std::move(error)}); });
+        finder_.refuse(GroupFinder::kGroup, group, index.status(), std::move(done));
       });
 }
 
@@ -442,19 +438,14 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
     on(executor_, [this, group, place = std::move(place), wake = std::move(wake),
                    store = std::move(store), done = std::move(done), reader = std::move(reader),
                    term = permit.term, leader = permit.leader]() mutable {
-      if (reader) {
-        BackupAnswer answer{context_.controller->view()->cluster(), (*reader)->applied_index(),
-                            (*reader)->applied_term(), nullptr, std::move(store)};
-        answer.backup = std::make_unique<GroupBackup>(std::move(*reader), context_.host->pool(),
-                                                      executor_, std::move(wake), std::move(place));
-        const Position position{term, answer.index, leader.node()};
-        return done({std::move(answer), position});
-      }
-      if (reader.status().code() != StatusCode::kNotFound) {
-        return done({service::to_error(reader.status())});
-      }
-      finder_.find(group,
-                   [done = std::move(done)](Error error) mutable { done({std::move(error)}); });
+      if (!reader)
+        return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done));
+      BackupAnswer answer{context_.controller->view()->cluster(), (*reader)->applied_index(),
+                          (*reader)->applied_term(), nullptr, std::move(store)};
+      answer.backup = std::make_unique<GroupBackup>(std::move(*reader), context_.host->pool(),
+                                                    executor_, std::move(wake), std::move(place));
+      const Position position{term, answer.index, leader.node()};
+      done({std::move(answer), position});
     });
   };
   if (view.number != 0) return read({});

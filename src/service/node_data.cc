@@ -74,12 +74,9 @@ size_t bytes_of(const WriteAnswer& answer) {
 template <class T>
 void NodeService::refuse_moved(GroupId range, const Position& position,
                                Callback<void(Reply<T>)> done) {
-  if (!is_range_group(range)) {
-    // Only a store refuses the keys of an explicit group.
-    return on(executor_, [range, position, done = std::move(done)]() mutable {
-      done({is_a_store(range), position});
-    });
-  }
+  // Only a store refuses the keys of an explicit group.
+  if (!is_range_group(range))
+    return reply_on(executor_, std::move(done), {is_a_store(range), position});
   learn_borders(range, kDescendantsMax, range_moved(),
                 [position, done = std::move(done)](Error error) mutable {
                   done({std::move(error), position});
@@ -133,23 +130,18 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
 
 void NodeService::answer_write(GroupId group, host::WriteResult result, WriteDone done) {
   const Position position{result.term, result.index, result.leader.node()};
-  if (result.status) {
-    Result<kv::Outcome> outcome = kv::decode_outcome(result.result, result.index);
-    if (!outcome) return done({service::to_error(outcome.status()), position});
-    if (outcome->code == kv::ResultCode::kNotInRange) {
-      return refuse_moved(group, position, std::move(done));
-    }
-    // Above the index where revisions go on from those of another log.
-    const LogIndex revision(outcome->revision.value);
-    const LogIndex reached = is_range_group(group) ? revision : std::max(position.index, revision);
-    done({WriteAnswer{std::move(*outcome)}, {position.term, reached, position.leader}});
-  } else if (result.status.code() == StatusCode::kNotFound) {
-    finder_.find(group, [group, done = std::move(done)](Error error) mutable {
-      done({for_keys_of(group, std::move(error))});
-    });
-  } else {
-    done({service::to_error(result.status), position});
+  if (!result.status) {
+    return finder_.refuse(GroupFinder::kKeys, group, result.status, std::move(done), position);
   }
+  Result<kv::Outcome> outcome = kv::decode_outcome(result.result, result.index);
+  if (!outcome) return done({to_error(outcome.status()), position});
+  if (outcome->code == kv::ResultCode::kNotInRange) {
+    return refuse_moved(group, position, std::move(done));
+  }
+  // Above the index where revisions go on from those of another log.
+  const LogIndex revision(outcome->revision.value);
+  const LogIndex reached = is_range_group(group) ? revision : std::max(position.index, revision);
+  done({WriteAnswer{std::move(*outcome)}, {position.term, reached, position.leader}});
 }
 
 // -- Choosing the state to read.
@@ -219,22 +211,18 @@ void NodeService::await_index(GroupId group, const ReadOptions& options,
 template <class T>
 void NodeService::refuse_read(GroupId group, const ReadOptions& options,
                               const host::ReadPermit& permit, Callback<void(Reply<T>)> done) {
-  if (permit.status.code() == StatusCode::kConflict && is_range_group(group)) {
-    return refuse_moved(group, position_of(group, permit), std::move(done));
+  const Position position = position_of(group, permit);
+  const Status& status = permit.status;
+  if (status.code() == StatusCode::kConflict && is_range_group(group)) {
+    return refuse_moved(group, position, std::move(done));
   }
-  const bool stale = (options.staleness_ns_max || options.min_index) &&
-                     permit.status.code() == StatusCode::kUnavailable;
-  on(executor_, [this, group, stale, status = permit.status, position = position_of(group, permit),
-                 done = std::move(done)]() mutable {
-    if (status.code() != StatusCode::kNotFound) {
-      Error error = service::to_error(status);
-      if (stale) error.reason = "too_stale";
-      done({std::move(error), position});
-      return;
-    }
-    finder_.find(group, [group, done = std::move(done)](Error error) mutable {
-      done({for_keys_of(group, std::move(error))});
-    });
+  if (status.code() == StatusCode::kUnavailable &&
+      (options.staleness_ns_max || options.min_index)) {
+    return reply_on(executor_, std::move(done),
+                    {Error{status.code(), status.message(), {}, "too_stale"}, position});
+  }
+  on(executor_, [this, group, why = status, position, done = std::move(done)]() mutable {
+    finder_.refuse(GroupFinder::kKeys, group, why, std::move(done), position);
   });
 }
 
@@ -329,17 +317,11 @@ void NodeService::answer_read(GroupId group, const Position& position, ReadValue
 template <class T>
 void NodeService::answer(GroupId group, const Position& position, Result<T> value,
                          Callback<void(Reply<T>)> done) {
-  Reply<T> reply;
-  reply.position = position;
-  if (value) {
-    reply.result = std::move(*value);
-  } else if (value.status().code() == StatusCode::kConflict) {
+  if (value) return reply_on(executor_, std::move(done), {std::move(*value), position});
+  if (value.status().code() == StatusCode::kConflict) {
     return refuse_moved(group, position, std::move(done));
-  } else {
-    reply.result = service::to_error(value.status());
   }
-  on(executor_,
-     [reply = std::move(reply), done = std::move(done)]() mutable { done(std::move(reply)); });
+  reply_on(executor_, std::move(done), {to_error(value.status()), position});
 }
 
 template <class T>

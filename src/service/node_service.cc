@@ -321,25 +321,12 @@ void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
 
 // -- Changes of the cluster.
 
-/// For an error about a member: finds out whether the group or the node does not exist.
-Error NodeService::to_error(GroupId group, const Status& status) const {
-  Error error = service::to_error(status);
-  if (error.code == StatusCode::kNotFound && !context_.controller->view()->group(group)) {
-    error.code = StatusCode::kNoSuchGroup;
-  }
-  return error;
-}
-
 void NodeService::create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                                Callback<void(Reply<Done>)> done) {
   if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   context_.controller->create_group(group, std::move(nodes), executor_,
-                                    [done = std::move(done)](Status status) mutable {
-                                      if (status) {
-                                        done({Done{}});
-                                      } else {
-                                        done({service::to_error(status)});
-                                      }
+                                    [done = std::move(done)](const Status& status) mutable {
+                                      status ? done({Done{}}) : done({to_error(status)});
                                     });
 }
 
@@ -351,13 +338,8 @@ void NodeService::split_range(const Caller& caller, GroupId range, std::string k
       [this, range, done = std::move(done)](Status status) mutable {
         if (status) return done({Done{}});
         if (status.code() == StatusCode::kConflict) return done({range_moved()});
-        if (status.code() == StatusCode::kNotFound) {
-          return finder_.find(range, [range, done = std::move(done)](Error error) mutable {
-            done({for_keys_of(range, std::move(error))});
-          });
-        }
         if (status.code() != StatusCode::kNotLeader) {
-          return done({service::to_error(status)});
+          return finder_.refuse(GroupFinder::kKeys, range, status, std::move(done));
         }
         context_.host->status(
             range, executor_,
@@ -384,18 +366,15 @@ void NodeService::transfer_leadership(const Caller& caller, GroupId group, NodeI
       *context_.host, executor_, *context_.clock, context_.controller->view(), group, to,
       [this, group, done = std::move(done)](const TransferResult& result) mutable {
         if (result.status) return group_info(group, std::move(done));
-        if (result.status.code() == StatusCode::kNotFound) {
-          return finder_.find(
-              group, [done = std::move(done)](Error error) mutable { done({std::move(error)}); });
-        }
-        Error error = service::to_error(result.status);
+        const Position position{{}, {}, result.leader};
         const auto view = context_.controller->view();
         const registry::NodeRecord* leader = result.leader ? view->node(result.leader) : nullptr;
-        if (error.code == StatusCode::kNotLeader && leader != nullptr) {
-          error.code = StatusCode::kWrongNode;
-          error.members.push_back({leader->id, leader->api_address});
+        if (result.status.code() != StatusCode::kNotLeader || leader == nullptr) {
+          return finder_.refuse(GroupFinder::kGroup, group, result.status, std::move(done),
+                                position);
         }
-        done({std::move(error), {{}, {}, result.leader}});
+        const MemberAddress there{leader->id, leader->api_address};
+        done({Error{StatusCode::kWrongNode, result.status.message(), {there}}, position});
       });
 }
 
@@ -404,12 +383,14 @@ void NodeService::remove_member(const Caller& caller, GroupId group, NodeId node
   if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
   if (context_.controller->view()->cluster_version() < 2) {
     // Some nodes do not support operations yet.
-    context_.controller->remove_member(
+    return context_.controller->remove_member(
         group, node, executor_, [this, group, done = std::move(done)](Status status) mutable {
           if (status) return done({Done{}});
-          done({to_error(group, status)});
+          // Either the member or the whole group may be missing.
+          const bool lacks_group =
+              status.code() == StatusCode::kNotFound && !context_.controller->view()->group(group);
+          done({Error{lacks_group ? StatusCode::kNoSuchGroup : status.code(), status.message()}});
         });
-    return;
   }
   ChangeMembers change;
   change.group = group;

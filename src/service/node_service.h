@@ -182,7 +182,6 @@ class NodeService final : public Service {
   /// The groups of each node, according to `view`. Takes time only for changes since the last call.
   const GroupsByNode& groups_by_node(const std::shared_ptr<const registry::RegistryView>& view);
 
-  Error to_error(GroupId group, const Status& status) const;
   /// Describes a group without a replica here. Asks its members who leads it.
   void describe_elsewhere(GroupId group, Callback<void(Reply<GroupInfo>)> done);
   /// The value of GroupInfo::state, once the leader is known.

@@ -86,15 +86,10 @@ void NodeService::find_watch(GroupId group, WatchRequest request, Task wake, Wat
         if (permit.status) {
           return start_watch(group, permit, std::move(request), std::move(wake), std::move(done));
         }
-        on(executor_, [this, group, status = permit.status,
-                       is_parent = request.split_at.has_value(), done = std::move(done)]() mutable {
-          if (is_parent) return done({WatchAnswer()});
-          if (status.code() != StatusCode::kNotFound) {
-            return done({service::to_error(status)});
-          }
-          finder_.find(group, [group, done = std::move(done)](Error error) mutable {
-            done({for_keys_of(group, std::move(error))});
-          });
+        // The parent is not here, so neither is its history.
+        if (request.split_at) return reply_on(executor_, std::move(done), {WatchAnswer()});
+        on(executor_, [this, group, status = permit.status, done = std::move(done)]() mutable {
+          finder_.refuse(GroupFinder::kKeys, group, status, std::move(done));
         });
       });
 }
@@ -105,14 +100,13 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
   // be taken for that of all members.
   const bool lacks_registry = context_.controller && context_.controller->view()->empty();
   if (!request.split_at && (!is_in_contact(*context_.host, permit) || lacks_registry)) {
-    return on(executor_,
-              [group, done = std::move(done)]() mutable { done({out_of_contact(group)}); });
+    return reply_on(executor_, std::move(done), {out_of_contact(group)});
   }
   std::shared_ptr<const kv::KvReader> reader;
   if (group) reader = kv::reader_of(*permit.state_machine);
   const kv::RangeDescriptor range = reader ? reader->descriptor() : kv::RangeDescriptor();
   if (range.kind == kv::RangeDescriptor::Kind::kStore) {
-    return on(executor_, [group, done = std::move(done)]() mutable { done({is_a_store(group)}); });
+    return reply_on(executor_, std::move(done), {is_a_store(group)});
   }
   const kv::Revision revision = range.revision_at(permit.applied_index);
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
@@ -120,9 +114,7 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
     // A parent has all earlier changes of the keys only once it has applied the split.
     const bool fits = request.split_at ? range.version > 0 && !range.contains(request.key)
                                        : range.owns(request.key, request.keys_end());
-    if (!fits) {
-      return on(executor_, [done = std::move(done)]() mutable { done({range_moved()}); });
-    }
+    if (!fits) return reply_on(executor_, std::move(done), {range_moved()});
     const std::shared_ptr<GroupFeed> own = feed;
     feed = feed_for(own, request);
     // Too high if the range has absorbed another one since; its parent knows better.

@@ -83,8 +83,7 @@ void NodeService::keep_view(GroupId range, uint64_t cut, Reply<WriteAnswer> repl
     } else {
       reply.result = Error{StatusCode::kUnavailable, view.status().message()};
     }
-    on(executor_,
-       [reply = std::move(reply), done = std::move(done)]() mutable { done(std::move(reply)); });
+    reply_on(executor_, std::move(done), std::move(reply));
   };
   context_.read_trusted(range, host::ReadMode::kLinearizable, std::move(keep));
 }
