@@ -12,8 +12,6 @@ namespace {
 /// See host/disk/disk_guard.h: below this a node refuses writes that make the state grow.
 constexpr uint64_t kDiskLowBytes = uint64_t{768} << 20;
 
-using Names = NameList;
-
 struct Members {
   size_t voters = 0;
   size_t live_voters = 0;
@@ -41,9 +39,9 @@ size_t count_gaps(const registry::RangeMap& ranges) {
 
 Health assess_health(const HealthFacts& facts) {
   Health health;
-  Names suspect;
-  Names dead;
-  Names low;
+  NameList suspect;
+  NameList dead;
+  NameList low;
   absl::flat_hash_set<uint64_t> gone;
   for (const NodeInfo& node : facts.nodes) {
     if (node.dead) {
@@ -62,12 +60,12 @@ Health assess_health(const HealthFacts& facts) {
   health.suspect = suspect.count();
   health.dead = dead.count();
 
-  Names without_quorum;
-  Names without_leader;
-  Names under_replicated;
-  Names repairing;
-  Names undecided;
-  Names disputed;
+  NameList without_quorum;
+  NameList without_leader;
+  NameList under_replicated;
+  NameList repairing;
+  NameList undecided;
+  NameList disputed;
   facts.view.for_each_group([&](const registry::GroupRecord& group) {
     if (group.id == registry::kRegistryGroup || group.is_reserved()) return;
     ++health.groups;
@@ -107,67 +105,59 @@ Health assess_health(const HealthFacts& facts) {
   health.under_replicated = under_replicated.count();
   health.differing = repairing.count() + undecided.count() + disputed.count();
 
-  const auto reason = [&](std::string text) { health.reasons.push_back(std::move(text)); };
+  std::vector<std::string>& reasons = health.reasons;
   if (!facts.registry_has_leader) {
-    reason(
+    reasons.push_back(
         "the registry (group 0) has no leader that this node knows of: groups still serve reads "
         "and writes, but they cannot be created, changed or deleted. Start the nodes that are "
         "down; if most of their disks are lost for good, see \"The registry is lost\" in "
         "docs/operate/disaster-recovery.md");
   }
-  if (without_quorum.count() > 0) {
-    reason(
-        "groups without a majority of their voters, which serve nobody: " + without_quorum.text() +
-        ". Start the nodes that are dead; if they or their disks are lost for good, see "
-        "multiraftctl unsafe recover");
-  }
-  if (without_leader.count() > 0) {
-    reason("groups without a known leader: " + without_leader.text() +
-           ". An election takes only a moment; if this lasts longer, look at " +
-           "GET /v1/groups/{group} on a member");
-  }
+  without_quorum.report(
+      reasons, "groups without a majority of their voters, which serve nobody",
+      "Start the nodes that are dead; if they or their disks are lost for good, see "
+      "multiraftctl unsafe recover");
+  without_leader.report(reasons, "groups without a known leader",
+                        "An election takes only a moment; if this lasts longer, look at "
+                        "GET /v1/groups/{group} on a member");
   if (const size_t gaps = count_gaps(facts.view.ranges()); gaps > 0) {
-    reason("gaps in the keyspace, whose keys no range holds: " + std::to_string(gaps) +
-           ". multiraftctl unsafe recover names them and starts them empty; see \"A range or group "
-           "without a copy\" in docs/operate/disaster-recovery.md");
+    reasons.push_back(
+        "gaps in the keyspace, whose keys no range holds: " + std::to_string(gaps) +
+        ". multiraftctl unsafe recover names them and starts them empty; see \"A range or group "
+        "without a copy\" in docs/operate/disaster-recovery.md");
   }
-  if (!health.reasons.empty()) health.status = "unavailable";
-  if (undecided.count() > 0) {
-    reason("groups whose replicas differ, without a majority for one state: " + undecided.text() +
-           ". Reads may be wrong. Choose the copy to keep: multiraftctl -g GROUP member set NODE; "
-           "see \"Replicas that differ\" in docs/operate/failures.md");
-  }
-  if (disputed.count() > 0) {
-    reason("groups whose replicas differed at their last comparison: " + disputed.text() +
-           ". Reads may be wrong. They are compared again when all members are up, so start those "
-           "that are down; see \"Replicas that differ\" in docs/operate/failures.md");
-  }
-  if (repairing.count() > 0) {
-    reason("groups with a replica that differs from the majority: " + repairing.text() +
-           ". It is replaced as soon as the other members are up. The log line \"replicas "
-           "differ\" names its node; see \"Replicas that differ\" in docs/operate/failures.md");
-  }
-  for (const std::string& problem : facts.node_problems) reason(problem);
-  if (dead.count() > 0) {
-    reason("dead nodes: " + dead.text() +
-           ". Start them again; one that will not come back: " + "multiraftctl node remove ID");
-  }
-  if (suspect.count() > 0) reason("nodes that do not answer everybody: " + suspect.text());
-  if (under_replicated.count() > 0) {
-    reason("groups that lack a member: " + under_replicated.text() +
-           ". Placement repairs ranges, and explicit groups only with -repair_groups: see "
-           "multiraftctl placement status");
-  }
+  if (!reasons.empty()) health.status = "unavailable";
+  undecided.report(
+      reasons, "groups whose replicas differ, without a majority for one state",
+      "Reads may be wrong. Choose the copy to keep: multiraftctl -g GROUP member set NODE; "
+      "see \"Replicas that differ\" in docs/operate/failures.md");
+  disputed.report(
+      reasons, "groups whose replicas differed at their last comparison",
+      "Reads may be wrong. They are compared again when all members are up, so start those "
+      "that are down; see \"Replicas that differ\" in docs/operate/failures.md");
+  repairing.report(
+      reasons, "groups with a replica that differs from the majority",
+      "It is replaced as soon as the other members are up. The log line \"replicas "
+      "differ\" names its node; see \"Replicas that differ\" in docs/operate/failures.md");
+  for (const std::string& problem : facts.node_problems) reasons.push_back(problem);
+  dead.report(reasons, "dead nodes",
+              "Start them again; one that will not come back: multiraftctl node remove ID");
+  if (suspect.count() > 0)
+    reasons.push_back("nodes that do not answer everybody: " + suspect.text());
+  under_replicated.report(
+      reasons, "groups that lack a member",
+      "Placement repairs ranges, and explicit groups only with -repair_groups: see "
+      "multiraftctl placement status");
   for (const std::string& problem : facts.placement_problems) {
-    reason(problem + ". See multiraftctl placement status");
+    reasons.push_back(problem + ". See multiraftctl placement status");
   }
   if (low.count() > 0) {
-    reason("nearly full disks, on the nodes " + low.text() + ". Free disk space: see \"A full " +
-           "disk\" in docs/operate/disks.md");
+    reasons.push_back("nearly full disks, on the nodes " + low.text() +
+                      ". Free disk space: see \"A full " + "disk\" in docs/operate/disks.md");
   } else if (!facts.disk_is_low.empty()) {
-    reason(facts.disk_is_low);
+    reasons.push_back(facts.disk_is_low);
   }
-  if (health.status == "ok" && !health.reasons.empty()) health.status = "degraded";
+  if (health.status == "ok" && !reasons.empty()) health.status = "degraded";
   return health;
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace multiraft::service {
 
@@ -21,6 +22,11 @@ class NameList {
   std::string text() const {
     return count_ > kNamedMax ? text_ + " and " + std::to_string(count_ - kNamedMax) + " more"
                               : text_;
+  }
+  /// Adds "WHAT: IDS. ADVICE" to `problems`, unless the list is empty.
+  void report(std::vector<std::string>& problems, const std::string& what,
+              const char* advice) const {
+    if (count_ > 0) problems.push_back(what + ": " + text() + ". " + advice);
   }
 
  private:

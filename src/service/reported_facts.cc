@@ -28,11 +28,8 @@ void add_store_problems(const nodes::ReportTable& reports, const registry::Regis
   }
   NameList names;
   for (const GroupId group : full) names.add(group);
-  if (names.count() > 0) {
-    problems.push_back(
-        "etcd stores that have used up their quota and refuse puts: " + names.text() +
-        ". Delete keys and compact, or: multiraftctl group set GROUP --quota-bytes N");
-  }
+  names.report(problems, "etcd stores that have used up their quota and refuse puts",
+               "Delete keys and compact, or: multiraftctl group set GROUP --quota-bytes N");
   NameList unreachable;
   NameList restoring;
   for (const auto& [port, id] : *view.stores()) {
@@ -44,14 +41,10 @@ void add_store_problems(const nodes::ReportTable& reports, const registry::Regis
     if (!has_port) unreachable.add(id);
     if (group.store->restoring) restoring.add(id);
   }
-  if (unreachable.count() > 0) {
-    problems.push_back("etcd stores that no client can reach: " + unreachable.text() +
-                       ". Start their members with -etcd HOST");
-  }
-  if (restoring.count() > 0) {
-    problems.push_back("etcd stores that are closed until their restoration ends: " +
-                       restoring.text() + ". If it was interrupted, repeat it with --continue");
-  }
+  unreachable.report(problems, "etcd stores that no client can reach",
+                     "Start their members with -etcd HOST");
+  restoring.report(problems, "etcd stores that are closed until their restoration ends",
+                   "If it was interrupted, repeat it with --continue");
 }
 
 }  // namespace
@@ -96,18 +89,16 @@ std::vector<std::string> reported_problems(const nodes::ReportTable& reports,
     }
   }
   std::vector<std::string> problems;
-  const auto tell = [&](std::string_view what, const NameList& nodes, std::string_view advice) {
-    if (nodes.count() == 0) return;
-    problems.push_back(std::string(what) + ": " + nodes.text() + ". " + std::string(advice));
-  };
-  tell("nodes whose disk hangs", disks, "See \"A disk that hangs\" in docs/operate/disks.md");
-  tell("nodes whose engine accepts no writes", engines,
-       "See \"An engine that accepts no writes\" in docs/operate/disks.md");
-  tell("nodes with a worker that does not respond", workers, "Restart them if this lasts");
-  tell("nodes with replicas that have stopped", stopped,
-       "Their logs say why; see docs/operate/failures.md");
-  tell("nodes whose clock differs from the cluster's time", clocks,
-       "Set the clocks: see \"Clocks\" in docs/operate/monitor.md");
+  disks.report(problems, "nodes whose disk hangs",
+               "See \"A disk that hangs\" in docs/operate/disks.md");
+  engines.report(problems, "nodes whose engine accepts no writes",
+                 "See \"An engine that accepts no writes\" in docs/operate/disks.md");
+  workers.report(problems, "nodes with a worker that does not respond",
+                 "Restart them if this lasts");
+  stopped.report(problems, "nodes with replicas that have stopped",
+                 "Their logs say why; see docs/operate/failures.md");
+  clocks.report(problems, "nodes whose clock differs from the cluster's time",
+                "Set the clocks: see \"Clocks\" in docs/operate/monitor.md");
   add_store_problems(reports, view, problems);
   return problems;
 }
