@@ -16,16 +16,8 @@ namespace multiraft::service {
 namespace {
 
 std::string_view role_word(raft::Role role, bool learner) {
-  switch (role) {
-    case raft::Role::kLeader:
-      return "leader";
-    case raft::Role::kCandidate:
-    case raft::Role::kPreCandidate:
-      return "candidate";
-    case raft::Role::kFollower:
-      return learner ? "learner" : "follower";
-  }
-  return "follower";
+  if (role == raft::Role::kFollower) return learner ? "learner" : "follower";
+  return role == raft::Role::kLeader ? "leader" : "candidate";
 }
 
 std::string_view progress_word(raft::ProgressState state) {
@@ -51,35 +43,36 @@ Error no_registry() {
       "Ask another node, or wait until /readyz says ok; the node's log says what it waits for"};
 }
 
-void set_addresses(const registry::RegistryView& view, MemberInfo& member) {
+MemberInfo member_info(const registry::RegistryView& view, ReplicaId replica, bool voter) {
+  MemberInfo member;
+  member.id = replica.node();
+  member.replica = replica.value;
+  member.voter = voter;
   if (const registry::NodeRecord* node = view.node(member.id)) {
     member.raft_address = node->raft_address;
     member.api_address = node->api_address;
   }
+  return member;
 }
 
 }  // namespace
 
 // -- Groups and nodes.
 
-GroupInfo NodeService::describe(const registry::RegistryView& view,
-                                const registry::GroupRecord& group) const {
+GroupInfo NodeService::describe(const registry::RegistryView& view, GroupId id) const {
   GroupInfo info;
-  info.id = group.id;
-  for (const registry::MemberRecord& member : group.members) {
-    MemberInfo m;
-    m.id = member.replica.node();
-    m.replica = member.replica.value;
-    m.voter = member.voter;
-    m.leaving = member.leaving;
-    set_addresses(view, m);
-    info.members.push_back(std::move(m));
+  info.id = id;
+  const registry::GroupRecord* group = view.group(id);
+  if (group == nullptr) return info;
+  for (const registry::MemberRecord& member : group->members) {
+    info.members.push_back(member_info(view, member.replica, member.voter));
+    info.members.back().leaving = member.leaving;
     const registry::NodeRecord* node = view.node(member.replica.node());
-    if (group.store && node && !node->etcd_host.empty() && !member.leaving) {
-      info.endpoints.push_back(registry::store_url(*node, *group.store));
+    if (group->store && node && !node->etcd_host.empty() && !member.leaving) {
+      info.endpoints.push_back(registry::store_url(*node, *group->store));
     }
   }
-  info.store = group.store;
+  info.store = group->store;
   if (info.store) context_.describe_store(info);
   return info;
 }
@@ -104,14 +97,10 @@ void NodeService::add_status(const registry::RegistryView& view, const host::Rep
   const registry::GroupRecord* record = view.group(status.group);
   auto add = [&](const std::vector<ReplicaId>& ids, bool voter) {
     for (ReplicaId id : ids) {
-      MemberInfo m;
-      m.id = id.node();
-      m.replica = id.value;
-      m.voter = voter;
+      MemberInfo& m = info.members.emplace_back(member_info(view, id, voter));
       m.leader = id == raft.soft_state.leader;
       const registry::MemberRecord* wanted = record ? record->member(id) : nullptr;
       m.leaving = wanted && wanted->leaving;
-      set_addresses(view, m);
       for (const raft::MemberProgress& progress : raft.members) {
         if (progress.id != id) continue;
         m.match = progress.match_index.value;
@@ -120,7 +109,6 @@ void NodeService::add_status(const registry::RegistryView& view, const host::Rep
         m.active = progress.recent_active;
         m.progress = progress_word(progress.state);
       }
-      info.members.push_back(std::move(m));
     }
   };
   // In a joint configuration the outgoing voters still vote, also those that become learners.
@@ -153,41 +141,36 @@ std::string_view NodeService::state_of(const registry::RegistryView& view,
 }
 
 void NodeService::list_groups(GroupId from, size_t limit, Callback<void(Reply<GroupPage>)> done) {
-  struct Collecting {
-    std::shared_ptr<const registry::RegistryView> view;
+  struct Listing {
     GroupPage page;
     size_t missing = 0;
     Callback<void(Reply<GroupPage>)> done;
   };
-  auto collecting = std::make_shared<Collecting>();
-  collecting->view = context_.controller->view();
-  if (collecting->view->empty()) return done({no_registry()});
-  collecting->done = std::move(done);
-  std::vector<const registry::GroupRecord*> records =
-      collecting->view->groups_from(from, limit + 1);
+  const auto view = context_.controller->view();
+  if (view->empty()) return done({no_registry()});
+  std::vector<const registry::GroupRecord*> records = view->groups_from(from, limit + 1);
   std::erase_if(records, [](const auto* record) { return is_range_group(record->id); });
-  collecting->page.more = records.size() > limit;
-  if (collecting->page.more) records.pop_back();
-  for (const registry::GroupRecord* record : records) {
-    collecting->page.groups.push_back(describe(*collecting->view, *record));
-  }
+  GroupPage page{{}, records.size() > limit};
+  if (page.more) records.pop_back();
+  for (const auto* record : records) page.groups.push_back(describe(*view, record->id));
+  const auto listing =
+      std::make_shared<Listing>(Listing{std::move(page), records.size(), std::move(done)});
   // Post it even if all answers come from this thread, so that other work can run in between.
-  const auto finish = [this, collecting] {
-    executor_.post([collecting] { collecting->done({std::move(collecting->page)}); });
+  const auto finish = [this, listing] {
+    executor_.post([listing] { listing->done({std::move(listing->page)}); });
   };
-  collecting->missing = records.size();
   if (records.empty()) return finish();
   for (size_t i = 0; i < records.size(); ++i) {
     context_.host->status(records[i]->id, executor_,
-                          [this, collecting, finish, i](Result<host::ReplicaStatus> status) {
-                            GroupInfo& info = collecting->page.groups[i];
+                          [this, view, listing, finish, i](Result<host::ReplicaStatus> status) {
+                            GroupInfo& info = listing->page.groups[i];
                             if (status) {
-                              add_status(*collecting->view, *status, info);
+                              add_status(*view, *status, info);
                             } else {
                               info.leader = finder_.rumoured_leader(info.id);
                             }
-                            info.state = state_of(*collecting->view, info);
-                            if (--collecting->missing == 0) finish();
+                            info.state = state_of(*view, info);
+                            if (--listing->missing == 0) finish();
                           });
   }
 }
@@ -195,14 +178,12 @@ void NodeService::list_groups(GroupId from, size_t limit, Callback<void(Reply<Gr
 void NodeService::describe_elsewhere(GroupId group, Callback<void(Reply<GroupInfo>)> done) {
   auto answer = [this, group, done = std::move(done)](NodeId leader) mutable {
     const auto view = context_.controller->view();
-    const registry::GroupRecord* record = view->group(group);
-    GroupInfo info = record ? describe(*view, *record) : GroupInfo{};
-    info.id = group;
+    GroupInfo info = describe(*view, group);
     info.leader = leader;
     info.age_ms = static_cast<uint64_t>(context_.registry_silence_ns() / env::kMillisecond);
     for (MemberInfo& member : info.members) member.leader = leader && member.id == leader;
     info.state = state_of(*view, info);
-    if (!record && leader) {
+    if (!view->group(group) && leader) {
       MemberInfo& member = info.members.emplace_back();
       member.id = leader;
       member.voter = member.leader = true;
@@ -224,25 +205,20 @@ void NodeService::group_info(GroupId group, Callback<void(Reply<GroupInfo>)> don
       group, executor_,
       [this, group, done = std::move(done)](Result<host::ReplicaStatus> status) mutable {
         const auto view = context_.controller->view();
-        const registry::GroupRecord* record = view->group(group);
         if (status) {
-          GroupInfo info = record ? describe(*view, *record) : GroupInfo{};
-          info.id = group;
+          GroupInfo info = describe(*view, group);
           add_status(*view, *status, info);
           info.state = state_of(*view, info);
           const Position position{info.term, info.applied, info.leader};
-          done({std::move(info), position});
-        } else if (record || finder_.rumoured_leader(group)) {
-          describe_elsewhere(group, std::move(done));
-        } else {
-          finder_.find(group, [this, group, done = std::move(done)](Error error) mutable {
-            if (context_.controller->view()->group(group)) {
-              describe_elsewhere(group, std::move(done));
-            } else {
-              done({std::move(error)});
-            }
-          });
+          return done({std::move(info), position});
         }
+        if (view->group(group) || finder_.rumoured_leader(group)) {
+          return describe_elsewhere(group, std::move(done));
+        }
+        finder_.find(group, [this, group, done = std::move(done)](Error error) mutable {
+          if (!context_.controller->view()->group(group)) return done({std::move(error)});
+          describe_elsewhere(group, std::move(done));
+        });
       });
 }
 

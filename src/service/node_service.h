@@ -186,7 +186,7 @@ class NodeService final : public Service {
   void describe_elsewhere(GroupId group, Callback<void(Reply<GroupInfo>)> done);
   /// The value of GroupInfo::state, once the leader is known.
   std::string_view state_of(const registry::RegistryView& view, const GroupInfo& info) const;
-  GroupInfo describe(const registry::RegistryView& view, const registry::GroupRecord& group) const;
+  GroupInfo describe(const registry::RegistryView& view, GroupId id) const;
   void add_status(const registry::RegistryView& view, const host::ReplicaStatus& status,
                   GroupInfo& info) const;
 
