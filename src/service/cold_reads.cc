@@ -72,39 +72,27 @@ void ColdReads::run_next() {
 
 /// All reads have the same timeout, so the first to come is the first to expire.
 void ColdReads::watch() {
-  give_up_late();
-  env::MonotonicTime next;
-  {
-    MutexLock lock(mutex_);
-    std::optional<env::MonotonicTime> deadline;
-    if (!waiting_.empty()) deadline = waiting_.front()->deadline;
-    for (const auto& read : running_) {
-      if (read->done && (!deadline || read->deadline < *deadline)) deadline = read->deadline;
-    }
-    watching_ = deadline.has_value();
-    if (!deadline) return;
-    next = *deadline;
-  }
-  timer_.run_at(next, [this] { watch(); });
-}
-
-void ColdReads::give_up_late() {
   std::vector<Callback<void(Status)>> late;
+  std::optional<env::MonotonicTime> next;
   {
     MutexLock lock(mutex_);
     const env::MonotonicTime now = clock_.now();
     for (const auto& read : running_) {
       if (read->done && read->deadline <= now) late.push_back(std::exchange(read->done, nullptr));
+      if (read->done && (!next || read->deadline < *next)) next = read->deadline;
     }
-    while (!waiting_.empty() && waiting_.front()->deadline <= now) {
+    for (; !waiting_.empty() && waiting_.front()->deadline <= now; waiting_.pop_front()) {
       late.push_back(std::move(waiting_.front()->done));
-      waiting_.pop_front();
     }
+    if (!waiting_.empty() && (!next || waiting_.front()->deadline < *next))
+      next = waiting_.front()->deadline;
+    watching_ = next.has_value();
   }
   for (Callback<void(Status)>& done : late) {
     MR_COVERAGE("server: cold read given up");
     done(Status(StatusCode::kUnavailable, "the disk of this node did not answer in time"));
   }
+  if (next) timer_.run_at(*next, [this] { watch(); });
 }
 
 uint64_t ColdReads::count() const {

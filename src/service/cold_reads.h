@@ -54,8 +54,8 @@ class ColdReads {
   };
 
   void run_next();
+  /// Gives up the reads that are late, and comes again at the next deadline.
   void watch();
-  void give_up_late();
 
   env::BlockingPool& pool_;
   env::Clock& clock_;

@@ -116,11 +116,9 @@ auth::Role role_for(const Change& change) {
 std::string_view not_found_reason(const Change& change) {
   if (is_one_of<DeleteUser, AddToken>(change)) return "no_such_user";
   if (is_one_of<RevokeToken>(change)) return "no_such_token";
-  if (std::holds_alternative<CancelOperation>(change)) return "no_such_operation";
-  if (std::holds_alternative<DeleteRule>(change)) return "no_such_rule";
-  const bool of_node =
-      std::holds_alternative<RemoveNode>(change) || std::holds_alternative<DrainNode>(change);
-  return of_node ? "no_such_node" : "";
+  if (is_one_of<CancelOperation>(change)) return "no_such_operation";
+  if (is_one_of<DeleteRule>(change)) return "no_such_rule";
+  return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
 }
 
 ChangeAnswer answer_of(cluster::ChangeResult result) {
@@ -353,14 +351,13 @@ std::unique_ptr<EventWatch> NodeAdministration::watch_events(uint64_t after, Tas
 }
 
 void NodeAdministration::group_metrics(Callback<void(std::string)> done) {
-  context_.host->list(executor_, [this, done = std::move(done)](
+  auto answer = env::posted_to(executor_, std::move(done));
+  context_.host->list(executor_, [this, answer = std::move(answer)](
                                      std::vector<host::ReplicaStatus> replicas) mutable {
     context_.host->pool().post(
         env::BlockingPool::Lane::kUrgent,
-        [this, replicas = std::move(replicas), done = std::move(done)]() mutable {
-          executor_.post([done = std::move(done), text = group_metrics_text(replicas)]() mutable {
-            done(std::move(text));
-          });
+        [replicas = std::move(replicas), answer = std::move(answer)]() mutable {
+          answer(group_metrics_text(replicas));
         });
   });
 }
