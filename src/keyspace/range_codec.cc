@@ -4,12 +4,14 @@
 #include <string>
 #include <utility>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 #include "base/limits.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::keyspace {
 namespace {
+
+using Kind = RangeRequest::Kind;
 
 // These are sent only here; wire/status_code.h fixes the numbers of the other codes.
 static_assert(static_cast<uint8_t>(StatusCode::kNoSuchGroup) == 17);
@@ -17,7 +19,7 @@ static_assert(static_cast<uint8_t>(StatusCode::kWrongNode) == 18);
 
 /// A page continues at the key after its last one, which is one byte longer.
 constexpr size_t kCursorBytesMax = limits::kKeyBytesMax + 1;
-constexpr uint64_t kAnyStaleness = UINT64_MAX;
+constexpr int64_t kAnyStaleness = -1;
 /// Enough for the fields around a command or a value, with borders of usual length.
 constexpr size_t kUsualHeadBytes = 128;
 
@@ -28,59 +30,61 @@ SharedBytes joined(std::string_view head, std::string_view tail) {
   });
 }
 
-/// A ByteReader for the fields of these messages.
-class FieldReader : public ByteReader {
- public:
-  explicit FieldReader(const SharedBytes& all) : ByteReader(all.view()), all_(all) {}
+/// `part` lies within `all`, and the result shares its buffer.
+SharedBytes shared_part(const SharedBytes& all, std::string_view part) {
+  if (part.empty()) return {};
+  return all.slice(static_cast<size_t>(part.data() - all.data()), part.size());
+}
 
-  void require(bool condition) {
-    if (!condition) fail();
-  }
-  uint8_t up_to(uint8_t most) {
-    const uint8_t number = u8();
-    require(number <= most);
-    return failed() ? 0 : number;
-  }
-  bool flag() { return up_to(1) == 1; }
-  std::string text(size_t bytes_max) {
-    const std::string_view found = sized();
-    require(found.size() <= bytes_max);
-    return failed() ? std::string() : std::string(found);
-  }
-  SharedBytes shared(size_t size) {
-    const size_t at = position();
-    return bytes(size).empty() ? SharedBytes() : all_.slice(at, size);
-  }
-
- private:
-  const SharedBytes& all_;
-};
+std::string_view take_rest(ByteReader& in) { return in.bytes(in.remaining()); }
 
 // -- Requests.
 
-void write_options(ByteWriter& out, const service::ReadOptions& options) {
-  out.u8(static_cast<uint8_t>(options.consistency));
-  out.u64(options.staleness_ns_max ? static_cast<uint64_t>(*options.staleness_ns_max)
-                                   : kAnyStaleness);
-  out.u64(options.min_index.value);
+template <class Io, MaybeConst<service::ReadOptions> T>
+void option_fields(Io& io, T& options) {
+  auto consistency = static_cast<uint8_t>(options.consistency);
+  int64_t staleness_ns = options.staleness_ns_max.value_or(kAnyStaleness);
+  io(consistency, staleness_ns, options.min_index);
+  if constexpr (Io::kDecodes) {
+    options.consistency = static_cast<service::Consistency>(consistency);
+    if (staleness_ns != kAnyStaleness) options.staleness_ns_max = staleness_ns;
+    io.require(options.consistency <= service::Consistency::kLocal &&
+               staleness_ns >= kAnyStaleness);
+  }
 }
 
-service::ReadOptions read_options(FieldReader& in) {
-  service::ReadOptions options(static_cast<service::Consistency>(
-      in.up_to(static_cast<uint8_t>(service::Consistency::kLocal))));
-  if (const uint64_t staleness_ns = in.u64(); staleness_ns != kAnyStaleness) {
-    in.require(staleness_ns <= INT64_MAX);
-    options.staleness_ns_max = static_cast<int64_t>(staleness_ns);
+/// What lies between the kind and the command or key, which take the rest of the message.
+template <class Io, MaybeConst<RangeRequest> T>
+void request_fields(Io& io, T& request) {
+  auto& span = request.span;
+  if (request.kind == Kind::kRead) {
+    option_fields(io, request.options);
+  } else if (request.kind == Kind::kScan) {
+    option_fields(io, request.options);
+    auto items_max = static_cast<uint32_t>(std::min<size_t>(span.items_max, UINT32_MAX));
+    io(items_max, span.reverse, span.keys_only, span.count_only, span.start, span.end);
+    io.require(std::max(span.start.size(), span.end.size()) <= kCursorBytesMax);
+    io.require(items_max > 0 || span.count_only);
+    if constexpr (Io::kDecodes) span.items_max = items_max;
+  } else if (request.kind == Kind::kErase) {
+    io(request.token, span.start, span.end);
+    io.require(request.token.size() <= limits::kIdempotencyKeyBytesMax);
+    io.require(std::max(span.start.size(), span.end.size()) <= limits::kKeyBytesMax);
+    io.require(span.end.empty() || span.start < span.end);
   }
-  options.min_index = LogIndex(in.u64());
-  return options;
 }
+
+bool ends_with_command(Kind kind) {
+  return kind == Kind::kWrite || kind == Kind::kTransaction || kind == Kind::kStep;
+}
+
+bool ends_with_key(Kind kind) { return kind == Kind::kRead || kind == Kind::kSplit; }
 
 /// Other commands split, merge or load ranges, and must not get in this way.
-void read_command(FieldReader& in, RangeRequest& request) {
+void read_command(ByteReader& in, const SharedBytes& bytes, RangeRequest& request) {
   // The command stays until it is answered, and must not keep a whole frame alive.
-  request.command = in.shared(in.remaining()).trimmed();
-  if (request.kind == RangeRequest::Kind::kStep) {
+  request.command = shared_part(bytes, take_rest(in)).trimmed();
+  if (request.kind == Kind::kStep) {
     const std::optional<kv::Step> step = kv::decode_step(request.command);
     if (!step || step->time) return in.fail();
     request.key = step->key();
@@ -89,8 +93,8 @@ void read_command(FieldReader& in, RangeRequest& request) {
   const ClientCommand command(request.command);
   const kv::CommandView* const view = command.view();
   if (view == nullptr) return in.fail();
-  if (request.kind == RangeRequest::Kind::kWrite) {
-    in.require(view->kind == kv::CommandKind::kPut || view->kind == kv::CommandKind::kDelete);
+  if (request.kind == Kind::kWrite) {
+    if (view->kind != kv::CommandKind::kPut && view->kind != kv::CommandKind::kDelete) in.fail();
     request.key = view->key;
     return;
   }
@@ -101,94 +105,61 @@ void read_command(FieldReader& in, RangeRequest& request) {
 
 // -- Replies.
 
-void write_error(ByteWriter& out, const service::Error& error) {
-  out.sized(error.reason);
-  out.sized(error.detail);
-  out.u64(error.leader.value);
-  out.u32(static_cast<uint32_t>(error.members.size()));
-  for (const service::MemberAddress& member : error.members) {
-    out.u64(member.node.value);
-    out.sized(member.api_address);
+/// What follows the status code in every reply.
+template <class Io, MaybeConst<RangeReply> T>
+void head_fields(Io& io, T& reply) {
+  auto& range = reply.range;
+  io(reply.position.term, reply.position.index, reply.position.leader);
+  io(range.id, range.version, range.start, range.end, reply.border);
+  io.require(std::max({range.start.size(), range.end.size(), reply.border.size()}) <=
+             limits::kKeyBytesMax);
+}
+
+template <class Io, MaybeConst<service::Error> T>
+void error_fields(Io& io, T& error) {
+  auto count = static_cast<uint32_t>(error.members.size());
+  io(error.reason, error.detail, error.leader, count);
+  if constexpr (Io::kDecodes) {
+    error.reason = known_reason(error.reason);
+    io.require(count <= limits::kGroupMembersMax);
+    error.members.resize(io.in.failed() ? 0 : count);
+  }
+  for (auto& member : error.members) {
+    io(member.node, member.api_address);
+    io.require(member.api_address.size() <= limits::kAddressBytesMax);
   }
 }
 
-service::Error read_error(FieldReader& in, StatusCode code) {
-  service::Error error;
-  error.code = code;
-  error.reason = known_reason(in.sized());
-  error.detail = in.sized();
-  error.leader = NodeId(in.u64());
-  const uint32_t members = in.u32();
-  in.require(members <= limits::kGroupMembersMax);
-  for (uint32_t i = 0; i < members && !in.failed(); ++i) {
-    const NodeId node(in.u64());
-    error.members.push_back({node, in.text(limits::kAddressBytesMax)});
+RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
+  if (kind == Kind::kSplit) return service::Done();
+  if (kind == Kind::kRead) {
+    service::ReadAnswer read;
+    bool exists = false;
+    io(exists);
+    if (!exists) return read;
+    io(read.revision, read.expires_at, read.expires_in_s);
+    read.value = shared_part(bytes, take_rest(io.in));
+    return read;
   }
-  return error;
-}
-
-void write_page(ByteWriter& out, const kv::ScanPage& page) {
-  out.u64(page.count);
-  out.u64(page.revision.value);
-  out.u8(page.next ? 1 : 0);
-  if (page.next) out.sized(*page.next);
-  for (const kv::KvItem& item : page.items) {
-    out.sized(item.key);
-    out.u64(item.revision.value);
-    out.u64(item.expires_at.value);
-    out.sized(item.value);
+  if (kind == Kind::kScan) {
+    kv::ScanPage page;
+    io(page.count, page.revision, page.next);
+    io.require(!page.next || page.next->size() <= kCursorBytesMax);
+    while (io.in.remaining() > 0) {
+      kv::KvItem& item = page.items.emplace_back();
+      io(item.key, item.revision, item.expires_at);
+      io.require(item.key.size() <= limits::kKeyBytesMax);
+      item.value = shared_part(bytes, io.in.sized());
+    }
+    return service::ScanAnswer{std::move(page), nullptr};
   }
-}
-
-service::ScanAnswer read_page(FieldReader& in) {
-  service::ScanAnswer answer;
-  kv::ScanPage& page = answer.page;
-  page.count = in.u64();
-  page.revision = kv::Revision(in.u64());
-  if (in.flag()) page.next = in.text(kCursorBytesMax);
-  while (in.remaining() > 0) {
-    kv::KvItem& item = page.items.emplace_back();
-    item.key = in.text(limits::kKeyBytesMax);
-    item.revision = kv::Revision(in.u64());
-    item.expires_at = kv::WallTime(in.u64());
-    item.value = in.shared(in.u32());
-  }
-  return answer;
-}
-
-service::ReadAnswer read_value(FieldReader& in) {
-  service::ReadAnswer answer;
-  if (!in.flag()) return answer;
-  answer.revision = kv::Revision(in.u64());
-  answer.expires_at = kv::WallTime(in.u64());
-  answer.expires_in_s = in.u64();
-  answer.value = in.shared(in.remaining());
-  return answer;
-}
-
-service::WriteAnswer read_outcome(FieldReader& in) {
-  const uint8_t code = in.up_to(static_cast<uint8_t>(kv::ResultCode::kEnded));
-  const LogIndex revision(in.u64());
-  Result<kv::Outcome> outcome = kv::decode_outcome({code, in.shared(in.remaining())}, revision);
-  in.require(outcome.is_ok());
-  return {outcome ? std::move(*outcome) : kv::Outcome()};
-}
-
-RangeAnswer read_answer(FieldReader& in, RangeRequest::Kind kind) {
-  switch (kind) {
-    case RangeRequest::Kind::kWrite:
-    case RangeRequest::Kind::kTransaction:
-    case RangeRequest::Kind::kErase:
-    case RangeRequest::Kind::kStep:
-      return read_outcome(in);
-    case RangeRequest::Kind::kRead:
-      return read_value(in);
-    case RangeRequest::Kind::kScan:
-      return read_page(in);
-    case RangeRequest::Kind::kSplit:
-      break;
-  }
-  return service::Done();
+  uint8_t code = 0;
+  LogIndex revision;
+  io(code, revision);
+  Result<kv::Outcome> outcome =
+      kv::decode_outcome({code, shared_part(bytes, take_rest(io.in))}, revision);
+  io.require(outcome && code <= static_cast<uint8_t>(kv::ResultCode::kEnded));
+  return service::WriteAnswer{outcome ? std::move(*outcome) : kv::Outcome()};
 }
 
 }  // namespace
@@ -196,67 +167,26 @@ RangeAnswer read_answer(FieldReader& in, RangeRequest::Kind kind) {
 SharedBytes encode_request(const RangeRequest& request) {
   std::string head;
   ByteWriter out(head);
-  out.u8(static_cast<uint8_t>(request.kind));
-  const service::ScanQuery& span = request.span;
-  switch (request.kind) {
-    case RangeRequest::Kind::kWrite:
-    case RangeRequest::Kind::kTransaction:
-    case RangeRequest::Kind::kStep:
-      return joined(head, request.command);
-    case RangeRequest::Kind::kRead:
-      write_options(out, request.options);
-      [[fallthrough]];
-    case RangeRequest::Kind::kSplit:
-      return joined(head, request.key);
-    case RangeRequest::Kind::kScan:
-      write_options(out, request.options);
-      out.u32(static_cast<uint32_t>(std::min<size_t>(span.items_max, UINT32_MAX)));
-      for (const bool flag : {span.reverse, span.keys_only, span.count_only}) out.u8(flag ? 1 : 0);
-      break;
-    case RangeRequest::Kind::kErase:
-      out.sized(request.token);
-      break;
-  }
-  out.sized(span.start);
-  out.sized(span.end);
-  return SharedBytes::copy_of(head);
+  FieldEncoder io(out);
+  io(request.kind);
+  request_fields(io, request);
+  if (ends_with_command(request.kind)) return joined(head, request.command);
+  return ends_with_key(request.kind) ? joined(head, request.key) : SharedBytes::copy_of(head);
 }
 
 Result<RangeRequest> decode_request(const SharedBytes& bytes) {
-  FieldReader in(bytes);
+  ByteReader in(bytes);
+  FieldDecoder io(in);
   RangeRequest request;
-  request.kind = static_cast<RangeRequest::Kind>(in.u8());
-  in.require(
-      request.kind == RangeRequest::Kind::kStep ||
-      (request.kind >= RangeRequest::Kind::kWrite && request.kind <= RangeRequest::Kind::kSplit));
-  service::ScanQuery& span = request.span;
-  switch (request.kind) {
-    case RangeRequest::Kind::kWrite:
-    case RangeRequest::Kind::kTransaction:
-    case RangeRequest::Kind::kStep:
-      read_command(in, request);
-      break;
-    case RangeRequest::Kind::kRead:
-      request.options = read_options(in);
-      [[fallthrough]];
-    case RangeRequest::Kind::kSplit:
-      request.key = in.bytes(in.remaining());
-      in.require(kv::valid_key(request.key));
-      break;
-    case RangeRequest::Kind::kScan:
-      request.options = read_options(in);
-      span.items_max = in.u32();
-      for (bool* flag : {&span.reverse, &span.keys_only, &span.count_only}) *flag = in.flag();
-      span.start = in.text(kCursorBytesMax);
-      span.end = in.text(kCursorBytesMax);
-      in.require(span.items_max > 0 || span.count_only);
-      break;
-    case RangeRequest::Kind::kErase:
-      request.token = in.text(limits::kIdempotencyKeyBytesMax);
-      span.start = in.text(limits::kKeyBytesMax);
-      span.end = in.text(limits::kKeyBytesMax);
-      in.require(span.end.empty() || span.start < span.end);
-      break;
+  request.kind = static_cast<Kind>(in.u8());
+  request_fields(io, request);
+  if (ends_with_command(request.kind)) {
+    read_command(in, bytes, request);
+  } else if (ends_with_key(request.kind)) {
+    request.key = take_rest(in);
+    io.require(kv::valid_key(request.key));
+  } else {
+    io.require(request.kind == Kind::kScan || request.kind == Kind::kErase);
   }
   if (!in.complete()) return Status(StatusCode::kInvalidArgument, "a malformed request for keys");
   return request;
@@ -266,51 +196,41 @@ SharedBytes encode_reply(const RangeReply& reply) {
   std::string head;
   head.reserve(kUsualHeadBytes);
   ByteWriter out(head);
-  out.u8(static_cast<uint8_t>(reply.is_ok() ? StatusCode::kOk : reply.error().code));
-  out.u64(reply.position.term.value);
-  out.u64(reply.position.index.value);
-  out.u64(reply.position.leader.value);
-  out.u64(reply.range.id.value);
-  out.u64(reply.range.version);
-  out.sized(reply.range.start);
-  out.sized(reply.range.end);
-  out.sized(reply.border);
+  FieldEncoder io(out);
+  io(reply.is_ok() ? StatusCode::kOk : reply.error().code);
+  head_fields(io, reply);
   if (!reply.is_ok()) {
-    write_error(out, reply.error());
+    error_fields(io, reply.error());
   } else if (const auto* written = std::get_if<service::WriteAnswer>(&reply.value())) {
     const kv::Outcome& outcome = written->outcome;
-    out.u8(static_cast<uint8_t>(outcome.code));
-    out.u64(outcome.revision.value);
+    io(outcome.code, outcome.revision);
     return joined(head, kv::encode_outcome(outcome, LogIndex(outcome.revision.value)).data);
   } else if (const auto* read = std::get_if<service::ReadAnswer>(&reply.value())) {
-    out.u8(read->value ? 1 : 0);
+    io(read->value.has_value());
     if (!read->value) return SharedBytes::copy_of(head);
-    out.u64(read->revision.value);
-    out.u64(read->expires_at.value);
-    out.u64(read->expires_in_s);
+    io(read->revision, read->expires_at, read->expires_in_s);
     return joined(head, *read->value);
   } else if (const auto* scanned = std::get_if<service::ScanAnswer>(&reply.value())) {
-    write_page(out, scanned->page);
+    const kv::ScanPage& page = scanned->page;
+    io(page.count, page.revision, page.next);
+    for (const kv::KvItem& item : page.items) {
+      io(item.key, item.revision, item.expires_at, item.value.view());
+    }
   }
   return SharedBytes::copy_of(head);
 }
 
-Result<RangeReply> decode_reply(RangeRequest::Kind kind, const SharedBytes& bytes) {
-  FieldReader in(bytes);
+Result<RangeReply> decode_reply(Kind kind, const SharedBytes& bytes) {
+  ByteReader in(bytes);
+  FieldDecoder io(in);
   RangeReply reply;
-  const auto code = static_cast<StatusCode>(in.up_to(static_cast<uint8_t>(StatusCode::kWrongNode)));
-  reply.position.term = Term(in.u64());
-  reply.position.index = LogIndex(in.u64());
-  reply.position.leader = NodeId(in.u64());
-  reply.range.id = GroupId(in.u64());
-  reply.range.version = in.u64();
-  reply.range.start = in.text(limits::kKeyBytesMax);
-  reply.range.end = in.text(limits::kKeyBytesMax);
-  reply.border = in.text(limits::kKeyBytesMax);
+  const auto code = static_cast<StatusCode>(in.u8());
+  io.require(code <= StatusCode::kWrongNode);
+  head_fields(io, reply);
   if (code == StatusCode::kOk) {
-    reply.result = read_answer(in, kind);
+    reply.result = read_answer(io, bytes, kind);
   } else {
-    reply.result = read_error(in, code);
+    error_fields(io, reply.result.emplace<service::Error>(service::Error{code, {}}));
   }
   if (!in.complete()) return Status(StatusCode::kUnknownOutcome, "its answer is malformed");
   return reply;

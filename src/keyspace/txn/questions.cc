@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/bytes.h"
+#include "base/field_codec.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -15,10 +15,7 @@ constexpr int64_t kQuestionTimeoutNs = env::kSecond;
 
 void ask_question(RangeCaller& ranges, NodeId node, uint8_t question, uint64_t about,
                   Callback<void(Result<SharedBytes>)> done) {
-  std::string request;
-  ByteWriter out(request);
-  out.u8(question);
-  out.u64(about);
+  const std::string request = encode_fields(question, about);
   if (node == ranges.service.node()) {
     return done(answer_question(*ranges.options.transactions, wall_time_of(ranges.clock), request));
   }
@@ -26,7 +23,7 @@ void ask_question(RangeCaller& ranges, NodeId node, uint8_t question, uint64_t a
   ranges.peers.ask(node, SharedBytes::copy_of(request), kQuestionTimeoutNs, std::move(done));
 }
 
-void write_lock_report(const kv::TxnRows& rows, kv::WallTime now, ByteWriter& out) {
+std::string encode_lock_report(const kv::TxnRows& rows, kv::WallTime now) {
   std::vector<LockReport::Held> locks;
   for (const auto& [key, lock] : rows.locks) {
     const kv::Holder& holder = lock.holder;
@@ -35,14 +32,12 @@ void write_lock_report(const kv::TxnRows& rows, kv::WallTime now, ByteWriter& ou
   }
   std::stable_sort(locks.begin(), locks.end(),
                    [](const auto& a, const auto& b) { return a.age_ms > b.age_ms; });
-  out.u64(locks.size());
+  std::string bytes = encode_fields(uint64_t{locks.size()});
   locks.resize(std::min(locks.size(), LockReport::kListedMax));
   for (const LockReport::Held& held : locks) {
-    out.sized(held.key);
-    out.sized(held.home);
-    out.u64(held.coordinator.value);
-    out.u64(held.age_ms);
+    bytes += encode_fields(held.key, held.home, held.coordinator, held.age_ms);
   }
+  return bytes;
 }
 
 }  // namespace
@@ -70,22 +65,19 @@ bool is_question(std::string_view request) {
 
 Result<SharedBytes> answer_question(Transactions& transactions, kv::WallTime now,
                                     std::string_view request) {
-  ByteReader in(request);
-  const uint8_t question = in.u8();
-  const uint64_t about = in.u64();
-  if (!in.complete()) return Status(StatusCode::kInvalidArgument, "a malformed question");
-  std::string answer;
-  ByteWriter out(answer);
+  uint8_t question = 0;
+  uint64_t about = 0;
+  if (!decode_fields(request, question, about)) {
+    return Status(StatusCode::kInvalidArgument, "a malformed question");
+  }
   if (question == kIsRunningQuestion) {
-    out.u8(transactions.is_running(about) ? 1 : 0);
-    return SharedBytes::copy_of(answer);
+    return SharedBytes::copy_of(encode_fields(transactions.is_running(about)));
   }
   kv::TxnRows rows;
   for (const auto& table : transactions.tables().busy()) {
     if (table->group().value == about) rows = table->rows();
   }
-  write_lock_report(rows, now, out);
-  return SharedBytes::copy_of(answer);
+  return SharedBytes::copy_of(encode_lock_report(rows, now));
 }
 
 Result<LockReport> decode_lock_report(std::string_view bytes) {

@@ -19,6 +19,7 @@ namespace multiraft::keyspace {
 using PartId = uint64_t;
 
 struct PartRequest {
+  static constexpr size_t kEncodedBytesMin = 33;
   PartId id = 0;
   GroupId group;
   std::string start;
@@ -27,6 +28,7 @@ struct PartRequest {
 };
 
 struct PartNews {
+  static constexpr size_t kEncodedBytesMin = 21;
   /// The numbers are sent between nodes. The first news of a part is one of the first three. After
   /// kRefused, kNoHistory and kEnded the source has forgotten the part.
   enum class Kind : uint8_t {
@@ -44,6 +46,7 @@ struct PartNews {
   kv::Revision through;
   std::vector<kv::Change> changes;
 };
+constexpr PartNews::Kind last_of(PartNews::Kind) { return PartNews::Kind::kEnded; }
 
 struct News {
   std::vector<PartNews> parts;
