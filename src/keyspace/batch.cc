@@ -9,7 +9,7 @@
 
 #include "base/coverage.h"
 #include "keyspace/local_ranges.h"
-#include "keyspace/several_ranges.h"
+#include "keyspace/range_caller.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -181,8 +181,12 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
 }  // namespace
 
-void run_batch(RequestScope scope, std::vector<kv::Operation> operations,
-               Callback<void(BatchAnswer)> done) {
+void Router::batch(const Caller& caller, std::vector<kv::Operation> operations,
+                   Callback<void(BatchAnswer)> done, IsAbandoned is_abandoned) {
+  if (auto refused = service::judge(caller, kFirstRangeGroup, operations)) {
+    return done({std::move(refused), {}, {}});
+  }
+  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
   std::make_shared<Batch>(std::move(scope), std::move(operations), std::move(done))->start();
 }
 

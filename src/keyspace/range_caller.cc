@@ -261,8 +261,7 @@ void RangeCaller::lost(CallPtr call, const Status& why) {
   const bool goes_on = error.code == StatusCode::kUnavailable &&
                        (peers.is_silent(call->asked) || call->retry.has_time(clock.now()));
   if (!goes_on) return fail(std::move(call), std::move(error));
-  call->failure = {};
-  call->failure.result = std::move(error);
+  call->failure = failed_reply(std::move(error));
   ask_next(std::move(call));
 }
 
@@ -346,9 +345,7 @@ void RangeCaller::stop() {
 // -- The end.
 
 void RangeCaller::fail(CallPtr call, service::Error error) {
-  RangeReply reply;
-  reply.result = std::move(error);
-  finish(std::move(call), std::move(reply));
+  finish(std::move(call), failed_reply(std::move(error)));
 }
 
 void RangeCaller::finish(CallPtr call, RangeReply reply) {

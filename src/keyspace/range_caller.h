@@ -11,6 +11,7 @@
 #include "keyspace/route_cache.h"
 #include "keyspace/router.h"
 #include "keyspace/wire_ranges.h"
+#include "service/authorization.h"
 
 namespace multiraft::keyspace {
 
@@ -96,5 +97,35 @@ class RangeCaller {
 
 /// The reply to a request whose sender has gone.
 service::Error abandoned_error();
+inline RangeReply failed_reply(service::Error error) { return {{{std::move(error)}}, {}}; }
+
+/// What a request for several ranges keeps until it is answered.
+struct RequestScope {
+  RangeCaller& ranges;
+  Caller caller;
+  IsAbandoned is_abandoned;
+
+  bool has_ended() const { return is_abandoned && is_abandoned(); }
+};
+
+/// The reply with its answer, or its error, as a T.
+template <class T>
+Routed<T> reply_as(RangeReply&& reply) {
+  if (reply.is_ok()) {
+    return {{std::get<T>(std::get<RangeAnswer>(std::move(reply.result))), reply.position},
+            std::move(reply.range)};
+  }
+  return {{std::get<service::Error>(std::move(reply.result)), reply.position},
+          std::move(reply.range)};
+}
+
+/// Calls the range for a request that was allowed, and repeats it as its caller needs.
+template <class T>
+void call_range(RangeCaller& ranges, const Caller& caller, RangeRequest&& request,
+                Router::Done<T> done) {
+  ranges.call(
+      service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
+      [done = std::move(done)](RangeReply reply) mutable { done(reply_as<T>(std::move(reply))); });
+}
 
 }  // namespace multiraft::keyspace

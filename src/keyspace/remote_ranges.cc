@@ -29,15 +29,13 @@ RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes
   include(transaction.compares);
   include(transaction.then);
   include(transaction.otherwise);
-  RangeRequest request;
-  request.kind = RangeRequest::Kind::kTransaction;
-  request.key = first;
-  request.token = transaction.token;
-  request.lowest_key = lowest;
-  request.highest_key = highest;
-  request.writes = transaction.writes();
-  request.command = std::move(command);
-  return request;
+  return {.kind = RangeRequest::Kind::kTransaction,
+          .key = std::string(first),
+          .command = std::move(command),
+          .token = std::string(transaction.token),
+          .lowest_key = std::string(lowest),
+          .highest_key = std::string(highest),
+          .writes = transaction.writes()};
 }
 
 ClientCommand::ClientCommand(SharedBytes command) : payload_(std::move(command)) {

@@ -43,14 +43,14 @@ struct RangeRequest {
     kStep = 22,  ///< `command`, a step of a transaction across ranges, for the range of `key`.
   };
   Kind kind = Kind::kRead;
-  std::string key;
-  SharedBytes command;
-  service::ScanQuery span;
-  service::ReadOptions options;
-  std::string token;  ///< An idempotency key, or empty. That of kWrite is only in its command.
+  std::string key{};
+  SharedBytes command{};
+  service::ScanQuery span{};
+  service::ReadOptions options{};
+  std::string token{};  ///< An idempotency key, or empty. That of kWrite is only in its command.
   // -- For kTransaction, whose `key` is its first one.
-  std::string lowest_key;
-  std::string highest_key;
+  std::string lowest_key{};
+  std::string highest_key{};
   bool writes = false;
 };
 

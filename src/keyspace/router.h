@@ -156,8 +156,6 @@ class Router {
   env::Executor& executor() const;
   env::Clock& clock() const;
   const std::shared_ptr<MemoryBudget>& budget() const;
-  /// The retry policy for a new request.
-  Retry new_retry() const;
 
   // -- Counters of requests, or parts of them. Any thread.
   uint64_t forwards() const;

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "keyspace/several_ranges.h"
+#include "keyspace/range_caller.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -12,121 +12,93 @@ namespace {
 /// shrinks with each range, and a repetition concerns only the range that is next.
 class SpanWalk : public std::enable_shared_from_this<SpanWalk> {
  public:
-  SpanWalk(RequestScope scope, RangeRequest request)
-      : scope_(std::move(scope)), request_(std::move(request)) {}
-  virtual ~SpanWalk() = default;
+  /// Gets the reply of each range, and either answers the request or calls go_on_at().
+  using OnReply = Callback<void(SpanWalk&, RangeReply)>;
+
+  SpanWalk(RequestScope scope, RangeRequest request, OnReply on_reply)
+      : scope_(std::move(scope)), request_(std::move(request)), on_reply_(std::move(on_reply)) {}
 
   void next() {
     scope_.ranges.call(scope_.caller, request_, RangeCaller::repeat_for(scope_.caller),
                        [self = shared_from_this()](RangeReply reply) {
-                         if (!reply.is_ok()) return self->failed(std::move(reply));
-                         self->part_done(std::move(reply));
+                         self->on_reply_(*self, std::move(reply));
                        });
   }
-
- protected:
-  virtual void part_done(RangeReply reply) = 0;
-  virtual void failed(RangeReply reply) = 0;
-
   void go_on_at(std::string border) {
     has_advanced_ = true;
     (request_.span.reverse ? request_.span.end : request_.span.start) = std::move(border);
-    if (!scope_.has_ended()) return next();
-    RangeReply reply;
-    reply.result = abandoned_error();
-    failed(std::move(reply));
+    scope_.has_ended() ? on_reply_(*this, failed_reply(abandoned_error())) : next();
   }
-  const service::ScanQuery& span() const { return request_.span; }
   bool has_advanced() const { return has_advanced_; }
 
  private:
   const RequestScope scope_;
   RangeRequest request_;
+  OnReply on_reply_;
   bool has_advanced_ = false;
-};
-
-class ScanWalk final : public SpanWalk {
- public:
-  ScanWalk(RequestScope scope, RangeRequest request, Router::Done<service::ScanAnswer> done)
-      : SpanWalk(std::move(scope), std::move(request)), done_(std::move(done)) {}
-
- private:
-  void part_done(RangeReply reply) override {
-    std::string border = std::move(reply.border);
-    last_ = reply_as<service::ScanAnswer>(std::move(reply));
-    kv::ScanPage& page = std::get<service::ScanAnswer>(last_.result).page;
-    if (span().count_only) page.count = count_ += page.count;
-    if (!page.next && !border.empty()) page.next = std::move(border);
-    if (page.next && page.items.empty()) return go_on_at(*page.next);
-    done_(std::move(last_));
-  }
-
-  void failed(RangeReply reply) override {
-    auto& error = std::get<service::Error>(reply.result);
-    if (error.code == StatusCode::kWrongNode && has_advanced()) {
-      // A redirect would begin again at the first key. The empty page keeps the progress.
-      if (!span().count_only) return done_(std::move(last_));
-      error.members.clear();
-    }
-    done_(reply_as<service::ScanAnswer>(std::move(reply)));
-  }
-
-  Router::Done<service::ScanAnswer> done_;
-  Routed<service::ScanAnswer> last_;
-  uint64_t count_ = 0;
-};
-
-class EraseWalk final : public SpanWalk {
- public:
-  EraseWalk(RequestScope scope, RangeRequest request, Router::Done<EraseAnswer> done)
-      : SpanWalk(std::move(scope), std::move(request)), done_(std::move(done)) {}
-
- private:
-  void part_done(RangeReply reply) override {
-    const kv::Outcome& outcome = std::get<service::WriteAnswer>(reply.value()).outcome;
-    all_replayed_ = all_replayed_ && outcome.replayed;
-    const bool is_other = outcome.code == kv::ResultCode::kOtherRequest;
-    if (!is_other && !reply.border.empty()) return go_on_at(std::move(reply.border));
-    const EraseAnswer answer{is_other ? outcome.code : kv::ResultCode::kApplied, all_replayed_};
-    done_({{answer, reply.position}, std::move(reply.range)});
-  }
-
-  void failed(RangeReply reply) override {
-    service::Error error = std::get<service::Error>(std::move(reply.result));
-    if (has_advanced()) {
-      error = {StatusCode::kUnknownOutcome,
-               "only some of the keys were removed: repeat the request to remove the rest (" +
-                   error.detail + ")",
-               {},
-               kPartlyErased};
-    }
-    done_({{std::move(error), reply.position}, std::move(reply.range)});
-  }
-
-  Router::Done<EraseAnswer> done_;
-  bool all_replayed_ = true;
 };
 
 }  // namespace
 
-void scan_ranges(RequestScope scope, service::ScanQuery query, const service::ReadOptions& options,
-                 Router::Done<service::ScanAnswer> done) {
-  RangeRequest request;
-  request.kind = RangeRequest::Kind::kScan;
-  request.span = std::move(query);
-  if (request.span.count_only) request.span.reverse = false;
-  request.options = options;
-  std::make_shared<ScanWalk>(std::move(scope), std::move(request), std::move(done))->next();
+void Router::scan(const Caller& caller, service::ScanQuery query,
+                  const service::ReadOptions& options, Done<service::ScanAnswer> done,
+                  IsAbandoned is_abandoned) {
+  const auth::Interval keys{auth::Role::kReader, query.start, query.end};
+  if (auto refused = service::judge(caller, kFirstRangeGroup, keys)) return done({{*refused}});
+  if (query.count_only) query.reverse = false;
+  auto on_reply = [counts = query.count_only, count = uint64_t{0},
+                   last = Routed<service::ScanAnswer>(),
+                   done = std::move(done)](SpanWalk& walk, RangeReply reply) mutable {
+    if (auto* error = std::get_if<service::Error>(&reply.result)) {
+      if (error->code == StatusCode::kWrongNode && walk.has_advanced()) {
+        // A redirect would begin again at the first key. The empty page keeps the progress.
+        if (!counts) return done(std::move(last));
+        error->members.clear();
+      }
+      return done(reply_as<service::ScanAnswer>(std::move(reply)));
+    }
+    std::string border = std::move(reply.border);
+    last = reply_as<service::ScanAnswer>(std::move(reply));
+    kv::ScanPage& page = std::get<service::ScanAnswer>(last.result).page;
+    if (counts) page.count = count += page.count;
+    if (!page.next && !border.empty()) page.next = std::move(border);
+    if (page.next && page.items.empty()) return walk.go_on_at(*page.next);
+    done(std::move(last));
+  };
+  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
+  RangeRequest part{
+      .kind = RangeRequest::Kind::kScan, .span = std::move(query), .options = options};
+  std::make_shared<SpanWalk>(std::move(scope), std::move(part), std::move(on_reply))->next();
 }
 
-void erase_ranges(RequestScope scope, std::string start, std::string end, std::string token,
-                  Router::Done<EraseAnswer> done) {
-  RangeRequest request;
-  request.kind = RangeRequest::Kind::kErase;
-  request.span.start = std::move(start);
-  request.span.end = std::move(end);
-  request.token = std::move(token);
-  std::make_shared<EraseWalk>(std::move(scope), std::move(request), std::move(done))->next();
+void Router::erase(const Caller& caller, std::string start, std::string end, std::string token,
+                   Done<EraseAnswer> done, IsAbandoned is_abandoned) {
+  const auth::Interval keys{auth::Role::kWriter, start, end};
+  if (auto refused = service::judge(caller, kFirstRangeGroup, keys)) return done({{*refused}});
+  auto on_reply = [all_replayed = true, done = std::move(done)](SpanWalk& walk,
+                                                                RangeReply reply) mutable {
+    if (auto* error = std::get_if<service::Error>(&reply.result)) {
+      if (walk.has_advanced()) {
+        *error = {StatusCode::kUnknownOutcome,
+                  "only some of the keys were removed: repeat the request to remove the rest (" +
+                      error->detail + ")",
+                  {},
+                  kPartlyErased};
+      }
+      return done({{std::move(*error), reply.position}, std::move(reply.range)});
+    }
+    const kv::Outcome& outcome = std::get<service::WriteAnswer>(reply.value()).outcome;
+    all_replayed = all_replayed && outcome.replayed;
+    const bool is_other = outcome.code == kv::ResultCode::kOtherRequest;
+    if (!is_other && !reply.border.empty()) return walk.go_on_at(std::move(reply.border));
+    const EraseAnswer answer{is_other ? outcome.code : kv::ResultCode::kApplied, all_replayed};
+    done({{answer, reply.position}, std::move(reply.range)});
+  };
+  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
+  RangeRequest part{.kind = RangeRequest::Kind::kErase,
+                    .span = {std::move(start), std::move(end)},
+                    .token = std::move(token)};
+  std::make_shared<SpanWalk>(std::move(scope), std::move(part), std::move(on_reply))->next();
 }
 
 }  // namespace multiraft::keyspace

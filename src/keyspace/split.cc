@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "keyspace/local_ranges.h"
-#include "keyspace/several_ranges.h"
+#include "keyspace/range_caller.h"
 #include "service/administration.h"
 
 namespace multiraft::keyspace {
@@ -28,9 +28,7 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
     while (next_ < keys_.size() && range_from(keys_[next_])) ++next_;
     if (next_ == keys_.size()) return await_index();
     if (scope_.has_ended()) return fail(abandoned_error());
-    RangeRequest request;
-    request.kind = RangeRequest::Kind::kSplit;
-    request.key = keys_[next_++];
+    RangeRequest request{.kind = RangeRequest::Kind::kSplit, .key = keys_[next_++]};
     // Repeated even if it was forwarded: it has to wait for the range that the last key has made.
     scope_.ranges.call(scope_.caller, std::move(request), RangeCaller::Repeat::kAll,
                        [self = shared_from_this()](const RangeReply& reply) {
@@ -86,8 +84,10 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
 
 }  // namespace
 
-void split_ranges(RequestScope scope, std::vector<std::string> keys, uint32_t sticky_seconds,
-                  Router::Done<std::vector<service::KeyRange>> done) {
+void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
+                   Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned) {
+  if (auto refused = service::judge(caller, auth::Role::kOperator)) return done({{*refused}});
+  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   std::make_shared<Splitter>(std::move(scope), std::move(keys), sticky_seconds, std::move(done))

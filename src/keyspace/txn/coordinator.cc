@@ -1,10 +1,10 @@
-#include "keyspace/txn/coordinator.h"
+// Transactions. One whose keys are in several ranges takes a two-phase commit (README.md).
 
 #include <memory>
 #include <utility>
 
 #include "base/coverage.h"
-#include "keyspace/several_ranges.h"
+#include "keyspace/local_ranges.h"
 #include "keyspace/txn/attempt.h"
 #include "keyspace/txn/ending.h"
 #include "kv/snapshot_format.h"
@@ -182,10 +182,54 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   bool is_unsure_ = false;  ///< A commit has got no answer.
 };
 
-}  // namespace
-
 void coordinate(RangeCaller& ranges, SharedBytes command, Router::Done<service::WriteAnswer> done) {
   std::make_shared<Coordination>(ranges, std::move(command), std::move(done))->start();
+}
+
+/// A transaction that is too large never reaches its commit, which looks up the idempotency key.
+/// Yet it may have been applied when its values were smaller, and then its home has the answer.
+Router::Done<service::WriteAnswer> recall_if_too_large(RangeCaller& ranges, const Caller& caller,
+                                                       RangeRequest request,
+                                                       Router::Done<service::WriteAnswer> done) {
+  return [&ranges, caller, request = std::move(request),
+          done = std::move(done)](Routed<service::WriteAnswer> refusal) mutable {
+    if (!refusal.is_ok() || refusal.value().outcome.code != kv::ResultCode::kTooLarge) {
+      return done(std::move(refusal));
+    }
+    call_range<service::WriteAnswer>(
+        ranges, caller, std::move(request),
+        [refusal = std::move(refusal),
+         done = std::move(done)](Routed<service::WriteAnswer> recalled) mutable {
+          const bool is_new = !recalled.is_ok() && recalled.error().reason == kCrossRange;
+          done(is_new ? std::move(refusal) : std::move(recalled));
+        });
+  };
+}
+
+}  // namespace
+
+void Router::transact(const Caller& caller, const kv::Transaction& transaction,
+                      Done<service::WriteAnswer> done) {
+  if (auto refused = service::judge(caller, kFirstRangeGroup, transaction))
+    return done({{*refused}});
+  SharedBytes command = kv::encode_transaction(transaction);
+  RangeRequest request = transaction_request(transaction, command);
+  // The call would ask the range for the idempotency key first, which the commit does anyway.
+  if (!request.token.empty() && request.lowest_key != request.highest_key) {
+    const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
+    if (range && crosses(*range, request) && can_coordinate()) {
+      return coordinate(*ranges_, std::move(command),
+                        recall_if_too_large(*ranges_, caller, std::move(request), std::move(done)));
+    }
+  }
+  ranges_->call(
+      service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
+      [this, command = std::move(command), done = std::move(done)](RangeReply reply) mutable {
+        if (!reply.is_ok() && reply.error().reason == kCrossRange && can_coordinate()) {
+          return coordinate(*ranges_, std::move(command), std::move(done));
+        }
+        done(reply_as<service::WriteAnswer>(std::move(reply)));
+      });
 }
 
 }  // namespace multiraft::keyspace

@@ -1,4 +1,4 @@
-#include "keyspace/txn/cut.h"
+// Makes the ranges keep states that hold all of each transaction, or nothing of it (README.md).
 
 #include <map>
 #include <memory>
@@ -21,8 +21,9 @@ constexpr size_t kCutStepsMax = 2'048;
 /// taken. At that moment no range had a lock, so every transaction was finished or had not begun.
 class CutRound : public std::enable_shared_from_this<CutRound> {
  public:
-  CutRound(RangeCaller& ranges, Router::Done<std::vector<kv::RangeCut>> done)
-      : ranges_(ranges), number_(ranges.new_number()), done_(std::move(done)) {}
+  /// `retry` limits the rounds that follow if this one is spoiled.
+  CutRound(RangeCaller& ranges, Retry retry, Router::Done<std::vector<kv::RangeCut>> done)
+      : ranges_(ranges), number_(ranges.new_number()), retry_(retry), done_(std::move(done)) {}
 
   void start() {
     ask_for("");
@@ -76,6 +77,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
     if (!reply.is_ok()) {
       // The range has had all its time, so no other round follows.
       error_ = {StatusCode::kUnavailable, range + reply.error().detail};
+      is_spoiled_ = false;
       return;
     }
     const kv::Outcome& outcome = outcome_of(reply);
@@ -109,17 +111,23 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
       cuts.push_back(std::move(each.cut));
     }
     if (next) spoil("the ranges change faster than they can be found");
-    if (error_) return done_({{std::move(*error_)}});
-    done_({{std::move(cuts)}});
+    if (!error_) return done_({{std::move(cuts)}});
+    Task again = [self = shared_from_this()] {
+      std::make_shared<CutRound>(self->ranges_, self->retry_, std::move(self->done_))->start();
+    };
+    if (!is_spoiled_ || !ranges_.pause(retry_, std::move(again))) done_({{std::move(*error_)}});
   }
 
   /// Another round may succeed.
   void spoil(std::string why) {
-    if (!error_) error_ = {StatusCode::kUnavailable, std::move(why), {}, service::kRangeMoved};
+    if (error_) return;
+    error_ = {StatusCode::kUnavailable, std::move(why)};
+    is_spoiled_ = true;
   }
 
   RangeCaller& ranges_;
   const uint64_t number_;
+  Retry retry_;
   Router::Done<std::vector<kv::RangeCut>> done_;
   std::set<std::string> asked_;
   std::vector<kv::Step> open_;
@@ -128,31 +136,20 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
   bool is_lifting_ = false;
   std::map<std::string, Fenced> fenced_;  ///< By the first key of each range.
   std::optional<service::Error> error_;
+  bool is_spoiled_ = false;
 };
-
-struct CutRequest {
-  RangeCaller& ranges;
-  Retry retry;
-  Router::Done<std::vector<kv::RangeCut>> done;
-};
-
-void try_cut(const std::shared_ptr<CutRequest>& request) {
-  auto ended = [request](Routed<std::vector<kv::RangeCut>> reply) {
-    if (!reply.is_ok() && reply.error().reason == service::kRangeMoved) {
-      if (request->ranges.pause(request->retry, [request] { try_cut(request); })) return;
-      std::get<service::Error>(reply.result).reason = {};
-    }
-    request->done(std::move(reply));
-  };
-  std::make_shared<CutRound>(request->ranges, std::move(ended))->start();
-}
 
 }  // namespace
 
-void cut_ranges(RangeCaller& ranges, Router::Done<std::vector<kv::RangeCut>> done) {
-  Retry retry(ranges.options.patience_ns);
-  (void)retry.has_time(ranges.clock.now());
-  try_cut(std::make_shared<CutRequest>(CutRequest{ranges, retry, std::move(done)}));
+void Router::cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done) {
+  if (auto refused = service::judge(caller, auth::Role::kAdmin)) return done({{*refused}});
+  if (!can_coordinate()) {
+    return done({{service::Error{StatusCode::kUnsupported,
+                                 "a cut needs cluster version 3: upgrade all nodes first"}}});
+  }
+  Retry retry(ranges_->options.patience_ns);
+  (void)retry.has_time(clock().now());
+  std::make_shared<CutRound>(*ranges_, retry, std::move(done))->start();
 }
 
 }  // namespace multiraft::keyspace

@@ -90,10 +90,7 @@ class Finisher : public std::enable_shared_from_this<Finisher> {
 
 void send_step(RangeCaller& ranges, std::string_view key, SharedBytes step,
                RangeCaller::Done done) {
-  RangeRequest request;
-  request.kind = RangeRequest::Kind::kStep;
-  request.key = key;
-  request.command = std::move(step);
+  RangeRequest request{RangeRequest::Kind::kStep, std::string(key), std::move(step)};
   ranges.call(Caller(), std::move(request), RangeCaller::Repeat::kUnreached, std::move(done));
 }
 

@@ -50,12 +50,21 @@ void ask_if_running(RangeCaller& ranges, const kv::Coordinator& coordinator,
                });
 }
 
-void ask_for_locks(RangeCaller& ranges, GroupId range, NodeId node,
+void Router::locks(const Caller& caller, GroupId range, NodeId node,
                    Callback<void(Result<LockReport>)> done) {
-  ask_question(ranges, node, kLocksQuestion, range.value,
-               [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
-                 done(answer ? decode_lock_report(*answer) : Result<LockReport>(answer.status()));
-               });
+  if (!can_coordinate()) return done(LockReport());
+  auto answered = [caller, done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+    Result<LockReport> report = answer ? decode_lock_report(*answer) : answer.status();
+    if (!report) return done(std::move(report));
+    for (LockReport::Held& held : report->oldest) {
+      for (std::string* key : {&held.key, &held.home}) {
+        const auto read = auth::Interval::key(auth::Role::kReader, *key);
+        if (service::judge(caller, kFirstRangeGroup, read)) key->clear();
+      }
+    }
+    done(std::move(report));
+  };
+  ask_question(*ranges_, node, kLocksQuestion, range.value, std::move(answered));
 }
 
 bool is_question(std::string_view request) {

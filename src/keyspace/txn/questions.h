@@ -9,8 +9,6 @@ namespace multiraft::keyspace {
 /// False also if the node does not answer within a second.
 void ask_if_running(RangeCaller& ranges, const kv::Coordinator& coordinator,
                     Callback<void(bool)> done);
-void ask_for_locks(RangeCaller& ranges, GroupId range, NodeId node,
-                   Callback<void(Result<LockReport>)> done);
 
 bool is_question(std::string_view request);
 /// kInvalidArgument if it is malformed.
