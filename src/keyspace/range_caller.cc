@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/member_choice.h"
+#include "keyspace/range_codec.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -48,6 +49,19 @@ bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& ans
   size_t bytes = 0;
   for (const kv::KvItem& item : scanned->page.items) bytes += item.key.size() + item.value.size();
   return take(bytes, scanned->charge);
+}
+
+/// Like RemoteRanges::execute(), on the connection that also carries Raft's messages. The other end
+/// is Router::serve().
+void execute_on_wire(Peers& peers, NodeId node, const RangeRequest& request,
+                     Callback<void(Result<RangeReply>)> done) {
+  peers.ask(node, encode_request(request), kRemoteTimeoutNs,
+            [kind = request.kind, done = std::move(done)](Result<SharedBytes> bytes) mutable {
+              if (!bytes) return done(bytes.status());
+              // A value waits for its client, and must not keep a whole frame alive.
+              if (kind != Kind::kWrite) *bytes = std::move(*bytes).trimmed();
+              done(decode_reply(kind, *bytes));
+            });
 }
 
 service::Error stopping_error() {
@@ -168,8 +182,7 @@ void RangeCaller::ask_next(CallPtr call) {
   // A step shows that all nodes are upgraded, even if the registry here is behind.
   const bool has_wire =
       call->request.kind == Kind::kStep || peers.cluster_version() >= kKeysOnWireVersion;
-  RemoteRanges* const remote = has_wire ? &wire_ : fallback_;
-  if (remote == nullptr) {
+  if (!has_wire && fallback_ == nullptr) {
     return fail(std::move(call),
                 {StatusCode::kUnsupported,
                  "the range is on other nodes, and asking them needs cluster version " +
@@ -181,10 +194,10 @@ void RangeCaller::ask_next(CallPtr call) {
                                   "too many requests are waiting for node " +
                                       to_string(member->node) + ": try again after a moment"});
   }
-  send(std::move(call), *member, *remote);
+  send(std::move(call), *member, has_wire);
 }
 
-void RangeCaller::send(CallPtr call, const service::MemberAddress& member, RemoteRanges& remote) {
+void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool has_wire) {
   Load& load = loads_[member.node];
   ++load.requests;
   load.bytes += call->request.command.size();
@@ -198,13 +211,15 @@ void RangeCaller::send(CallPtr call, const service::MemberAddress& member, Remot
     if (reply) return answered_there(std::move(answered), std::move(*reply));
     lost(std::move(answered), reply.status());
   });
+  const auto execute = [&](const RangeRequest& request) {
+    if (has_wire) return execute_on_wire(peers, member.node, request, std::move(done));
+    fallback_->execute(member, sent.range, request, std::move(done));
+  };
   const std::string border = border_within(sent.range, sent.request);
-  if (border.empty()) {
-    return remote.execute(member, sent.caller, sent.range, sent.request, std::move(done));
-  }
+  if (border.empty()) return execute(sent.request);
   RangeRequest part = sent.request;
   part.span = span_up_to(border, std::move(part.span));
-  remote.execute(member, sent.caller, sent.range, part, std::move(done));
+  execute(part);
 }
 
 RangeCaller::CallPtr RangeCaller::take_waiting(uint64_t id) {

@@ -10,7 +10,6 @@
 #include "base/lifetime.h"
 #include "keyspace/route_cache.h"
 #include "keyspace/router.h"
-#include "keyspace/wire_ranges.h"
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
@@ -69,7 +68,7 @@ class RangeCaller {
   void answered_here(CallPtr call, RangeReply reply);
   void forward(CallPtr call, const std::vector<service::MemberAddress>& members);
   void ask_next(CallPtr call);
-  void send(CallPtr call, const service::MemberAddress& member, RemoteRanges& remote);
+  void send(CallPtr call, const service::MemberAddress& member, bool has_wire);
   /// Null if the call has been given up.
   CallPtr take_waiting(uint64_t id);
   void answered_there(CallPtr call, RangeReply reply);
@@ -83,7 +82,6 @@ class RangeCaller {
   static void finish(CallPtr call, RangeReply reply);
   static void fail(CallPtr call, service::Error error);
 
-  WireRanges wire_{peers};
   RemoteRanges* fallback_ = nullptr;
   RouteCache routes_;
   uint64_t next_id_ = 1;

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <variant>
 
-#include "base/caller.h"
 #include "base/task.h"
+#include "keyspace/watch/part_source.h"
 #include "kv/command.h"
 #include "service/service.h"
 
@@ -78,7 +78,7 @@ struct RangeReply : Routed<RangeAnswer> {
   std::string border;
 };
 
-/// One per worker, used on its thread.
+/// The way to other nodes below kKeysOnWireVersion. One per worker, used on its thread.
 class RemoteRanges {
  public:
   virtual ~RemoteRanges() = default;
@@ -88,9 +88,9 @@ class RemoteRanges {
   /// call, with the member's reply, which may be an error. Without one: kUnknownOutcome if the
   /// request may have arrived, and any other code if it has not. The arguments need not outlive the
   /// call.
-  virtual void execute(const service::MemberAddress& member, const Caller& caller,
-                       const service::KeyRange& range, const RangeRequest& request,
-                       Callback<void(Result<RangeReply>)> done) = 0;
+  virtual void execute(const service::MemberAddress& member, const service::KeyRange& range,
+                       const RangeRequest& request, Callback<void(Result<RangeReply>)> done) = 0;
+  virtual std::unique_ptr<PartSource> watch(const service::MemberAddress& member, Task wake) = 0;
 };
 
 /// Longer than the other node needs to give up.

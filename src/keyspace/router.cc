@@ -62,7 +62,11 @@ void Router::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>
       [done = std::move(done)](const RangeReply& reply) mutable { done(encode_reply(reply)); });
 }
 
-void Router::set_fallback(RemoteRanges* fallback) { ranges_->set_fallback(fallback); }
+void Router::set_fallback(RemoteRanges* fallback) {
+  ranges_->set_fallback(fallback);
+  watches_->set_fallback(fallback);
+}
+
 void Router::stop() {
   if (sweeper_) sweeper_->stop();
   ranges_->stop();

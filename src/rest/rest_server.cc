@@ -8,7 +8,6 @@
 #include "rest/forwarder.h"
 #include "rest/remote/http_ranges.h"
 #include "rest/rest_handler.h"
-#include "rest/watch/http_parts.h"
 
 namespace multiraft::rest {
 namespace {
@@ -51,15 +50,9 @@ class RestServerImpl final : public RestServer {
           std::make_unique<Forwarder>(env, router->executor(), options.forward_connections_max));
       config.all_forwarders.push_back(forwarders_.back().get());
       config.all_routers.push_back(router);
-      fallbacks_.push_back(
-          std::make_unique<HttpRanges>(*forwarders_.back(), router->peers(), router->budget()));
-      watch_fallbacks_.push_back(std::make_unique<HttpPartSources>(
-          *forwarders_.back(), router->peers(), router->budget()));
+      fallbacks_.push_back(std::make_unique<HttpRanges>(*forwarders_.back(), *router));
       router->executor().post(
-          [router, way = fallbacks_.back().get(), watch_way = watch_fallbacks_.back().get()] {
-            router->set_fallback(way);
-            router->watches().set_fallback(watch_way);
-          });
+          [router, way = fallbacks_.back().get()] { router->set_fallback(way); });
     }
     for (size_t i = 0; i < routers_.size(); ++i) {
       handlers_.push_back(
@@ -136,7 +129,6 @@ class RestServerImpl final : public RestServer {
   std::unique_ptr<TrafficHistory> traffic_;
   std::vector<std::unique_ptr<Forwarder>> forwarders_;
   std::vector<std::unique_ptr<HttpRanges>> fallbacks_;
-  std::vector<std::unique_ptr<HttpPartSources>> watch_fallbacks_;
   std::vector<std::unique_ptr<RestHandler>> handlers_;
   std::unique_ptr<http::Server> server_;  ///< The last member: stops first.
 };

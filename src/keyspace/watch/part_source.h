@@ -8,10 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "base/caller.h"
-#include "base/task.h"
 #include "kv/change_feed.h"
-#include "service/service.h"
 
 namespace multiraft::keyspace {
 
@@ -67,13 +64,6 @@ class PartSource {
   virtual bool next(size_t bytes_max, News& news) = 0;
   /// Lets the following next() say how far each part is, if that needs no waiting.
   virtual void report_positions() {}
-};
-
-class PartSources {
- public:
-  virtual ~PartSources() = default;
-  virtual std::unique_ptr<PartSource> connect(const service::MemberAddress& member,
-                                              const Caller& caller, Task wake) = 0;
 };
 
 }  // namespace multiraft::keyspace

@@ -6,7 +6,7 @@
 #include <map>
 #include <memory>
 
-#include "keyspace/watch/part_source.h"
+#include "keyspace/remote_ranges.h"
 #include "keyspace/watch/watch_context.h"
 
 namespace multiraft::keyspace {
@@ -25,7 +25,7 @@ struct WatchHub : WatchContext, std::enable_shared_from_this<WatchHub> {
   /// For watches and sessions. It starts at random, so that those of other workers differ. Maps
   /// are ordered by it and not by address, so that a simulation can be repeated.
   uint64_t next_number;
-  PartSources* fallback = nullptr;
+  RemoteRanges* fallback = nullptr;
   std::map<uint64_t, MergedWatch*> watches;
   std::map<uint64_t, std::unique_ptr<MergedWatch>> opening;  ///< Not handed to their callers yet.
 

@@ -23,7 +23,7 @@ std::unique_ptr<PartSource> WatchHub::connect(MergedWatch& watch,
   if (uses_node_connections()) {
     source = std::make_unique<PolledParts>(*this, member.node, next_number++, std::move(wake));
   } else if (fallback != nullptr && watch.is_of_keyspace()) {
-    source = fallback->connect(member, watch.caller(), std::move(wake));
+    source = fallback->watch(member, std::move(wake));
   }
   if (!source) return nullptr;
   users_[member.node][watch.number()] = &watch;
@@ -81,7 +81,7 @@ void Watches::serve(const SharedBytes& request, Callback<void(Result<SharedBytes
 
 bool Watches::uses_node_connections() const { return hub_->uses_node_connections(); }
 
-void Watches::set_fallback(PartSources* fallback) { hub_->fallback = fallback; }
+void Watches::set_fallback(RemoteRanges* fallback) { hub_->fallback = fallback; }
 
 void Watches::stop() {
   if (std::exchange(hub_->is_stopped, true)) return;

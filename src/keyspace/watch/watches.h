@@ -20,7 +20,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "keyspace/peers.h"
-#include "keyspace/watch/part_source.h"
+#include "keyspace/remote_ranges.h"
 #include "service/service.h"
 
 namespace multiraft::keyspace {
@@ -97,9 +97,8 @@ class Watches {
   void serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
   /// True if other nodes are asked with Peers::ask().
   bool uses_node_connections() const;
-  /// The way to ranges on other nodes below kKeysOnWireVersion. Without one such watches get
-  /// kUnsupported. It must live until it is replaced; null is allowed.
-  void set_fallback(PartSources* fallback);
+  /// See Router::set_fallback().
+  void set_fallback(RemoteRanges* fallback);
   /// Ends all watches, also those of other nodes, and refuses later ones. Call it before the
   /// executor is destroyed; on any thread once the executor has ended. Idempotent.
   void stop();

@@ -155,13 +155,13 @@ client::Request http_request(const keyspace::RangeRequest& request) {
 
 }  // namespace
 
-void HttpRanges::execute(const service::MemberAddress& member, const Caller&,
-                         const service::KeyRange& range, const keyspace::RangeRequest& request,
+void HttpRanges::execute(const service::MemberAddress& member, const service::KeyRange& range,
+                         const keyspace::RangeRequest& request,
                          Callback<void(Result<keyspace::RangeReply>)> done) {
   // A node that listens on all interfaces is reached where its Raft port is.
   std::vector<std::string> server =
-      redirect_locations({member}, "/", peers_.host_of(member.node), {});
-  forwarder_.ask(budget_, std::move(server),
+      redirect_locations({member}, "/", router_.peers().host_of(member.node), {});
+  forwarder_.ask(router_.budget(), std::move(server),
                  std::make_shared<const client::Request>(http_request(request)),
                  [kind = request.kind, range,
                   done = std::move(done)](const Result<client::Response>& response) mutable {

@@ -3,30 +3,31 @@
 // keyspace::kKeysOnWireVersion, whose nodes may know no other way.
 
 #include <memory>
-#include <utility>
 
-#include "keyspace/peers.h"
-#include "keyspace/remote_ranges.h"
-#include "multiraft/client.h"
+#include "keyspace/router.h"
 #include "rest/forwarder.h"
 
 namespace multiraft::rest {
 
 class HttpRanges final : public keyspace::RemoteRanges {
  public:
-  /// `forwarder` and `peers` must outlive this object. `budget` counts answers while they arrive.
-  HttpRanges(Forwarder& forwarder, const keyspace::Peers& peers,
-             std::shared_ptr<MemoryBudget> budget)
-      : forwarder_(forwarder), peers_(peers), budget_(std::move(budget)) {}
+  /// Both must outlive this object and its sources. The router's budget counts answers while they
+  /// arrive.
+  HttpRanges(Forwarder& forwarder, const keyspace::Router& router)
+      : forwarder_(forwarder), router_(router) {}
 
-  void execute(const service::MemberAddress& member, const Caller& caller,
-               const service::KeyRange& range, const keyspace::RangeRequest& request,
+  void execute(const service::MemberAddress& member, const service::KeyRange& range,
+               const keyspace::RangeRequest& request,
                Callback<void(Result<keyspace::RangeReply>)> done) override;
+  /// Each range costs one of the forwarder's streams.
+  std::unique_ptr<keyspace::PartSource> watch(const service::MemberAddress& member,
+                                              Task wake) override;
 
  private:
+  class Source;
+
   Forwarder& forwarder_;
-  const keyspace::Peers& peers_;
-  const std::shared_ptr<MemoryBudget> budget_;
+  const keyspace::Router& router_;
 };
 
 }  // namespace multiraft::rest

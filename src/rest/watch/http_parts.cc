@@ -1,17 +1,18 @@
-#include "rest/watch/http_parts.h"
+// The part of HttpRanges that watches ranges, while the cluster has nodes that answer no polls.
 
 #include <map>
 #include <utility>
 
 #include "api/text.h"
 #include "rest/redirect.h"
+#include "rest/remote/http_ranges.h"
 #include "rest/watch/event_reader.h"
 
 namespace multiraft::rest {
 
-class HttpPartSources::Source final : public keyspace::PartSource {
+class HttpRanges::Source final : public keyspace::PartSource {
  public:
-  Source(const HttpPartSources& owner, service::MemberAddress member, Task wake)
+  Source(const HttpRanges& owner, service::MemberAddress member, Task wake)
       : owner_(owner), member_(std::move(member)), wake_(std::move(wake)) {}
 
   void add(keyspace::PartRequest request) override {
@@ -23,7 +24,8 @@ class HttpPartSources::Source final : public keyspace::PartSource {
     if (request.from) target += "&from_index=" + to_string(*request.from);
     Part& part = parts_[request.id];
     RemoteStream::Options options;
-    options.url = redirect_location({member_}, target, owner_.peers_.host_of(member_.node), {});
+    options.url =
+        redirect_location({member_}, target, owner_.router_.peers().host_of(member_.node), {});
     options.wake = [this] { wake_(); };
     options.opened = [this, &part](const Result<client::Response>& head) {
       part.lacks_history = head && head->status == 410;
@@ -64,7 +66,8 @@ class HttpPartSources::Source final : public keyspace::PartSource {
     for (const http::BodyPiece& piece : pieces) {
       auto& charge = part.unreported->charge;
       charge.reset();
-      charge = MemoryCharge::take(owner_.budget_, part.reader.waiting_bytes() + piece.bytes.size());
+      charge = MemoryCharge::take(owner_.router_.budget(),
+                                  part.reader.waiting_bytes() + piece.bytes.size());
       if (charge && part.reader.feed(piece.bytes.view(), *part.unreported)) continue;
       part.has_ended = true;
       return;
@@ -94,14 +97,14 @@ class HttpPartSources::Source final : public keyspace::PartSource {
     return !part.has_ended;
   }
 
-  const HttpPartSources& owner_;
+  const HttpRanges& owner_;
   const service::MemberAddress member_;
   Task wake_;
   std::map<keyspace::PartId, Part> parts_;
 };
 
-std::unique_ptr<keyspace::PartSource> HttpPartSources::connect(const service::MemberAddress& member,
-                                                               const Caller&, Task wake) {
+std::unique_ptr<keyspace::PartSource> HttpRanges::watch(const service::MemberAddress& member,
+                                                        Task wake) {
   return std::make_unique<Source>(*this, member, std::move(wake));
 }
 
