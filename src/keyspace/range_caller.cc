@@ -75,13 +75,6 @@ service::Error abandoned_error() {
 }
 
 struct RangeCaller::Call {
-  Call(const Caller& who, RangeRequest what, Repeat how, Done then, int64_t patience_ns)
-      : caller(who),
-        request(std::move(what)),
-        repeat(how),
-        done(std::move(then)),
-        retry(patience_ns) {}
-
   const Caller caller;
   const RangeRequest request;
   const Repeat repeat;
@@ -90,27 +83,20 @@ struct RangeCaller::Call {
   /// An attempt may have been applied, or may still be.
   bool in_doubt = false;
   // -- The present round.
-  service::KeyRange range;
-  MemberChoice members;
-  NodeId asked;
-  RangeReply failure;  ///< The last one; it is the answer if no attempt follows.
+  service::KeyRange range{};
+  MemberChoice members{};
+  NodeId asked{};
+  RangeReply failure{};  ///< The last one; it is the answer if no attempt follows.
 };
 
-RangeCaller::RangeCaller(service::Service& the_service, Peers& the_peers,
-                         env::Executor& the_executor, env::Clock& the_clock,
-                         std::shared_ptr<MemoryBudget> the_budget, const RouterOptions& the_options)
-    : service(the_service),
-      peers(the_peers),
-      executor(the_executor),
-      clock(the_clock),
-      budget(std::move(the_budget)),
-      options(the_options) {}
+RangeCaller::RangeCaller(const RouterContext& context, const RouterOptions& the_options)
+    : RouterContext(context), options(the_options) {}
 
 RangeCaller::~RangeCaller() = default;
 
 void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat, Done done) {
-  begin_round(std::make_unique<Call>(caller, std::move(request), repeat, std::move(done),
-                                     options.patience_ns));
+  const Retry retry(options.patience_ns);
+  begin_round(CallPtr(new Call{caller, std::move(request), repeat, std::move(done), retry}));
 }
 
 // -- On this node.
@@ -282,8 +268,7 @@ void RangeCaller::lost(CallPtr call, const Status& why) {
 
 void RangeCaller::look_for_silence_later() {
   if (std::exchange(looks_for_silence_, true)) return;
-  executor.run_at(clock.now() + kSilenceLookNs,
-                  if_alive(lifetime_, [this] { leave_silent_nodes(); }));
+  after(kSilenceLookNs, if_alive(lifetime_, [this] { leave_silent_nodes(); }));
 }
 
 void RangeCaller::leave_silent_nodes() {
@@ -325,17 +310,18 @@ void RangeCaller::end_round(CallPtr call) {
     RangeReply failure = std::move(call->failure);
     return finish(std::move(call), std::move(failure));
   }
-  after(*pause_ns, [this, call = std::move(call)]() mutable { begin_round(std::move(call)); });
+  retry_after(*pause_ns,
+              [this, call = std::move(call)]() mutable { begin_round(std::move(call)); });
 }
 
 bool RangeCaller::pause(Retry& retry, Task task) {
   const std::optional<int64_t> pause_ns = retry.next_pause_ns(clock.now());
   if (!pause_ns || lifetime_.ended()) return false;
-  after(*pause_ns, std::move(task));
+  retry_after(*pause_ns, std::move(task));
   return true;
 }
 
-void RangeCaller::after(int64_t pause_ns, Task task) {
+void RangeCaller::retry_after(int64_t pause_ns, Task task) {
   retries.add();
   later(pause_ns, std::move(task));
 }
@@ -344,8 +330,7 @@ void RangeCaller::later(int64_t ns, Task task) {
   if (lifetime_.ended()) return task();
   const uint64_t id = next_id_++;
   paused_.emplace(id, std::move(task));
-  executor.run_at(clock.now() + ns,
-                  if_alive(lifetime_, [this, id] { paused_.extract(id).mapped()(); }));
+  after(ns, if_alive(lifetime_, [this, id] { paused_.extract(id).mapped()(); }));
 }
 
 void RangeCaller::stop() {

@@ -16,7 +16,7 @@ namespace multiraft::keyspace {
 
 /// A call goes in rounds: find the range; try it here; ask its members one after the other; pause.
 /// The router's contract holds for it.
-class RangeCaller {
+class RangeCaller : public RouterContext {
  public:
   using Done = Callback<void(RangeReply)>;
 
@@ -31,9 +31,7 @@ class RangeCaller {
     return caller.forwarded ? Repeat::kNothing : Repeat::kAll;
   }
 
-  RangeCaller(service::Service& the_service, Peers& the_peers, env::Executor& the_executor,
-              env::Clock& the_clock, std::shared_ptr<MemoryBudget> the_budget,
-              const RouterOptions& the_options);
+  RangeCaller(const RouterContext& context, const RouterOptions& the_options);
   ~RangeCaller();
 
   void call(const Caller& caller, RangeRequest request, Repeat repeat, Done done);
@@ -46,11 +44,6 @@ class RangeCaller {
   void set_fallback(RemoteRanges* fallback) { fallback_ = fallback; }
   void stop();
 
-  service::Service& service;
-  Peers& peers;
-  env::Executor& executor;
-  env::Clock& clock;
-  const std::shared_ptr<MemoryBudget> budget;
   const RouterOptions options;
   Counter forwards;
   Counter retries;
@@ -78,7 +71,7 @@ class RangeCaller {
   void end_round(CallPtr call);
   void look_for_silence_later();
   void leave_silent_nodes();
-  void after(int64_t pause_ns, Task task);
+  void retry_after(int64_t pause_ns, Task task);
   static void finish(CallPtr call, RangeReply reply);
   static void fail(CallPtr call, service::Error error);
 

@@ -9,6 +9,7 @@
 #include "keyspace/range_codec.h"
 #include "keyspace/txn/questions.h"
 #include "keyspace/txn/sweeper.h"
+#include "keyspace/watch/poll_messages.h"
 #include "keyspace/watch/watches.h"
 #include "service/authorization.h"
 
@@ -16,10 +17,9 @@ namespace multiraft::keyspace {
 
 Router::Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
                std::shared_ptr<MemoryBudget> budget, const RouterOptions& options)
-    : ranges_(std::make_unique<RangeCaller>(service, peers, executor, clock, std::move(budget),
-                                            options)),
-      watches_(std::make_unique<Watches>(service, peers, executor, clock, ranges_->budget,
-                                         options.random)) {}
+    : context_{service, peers, executor, clock, std::move(budget)},
+      ranges_(std::make_unique<RangeCaller>(context_, options)),
+      watches_(std::make_unique<Watches>(context_, options.random)) {}
 
 Router::~Router() = default;
 
@@ -51,7 +51,9 @@ void Router::start_sweeper(Task on_look) {
 }
 
 void Router::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {
-  if (Watches::is_for_watches(request)) return watches_->serve(request, std::move(done));
+  if (request.view().starts_with(static_cast<char>(kPollOperation))) {
+    return watches_->serve(request, std::move(done));
+  }
   if (Transactions* shared = ranges_->options.transactions; shared && is_question(request)) {
     return done(answer_question(*shared, wall_time_of(clock()), request));
   }
@@ -73,11 +75,6 @@ void Router::stop() {
   watches_->stop();
 }
 
-service::Service& Router::service() const { return ranges_->service; }
-Peers& Router::peers() const { return ranges_->peers; }
-env::Executor& Router::executor() const { return ranges_->executor; }
-env::Clock& Router::clock() const { return ranges_->clock; }
-const std::shared_ptr<MemoryBudget>& Router::budget() const { return ranges_->budget; }
 uint64_t Router::forwards() const { return ranges_->forwards.value(); }
 uint64_t Router::retries() const { return ranges_->retries.value(); }
 

@@ -81,6 +81,19 @@ struct BatchAnswer {
 /// Asked between the parts of a request. True ends it with an error. May be empty.
 using IsAbandoned = std::function<bool()>;
 
+/// What the parts of a router work with. The references must outlive them.
+struct RouterContext {
+  service::Service& service;
+  Peers& peers;
+  env::Executor& executor;
+  env::Clock& clock;
+  const std::shared_ptr<MemoryBudget> budget;
+
+  env::TimerId after(int64_t ns, Task task) const {
+    return executor.run_at(clock.now() + ns, std::move(task));
+  }
+};
+
 class Router {
  public:
   template <class T>
@@ -151,11 +164,11 @@ class Router {
   /// Ends the requests that pause or wait for other nodes, and refuses later ones.
   void stop();
 
-  service::Service& service() const;
-  Peers& peers() const;
-  env::Executor& executor() const;
-  env::Clock& clock() const;
-  const std::shared_ptr<MemoryBudget>& budget() const;
+  service::Service& service() const { return context_.service; }
+  Peers& peers() const { return context_.peers; }
+  env::Executor& executor() const { return context_.executor; }
+  env::Clock& clock() const { return context_.clock; }
+  const std::shared_ptr<MemoryBudget>& budget() const { return context_.budget; }
 
   // -- Counters of requests, or parts of them. Any thread.
   uint64_t forwards() const;
@@ -164,6 +177,7 @@ class Router {
  private:
   bool can_coordinate() const;
 
+  const RouterContext context_;
   const std::unique_ptr<RangeCaller> ranges_;
   const std::unique_ptr<Watches> watches_;
   std::unique_ptr<Sweeper> sweeper_;

@@ -116,7 +116,7 @@ class WatchedCluster {
    public:
     service::WatchFeed feed;
     const std::shared_ptr<MemoryBudget> budget = std::make_shared<MemoryBudget>(64 * limits::kMiB);
-    Watches watches{*this, *this, *cluster_.executor, cluster_.env.clock(), budget, id_ << 32U};
+    Watches watches{{*this, *this, *cluster_.executor, cluster_.env.clock(), budget}, id_ << 32U};
     size_t polls = 0;  ///< Sent by this node.
     size_t longest_answer = 0;
   };

@@ -18,7 +18,7 @@ Sweeper::Seen& Sweeper::note(GroupId range, const kv::TxnId& id) {
 }
 
 void Sweeper::look() {
-  ranges_.executor.run_at(ranges_.clock.now() + kLookNs, if_alive(lifetime_, [this] { look(); }));
+  ranges_.after(kLookNs, if_alive(lifetime_, [this] { look(); }));
   on_look_();
   // Followers count the time too, so that a new leader need not begin again.
   for (auto& entry : seen_) entry.second.is_present = false;

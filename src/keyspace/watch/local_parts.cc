@@ -15,7 +15,7 @@ constexpr size_t kChangeOverheadBytes = 32;
 
 void LocalParts::add(PartRequest part) {
   const PartId id = part.id;
-  auto charge = context_.charge_part(part.start.size() + part.end.size());
+  auto charge = hub_.charge_part(part.start.size() + part.end.size());
   if (!charge || parts_.contains(id)) {
     verdicts_.push_back({id, PartNews::Kind::kRefused, {}, {}});
     return wake_();
@@ -31,11 +31,10 @@ void LocalParts::add(PartRequest part) {
     if (const auto found = parts_.find(id); found != parts_.end()) make_ready(id, found->second);
     wake_();
   };
-  context_.service.watch(
-      caller_, part.group, std::move(request), if_alive(lifetime_, std::move(wake)),
-      if_alive(lifetime_, [this, id](service::Reply<service::WatchAnswer> reply) {
-        opened(id, std::move(reply));
-      }));
+  hub_.service.watch(caller_, part.group, std::move(request), if_alive(lifetime_, std::move(wake)),
+                     if_alive(lifetime_, [this, id](service::Reply<service::WatchAnswer> reply) {
+                       opened(id, std::move(reply));
+                     }));
 }
 
 void LocalParts::opened(PartId id, service::Reply<service::WatchAnswer> reply) {

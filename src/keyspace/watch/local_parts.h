@@ -9,7 +9,7 @@
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "keyspace/watch/part_source.h"
-#include "keyspace/watch/watch_context.h"
+#include "keyspace/watch/watch_hub.h"
 
 namespace multiraft::keyspace {
 
@@ -20,8 +20,8 @@ inline constexpr size_t kNewsBytesMax = limits::kMiB;
 class LocalParts final : public PartSource {
  public:
   /// `wake` may be called during add(). It must not call the source.
-  LocalParts(const WatchContext& context, const Caller& caller, Task wake)
-      : context_(context), caller_(caller), wake_(std::move(wake)) {}
+  LocalParts(const WatchHub& hub, const Caller& caller, Task wake)
+      : hub_(hub), caller_(caller), wake_(std::move(wake)) {}
 
   void add(PartRequest part) override;
   void remove(PartId id) override { parts_.erase(id); }
@@ -44,7 +44,7 @@ class LocalParts final : public PartSource {
   /// Adds the part's news, and their size to `bytes`. False if they only say how far it is.
   bool read(PartId id, Part& part, size_t bytes_max, size_t& bytes, News& news);
 
-  const WatchContext& context_;
+  const WatchHub& hub_;
   const Caller caller_;
   Task wake_;
   std::map<PartId, Part> parts_;

@@ -11,13 +11,13 @@ namespace multiraft::keyspace {
 
 class PollServer::Session {
  public:
-  Session(const WatchContext& context, std::shared_ptr<const MemoryCharge> charge, Task expire)
-      : context_(context),
+  Session(const WatchHub& hub, std::shared_ptr<const MemoryCharge> charge, Task expire)
+      : hub_(hub),
         charge_(std::move(charge)),
         expire_(std::move(expire)),
-        parts_(context, Caller{.forwarded = true}, [this] { look_soon(); }) {}
+        parts_(hub, Caller{.forwarded = true}, [this] { look_soon(); }) {}
   ~Session() {
-    if (!context_.is_stopped) context_.executor.cancel(timer_);
+    if (!hub_.is_stopped) hub_.executor.cancel(timer_);
   }
 
   bool is_next(const Poll& poll) const { return poll.sequence == sequence_ + 1; }
@@ -50,7 +50,7 @@ class PollServer::Session {
   /// Later, so that the news of all parts that this turn wakes share one answer.
   void look_soon() {
     if (!waiting_ || std::exchange(will_look_, true)) return;
-    context_.executor.post(if_alive(lifetime_, [this] {
+    hub_.executor.post(if_alive(lifetime_, [this] {
       will_look_ = false;
       News news;
       if (waiting_) parts_.next(bytes_max_, news);
@@ -64,11 +64,11 @@ class PollServer::Session {
   }
 
   void set_timer(int64_t ns, Task task) {
-    if (timer_ != 0) context_.executor.cancel(timer_);
-    timer_ = context_.after(ns, if_alive(lifetime_, std::move(task)));
+    if (timer_ != 0) hub_.executor.cancel(timer_);
+    timer_ = hub_.after(ns, if_alive(lifetime_, std::move(task)));
   }
 
-  const WatchContext& context_;
+  const WatchHub& hub_;
   const std::shared_ptr<const MemoryCharge> charge_;
   Task expire_;  ///< Destroys the session.
   LocalParts parts_;
@@ -80,17 +80,17 @@ class PollServer::Session {
   Lifetime lifetime_;
 };
 
-PollServer::PollServer(const WatchContext& context) : context_(context) {}
+PollServer::PollServer(const WatchHub& hub) : hub_(hub) {}
 PollServer::~PollServer() = default;
 
 void PollServer::serve(const SharedBytes& request, Done done) {
   std::optional<Poll> poll = decode_poll(request.view());
   if (!poll) return done(Status(StatusCode::kInvalidArgument, "the poll of a watch is malformed"));
   const uint64_t id = poll->session;
-  if (poll->sequence == 1 && !sessions_.contains(id) && !context_.is_stopped) {
-    auto charge = context_.charge_part(0);
+  if (poll->sequence == 1 && !sessions_.contains(id) && !hub_.is_stopped) {
+    auto charge = hub_.charge_part(0);
     if (!charge) return done(Status(StatusCode::kOverloaded, "there is no memory for a watch"));
-    sessions_[id] = std::make_unique<Session>(context_, std::move(charge), [this, id] {
+    sessions_[id] = std::make_unique<Session>(hub_, std::move(charge), [this, id] {
       MR_COVERAGE("watch: session expires");
       sessions_.erase(id);
     });

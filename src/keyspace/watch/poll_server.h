@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "base/task.h"
-#include "keyspace/watch/watch_context.h"
+#include "keyspace/watch/watch_hub.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
 
@@ -25,7 +25,7 @@ class PollServer {
   /// reads a megabyte.
   static constexpr int64_t kIdleNs = 120 * env::kSecond;
 
-  explicit PollServer(const WatchContext& context);
+  explicit PollServer(const WatchHub& hub);
   ~PollServer();
 
   /// Every error ends the session.
@@ -36,7 +36,7 @@ class PollServer {
  private:
   class Session;
 
-  const WatchContext& context_;
+  const WatchHub& hub_;
   std::map<uint64_t, std::unique_ptr<Session>> sessions_;
 };
 

@@ -25,10 +25,10 @@ struct HeldAnswer {
 }  // namespace
 
 PolledParts::~PolledParts() {
-  if (sent_ == 0 || context_.is_stopped) return;
+  if (sent_ == 0 || hub_.is_stopped) return;
   // If this is lost, the session expires.
-  context_.peers.ask(node_, encode_poll({session_, 0, 0, {}, {}}), kPollTimeoutNs,
-                     [](const Result<SharedBytes>&) {});
+  hub_.peers.ask(node_, encode_poll({session_, 0, 0, {}, {}}), kPollTimeoutNs,
+                 [](const Result<SharedBytes>&) {});
 }
 
 bool PolledParts::next(size_t bytes_max, News& news) {
@@ -53,18 +53,18 @@ void PolledParts::poll(size_t bytes_max) {
   for (; !added_.empty() && poll.added.size() < kAddedPerPollMax; added_.pop_front()) {
     poll.added.push_back(std::move(added_.front()));
   }
-  context_.peers.ask(node_, encode_poll(poll), kPollTimeoutNs,
-                     if_alive(lifetime_, [this, sequence = sent_](Result<SharedBytes> answer) {
-                       is_broken_ |= !keep(sequence, std::move(answer));
-                       wake_();
-                     }));
+  hub_.peers.ask(node_, encode_poll(poll), kPollTimeoutNs,
+                 if_alive(lifetime_, [this, sequence = sent_](Result<SharedBytes> answer) {
+                   is_broken_ |= !keep(sequence, std::move(answer));
+                   wake_();
+                 }));
 }
 
 bool PolledParts::keep(uint64_t sequence, Result<SharedBytes> answer) {
   if (!answer) return false;
   const auto held = std::make_shared<HeldAnswer>(HeldAnswer{std::move(*answer), nullptr});
   if (held->bytes.size() >= kChargedBytesMin) {
-    held->charge = MemoryCharge::take(context_.budget, held->bytes.size());
+    held->charge = MemoryCharge::take(hub_.budget, held->bytes.size());
     if (!held->charge) {
       MR_COVERAGE("watch: no memory for the changes of another node");
       return false;

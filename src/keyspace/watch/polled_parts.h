@@ -9,7 +9,7 @@
 
 #include "base/lifetime.h"
 #include "keyspace/watch/part_source.h"
-#include "keyspace/watch/watch_context.h"
+#include "keyspace/watch/watch_hub.h"
 
 namespace multiraft::keyspace {
 
@@ -17,8 +17,8 @@ namespace multiraft::keyspace {
 /// its parts again at their positions.
 class PolledParts final : public PartSource {
  public:
-  PolledParts(const WatchContext& context, NodeId node, uint64_t session, Task wake)
-      : context_(context), node_(node), session_(session), wake_(std::move(wake)) {}
+  PolledParts(const WatchHub& hub, NodeId node, uint64_t session, Task wake)
+      : hub_(hub), node_(node), session_(session), wake_(std::move(wake)) {}
   ~PolledParts() override;
 
   void add(PartRequest part) override { added_.push_back(std::move(part)); }
@@ -30,7 +30,7 @@ class PolledParts final : public PartSource {
   /// False if the answer cannot be used.
   bool keep(uint64_t sequence, Result<SharedBytes> answer);
 
-  const WatchContext& context_;
+  const WatchHub& hub_;
   const NodeId node_;
   const uint64_t session_;
   Task wake_;

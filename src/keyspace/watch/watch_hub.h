@@ -6,22 +6,28 @@
 #include <map>
 #include <memory>
 
-#include "keyspace/remote_ranges.h"
-#include "keyspace/watch/watch_context.h"
+#include "keyspace/router.h"
 
 namespace multiraft::keyspace {
 
 class MergedWatch;
 
-struct WatchHub : WatchContext, std::enable_shared_from_this<WatchHub> {
-  WatchHub(WatchContext context, uint64_t random)
-      : WatchContext(std::move(context)), next_number(random) {}
+struct WatchHub : RouterContext, std::enable_shared_from_this<WatchHub> {
+  WatchHub(const RouterContext& context, uint64_t random);
+  ~WatchHub();
 
   /// Null if there is no way to the node. Until release(), `watch` is woken if the node is silent.
   std::unique_ptr<PartSource> connect(MergedWatch& watch, const service::MemberAddress& member);
   void release(const MergedWatch& watch, NodeId node);
   bool uses_node_connections() const { return peers.cluster_version() >= kKeysOnWireVersion; }
+  /// Counts the bookkeeping for one part with borders of this size. Null: there is no memory. This
+  /// is the only limit on the number of watched ranges.
+  std::shared_ptr<const MemoryCharge> charge_part(size_t border_bytes) const {
+    constexpr size_t kPartBytes = 1'024;
+    return MemoryCharge::take(budget, kPartBytes + 2 * border_bytes);
+  }
 
+  bool is_stopped = false;  ///< Nothing is sent any more, and the references may soon dangle.
   /// For watches and sessions. It starts at random, so that those of other workers differ. Maps
   /// are ordered by it and not by address, so that a simulation can be repeated.
   uint64_t next_number;

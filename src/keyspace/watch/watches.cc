@@ -5,13 +5,17 @@
 #include "base/lifetime.h"
 #include "keyspace/watch/local_parts.h"
 #include "keyspace/watch/merged_watch.h"
-#include "keyspace/watch/poll_messages.h"
 #include "keyspace/watch/poll_server.h"
 #include "keyspace/watch/polled_parts.h"
 #include "keyspace/watch/watch_hub.h"
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
+
+WatchHub::WatchHub(const RouterContext& context, uint64_t random)
+    : RouterContext(context), next_number(random) {}
+
+WatchHub::~WatchHub() = default;
 
 std::unique_ptr<PartSource> WatchHub::connect(MergedWatch& watch,
                                               const service::MemberAddress& member) {
@@ -48,10 +52,8 @@ void WatchHub::look_for_silence() {
   after(kSilenceLookNs, if_alive(weak_from_this(), [this] { look_for_silence(); }));
 }
 
-Watches::Watches(service::Service& service, Peers& peers, env::Executor& executor,
-                 env::Clock& clock, std::shared_ptr<MemoryBudget> budget, uint64_t random)
-    : hub_(std::make_shared<WatchHub>(
-          WatchContext{service, peers, executor, clock, std::move(budget)}, random)),
+Watches::Watches(const RouterContext& context, uint64_t random)
+    : hub_(std::make_shared<WatchHub>(context, random)),
       server_(std::make_unique<PollServer>(*hub_)) {}
 
 Watches::~Watches() {
@@ -69,10 +71,6 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
   watch->start(std::move(spec));
   const uint64_t number = watch->number();
   hub_->opening[number] = std::move(watch);
-}
-
-bool Watches::is_for_watches(const SharedBytes& request) {
-  return request.view().starts_with(static_cast<char>(kPollOperation));
 }
 
 void Watches::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {

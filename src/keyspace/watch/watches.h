@@ -15,13 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/caller.h"
-#include "base/memory_budget.h"
-#include "env/clock.h"
-#include "env/executor.h"
-#include "keyspace/peers.h"
-#include "keyspace/remote_ranges.h"
-#include "service/service.h"
+#include "keyspace/router.h"
 
 namespace multiraft::keyspace {
 
@@ -79,10 +73,9 @@ class Watches {
  public:
   using Done = Callback<void(service::Reply<std::unique_ptr<ChangeStream>>)>;
 
-  /// The references must outlive it. Watched ranges and answers of other nodes are counted in
-  /// `budget`. `random` must differ between workers, nodes and processes.
-  Watches(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
-          std::shared_ptr<MemoryBudget> budget, uint64_t random);
+  /// Watched ranges and answers of other nodes are counted in the budget. `random` must differ
+  /// between workers, nodes and processes.
+  Watches(const RouterContext& context, uint64_t random);
   ~Watches();
 
   /// `done` comes once all ranges are being watched, so that no later write is missed. Then `wake`
@@ -92,8 +85,7 @@ class Watches {
 
   // -- For the node.
 
-  /// True if the watches of another node have sent this request with Peers::ask().
-  static bool is_for_watches(const SharedBytes& request);
+  /// Answers a poll that the watches of another node have sent with Peers::ask().
   void serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
   /// True if other nodes are asked with Peers::ask().
   bool uses_node_connections() const;
