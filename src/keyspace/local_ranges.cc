@@ -68,6 +68,10 @@ class Recall : public std::enable_shared_from_this<Recall> {
   Callback<void(Reply)> done_;
 };
 
+bool is_for_span(const RangeRequest& request) {
+  return request.kind == RangeRequest::Kind::kScan || request.kind == RangeRequest::Kind::kErase;
+}
+
 }  // namespace
 
 service::Error no_owner_error() {
@@ -89,20 +93,10 @@ service::Error cross_range_error() {
 
 std::optional<service::KeyRange> find_range(const service::RangeDirectory& ranges,
                                             const RangeRequest& request) {
-  switch (request.kind) {
-    case RangeRequest::Kind::kWrite:
-    case RangeRequest::Kind::kTransaction:
-    case RangeRequest::Kind::kRead:
-    case RangeRequest::Kind::kStep:
-      return ranges.find(request.key);
-    case RangeRequest::Kind::kScan:
-    case RangeRequest::Kind::kErase:
-      return request.span.reverse ? ranges.find_below(request.span.end)
-                                  : ranges.find(request.span.start);
-    case RangeRequest::Kind::kSplit:
-      break;
-  }
-  return indexed_range(ranges, request.key);
+  if (request.kind == RangeRequest::Kind::kSplit) return indexed_range(ranges, request.key);
+  if (!is_for_span(request)) return ranges.find(request.key);
+  const service::ScanQuery& span = request.span;
+  return span.reverse ? ranges.find_below(span.end) : ranges.find(span.start);
 }
 
 std::optional<service::KeyRange> indexed_range(const service::RangeDirectory& ranges,
@@ -118,9 +112,7 @@ bool crosses(const service::KeyRange& range, const RangeRequest& request) {
 }
 
 std::string border_within(const service::KeyRange& range, const RangeRequest& request) {
-  if (request.kind != RangeRequest::Kind::kScan && request.kind != RangeRequest::Kind::kErase) {
-    return {};
-  }
+  if (!is_for_span(request)) return {};
   const service::ScanQuery& span = request.span;
   if (span.reverse) return span.start < range.start ? range.start : std::string();
   return span.end.empty() || range.end < span.end ? range.end : std::string();
