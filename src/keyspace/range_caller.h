@@ -88,6 +88,7 @@ class RangeCaller : public RouterContext {
 
 /// The reply to a request whose sender has gone.
 service::Error abandoned_error();
+
 inline RangeReply failed_reply(service::Error error) { return {{{std::move(error)}}, {}}; }
 
 /// What a request for several ranges keeps until it is answered.

@@ -1,5 +1,4 @@
-// The verbs that take more than one call of a range are in span_walk.cc, batch.cc, split.cc and
-// txn/.
+// The verbs for several ranges are in span_walk.cc, batch.cc, split.cc and txn/.
 
 #include "keyspace/router.h"
 

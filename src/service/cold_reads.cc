@@ -84,8 +84,9 @@ void ColdReads::watch() {
     for (; !waiting_.empty() && waiting_.front()->deadline <= now; waiting_.pop_front()) {
       late.push_back(std::move(waiting_.front()->done));
     }
-    if (!waiting_.empty() && (!next || waiting_.front()->deadline < *next))
+    if (!waiting_.empty() && (!next || waiting_.front()->deadline < *next)) {
       next = waiting_.front()->deadline;
+    }
     watching_ = next.has_value();
   }
   for (Callback<void(Status)>& done : late) {

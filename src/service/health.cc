@@ -142,8 +142,9 @@ Health assess_health(const HealthFacts& facts) {
   for (const std::string& problem : facts.node_problems) reasons.push_back(problem);
   dead.report(reasons, "dead nodes",
               "Start them again; one that will not come back: multiraftctl node remove ID");
-  if (suspect.count() > 0)
+  if (suspect.count() > 0) {
     reasons.push_back("nodes that do not answer everybody: " + suspect.text());
+  }
   under_replicated.report(
       reasons, "groups that lack a member",
       "Placement repairs ranges, and explicit groups only with -repair_groups: see "
@@ -153,7 +154,7 @@ Health assess_health(const HealthFacts& facts) {
   }
   if (low.count() > 0) {
     reasons.push_back("nearly full disks, on the nodes " + low.text() +
-                      ". Free disk space: see \"A full " + "disk\" in docs/operate/disks.md");
+                      ". Free disk space: see \"A full disk\" in docs/operate/disks.md");
   } else if (!facts.disk_is_low.empty()) {
     reasons.push_back(facts.disk_is_low);
   }

@@ -435,8 +435,9 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
     on(executor_, [this, group, place = std::move(place), wake = std::move(wake),
                    store = std::move(store), done = std::move(done), reader = std::move(reader),
                    term = permit.term, leader = permit.leader]() mutable {
-      if (!reader)
+      if (!reader) {
         return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done));
+      }
       BackupAnswer answer{context_.controller->view()->cluster(), (*reader)->applied_index(),
                           (*reader)->applied_term(), nullptr, std::move(store)};
       answer.backup = std::make_unique<GroupBackup>(std::move(*reader), context_.host->pool(),

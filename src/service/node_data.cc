@@ -74,9 +74,10 @@ size_t bytes_of(const WriteAnswer& answer) {
 template <class T>
 void NodeService::refuse_moved(GroupId range, const Position& position,
                                Callback<void(Reply<T>)> done) {
-  // Only a store refuses the keys of an explicit group.
-  if (!is_range_group(range))
+  if (!is_range_group(range)) {
+    // Only a store refuses the keys of an explicit group.
     return reply_on(executor_, std::move(done), {is_a_store(range), position});
+  }
   learn_borders(range, kDescendantsMax, range_moved(),
                 [position, done = std::move(done)](Error error) mutable {
                   done({std::move(error), position});

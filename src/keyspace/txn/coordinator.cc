@@ -210,8 +210,9 @@ Router::Done<service::WriteAnswer> recall_if_too_large(RangeCaller& ranges, cons
 
 void Router::transact(const Caller& caller, const kv::Transaction& transaction,
                       Done<service::WriteAnswer> done) {
-  if (auto refused = service::judge(caller, kFirstRangeGroup, transaction))
+  if (auto refused = service::judge(caller, kFirstRangeGroup, transaction)) {
     return done({{*refused}});
+  }
   SharedBytes command = kv::encode_transaction(transaction);
   RangeRequest request = transaction_request(transaction, command);
   // The call would ask the range for the idempotency key first, which the commit does anyway.

@@ -81,7 +81,9 @@ void ChangeHistory::add(const kv::Change& change) {
   const size_t written_bytes = change.written ? sizeof change.written.value : 0;
   const size_t bytes = sizeof(Head) + change.key.size() + change.value.size() + written_bytes;
   if (tail_ == nullptr) tail_ = last_.lock();
-  if (tail_ == nullptr || tail_->capacity - tail_->written.bytes < bytes) add_block(bytes);
+  if (tail_ == nullptr || tail_->capacity - tail_->written.bytes < bytes) {
+    tail_ = std::make_shared<Block>(*budget_, std::max(bytes, next_block_bytes_), next_offset_);
+  }
   Block& tail = *tail_;
   if (unpublished_.empty() || unpublished_.back() != tail_) unpublished_.push_back(tail_);
   char* to = tail.data.get() + tail.written.bytes;
@@ -97,10 +99,6 @@ void ChangeHistory::add(const kv::Change& change) {
   tail.written.bytes += bytes;
   tail.written.changes += 1;
   tail.written.last = change.revision;
-}
-
-void ChangeHistory::add_block(size_t bytes) {
-  tail_ = std::make_shared<Block>(*budget_, std::max(bytes, next_block_bytes_), next_offset_);
 }
 
 void ChangeHistory::publish(kv::Revision applied) {

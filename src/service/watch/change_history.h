@@ -122,7 +122,6 @@ class ChangeHistory : public std::enable_shared_from_this<ChangeHistory> {
     Content published;  ///< Protected by the mutex.
   };
 
-  void add_block(size_t bytes);
   void drop_front() MR_REQUIRES(mutex_);
   void drop_through(Offset end);
   /// Drops everything if the history still ends at `end`. Otherwise returns where it ends now.
