@@ -10,7 +10,6 @@
 #include "base/worker_budgets.h"
 #include "env/posix/posix_env.h"
 #include "kv/command.h"
-#include "service/replies.h"
 
 namespace multiraft::rest {
 namespace {
