@@ -130,4 +130,11 @@ bool next_parameter(std::string_view& query, QueryParameter& parameter) {
   return false;
 }
 
+bool has_parameter(std::string_view query, std::string_view name) {
+  for (QueryParameter parameter; next_parameter(query, parameter);) {
+    if (parameter.name == name) return true;
+  }
+  return false;
+}
+
 }  // namespace multiraft::http

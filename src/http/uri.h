@@ -37,5 +37,6 @@ struct QueryParameter {
   std::string_view value;
 };
 bool next_parameter(std::string_view& query, QueryParameter& parameter);
+bool has_parameter(std::string_view query, std::string_view name);
 
 }  // namespace multiraft::http

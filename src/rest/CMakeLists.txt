@@ -1,14 +1,14 @@
 mr_module(rest
   PUBLIC openapi.h operation_text.h rest_server.h
   SOURCES accept.cc admin_handler.cc remote/http_ranges.cc cluster_handlers.cc etag.cc forwarder.cc
-          key_bounds.cc key_text.cc remote/http_reply.cc keyspace_handlers.cc kv_handlers.cc listing.cc
+          key_bounds.cc key_text.cc remote/http_reply.cc batch_handler.cc kv_handlers.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
           failure_log.cc stream_relay.cc remote_stream.cc watch/position_text.cc watch/event_streams.cc
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
           watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc routes/schema.cc
           console_handler.cc traffic_history.cc traffic_handler.cc
-          charged_text.cc safeguards.cc
+          answers.cc charged_text.cc safeguards.cc
           access/audit_log.cc access/authenticator.cc access/gate.cc access/hosts.cc
           access/user_handler.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base

@@ -1,4 +1,4 @@
-#include "rest/admin_handler.h"
+// Requests that change the cluster: groups, members, nodes, and the resulting operations.
 
 #include <algorithm>
 #include <utility>
@@ -8,15 +8,16 @@
 #include "api/problem.h"
 #include "api/text.h"
 #include "base/limits.h"
-#include "rest/change_options.h"
+#include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/operation_text.h"
-#include "rest/request_state.h"
 #include "security/client_authority.h"
 
 namespace multiraft::rest {
 namespace {
 
+constexpr int64_t kWaitDefaultNs = 30 * env::kSecond;
+constexpr int64_t kWaitMaxNs = 300 * env::kSecond;
 constexpr uint64_t kOperationsPageDefault = 100;
 constexpr uint64_t kOperationsPageMax = 10'000;
 
@@ -35,8 +36,7 @@ std::vector<service::MemberInfo> members_after_change(const service::GroupInfo& 
 }
 
 /// Says why a store with this `client_ca` would admit nobody here, or everybody; or nothing.
-std::string judge_client_ca(const std::string& pem, const security::Policy* policy) {
-  const security::Mode mode = policy ? policy->mode() : security::Mode::kOff;
+std::string judge_client_ca(const std::string& pem, security::Mode mode) {
   if (pem.empty()) {
     if (mode != security::Mode::kStrict) return {};
     return "on a secure cluster a store needs \"client_ca\", the authority of its clients: "
@@ -49,287 +49,240 @@ std::string judge_client_ca(const std::string& pem, const security::Policy* poli
   return usable ? std::string() : "\"client_ca\" " + usable.message();
 }
 
-}  // namespace
-
-std::string AdminHandler::take_options(const api::Query& query, service::ChangeOptions& options) {
-  options.wait_ns = kWaitDefaultNs;
-  std::string wrong = take_wait(query, options.wait_ns);
-  return wrong.empty() ? query.take_flag("force", options.force) : wrong;
-}
-
-void AdminHandler::refuse(http::Exchange& exchange, std::string wrong) {
-  fill_problem(exchange, api::bad_request(std::move(wrong)));
-  exchange.finish();
-}
-
-void AdminHandler::fail(http::Exchange& exchange, const service::Error& error) const {
-  fail_(exchange, error, error.leader);
-  exchange.finish();
-}
-
-bool AdminHandler::take_id(http::Exchange& exchange, std::string_view text, std::string_view reason,
-                           uint64_t& id) const {
-  if (api::parse_number(text, id) && id > 0) return true;
-  service::Error error{StatusCode::kNotFound, "it is named by a number, 1 or more", {}};
-  error.reason = reason;
-  fail(exchange, error);
+/// Parses the number in the path. If that fails, answers 404 with this reason.
+bool take_id(Call& call, std::string_view reason, uint64_t& id) {
+  if (api::parse_number(call.path.name, id) && id > 0) return true;
+  send_error(*call.exchange,
+             {StatusCode::kNotFound, "it is named by a number, 1 or more", {}, reason});
   return false;
 }
 
-void AdminHandler::change(http::ExchangePtr exchange, const api::Query& query,
-                          service::Change change,
-                          Callback<void(http::ExchangePtr, const service::ChangeAnswer&)> then) {
+void start_change(http::ExchangePtr exchange, const api::Query& query, service::Change change,
+                  AfterChange then) {
   service::ChangeOptions options;
-  if (std::string wrong = take_options(query, options); !wrong.empty()) {
-    return refuse(*exchange, std::move(wrong));
-  }
+  options.wait_ns = kWaitDefaultNs;
+  std::string wrong = take_wait(query, options.wait_ns);
+  if (wrong.empty()) wrong = query.take_flag("force", options.force);
+  if (!wrong.empty()) return send_problem(*exchange, std::move(wrong));
+  auto answered = [then = std::move(then)](http::ExchangePtr waiting,
+                                           const service::ChangeAnswer& answer) mutable {
+    if (!answer.goes_on) return then(std::move(waiting), answer);
+    waiting->response.add_header("Location", "/v1/operations/" + to_string(answer.operation));
+    fill_text(*waiting, kJsonType, operation_reference_text(answer.operation));
+    waiting->response.status = 202;
+    waiting->finish();
+  };
   const Caller caller = state_of(*exchange).caller;
-  admin_.change(caller, std::move(change), options,
-                [this, exchange = std::move(exchange),
-                 then = std::move(then)](service::Reply<service::ChangeAnswer> reply) mutable {
-                  if (exchange->is_abandoned()) return;
-                  if (!reply.is_ok()) return fail(*exchange, reply.error());
-                  const service::ChangeAnswer& answer = reply.value();
-                  if (!answer.goes_on) return then(std::move(exchange), answer);
-                  exchange->response.add_header("Location",
-                                                "/v1/operations/" + to_string(answer.operation));
-                  fill_text(*exchange, kJsonType, operation_reference_text(answer.operation));
-                  exchange->response.status = 202;
-                  exchange->finish();
-                });
+  service::Administration& admin = context_of(*exchange).admin;
+  admin.change(caller, std::move(change), options, if_ok(std::move(exchange), std::move(answered)));
 }
 
-// -- Groups and members.
-
-void AdminHandler::create_groups(Call& call) {
-  api::NewGroupsBody request;
-  if (std::string wrong = api::parse_new_groups_body(call.body, request); !wrong.empty()) {
-    return refuse(*call.exchange, std::move(wrong));
-  }
-  const auto lacks_id = [](const service::NewGroup& group) { return !group.group; };
-  if (call.head.idempotency_key && std::ranges::any_of(request.groups, lacks_id)) {
-    return refuse(*call.exchange,
-                  "with an Idempotency-Key every group needs its \"id\", because a repetition "
-                  "would create another group otherwise");
-  }
-  for (const service::NewGroup& group : request.groups) {
-    // A backup may come from a cluster with other security. Its data matters more than its port.
-    if (!group.store || group.store->restoring) continue;
-    std::string wrong = judge_client_ca(group.store->settings.client_ca, security_);
-    if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
-  }
-  change(std::move(call.exchange), call.query, service::CreateGroups{std::move(request.groups)},
-         [this, is_list = request.is_list](http::ExchangePtr made,
-                                           const service::ChangeAnswer& answer) {
-           if (is_list) {
-             fill_text(*made, kJsonType, new_groups_text(answer.groups));
-             return made->finish();
-           }
-           const service::NewGroupResult& group = answer.groups.front();
-           if (std::optional<service::Error> error = error_of(group)) return fail(*made, *error);
-           made->response.add_header("Location", "/v1/groups/" + to_string(group.outcome.group));
-           fill_text(*made, kJsonType, "{\"id\":" + to_string(group.outcome.group) + "}\n");
-           made->response.status = status_of(group);
-           made->finish();
-         });
+/// Answers with what `text_of` makes of the group.
+AfterChange then_describe(GroupId group, std::string (*text_of)(const service::GroupInfo&)) {
+  return [group, text_of](http::ExchangePtr exchange, const service::ChangeAnswer&) {
+    service::Service& service = context_of(*exchange).service;
+    service.group_info(group, json_if_ok(std::move(exchange), text_of));
+  };
 }
 
-void AdminHandler::change_store(Call& call) {
-  service::ChangeStore request{call.path.group, {}};
-  std::string wrong = api::parse_store_change_body(call.body, request.change);
-  if (wrong.empty() && request.change.client_ca) {
-    wrong = judge_client_ca(*request.change.client_ca, security_);
-  }
-  if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
-  change(std::move(call.exchange), call.query, std::move(request),
-         [this, group = call.path.group](http::ExchangePtr changed, const service::ChangeAnswer&) {
-           answer_group(std::move(changed), group, &group_text);
-         });
+void then_operation_reference(http::ExchangePtr exchange, const service::ChangeAnswer& answer) {
+  send_json(*exchange, operation_reference_text(answer.operation));
 }
 
-void AdminHandler::delete_group(Call& call) {
-  change(std::move(call.exchange), call.query, service::DeleteGroup{call.path.group},
-         [](http::ExchangePtr deleted, const service::ChangeAnswer&) {
-           deleted->response.status = 204;
-           deleted->finish();
-         });
+void then_new_group(http::ExchangePtr exchange, const service::ChangeAnswer& answer) {
+  const service::NewGroupResult& group = answer.groups.front();
+  if (std::optional<service::Error> error = error_of(group)) return send_error(*exchange, *error);
+  exchange->response.add_header("Location", "/v1/groups/" + to_string(group.outcome.group));
+  fill_text(*exchange, kJsonType, "{\"id\":" + to_string(group.outcome.group) + "}\n");
+  exchange->response.status = status_of(group);
+  exchange->finish();
 }
 
-void AdminHandler::answer_members(http::ExchangePtr exchange, GroupId group) {
-  answer_group(std::move(exchange), group, [](const service::GroupInfo& info) {
+void then_new_groups(http::ExchangePtr exchange, const service::ChangeAnswer& answer) {
+  send_json(*exchange, new_groups_text(answer.groups));
+}
+
+void send_operation(http::ExchangePtr exchange, service::OperationId id, int64_t wait_ns) {
+  service::Administration& admin = context_of(*exchange).admin;
+  admin.operation(id, wait_ns,
+                  json_if_ok(std::move(exchange), [](const service::OperationPage& page) {
+                    return operation_text(*page.operations.front());
+                  }));
+}
+
+}  // namespace
+
+std::string take_wait(const api::Query& query, int64_t& wait_ns) {
+  const std::string* const text = query.find("wait");
+  if (text == nullptr) return {};
+  const std::optional<int64_t> wait = api::parse_duration(*text);
+  if (!wait || *wait < 0 || *wait > kWaitMaxNs) return "\"wait\" must be a time from 0s to 300s";
+  wait_ns = *wait;
+  return {};
+}
+
+void start_change(Call& call, service::Change change, AfterChange then) {
+  start_change(std::move(call.exchange), call.query, std::move(change), std::move(then));
+}
+
+void then_no_content(http::ExchangePtr exchange, const service::ChangeAnswer&) {
+  send_no_content(*exchange);
+}
+
+AfterChange then_members_of(GroupId group) {
+  return then_describe(group, [](const service::GroupInfo& info) {
     return v1_members_text(members_after_change(info));
   });
 }
 
-void AdminHandler::answer_group(http::ExchangePtr exchange, GroupId group,
-                                std::string (*text_of)(const service::GroupInfo&)) {
-  service_.group_info(group, [this, text_of, exchange = std::move(exchange)](
-                                 service::Reply<service::GroupInfo> reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok()) return fail(*exchange, reply.error());
-    fill_text(*exchange, kJsonType, text_of(reply.value()));
-    exchange->finish();
-  });
+// -- Groups and members.
+
+void create_groups(Call& call) {
+  api::NewGroupsBody request;
+  if (std::string wrong = api::parse_new_groups_body(call.body, request); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  const auto lacks_id = [](const service::NewGroup& group) { return !group.group; };
+  if (call.head.idempotency_key && std::ranges::any_of(request.groups, lacks_id)) {
+    return send_problem(
+        *call.exchange,
+        "with an Idempotency-Key every group needs its \"id\", because a repetition "
+        "would create another group otherwise");
+  }
+  for (const service::NewGroup& group : request.groups) {
+    // A backup may come from a cluster with other security. Its data matters more than its port.
+    if (!group.store || group.store->restoring) continue;
+    std::string wrong =
+        judge_client_ca(group.store->settings.client_ca, call.context.security_mode());
+    if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  }
+  start_change(call, service::CreateGroups{std::move(request.groups)},
+               request.is_list ? then_new_groups : then_new_group);
 }
 
-void AdminHandler::change_members(Call& call) {
+void change_store(Call& call) {
+  service::ChangeStore request{call.path.group, {}};
+  std::string wrong = api::parse_store_change_body(call.body, request.change);
+  if (wrong.empty() && request.change.client_ca) {
+    wrong = judge_client_ca(*request.change.client_ca, call.context.security_mode());
+  }
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  start_change(call, std::move(request), then_describe(call.path.group, group_text));
+}
+
+void delete_group(Call& call) {
+  start_change(call, service::DeleteGroup{call.path.group}, then_no_content);
+}
+
+void change_members(Call& call) {
   service::ChangeMembers request;
   request.group = call.path.group;
   request.whole = call.exchange->method == http::Method::kPut;
   api::MemberBody member;
   std::string wrong = request.whole ? api::parse_members_body(call.body, request.members)
                                     : api::parse_member_body(call.body, member);
-  if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   if (!request.whole) {
     const auto place = member.voter ? service::Place::kVoter : service::Place::kLearner;
     request.members = {{member.node, place}};
   }
-  change(std::move(call.exchange), call.query, std::move(request),
-         [this, group = call.path.group](http::ExchangePtr changed, const service::ChangeAnswer&) {
-           answer_members(std::move(changed), group);
-         });
+  start_change(call, std::move(request), then_members_of(call.path.group));
 }
 
-void AdminHandler::change_member(Call& call) {
-  service::MemberPlace member;
-  if (!take_id(*call.exchange, call.path.name, "no_such_member", member.node.value)) return;
+void change_member(Call& call) {
+  service::ChangeMembers request;
+  request.group = call.path.group;
+  service::MemberPlace& member = request.members.emplace_back();
+  if (!take_id(call, "no_such_member", member.node.value)) return;
   member.place = service::Place::kNone;
   if (call.exchange->method == http::Method::kDelete) {
-    return change_place(std::move(call.exchange), call.query, call.path.group, member);
+    return start_change(call, std::move(request), then_members_of(call.path.group));
   }
   if (std::string wrong = api::parse_role_body(call.body, member.place); !wrong.empty()) {
-    return refuse(*call.exchange, std::move(wrong));
+    return send_problem(*call.exchange, std::move(wrong));
   }
   // A request to change a role must not add a new member.
-  service_.group_info(call.path.group, [this, group = call.path.group, member, query = call.query,
-                                        exchange = std::move(call.exchange)](
-                                           service::Reply<service::GroupInfo> reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok()) return fail(*exchange, reply.error());
-    const std::vector<service::MemberInfo>& members =
-        reply.value().registered.empty() ? reply.value().members : reply.value().registered;
-    if (std::any_of(members.begin(), members.end(),
-                    [&](const service::MemberInfo& m) { return m.id == member.node; })) {
-      return change_place(std::move(exchange), query, group, member);
+  const auto if_member = [request, node = member.node, query = call.query](
+                             http::ExchangePtr exchange, const service::GroupInfo& group) {
+    const auto& members = group.registered.empty() ? group.members : group.registered;
+    if (std::ranges::find(members, node, &service::MemberInfo::id) != members.end()) {
+      return start_change(std::move(exchange), query, request, then_members_of(request.group));
     }
-    fail(*exchange, {StatusCode::kNotFound,
-                     "node " + to_string(member.node) + " is not a member of the group",
-                     {}});
-  });
+    send_error(
+        *exchange,
+        {StatusCode::kNotFound, "node " + to_string(node) + " is not a member of the group", {}});
+  };
+  call.context.service.group_info(request.group, if_ok(std::move(call.exchange), if_member));
 }
 
-void AdminHandler::change_place(http::ExchangePtr exchange, const api::Query& query, GroupId group,
-                                service::MemberPlace member) {
-  service::ChangeMembers request;
-  request.group = group;
-  request.members = {member};
-  change(std::move(exchange), query, std::move(request),
-         [this, group](http::ExchangePtr changed, const service::ChangeAnswer&) {
-           answer_members(std::move(changed), group);
-         });
-}
-
-void AdminHandler::take_snapshot(Call& call) {
-  admin_.take_snapshot(
-      call.caller, call.path.group,
-      [this,
-       exchange = std::move(call.exchange)](service::Reply<service::SnapshotAnswer> reply) mutable {
-        if (exchange->is_abandoned()) return;
-        if (!reply.is_ok() && forward_if_elsewhere(exchange, reply.error())) return;
-        if (!reply.is_ok()) return fail(*exchange, reply.error());
-        fill_text(*exchange, kJsonType, "{\"index\":\"" + to_string(reply.value().index) + "\"}\n");
-        exchange->finish();
-      });
+void take_snapshot(Call& call) {
+  auto done = [exchange = std::move(call.exchange)](
+                  const service::Reply<service::SnapshotAnswer>& reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok() && forward_if_elsewhere(exchange, reply.error())) return;
+    if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.error().leader);
+    send_json(*exchange, "{\"index\":\"" + to_string(reply.value().index) + "\"}\n");
+  };
+  call.context.admin.take_snapshot(call.caller, call.path.group, std::move(done));
 }
 
 // -- Nodes.
 
-void AdminHandler::remove_node(Call& call) {
+void remove_node(Call& call) {
   NodeId id;
-  if (!take_id(*call.exchange, call.path.name, "no_such_node", id.value)) return;
-  change(std::move(call.exchange), call.query, service::RemoveNode{id, {}},
-         [](http::ExchangePtr removed, const service::ChangeAnswer& answer) {
-           fill_text(*removed, kJsonType, operation_reference_text(answer.operation));
-           removed->finish();
-         });
+  if (!take_id(call, "no_such_node", id.value)) return;
+  start_change(call, service::RemoveNode{id, {}}, then_operation_reference);
 }
 
-void AdminHandler::show_node(Call& call) {
+void show_node(Call& call) {
   NodeId id;
-  if (!take_id(*call.exchange, call.path.name, "no_such_node", id.value)) return;
-  service_.list_nodes([this, id, exchange = std::move(call.exchange)](
-                          service::Reply<std::vector<service::NodeInfo>> reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok()) return fail(*exchange, reply.error());
-    for (const service::NodeInfo& info : reply.value()) {
-      if (info.id != id) continue;
-      fill_text(*exchange, kJsonType, node_text(info));
-      return exchange->finish();
+  if (!take_id(call, "no_such_node", id.value)) return;
+  const auto show = [id](http::ExchangePtr exchange, const std::vector<service::NodeInfo>& nodes) {
+    for (const service::NodeInfo& info : nodes) {
+      if (info.id == id) return send_json(*exchange, node_text(info));
     }
-    service::Error error{StatusCode::kNotFound, "there is no node " + to_string(id), {}};
-    error.reason = "no_such_node";
-    fail(*exchange, error);
-  });
+    send_error(*exchange,
+               {StatusCode::kNotFound, "there is no node " + to_string(id), {}, "no_such_node"});
+  };
+  call.context.service.list_nodes(if_ok(std::move(call.exchange), show));
 }
 
-void AdminHandler::drain(Call& call) {
+void drain_node(Call& call) {
   service::DrainNode request;
-  if (!take_id(*call.exchange, call.path.name, "no_such_node", request.node.value)) return;
+  if (!take_id(call, "no_such_node", request.node.value)) return;
   request.drain = call.exchange->method == http::Method::kPost;
-  change(std::move(call.exchange), call.query, request,
-         [](http::ExchangePtr drained, const service::ChangeAnswer& answer) {
-           fill_text(*drained, kJsonType, operation_reference_text(answer.operation));
-           drained->finish();
-         });
+  start_change(call, request, then_operation_reference);
 }
 
 // -- Operations.
 
-void AdminHandler::list_operations(Call& call) {
+void list_operations(Call& call) {
   uint64_t limit = kOperationsPageDefault;
   uint64_t from = 0;
   std::string wrong = call.query.take_number("limit", 1, kOperationsPageMax, limit);
   if (wrong.empty()) wrong = call.query.take_number("page_token", 1, UINT64_MAX, from);
-  if (!wrong.empty()) return refuse(*call.exchange, std::move(wrong));
-  admin_.list_operations(service::OperationId(from), static_cast<size_t>(limit),
-                         [this, exchange = std::move(call.exchange)](
-                             service::Reply<service::OperationPage> reply) mutable {
-                           if (exchange->is_abandoned()) return;
-                           if (!reply.is_ok()) return fail(*exchange, reply.error());
-                           fill_text(*exchange, kJsonType, operations_text(reply.value()));
-                           exchange->finish();
-                         });
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  call.context.admin.list_operations(service::OperationId(from), static_cast<size_t>(limit),
+                                     json_if_ok(std::move(call.exchange), operations_text));
 }
 
-void AdminHandler::show_operation(http::ExchangePtr exchange, service::OperationId id,
-                                  int64_t wait_ns) {
-  admin_.operation(
-      id, wait_ns,
-      [this, exchange = std::move(exchange)](service::Reply<service::OperationPage> reply) mutable {
-        if (exchange->is_abandoned()) return;
-        if (!reply.is_ok()) return fail(*exchange, reply.error());
-        fill_text(*exchange, kJsonType, operation_text(*reply.value().operations.front()));
-        exchange->finish();
-      });
-}
-
-void AdminHandler::cancel_operation(Call& call) {
+void cancel_operation(Call& call) {
   service::OperationId id;
-  if (!take_id(*call.exchange, call.path.name, "no_such_operation", id.value)) return;
-  change(std::move(call.exchange), call.query, service::CancelOperation{id},
-         [this, id](http::ExchangePtr cancelled, const service::ChangeAnswer&) {
-           show_operation(std::move(cancelled), id, 0);
-         });
+  if (!take_id(call, "no_such_operation", id.value)) return;
+  start_change(call, service::CancelOperation{id},
+               [id](http::ExchangePtr cancelled, const service::ChangeAnswer&) {
+                 send_operation(std::move(cancelled), id, 0);
+               });
 }
 
-void AdminHandler::operation(Call& call) {
+void show_operation(Call& call) {
   service::OperationId id;
-  if (!take_id(*call.exchange, call.path.name, "no_such_operation", id.value)) return;
+  if (!take_id(call, "no_such_operation", id.value)) return;
   int64_t wait_ns = 0;
   if (std::string wrong = take_wait(call.query, wait_ns); !wrong.empty()) {
-    return refuse(*call.exchange, std::move(wrong));
+    return send_problem(*call.exchange, std::move(wrong));
   }
-  show_operation(std::move(call.exchange), id, wait_ns);
+  send_operation(std::move(call.exchange), id, wait_ns);
 }
 
 }  // namespace multiraft::rest

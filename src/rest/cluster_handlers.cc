@@ -1,4 +1,4 @@
-// The part of RestHandler for requests about the node and the cluster.
+// Requests about the node and the cluster.
 
 #include <algorithm>
 #include <utility>
@@ -6,9 +6,9 @@
 #include "api/text.h"
 #include "base/coverage.h"
 #include "http/uri.h"
+#include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/openapi.h"
-#include "rest/rest_handler.h"
 
 namespace multiraft::rest {
 namespace {
@@ -26,251 +26,205 @@ bool has_member(const service::GroupInfo& group, uint64_t node) {
                      [&](const service::MemberInfo& member) { return member.id.value == node; });
 }
 
-}  // namespace
-
-void RestHandler::new_group(Call& call) {
-  api::NewGroupBody request;
-  std::string wrong = api::parse_new_group_body(call.body, request);
-  if (wrong.empty()) {
-    state_of(*call.exchange).group = request.group;
-    call.exchange->response.add_header("Multiraft-Group", request.group.value);
-    // Prepare the answer now, since it does not depend on the reply. An error will replace it.
-    call.exchange->response.text = new_group_text(request.group, request.nodes);
-    return service_.create_group(
-        call.caller, request.group, std::move(request.nodes),
-        answer<&RestHandler::on_done, service::Done>(std::move(call.exchange)));
-  }
-  fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
-  call.exchange->finish();
-}
-
-bool RestHandler::take_node(http::Exchange& exchange, std::string_view text, NodeId& node) {
-  if (api::parse_number(text, node.value) && node && node.value <= limits::kNodeIdMax) return true;
-  fill_problem(exchange,
-               api::status_problem({StatusCode::kNotFound, "a node id is a number, 1 or more", {}},
-                                   {}, false));
-  return false;
-}
-
-void RestHandler::remove_member(Call& call) {
-  NodeId node;
-  if (!take_node(*call.exchange, call.path.name, node)) return call.exchange->finish();
-  call.exchange->response.text = removed_member_text(call.path.group, node);
-  service_.remove_member(call.caller, call.path.group, node,
-                         answer<&RestHandler::on_done, service::Done>(std::move(call.exchange)));
-}
-
-void RestHandler::transfer_leadership(Call& call) {
-  NodeId to;
-  if (std::string wrong = api::parse_leader_body(call.body, to); !wrong.empty()) {
-    return refuse_with(*call.exchange, std::move(wrong));
-  }
-  service_.transfer_leadership(
-      call.caller, call.path.group, to,
-      answer<&RestHandler::on_v1_members, service::GroupInfo>(std::move(call.exchange)));
-}
-
-void RestHandler::members(Call& call) {
-  service_.group_info(call.path.group, answer<&RestHandler::on_members, service::GroupInfo>(
-                                           std::move(call.exchange)));
-}
-
-void RestHandler::v1_members(Call& call) {
-  service_.group_info(call.path.group, answer<&RestHandler::on_v1_members, service::GroupInfo>(
-                                           std::move(call.exchange)));
-}
-
-void RestHandler::show_group(Call& call) {
-  if (ask_named_node(call, "/v1/groups/" + to_string(call.path.group))) return;
-  service_.measure_group(call.path.group, answer<&RestHandler::on_group, service::GroupInfo>(
-                                              std::move(call.exchange)));
-}
-
-void RestHandler::show_cluster(Call& call) {
-  service_.cluster_info(
-      answer<&RestHandler::on_cluster, service::ClusterInfo>(std::move(call.exchange)));
-}
-
-void RestHandler::on_done(http::Exchange& exchange, const service::Done&) {
+void on_done(http::Exchange& exchange, const service::Done&) {
   exchange.response.status = 200;
   exchange.response.content_type = kJsonType;
 }
 
-void RestHandler::on_members(http::Exchange& exchange, const service::GroupInfo& group) {
+void on_members(http::Exchange& exchange, const service::GroupInfo& group) {
   fill_text(exchange, kJsonType, members_text(group.members));
 }
 
-void RestHandler::on_v1_members(http::Exchange& exchange, const service::GroupInfo& group) {
+void on_v1_members(http::Exchange& exchange, const service::GroupInfo& group) {
   fill_text(exchange, kJsonType, v1_members_text(group.members));
 }
 
-void RestHandler::on_group(http::Exchange& exchange, const service::GroupInfo& group) {
+void on_group(http::Exchange& exchange, const service::GroupInfo& group) {
   fill_text(exchange, kJsonType, group_text(group));
 }
 
-void RestHandler::on_cluster(http::Exchange& exchange, const service::ClusterInfo& cluster) {
-  const security::Mode mode = config_.security ? config_.security->mode() : security::Mode::kOff;
-  fill_text(exchange, kJsonType, cluster_text(cluster, to_string(mode)));
+void on_cluster(http::Exchange& exchange, const service::ClusterInfo& cluster) {
+  fill_text(exchange, kJsonType,
+            cluster_text(cluster, to_string(context_of(exchange).security_mode())));
 }
 
-bool RestHandler::take_list_query(http::Exchange& exchange, std::string_view query, size_t& limit,
-                                  uint64_t& after) {
-  const auto refuse_with = [&](std::string detail) {
-    fill_problem(exchange, api::bad_request(std::move(detail)));
-    return false;
-  };
+/// Reads "limit" and "page_token". Returns why the list is refused, if it is.
+std::optional<api::Problem> take_list_query(const Call& call, uint64_t& limit, uint64_t& from) {
   limit = kGroupsPageDefault;
-  after = 0;
   http::QueryParameter parameter;
-  while (http::next_parameter(query, parameter)) {
-    uint64_t number = 0;
-    const bool is_number = api::parse_number(parameter.value, number);
-    if (parameter.name == "limit") {
-      if (!is_number || number == 0 || number > kGroupsPageMax) {
-        return refuse_with("\"limit\" must be a number from 1 to " +
-                           std::to_string(kGroupsPageMax));
-      }
-      limit = static_cast<size_t>(number);
-    } else if (parameter.name == "page_token") {
-      if (parameter.value.empty()) continue;
-      if (!is_number || number == 0)
-        return refuse_with("this \"page_token\" does not come from an answer of this list");
-      after = number;
-    } else if (parameter.name != "node" && parameter.name != "state") {
-      return refuse_with("the only query parameters of this list are \"limit\" and \"page_token\"");
+  for (std::string_view query = call.path.query; http::next_parameter(query, parameter);) {
+    if (parameter.name == "limit" &&
+        (!api::parse_number(parameter.value, limit) || limit == 0 || limit > kGroupsPageMax)) {
+      return api::bad_request("\"limit\" must be a number from 1 to " +
+                              std::to_string(kGroupsPageMax));
+    }
+    if (parameter.name == "page_token" && !parameter.value.empty() &&
+        (!api::parse_number(parameter.value, from) || from == 0)) {
+      return api::bad_request("this \"page_token\" does not come from an answer of this list");
     }
   }
-  if (listings_ >= kListingsMax) {
-    MR_COVERAGE("list refused: others are under way");
-    fill_problem(exchange, api::overloaded("too many lists are being read at once"));
-    return false;
-  }
-  return true;
+  if (call.context.listings < kListingsMax) return std::nullopt;
+  MR_COVERAGE("list refused: others are under way");
+  return api::overloaded("too many lists are being read at once");
 }
 
-/// The token is the id at which the next page begins, so it works on every node, at any time.
-void RestHandler::list_groups(Call& call) {
-  auto listing = std::make_unique<Listing>();
-  uint64_t from = 0;
-  if (!take_list_query(*call.exchange, call.path.query, listing->left, from))
-    return call.exchange->finish();
-  std::string wrong = call.query.take_number("node", 1, limits::kNodeIdMax, listing->node);
-  if (const std::string* state = call.query.find("state")) {
-    listing->state = *state;
-    if (*state != "ok" && *state != "leaderless" && *state != "under_replicated") {
-      wrong = "\"state\" must be ok, leaderless or under_replicated";
-    }
-  }
-  if (!wrong.empty()) {
-    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
-    return call.exchange->finish();
-  }
-  ++listings_;
-  listing->exchange = std::move(call.exchange);
-  listing->text = "{\"groups\":[";
-  next_groups(std::move(listing), GroupId(from));
+/// A list in progress. Its page is made in slices, so that no worker is busy for long.
+struct Listing {
+  Context& context;
+  http::ExchangePtr exchange = {};
+  uint64_t left = 0;                   ///< Items that still fit into the page.
+  uint64_t node = 0;                   ///< Only groups with a member there; 0: all.
+  std::string state = {};              ///< Only groups in this state; empty: all.
+  size_t seen = 0;                     ///< Number of groups examined.
+  std::string text = "{\"groups\":[";  ///< The page so far.
+};
+
+void on_groups(Listing listing, const service::Reply<service::GroupPage>& reply);
+
+void next_groups(Listing listing, GroupId from) {
+  const bool all = listing.node == 0 && listing.state.empty();
+  const size_t slice = all ? std::min<size_t>(listing.left, kSliceItems) : kSliceItems;
+  service::Service& service = listing.context.service;
+  service.list_groups(from, slice, [listing = std::move(listing)](const auto& reply) mutable {
+    on_groups(std::move(listing), reply);
+  });
 }
 
-void RestHandler::next_groups(std::unique_ptr<Listing> listing, GroupId from) {
-  const bool all = listing->node == 0 && listing->state.empty();
-  const size_t slice = all ? std::min(listing->left, kSliceItems) : kSliceItems;
-  service_.list_groups(
-      from, slice,
-      [this, listing = std::move(listing)](service::Reply<service::GroupPage> reply) mutable {
-        on_groups(std::move(listing), std::move(reply));
-      });
-}
-
-void RestHandler::on_groups(std::unique_ptr<Listing> listing,
-                            service::Reply<service::GroupPage> reply) {
-  http::Exchange& exchange = *listing->exchange;
+void on_groups(Listing listing, const service::Reply<service::GroupPage>& reply) {
+  http::Exchange& exchange = *listing.exchange;
   if (exchange.is_abandoned() || !reply.is_ok()) {
-    --listings_;
+    --listing.context.listings;
     if (exchange.is_abandoned()) return;
     add_position(exchange, reply.position);
-    fail(exchange, reply.error(), reply.position.leader);
-    return exchange.finish();
+    return send_error(exchange, reply.error(), reply.position.leader);
   }
   const service::GroupPage& page = reply.value();
   GroupId next;
   bool more = page.more;
   for (const service::GroupInfo& group : page.groups) {
-    if (listing->left == 0) {
+    if (listing.left == 0) {
       more = true;
       break;
     }
     next = GroupId(group.id.value + 1);
-    if (listing->node != 0 && !has_member(group, listing->node)) continue;
-    if (!listing->state.empty() && group.state != listing->state) continue;
-    --listing->left;
-    if (std::exchange(listing->any, true)) listing->text += ',';
-    listing->text += group_text(group);
-    listing->text.pop_back();  // Its line feed.
+    if (listing.node != 0 && !has_member(group, listing.node)) continue;
+    if (!listing.state.empty() && group.state != listing.state) continue;
+    --listing.left;
+    append_to_list(listing.text, group_text(group));
   }
-  listing->seen += page.groups.size();
-  if (more && listing->left > 0 && listing->seen < kSeenPerPageMax) {
+  listing.seen += page.groups.size();
+  if (more && listing.left > 0 && listing.seen < kSeenPerPageMax) {
     return next_groups(std::move(listing), next);
   }
-  --listings_;
-  listing->text += ']';
-  if (more) listing->text += ",\"next_page_token\":\"" + to_string(next) + "\"";
-  listing->text += "}\n";
-  fill_text(exchange, kJsonType, std::move(listing->text));
-  exchange.finish();
+  --listing.context.listings;
+  send_json(exchange, end_page(std::move(listing.text), more ? to_string(next) : ""));
 }
 
-void RestHandler::list_nodes(Call& call) {
-  size_t limit = 0;
+}  // namespace
+
+void new_group(Call& call) {
+  api::NewGroupBody request;
+  std::string wrong = api::parse_new_group_body(call.body, request);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  state_of(*call.exchange).group = request.group;
+  call.exchange->response.add_header("Multiraft-Group", request.group.value);
+  // Prepare the answer now, since it does not depend on the reply. An error will replace it.
+  call.exchange->response.text = new_group_text(request.group, request.nodes);
+  call.context.service.create_group(call.caller, request.group, std::move(request.nodes),
+                                    answer_with<on_done>(std::move(call.exchange)));
+}
+
+void remove_member(Call& call) {
+  NodeId node;
+  if (!api::parse_number(call.path.name, node.value) || !node || node.value > limits::kNodeIdMax) {
+    return send_error(*call.exchange,
+                      {StatusCode::kNotFound, "a node id is a number, 1 or more", {}});
+  }
+  call.exchange->response.text = removed_member_text(call.path.group, node);
+  call.context.service.remove_member(call.caller, call.path.group, node,
+                                     answer_with<on_done>(std::move(call.exchange)));
+}
+
+void transfer_leadership(Call& call) {
+  NodeId to;
+  if (std::string wrong = api::parse_leader_body(call.body, to); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  call.context.service.transfer_leadership(call.caller, call.path.group, to,
+                                           answer_with<on_v1_members>(std::move(call.exchange)));
+}
+
+void show_members(Call& call) {
+  call.context.service.group_info(call.path.group,
+                                  answer_with<on_members>(std::move(call.exchange)));
+}
+
+void show_v1_members(Call& call) {
+  call.context.service.group_info(call.path.group,
+                                  answer_with<on_v1_members>(std::move(call.exchange)));
+}
+
+void show_group(Call& call) {
+  if (ask_named_node(call, "/v1/groups/" + to_string(call.path.group))) return;
+  call.context.service.measure_group(call.path.group,
+                                     answer_with<on_group>(std::move(call.exchange)));
+}
+
+void show_cluster(Call& call) {
+  call.context.service.cluster_info(answer_with<on_cluster>(std::move(call.exchange)));
+}
+
+/// The token is the id at which the next page begins, so it works on every node, at any time.
+void list_groups(Call& call) {
+  Listing listing{call.context};
   uint64_t from = 0;
-  if (!take_list_query(*call.exchange, call.path.query, limit, from))
-    return call.exchange->finish();
-  service_.list_nodes([this, limit, from, exchange = std::move(call.exchange)](
-                          service::Reply<std::vector<service::NodeInfo>> reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok()) {
-      fail(*exchange, reply.error(), reply.position.leader);
-      return exchange->finish();
+  if (const auto problem = take_list_query(call, listing.left, from)) {
+    return send_problem(*call.exchange, *problem);
+  }
+  std::string wrong = call.query.take_number("node", 1, limits::kNodeIdMax, listing.node);
+  if (const std::string* state = call.query.find("state")) {
+    listing.state = *state;
+    if (*state != "ok" && *state != "leaderless" && *state != "under_replicated") {
+      wrong = "\"state\" must be ok, leaderless or under_replicated";
     }
+  }
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  ++call.context.listings;
+  listing.exchange = std::move(call.exchange);
+  next_groups(std::move(listing), GroupId(from));
+}
+
+void list_nodes(Call& call) {
+  uint64_t limit = 0;
+  uint64_t from = 0;
+  if (const auto problem = take_list_query(call, limit, from)) {
+    return send_problem(*call.exchange, *problem);
+  }
+  const auto page_of = [limit, from](const std::vector<service::NodeInfo>& nodes) {
     std::string text = "{\"nodes\":[";
-    size_t taken = 0;
-    std::string next;
-    for (const service::NodeInfo& node : reply.value()) {
+    uint64_t taken = 0;
+    for (const service::NodeInfo& node : nodes) {
       if (node.id.value < from) continue;
-      if (taken == limit) {
-        next = to_string(node.id);
-        break;
-      }
-      if (taken++ > 0) text += ',';
-      text += node_text(node);
-      text.pop_back();  // Its line feed.
+      if (taken++ == limit) return end_page(std::move(text), to_string(node.id));
+      append_to_list(text, node_text(node));
     }
-    text += ']';
-    if (!next.empty()) text += ",\"next_page_token\":\"" + next + "\"";
-    text += "}\n";
-    fill_text(*exchange, kJsonType, std::move(text));
-    exchange->finish();
-  });
+    return end_page(std::move(text));
+  };
+  call.context.service.list_nodes(json_if_ok(std::move(call.exchange), page_of));
 }
 
-void RestHandler::openapi(Call& call) {
-  fill_charged_text(*call.exchange, kJsonType, openapi_text(config_.version));
+void show_openapi(Call& call) {
+  fill_charged_text(*call.exchange, kJsonType, openapi_text(call.context.options.version));
   call.exchange->finish();
 }
 
-void RestHandler::live(Call& call) {
-  fill_text(*call.exchange, kTextType, "ok\n");
-  call.exchange->finish();
-}
+void probe_live(Call& call) { send_text(*call.exchange, kTextType, "ok\n"); }
 
 /// "?verbose" returns one line per check, whatever the result is.
-void RestHandler::ready(Call& call) {
+void probe_ready(Call& call) {
   http::Exchange& exchange = *call.exchange;
-  std::string_view query = call.path.query;
-  std::vector<service::ReadinessCheck> checks = service_.readiness();
-  if (draining_) checks.push_back({"draining", false, "the node is about to stop"});
-  bool verbose = false;
-  http::QueryParameter parameter;
-  while (http::next_parameter(query, parameter)) verbose |= parameter.name == "verbose";
+  std::vector<service::ReadinessCheck> checks = call.context.service.readiness();
+  if (call.context.draining) checks.push_back({"draining", false, "the node is about to stop"});
 
   bool all_ok = true;
   std::string lines;
@@ -283,7 +237,7 @@ void RestHandler::ready(Call& call) {
     all_ok = false;
     failed += (failed.empty() ? "" : "; ") + check.name + ": " + check.detail;
   }
-  if (verbose) {
+  if (http::has_parameter(call.path.query, "verbose")) {
     fill_text(exchange, kTextType, lines + (all_ok ? "ready\n" : "not ready\n"));
     if (!all_ok) exchange.response.status = 503;
   } else if (all_ok) {
@@ -295,14 +249,10 @@ void RestHandler::ready(Call& call) {
   exchange.finish();
 }
 
-void RestHandler::metrics(Call& call) {
-  service_.metrics([this, exchange = std::move(call.exchange)](std::string text) {
+void show_metrics(Call& call) {
+  call.context.service.metrics([exchange = std::move(call.exchange)](std::string text) {
     if (exchange->is_abandoned()) return;
-    text += http::AccessStats::render(config_.all_stats);
-    text += forwarding_metrics(config_.all_routers, config_.all_forwarders);
-    text += insecure_requests_metric(config_.all_insecure);
-    fill_text(*exchange, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
-    exchange->finish();
+    send_text(*exchange, kMetricsType, std::move(text) + context_of(*exchange).http_metrics());
   });
 }
 

@@ -1,10 +1,9 @@
-// The part of RestHandler that serves the files of the console (console/README.md). They hold no
-// data, so anybody may load them.
+// Serves the files of the console (console/README.md). They hold no data, so anybody may load them.
 
 #include <array>
 #include <string_view>
 
-#include "rest/rest_handler.h"
+#include "rest/handlers.h"
 #include "security/policy.h"
 
 namespace multiraft::embedded {
@@ -45,15 +44,14 @@ std::string console_is_missing(bool is_wanted) {
 
 }  // namespace
 
-void RestHandler::console(Call& call) {
-  if (std::string why = console_is_missing(config_.console); !why.empty()) {
-    return refuse_with(*call.exchange, api::no_such_path(std::move(why)));
+void serve_console(Call& call) {
+  if (std::string why = console_is_missing(call.context.options.console); !why.empty()) {
+    return send_problem(*call.exchange, api::no_such_path(std::move(why)));
   }
   if (call.path.name == "mode.txt") {
     // So that the page asks for a token at once, and not after a request has been refused.
-    const bool is_strict = config_.security && config_.security->mode() == security::Mode::kStrict;
-    fill_text(*call.exchange, kTextType, is_strict ? "strict" : "open");
-    return call.exchange->finish();
+    const bool is_strict = call.context.security_mode() == security::Mode::kStrict;
+    return send_text(*call.exchange, kTextType, is_strict ? "strict" : "open");
   }
   for (const ConsoleFile& file : kConsoleFiles) {
     if (file.name != call.path.name) continue;
@@ -63,16 +61,16 @@ void RestHandler::console(Call& call) {
     response.tail = file.contents();
     return call.exchange->finish();
   }
-  refuse_with(*call.exchange, api::no_such_path("the console is at /console/"));
+  send_problem(*call.exchange, api::no_such_path("the console is at /console/"));
 }
 
-void RestHandler::to_console(Call& call) {
+void to_console(Call& call) {
   const bool is_browser = call.head.accept.find("text/html") != std::string_view::npos;
   if (call.path.route->path == "/" &&
-      (!is_browser || !console_is_missing(config_.console).empty())) {
-    return refuse_with(*call.exchange,
-                       api::no_such_path("there is no such path; data is at /v1/kv/{key}, and at "
-                                         "/{group}/{key} with a number for the group"));
+      (!is_browser || !console_is_missing(call.context.options.console).empty())) {
+    return send_problem(*call.exchange,
+                        api::no_such_path("there is no such path; data is at /v1/kv/{key}, and at "
+                                          "/{group}/{key} with a number for the group"));
   }
   call.exchange->response.status = 302;
   // Relative, so that it also works below the path of a proxy.

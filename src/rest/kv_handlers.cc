@@ -1,11 +1,11 @@
-// The part of RestHandler that reads and writes keys.
+// Reads and writes single keys: the original interface, and what /v1 shares with it.
 
 #include "base/coverage.h"
 #include "base/reuse.h"
 #include "http/uri.h"
 #include "kv/command.h"
 #include "rest/etag.h"
-#include "rest/rest_handler.h"
+#include "rest/handlers.h"
 
 namespace multiraft::rest {
 namespace {
@@ -13,17 +13,29 @@ namespace {
 /// Larger buffers are freed instead of being kept for the next request.
 constexpr size_t kKeptBytesMax = 64 * limits::kKiB;
 
-}  // namespace
-
-bool RestHandler::hold(http::Exchange& exchange, size_t bytes) {
-  if (exchange.hold(bytes)) return true;
-  MR_COVERAGE("write refused for the bytes that wait");
-  fill_problem(exchange, api::overloaded("too many bytes of writes and answers are being held"));
-  return false;
+void on_read(http::Exchange& exchange, const service::ReadAnswer& answer) {
+  const RequestState& state = state_of(exchange);
+  if (!state.if_match.empty() || !state.if_none_match.empty()) {
+    const std::string etag = etag_of(answer.revision);
+    const bool holds = answer.value && !lists_etag(state.if_none_match, etag, /*weak=*/true) &&
+                       (state.if_match.empty() || lists_etag(state.if_match, etag, /*weak=*/false));
+    if (!holds) return on_read_v1(exchange, answer);  // 304, 404 or 412.
+  }
+  if (!answer.value) return fill_problem(exchange, api::no_such_key());
+  http::Response& response = exchange.response;
+  response.status = 200;
+  response.content_type = kTextType;
+  // Browsers must not interpret a value as a page.
+  response.headers.append("X-Content-Type-Options: nosniff\r\n");
+  response.value = *answer.value;
+  response.charge = answer.charge;
+  response.tail = "\n";
 }
 
+}  // namespace
+
 /// Checks whether the client must see the result of the command as an error.
-bool RestHandler::was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
+bool was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
   if (outcome.replayed) exchange.response.headers.append("Idempotency-Replayed: true\r\n");
   switch (outcome.code) {
     case kv::ResultCode::kApplied:
@@ -61,74 +73,57 @@ bool RestHandler::was_written(http::Exchange& exchange, const kv::Outcome& outco
   return false;
 }
 
-void RestHandler::put_json(Call& call) {
-  std::string wrong = api::parse_put_body(call.body, put_);
+void put_json(Call& call) {
+  api::PutBody& put = call.context.put;
+  std::string wrong = api::parse_put_body(call.body, put);
   if (!wrong.empty()) {
-    refuse_with(*call.exchange, std::move(wrong));
-  } else if (put_.key.empty()) {
-    refuse_with(*call.exchange, api::empty_key());
-  } else if (!kv::valid_key(put_.key)) {
-    refuse_with(*call.exchange, api::key_too_large());
-  } else if (!kv::valid_value(put_.value)) {
-    refuse_with(*call.exchange, api::value_too_large());
+    send_problem(*call.exchange, std::move(wrong));
+  } else if (put.key.empty()) {
+    send_problem(*call.exchange, api::empty_key());
+  } else if (!kv::valid_key(put.key)) {
+    send_problem(*call.exchange, api::key_too_large());
+  } else if (!kv::valid_value(put.value)) {
+    send_problem(*call.exchange, api::value_too_large());
   } else {
-    write_key(call, put_.key, put_.value);
+    write_key(call, put.key, put.value);
   }
-  clear_for_reuse(put_.key, kKeptBytesMax);
-  clear_for_reuse(put_.value, kKeptBytesMax);
+  clear_for_reuse(put.key, kKeptBytesMax);
+  clear_for_reuse(put.value, kKeptBytesMax);
 }
 
-bool RestHandler::take_key(Call& call) {
-  key_.clear();
+bool take_key(Call& call) {
+  std::string& key = call.context.key;
+  key.clear();
   std::string wrong;
-  if (!http::percent_decode(call.path.name, key_)) {
+  if (!http::percent_decode(call.path.name, key)) {
     wrong = "a % in the path is not followed by two hex digits; write a percent sign as %25";
   } else if (call.query.find("key_base64") != nullptr) {
     // Clients and proxies remove the keys "." and ".." from a path, even if they are encoded.
     std::optional<std::string> given;
-    wrong = key_.empty() ? call.query.take_bytes("key", given)
-                         : "give the key in the path or as \"key_base64\", not both";
-    key_ = std::move(given).value_or("");
+    wrong = key.empty() ? call.query.take_bytes("key", given)
+                        : "give the key in the path or as \"key_base64\", not both";
+    key = std::move(given).value_or("");
   }
   if (!wrong.empty()) {
-    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
+    send_problem(*call.exchange, std::move(wrong));
     return false;
   }
-  if (kv::valid_key(key_)) return true;
-  fill_problem(*call.exchange, key_.empty() ? api::empty_key() : api::key_too_large());
+  if (kv::valid_key(key)) return true;
+  send_problem(*call.exchange, key.empty() ? api::empty_key() : api::key_too_large());
   return false;
 }
 
-void RestHandler::key(Call& call) {
-  if (!take_key(call)) return call.exchange->finish();
-  if (call.head.method == http::Method::kDelete) return write_key(call, key_, {});
+void original_key(Call& call) {
+  if (!take_key(call)) return;
+  if (call.head.method == http::Method::kDelete) return write_key(call, call.context.key, {});
   service::ReadOptions options;
   if (!begin_read(call, options)) return;
-  service_.read(call.caller, call.path.group, key_, options,
-                answer<&RestHandler::on_read, service::ReadAnswer>(std::move(call.exchange)));
+  call.context.service.read(call.caller, call.path.group, call.context.key, options,
+                            answer_with<on_read>(std::move(call.exchange)));
 }
 
-void RestHandler::on_written(http::Exchange& exchange, const service::WriteAnswer& answer) {
+void on_written(http::Exchange& exchange, const service::WriteAnswer& answer) {
   if (was_written(exchange, answer.outcome)) exchange.response.status = 204;
-}
-
-void RestHandler::on_read(http::Exchange& exchange, const service::ReadAnswer& answer) {
-  const RequestState& state = state_of(exchange);
-  if (!state.if_match.empty() || !state.if_none_match.empty()) {
-    const std::string etag = etag_of(answer.revision);
-    const bool holds = answer.value && !lists_etag(state.if_none_match, etag, /*weak=*/true) &&
-                       (state.if_match.empty() || lists_etag(state.if_match, etag, /*weak=*/false));
-    if (!holds) return on_read_v1(exchange, answer);  // 304, 404 or 412.
-  }
-  if (!answer.value) return fill_problem(exchange, api::no_such_key());
-  http::Response& response = exchange.response;
-  response.status = 200;
-  response.content_type = kTextType;
-  // Browsers must not interpret a value as a page.
-  response.headers.append("X-Content-Type-Options: nosniff\r\n");
-  response.value = *answer.value;
-  response.charge = answer.charge;
-  response.tail = "\n";
 }
 
 }  // namespace multiraft::rest

@@ -134,6 +134,17 @@ json::object group_json(const service::GroupInfo& group) {
 
 }  // namespace
 
+void append_to_list(std::string& text, std::string_view item) {
+  if (text.back() != '[') text += ',';
+  text += item.substr(0, item.size() - (item.ends_with('\n') ? 1 : 0));
+}
+
+std::string end_page(std::string text, std::string_view token) {
+  text += ']';
+  if (!token.empty()) text.append(",\"next_page_token\":\"").append(token) += '"';
+  return std::move(text) + "}\n";
+}
+
 std::string members_text(const std::vector<service::MemberInfo>& members) {
   json::array list;
   for (const service::MemberInfo& member : members) {

@@ -8,6 +8,11 @@
 
 namespace multiraft::rest {
 
+/// Appends an item to a text that ends within a JSON list. Drops the item's line feed.
+void append_to_list(std::string& text, std::string_view item);
+/// Ends that list and its object. `token` is that of the next page; may be empty.
+std::string end_page(std::string text, std::string_view token = {});
+
 /// [{"id":1,"addr":":8080","type":"voter","leader":true}, ...]: the original interface. "leader" is
 /// only present if it is true.
 std::string members_text(const std::vector<service::MemberInfo>& members);

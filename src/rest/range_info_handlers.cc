@@ -1,17 +1,18 @@
-// The part of RestHandler that describes ranges: their borders, members and leaders.
+// Describes ranges: their borders, members and leaders.
 
 #include <algorithm>
 #include <set>
 #include <utility>
 
+#include "api/placement_json.h"
 #include "api/text.h"
 #include "api/transaction_body.h"
 #include "base/limits.h"
 #include "keyspace/txn/transactions.h"
 #include "kv/txn/step.h"
+#include "rest/handlers.h"
 #include "rest/key_bounds.h"
 #include "rest/listing.h"
-#include "rest/rest_handler.h"
 
 namespace multiraft::rest {
 namespace {
@@ -24,9 +25,8 @@ constexpr uint64_t kRangesPageMax = 1'000;
 class RangeList : public std::enable_shared_from_this<RangeList> {
  public:
   /// `token` is that of the next page; may be empty.
-  RangeList(service::Service& service, http::ExchangePtr exchange,
-            std::vector<service::KeyRange> ranges, std::string token)
-      : service_(service),
+  RangeList(http::ExchangePtr exchange, std::vector<service::KeyRange> ranges, std::string token)
+      : service_(context_of(*exchange).service),
         exchange_(std::move(exchange)),
         ranges_(std::move(ranges)),
         token_(std::move(token)) {}
@@ -45,7 +45,7 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   }
   void next() {
     if (exchange_->is_abandoned()) return;
-    if (described_ == ranges_.size()) return finish();
+    if (described_ == ranges_.size()) return send_json(*exchange_, end_page(text_, token_));
     service_.group_info(
         ranges_[described_].id,
         [self = shared_from_this()](const service::Reply<service::GroupInfo>& reply) {
@@ -80,15 +80,8 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
         });
   }
   void add(const service::GroupInfo& group, const service::RangeStats* stats) {
-    if (text_.back() != '[') text_ += ',';
-    text_ += range_text(ranges_[described_++], group, stats);
+    append_to_list(text_, range_text(ranges_[described_++], group, stats));
     next();
-  }
-  void finish() {
-    text_ += ']';
-    if (!token_.empty()) text_ += ",\"next_page_token\":\"" + token_ + "\"";
-    fill_text(*exchange_, kJsonType, text_ + "}\n");
-    exchange_->finish();
   }
 
   service::Service& service_;
@@ -130,40 +123,59 @@ std::string with_locks(std::string text, const keyspace::LockReport& locks) {
   return text + "]}}";
 }
 
+/// Answers with `object`, the JSON of a range, and adds what placement says about the range.
+void explain_range(Context& context, http::ExchangePtr exchange, GroupId range,
+                   std::string object) {
+  auto done = [exchange = std::move(exchange), text = std::move(object)](
+                  const service::Reply<service::PlacementStatus>& reply) mutable {
+    if (exchange->is_abandoned()) return;
+    // The range can be shown even if group 0 has no leader.
+    if (!reply.is_ok() || reply.value().rule.empty()) return send_json(*exchange, text + "\n");
+    text.back() = ',';
+    if (const uint64_t id = reply.value().operation) {
+      text += "\"operation\":\"" + std::to_string(id) + "\",";
+    }
+    send_json(*exchange,
+              text + "\"placement\":" + api::range_placement_text(reply.value()) + "}\n");
+  };
+  context.admin.explain_placement(range, std::move(done));
+}
+
 }  // namespace
 
-void RestHandler::split_ranges(Call& call) {
+void split_ranges(Call& call) {
   std::vector<std::string> keys;
   uint32_t sticky_seconds = 0;
   if (std::string wrong = api::parse_keys_body(call.body, keys, &sticky_seconds); !wrong.empty()) {
-    return refuse_with(*call.exchange, std::move(wrong));
+    return send_problem(*call.exchange, std::move(wrong));
   }
   keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
-  auto done = [this, exchange = std::move(call.exchange)](
+  auto done = [&timer = call.context.forwarder, exchange = std::move(call.exchange)](
                   const keyspace::Routed<std::vector<service::KeyRange>>& reply) mutable {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok()) {
-      return refuse_with(*exchange, api::status_problem(reply.error(), reply.error().leader, true));
+      return send_problem(*exchange,
+                          api::status_problem(reply.error(), reply.error().leader, true));
     }
-    std::make_shared<RangeList>(service_, std::move(exchange), reply.value(), std::string())
-        ->start_awaiting_leaders(forwarder_);
+    std::make_shared<RangeList>(std::move(exchange), reply.value(), std::string())
+        ->start_awaiting_leaders(timer);
   };
-  router_.split(call.caller, std::move(keys), sticky_seconds, std::move(done),
-                std::move(is_abandoned));
+  call.context.router.split(call.caller, std::move(keys), sticky_seconds, std::move(done),
+                            std::move(is_abandoned));
 }
 
-void RestHandler::cut_ranges(Call& call) {
-  router_.cut(call.caller, [exchange = std::move(call.exchange)](
-                               const keyspace::Routed<std::vector<kv::RangeCut>>& reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok())
-      return refuse_with(*exchange, api::status_problem(reply.error(), NodeId(), true));
-    fill_text(*exchange, kJsonType, cut_text(reply.value()));
-    exchange->finish();
-  });
+void cut_ranges(Call& call) {
+  call.context.router.cut(
+      call.caller, [exchange = std::move(call.exchange)](
+                       const keyspace::Routed<std::vector<kv::RangeCut>>& reply) mutable {
+        if (exchange->is_abandoned()) return;
+        if (!reply.is_ok())
+          return send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
+        send_json(*exchange, cut_text(reply.value()));
+      });
 }
 
-void RestHandler::list_ranges(Call& call) {
+void list_ranges(Call& call) {
   std::optional<std::string> key;
   std::optional<std::string> start;
   uint64_t limit = kRangesPageDefault;
@@ -180,76 +192,73 @@ void RestHandler::list_ranges(Call& call) {
   if (wrong.empty() && key && (start || call.query.find("page_token") != nullptr)) {
     wrong = "\"key\" names a single range and cannot be combined with \"page_token\" or \"start\"";
   }
-  if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   std::vector<service::KeyRange> ranges;
   std::string token;
   if (key) {
     // From the index without hints, like the other lists.
-    ranges = service_.ranges().list(*key, 1);
+    ranges = call.context.service.ranges().list(*key, 1);
     std::erase_if(ranges, [&key](const service::KeyRange& range) { return !range.contains(*key); });
   } else {
-    ranges = service_.ranges().list(bounds.start, static_cast<size_t>(limit));
+    ranges = call.context.service.ranges().list(bounds.start, static_cast<size_t>(limit));
     if (ranges.size() == limit && !ranges.back().end.empty()) {
       token = page_token(ranges.back().end, false);
     }
   }
-  std::make_shared<RangeList>(service_, std::move(call.exchange), std::move(ranges),
-                              std::move(token))
+  std::make_shared<RangeList>(std::move(call.exchange), std::move(ranges), std::move(token))
       ->start_with_stats(NodeId(node));
 }
 
-void RestHandler::show_range(Call& call) {
-  const std::optional<service::KeyRange> range = service_.ranges().get(call.path.group);
+void show_range(Call& call) {
+  const std::optional<service::KeyRange> range = call.context.service.ranges().get(call.path.group);
   if (!range) {
-    return refuse_with(*call.exchange,
-                       api::status_problem({StatusCode::kNoSuchGroup,
-                                            "there is no range " + to_string(call.path.group) +
-                                                ": GET /v1/ranges lists the ranges",
-                                            {}},
-                                           NodeId(), true));
+    return send_problem(*call.exchange,
+                        api::status_problem({StatusCode::kNoSuchGroup,
+                                             "there is no range " + to_string(call.path.group) +
+                                                 ": GET /v1/ranges lists the ranges",
+                                             {}},
+                                            NodeId(), true));
   }
-  service_.group_info(
-      call.path.group, [this, range, caller = call.caller, exchange = std::move(call.exchange)](
-                           const service::Reply<service::GroupInfo>& reply) mutable {
+  call.context.service.group_info(
+      call.path.group,
+      [&context = call.context, range, caller = call.caller, exchange = std::move(call.exchange)](
+          const service::Reply<service::GroupInfo>& reply) mutable {
         if (exchange->is_abandoned()) return;
-        if (!reply.is_ok()) {
-          fail(*exchange, reply.error(), reply.position.leader);
-          return exchange->finish();
-        }
-        auto show = [this, range, caller, group = reply.value(), exchange = std::move(exchange)](
-                        const Result<service::RangeStats>& stats) mutable {
+        if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.position.leader);
+        auto show = [&context, range, caller, group = reply.value(),
+                     exchange =
+                         std::move(exchange)](const Result<service::RangeStats>& stats) mutable {
           if (exchange->is_abandoned()) return;
           std::string text = range_text(*range, group, stats ? &*stats : nullptr);
           if (!group.leader)
-            return admin_.explain_range(std::move(exchange), range->id, std::move(text));
-          router_.locks(
+            return explain_range(context, std::move(exchange), range->id, std::move(text));
+          context.router.locks(
               caller, range->id, group.leader,
-              [this, id = range->id, text = std::move(text),
+              [&context, id = range->id, text = std::move(text),
                exchange = std::move(exchange)](const Result<keyspace::LockReport>& locks) mutable {
                 if (locks && locks->count > 0) text = with_locks(std::move(text), *locks);
-                admin_.explain_range(std::move(exchange), id, std::move(text));
+                explain_range(context, std::move(exchange), id, std::move(text));
               });
         };
         if (!reply.value().leader) return show(Status(StatusCode::kNotFound, "no leader"));
-        service_.range_stats(range->id, reply.value().leader, std::move(show));
+        context.service.range_stats(range->id, reply.value().leader, std::move(show));
       });
 }
 
-void RestHandler::look_up_ranges(Call& call) {
+void look_up_ranges(Call& call) {
   std::vector<std::string> keys;
   if (std::string wrong = api::parse_keys_body(call.body, keys); !wrong.empty()) {
-    return refuse_with(*call.exchange, std::move(wrong));
+    return send_problem(*call.exchange, std::move(wrong));
   }
   std::sort(keys.begin(), keys.end());
   std::vector<service::KeyRange> ranges;
   for (const std::string& key : keys) {
     if (!ranges.empty() && ranges.back().contains(key)) continue;
-    std::optional<service::KeyRange> range = service_.ranges().find(key);
-    if (!range) return refuse_with(*call.exchange, api::no_owner());
+    std::optional<service::KeyRange> range = call.context.service.ranges().find(key);
+    if (!range) return send_problem(*call.exchange, api::no_owner());
     ranges.push_back(std::move(*range));
   }
-  std::make_shared<RangeList>(service_, std::move(call.exchange), std::move(ranges), std::string())
-      ->next();
+  std::make_shared<RangeList>(std::move(call.exchange), std::move(ranges), std::string())->next();
 }
 
 }  // namespace multiraft::rest

@@ -1,4 +1,4 @@
-#include "rest/recovery_handler.h"
+// Backups of groups, and the way back.
 
 #include <memory>
 #include <string>
@@ -11,9 +11,8 @@
 #include "base/coverage.h"
 #include "http/body_stream.h"
 #include "kv/command.h"
-#include "rest/change_options.h"
+#include "rest/handlers.h"
 #include "rest/operation_text.h"
-#include "rest/request_state.h"
 #include "rest/stream_relay.h"
 
 namespace multiraft::rest {
@@ -54,35 +53,26 @@ class BackupStream final : public http::BodyStream {
 
 }  // namespace
 
-void RecoveryHandler::fail(http::Exchange& exchange, const service::Error& error,
-                           NodeId leader) const {
-  fail_(exchange, error, leader);
-  exchange.finish();
-}
-
-void RecoveryHandler::backup(Call& call) {
+void send_backup(Call& call) {
   service::KeptView view;
   std::string wrong = call.query.take_number("view", 1, UINT64_MAX, view.number);
   if (wrong.empty())
     wrong = call.query.take_number("keeper", 1, limits::kNodeIdMax, view.node.value);
   if (wrong.empty() && (view.number == 0) != !view.node)
     wrong = "give both \"view\" and \"keeper\", as POST /v1/ranges/cut names them";
-  if (!wrong.empty()) {
-    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
-    return call.exchange->finish();
-  }
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   // The exchange owns the stream that owns the backup, so it is there whenever that wakes it.
   Task wake = [stream = &*call.exchange] { stream->resume(); };
-  admin_.backup(
+  call.context.admin.backup(
       call.caller, call.path.group, view, std::move(wake),
-      [this, group = call.path.group,
+      [&forwarder = call.context.forwarder, group = call.path.group,
        exchange = std::move(call.exchange)](service::Reply<service::BackupAnswer> reply) mutable {
         if (exchange->is_abandoned()) return;
         if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
             state_of(*exchange).forward) {
-          return relay_stream(forwarder_, std::move(exchange), reply.error().members);
+          return relay_stream(forwarder, std::move(exchange), reply.error().members);
         }
-        if (!reply.is_ok()) return fail(*exchange, reply.error(), reply.position.leader);
+        if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.position.leader);
         auto& answer = std::get<service::BackupAnswer>(reply.result);
         http::Response& response = exchange->response;
         response.content_type = "application/octet-stream";
@@ -95,72 +85,55 @@ void RecoveryHandler::backup(Call& call) {
       });
 }
 
-void RecoveryHandler::load(Call& call) {
+void load_backup(Call& call) {
   kv::CommandView command;
   if (!kv::is_load(call.body) ||
       kv::decode_command(call.body, command) != kv::ResultCode::kApplied) {
-    fill_problem(*call.exchange,
-                 api::bad_request("the body is no piece of a backup, as multiraftctl "
-                                  "backup restore sends them"));
-    return call.exchange->finish();
+    return send_problem(
+        *call.exchange,
+        "the body is no piece of a backup, as multiraftctl backup restore sends them");
   }
   SharedBytes bytes = SharedBytes::copy_of(call.body);
   if (!call.exchange->hold(bytes.size())) {
-    fill_problem(*call.exchange, api::overloaded("too many bytes of requests wait"));
-    return call.exchange->finish();
+    return send_problem(*call.exchange, api::overloaded("too many bytes of requests wait"));
   }
-  service_.write(call.caller, call.path.group, std::move(bytes),
-                 [this, exchange = std::move(call.exchange)](
-                     const service::Reply<service::WriteAnswer>& reply) mutable {
-                   if (exchange->is_abandoned()) return;
-                   if (reply.is_ok()) {
-                     exchange->response.status = 204;
-                     return exchange->finish();
-                   }
-                   if (forward_if_elsewhere(exchange, reply.error())) return;
-                   service::Error error = reply.error();
-                   // To come again would not help: the keys are in another range now.
-                   if (error.reason == service::kRangeMoved) {
-                     MR_COVERAGE("rest: a piece of a backup meets a range that has divided");
-                     error.code = StatusCode::kConflict;
-                   }
-                   fail(*exchange, error, reply.position.leader);
-                 });
+  call.context.service.write(
+      call.caller, call.path.group, std::move(bytes),
+      [exchange =
+           std::move(call.exchange)](const service::Reply<service::WriteAnswer>& reply) mutable {
+        if (exchange->is_abandoned()) return;
+        if (reply.is_ok()) return send_no_content(*exchange);
+        if (forward_if_elsewhere(exchange, reply.error())) return;
+        service::Error error = reply.error();
+        // To come again would not help: the keys are in another range now.
+        if (error.reason == service::kRangeMoved) {
+          MR_COVERAGE("rest: a piece of a backup meets a range that has divided");
+          error.code = StatusCode::kConflict;
+        }
+        send_error(*exchange, error, reply.position.leader);
+      });
 }
 
-void RecoveryHandler::recover(Call& call) {
+void recover_groups(Call& call) {
   service::RecoveryRequest request;
   std::string wrong = take_wait(call.query, request.wait_ns);
   if (wrong.empty()) wrong = api::parse_recovery_body(call.body, request);
-  if (!wrong.empty()) {
-    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
-    return call.exchange->finish();
-  }
-  const bool dry_run = request.dry_run;
-  admin_.recover(call.caller, std::move(request),
-                 [this, dry_run, exchange = std::move(call.exchange)](
-                     const service::Reply<service::RecoveryAnswer>& reply) mutable {
-                   if (exchange->is_abandoned()) return;
-                   if (!reply.is_ok()) return fail(*exchange, reply.error(), {});
-                   fill_text(*exchange, kJsonType, recovery_text(reply.value(), dry_run));
-                   exchange->finish();
-                 });
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  const auto text_of = [dry_run = request.dry_run](const service::RecoveryAnswer& answer) {
+    return recovery_text(answer, dry_run);
+  };
+  call.context.admin.recover(call.caller, std::move(request),
+                             json_if_ok(std::move(call.exchange), text_of));
 }
 
-void RecoveryHandler::rebuild_registry(Call& call) {
+void rebuild_registry(Call& call) {
   bool dry_run = false;
   if (std::string wrong = api::parse_rebuild_body(call.body, dry_run); !wrong.empty()) {
-    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
-    return call.exchange->finish();
+    return send_problem(*call.exchange, std::move(wrong));
   }
-  admin_.rebuild_registry(call.caller, dry_run,
-                          [this, dry_run, exchange = std::move(call.exchange)](
-                              const service::Reply<service::RebuildAnswer>& reply) mutable {
-                            if (exchange->is_abandoned()) return;
-                            if (!reply.is_ok()) return fail(*exchange, reply.error(), {});
-                            fill_text(*exchange, kJsonType, rebuild_text(reply.value(), dry_run));
-                            exchange->finish();
-                          });
+  const auto text_of = [dry_run](const auto& answer) { return rebuild_text(answer, dry_run); };
+  call.context.admin.rebuild_registry(call.caller, dry_run,
+                                      json_if_ok(std::move(call.exchange), text_of));
 }
 
 }  // namespace multiraft::rest

@@ -1,14 +1,13 @@
-#include "rest/report_handler.h"
+// Requests about the state of the cluster: health, events, and metrics of each group.
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <utility>
 
-#include "api/problem.h"
 #include "api/text.h"
 #include "http/body_stream.h"
-#include "rest/request_state.h"
+#include "rest/handlers.h"
 #include "rest/watch/event_streams.h"
 
 namespace multiraft::rest {
@@ -65,11 +64,9 @@ class EventStream final : public http::BodyStream {
 };
 
 std::string health_text(const service::Health& health) {
-  json::array reasons;
-  for (const std::string& reason : health.reasons) reasons.emplace_back(reason);
   const json::object out{
       {"status", health.status},
-      {"reasons", std::move(reasons)},
+      {"reasons", json::array(health.reasons.begin(), health.reasons.end())},
       {"groups",
        {{"total", health.groups},
         {"leaderless", health.leaderless},
@@ -86,19 +83,18 @@ std::string health_text(const service::Health& health) {
 
 }  // namespace
 
-void ReportHandler::health(Call& call) {
-  admin_.health([this, exchange = std::move(call.exchange)](service::Health health) {
+void show_health(Call& call) {
+  call.context.admin.health([exchange = std::move(call.exchange)](service::Health health) {
     if (exchange->is_abandoned()) return;
-    if (process_problems_) {
-      for (std::string& problem : process_problems_()) health.reasons.push_back(std::move(problem));
+    if (const auto& problems = context_of(*exchange).options.process_problems) {
+      for (std::string& problem : problems()) health.reasons.push_back(std::move(problem));
       if (health.status == "ok" && !health.reasons.empty()) health.status = "degraded";
     }
-    fill_text(*exchange, kJsonType, health_text(health));
-    exchange->finish();
+    send_json(*exchange, health_text(health));
   });
 }
 
-void ReportHandler::events(Call& call) {
+void list_events(Call& call) {
   uint64_t since = 0;
   uint64_t limit = kEventsDefault;
   std::string wrong = call.query.take_number("since", 0, UINT64_MAX, since);
@@ -107,31 +103,26 @@ void ReportHandler::events(Call& call) {
       !api::parse_number(call.head.last_event_id, since)) {
     wrong = "Last-Event-ID is not the id of an event";
   }
-  if (!wrong.empty()) {
-    fill_problem(*call.exchange, api::bad_request(std::move(wrong)));
-    return call.exchange->finish();
-  }
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   if (call.head.accept.find("text/event-stream") != std::string_view::npos) {
     // The exchange owns the stream, which owns the watch: so the exchange still exists here.
     Task wake = [stream = &*call.exchange] { stream->resume(); };
-    send_events(call.exchange->response,
-                std::make_unique<EventStream>(admin_.watch_events(since, std::move(wake))));
+    send_events(
+        call.exchange->response,
+        std::make_unique<EventStream>(call.context.admin.watch_events(since, std::move(wake))));
     return call.exchange->finish();
   }
   json::array list;
-  for (const env::KeptEvent& event : admin_.events(since, static_cast<size_t>(limit))) {
+  for (const env::KeptEvent& event : call.context.admin.events(since, static_cast<size_t>(limit))) {
     list.push_back(event_json(event));
   }
-  fill_text(*call.exchange, kJsonType,
-            json::serialize(json::object{{"events", std::move(list)}}) + "\n");
-  call.exchange->finish();
+  send_json(*call.exchange, json::serialize(json::object{{"events", std::move(list)}}) + "\n");
 }
 
-void ReportHandler::group_metrics(Call& call) {
-  admin_.group_metrics([exchange = std::move(call.exchange)](std::string text) {
+void show_group_metrics(Call& call) {
+  call.context.admin.group_metrics([exchange = std::move(call.exchange)](std::string text) {
     if (exchange->is_abandoned()) return;
-    fill_text(*exchange, "text/plain; version=0.0.4; charset=utf-8", std::move(text));
-    exchange->finish();
+    send_text(*exchange, kMetricsType, std::move(text));
   });
 }
 

@@ -33,6 +33,7 @@ void RequestState::clear() {
   group.reset();
   term = {};
   failures = nullptr;
+  context = nullptr;
   clear_for_reuse(if_match, http::kReusedTextBytesMax);
   clear_for_reuse(if_none_match, http::kReusedTextBytesMax);
   wants_json = false;
@@ -40,7 +41,6 @@ void RequestState::clear() {
   clear_for_reuse(key, http::kReusedTextBytesMax);
   scan = {};
   forward.reset();
-  send_on = nullptr;
   audit = nullptr;
   is_admitted = false;
   forwarded_for.clear();
@@ -52,19 +52,18 @@ RequestState& state_of(http::Exchange& exchange) {
   return static_cast<RequestState&>(*exchange.state);
 }
 
-bool forward_if_elsewhere(http::ExchangePtr& exchange, const service::Error& error) {
-  const SendOn* send_on = state_of(*exchange).send_on;
-  if (error.code != StatusCode::kWrongNode || send_on == nullptr) return false;
-  (*send_on)(std::move(exchange), error);
-  return true;
-}
-
 void add_position(http::Exchange& exchange, const service::Position& position) {
   http::Response& response = exchange.response;
   state_of(exchange).term = position.term;
   if (position.term) response.add_header("Multiraft-Term", position.term.value);
   if (position.index) response.add_header("Multiraft-Index", position.index.value);
   if (position.leader) response.add_header("Multiraft-Leader", position.leader.value);
+}
+
+void add_range(http::Exchange& exchange, const service::KeyRange& range) {
+  if (!range.id) return;
+  exchange.response.add_header("Multiraft-Range",
+                               to_string(range.id) + ";" + std::to_string(range.version));
 }
 
 void fill_problem(http::Exchange& exchange, const api::Problem& problem) {

@@ -1,7 +1,6 @@
 #pragma once
 // What the handlers remember about a request until its answer is written.
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,10 +17,8 @@ namespace multiraft::rest {
 
 class AuditLog;
 class FailureLog;
+struct Context;
 struct Route;
-
-/// Sends a request to one of the members that the error names, and passes the answer on.
-using SendOn = std::function<void(http::ExchangePtr, const service::Error&)>;
 
 struct RequestState final : http::HandlerState {
   const Route* route = nullptr;  ///< Null: the request has none.
@@ -29,6 +26,7 @@ struct RequestState final : http::HandlerState {
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.
   FailureLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.
+  Context* context = nullptr;      ///< Set before the handler is called; valid like `failures`.
   // -- For a read: the answer depends on these fields, but the request's head is gone by then.
   std::string if_match;
   std::string if_none_match;
@@ -44,7 +42,6 @@ struct RequestState final : http::HandlerState {
   Scan scan;
   /// A copy of a request for a group, for sending it to a member. Null: the client is redirected.
   std::shared_ptr<client::Request> forward;
-  const SendOn* send_on = nullptr;  ///< Set with `forward`; valid like `failures`.
   // -- On a secure node (access/gate.h).
   AuditLog* audit = nullptr;  ///< Valid like `failures`.
   bool is_admitted = false;   ///< Its handler has got it.
@@ -57,13 +54,11 @@ struct RequestState final : http::HandlerState {
 /// The state of this request, created at the first call. Every exchange in this module has either a
 /// RequestState or none.
 RequestState& state_of(http::Exchange& exchange);
-
-/// If the error names other nodes and the request is to be forwarded, does that and takes the
-/// exchange. Otherwise returns false.
-bool forward_if_elsewhere(http::ExchangePtr& exchange, const service::Error& error);
+inline Context& context_of(http::Exchange& exchange) { return *state_of(exchange).context; }
 
 /// Adds the Multiraft-* fields that are known.
 void add_position(http::Exchange& exchange, const service::Position& position);
+void add_range(http::Exchange& exchange, const service::KeyRange& range);
 /// Fills the response; existing headers stay. For a failed write it says whether it may have been
 /// applied. Without a method (a malformed request) it was not.
 void fill_problem(http::Exchange& exchange, const api::Problem& problem);
@@ -80,5 +75,6 @@ void fill_no_room(http::Exchange& exchange, bool only_read = false);
 
 inline constexpr std::string_view kJsonType = "application/json";
 inline constexpr std::string_view kTextType = "text/plain; charset=utf-8";
+inline constexpr std::string_view kMetricsType = "text/plain; version=0.0.4; charset=utf-8";
 
 }  // namespace multiraft::rest

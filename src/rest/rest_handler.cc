@@ -1,13 +1,8 @@
 #include "rest/rest_handler.h"
 
-#include <algorithm>
-
 #include "base/coverage.h"
 #include "base/range_groups.h"
-#include "http/uri.h"
 #include "rest/accept.h"
-#include "rest/listing.h"
-#include "rest/redirect.h"
 #include "rest/safeguards.h"
 
 namespace multiraft::rest {
@@ -51,10 +46,6 @@ size_t copied_bytes_of(const http::RequestHead& head) {
   return bytes;
 }
 
-bool is_for_keyspace(http::Exchange& exchange) {
-  return state_of(exchange).route->family.subject == Subject::kKeyspace;
-}
-
 }  // namespace
 
 size_t RestHandler::body_bytes_max(const http::RequestHead& head) {
@@ -80,7 +71,7 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
   const bool is_keyspace = path.family().subject == Subject::kKeyspace;
   state.caller.forwarded = is_keyspace && wish == Wish::kRedirect;
   if (wish == Wish::kForward) exchange->target = target;
-  if (!admit(*exchange, path, head)) return exchange->finish();
+  if (const auto problem = admit(*exchange, path, head)) return send_problem(*exchange, *problem);
   if (!gate_) return dispatch(std::move(exchange), path, head, body, wish == Wish::kForward);
 
   gate_->pass(*exchange, head, body);
@@ -101,16 +92,16 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
 void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
                            const http::RequestHead& head, std::string_view body, bool forwards) {
   RequestState& state = state_of(*exchange);
+  state.context = &context_;
   if (forwards) {
     // The copy counts as memory until the group here, or another node, has taken the request.
     if (!exchange->hold(body.size())) {
-      return refuse_with(*exchange, api::overloaded("too many bytes of requests are waiting"));
+      return send_problem(*exchange, api::overloaded("too many bytes of requests are waiting"));
     }
     state.forward = request_to_forward(head, exchange->target, body, exchange->request_id);
-    state.send_on = &send_on_;
   }
-  Call call{std::move(exchange), head, body, path, query_, state.caller};
-  path.route->handler(*this, call);
+  Call call{std::move(exchange), head, body, path, query_, state.caller, context_};
+  path.route->handler(call);
 }
 
 bool RestHandler::wants_body(const http::RequestHead& head) {
@@ -124,63 +115,48 @@ bool RestHandler::admits_sender(const http::RequestHead& head, const env::Peer& 
   return path.is_found() && !gate_->judge(path, head, peer).problem;
 }
 
-bool RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
-                        const http::RequestHead& head) {
+std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
+                                               const http::RequestHead& head) {
   const Family family = path.family();
   exchange.route = static_cast<size_t>(family.counted_as);
-  if (!hosts_.allows(head.host)) {
-    fill_problem(exchange, api::unknown_host());
-    return false;
-  }
+  if (!hosts_.allows(head.host)) return api::unknown_host();
   if (path.has_group) state_of(exchange).group = path.group;
   if (path.has_group) exchange.response.add_header("Multiraft-Group", path.group.value);
   switch (path.result) {
     case RouteMatch::Result::kFound:
       break;
     case RouteMatch::Result::kNoSuchPath:
-      fill_problem(exchange, api::no_such_path(std::string(path.detail)));
-      return false;
+      return api::no_such_path(std::string(path.detail));
     case RouteMatch::Result::kBadTarget:
-      fill_problem(exchange, api::bad_request(std::string(path.detail)));
-      return false;
+      return api::bad_request(std::string(path.detail));
     case RouteMatch::Result::kWrongMethod:
       exchange.response.add_header("Allow", path.detail);
-      fill_problem(exchange, api::method_not_allowed(path.detail));
-      return false;
+      return api::method_not_allowed(path.detail);
   }
   state_of(exchange).route = path.route;
   state_of(exchange).is_event_source =
       path.route->path.ends_with("/watch") && accepts_events(head.accept);
-  if (gate_ && !gate_->admit(exchange, path, head)) return false;
+  if (auto problem = gate_ ? gate_->admit(exchange, path, head) : std::nullopt) return problem;
   if (is_range_group(path.group) && family.subject == Subject::kGroupKeys) {
-    fill_problem(exchange, api::range_is_no_group(path.group));
-    return false;
+    return api::range_is_no_group(path.group);
   }
   if (hosts_.is_cross_site(head, exchange.peer().is_tls)) {
     MR_COVERAGE("write of another site's page refused");
-    fill_problem(exchange, api::cross_site());
-    return false;
+    return api::cross_site();
   }
-  if (const std::optional<api::Problem> problem = unobeyed_safeguard(*path.route, head)) {
-    fill_problem(exchange, *problem);
-    return false;
-  }
+  if (auto problem = unobeyed_safeguard(*path.route, head)) return problem;
   const bool is_v1 = path.route->path.starts_with("/v1/");
   if (is_v1 || family.subject == Subject::kGroupKeys) {
     // Below /v1 a misspelled parameter is an error: it would silently weaken the request.
-    if (std::string wrong = query_.parse(path.query, path.route->query, !is_v1); !wrong.empty()) {
-      fill_problem(exchange, api::bad_request(std::move(wrong)));
-      return false;
-    }
+    std::string wrong = query_.parse(path.query, path.route->query, !is_v1);
+    if (!wrong.empty()) return api::bad_request(std::move(wrong));
   }
   if (!family.is_vital() &&
       (exchange.is_server_overloaded() || !exchange.hold(copied_bytes_of(head)))) {
     MR_COVERAGE("request refused by overload");
-    fill_problem(exchange, api::overloaded(
-                               "too many requests are waiting, or too many bytes are being held"));
-    return false;
+    return api::overloaded("too many requests are waiting, or too many bytes are being held");
   }
-  return true;
+  return std::nullopt;
 }
 
 void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head,
@@ -190,71 +166,12 @@ void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head
     std::string target;
     take_wish(head->target, gate_.has_value(), path, target);
     // If the request is wrong in other ways, report that instead.
-    if (!admit(exchange, path, *head)) return;
+    if (const auto problem = admit(exchange, path, *head)) return fill_problem(exchange, *problem);
     if (error == http::ProtocolError::kBodyTooLarge && path.route->takes == Body::kValue) {
       return fill_problem(exchange, api::value_too_large());
     }
   }
   fill_problem(exchange, api::protocol_problem(error, detail));
-}
-
-void RestHandler::fail(http::Exchange& exchange, const service::Error& error, NodeId leader) {
-  if (error.code == StatusCode::kWrongNode) return redirect(exchange, error, leader);
-  fill_problem(exchange, api::status_problem(error, leader, is_safe(exchange.method)));
-}
-
-void RestHandler::refuse_with(http::Exchange& exchange, const api::Problem& problem) {
-  fill_problem(exchange, problem);
-  exchange.finish();
-}
-
-void RestHandler::forward(http::ExchangePtr exchange, const service::Error& error) {
-  std::vector<service::MemberAddress> members = error.members;
-  std::stable_partition(members.begin(), members.end(),
-                        [this](const auto& each) { return !router_.peers().is_silent(each.node); });
-  std::vector<std::string> servers;
-  for (const service::MemberAddress& member : members) {
-    // The client of a secure node has not asked for this, and its Host may be that of a proxy.
-    const std::string host = gate_ ? router_.peers().host_of(member.node) : exchange->host;
-    std::string url =
-        redirect_location({member}, exchange->target, host, exchange->local_address());
-    if (!url.empty()) servers.push_back(std::move(url));
-  }
-  const std::shared_ptr<client::Request> request = state_of(*exchange).forward;
-  if (gate_) name_sender(*exchange, *request);
-  forwarder_.forwards.add();
-  auto done = [is_secure = gate_.has_value(),
-               exchange = std::move(exchange)](const Result<client::Response>& response) {
-    if (exchange->is_abandoned()) return;
-    if (is_secure && response && response->status == 307) {
-      // The client would follow without its credentials.
-      pass_on(*exchange,
-              Status(StatusCode::kUnavailable, "it no longer leads or has the group; try again"));
-    } else {
-      pass_on(*exchange, response);
-    }
-    exchange->finish();
-  };
-  forwarder_.ask(router_.budget(), std::move(servers), request, std::move(done));
-}
-
-void RestHandler::redirect(http::Exchange& exchange, const service::Error& error, NodeId leader) {
-  if (!leader && error.leader) {
-    leader = error.leader;
-    exchange.response.add_header("Multiraft-Leader", leader.value);
-  }
-  api::Problem problem = api::status_problem(error, leader, is_safe(exchange.method));
-  // Requests for a key are forwarded, unless the sender wants to know the location.
-  if (config_.redirect || is_for_keyspace(exchange)) {
-    std::string location =
-        redirect_location(error.members, exchange.target, exchange.host, exchange.local_address());
-    if (!location.empty()) {
-      if (exchange.peer().is_tls) location.replace(0, location.find(':'), "https");
-      exchange.response.add_header("Location", location);
-      problem.status = 307;
-    }
-  }
-  fill_problem(exchange, problem);
 }
 
 }  // namespace multiraft::rest

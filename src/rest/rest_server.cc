@@ -16,47 +16,37 @@ namespace {
 bool strict_needs_tls(const http::RequestHead& head) {
   const std::optional<http::Target> target = http::split_target(head.target);
   if (!target || !http::is_safe(head.method)) return true;
-  std::string_view query = target->query;
-  http::QueryParameter parameter;
-  while (http::next_parameter(query, parameter)) {
-    if (parameter.name == "verbose") return true;
-  }
+  if (http::has_parameter(target->query, "verbose")) return true;
   return target->path != "/livez" && target->path != "/readyz";
+}
+
+template <class T>
+std::vector<const T*> pointers_to(const std::vector<std::unique_ptr<T>>& owned) {
+  std::vector<const T*> pointers;
+  for (const auto& each : owned) pointers.push_back(each.get());
+  return pointers;
 }
 
 class RestServerImpl final : public RestServer {
  public:
   RestServerImpl(const RestOptions& options, env::Environment& env,
                  std::vector<keyspace::Router*> routers)
-      : grace_ns_(options.stop_grace_ns), routers_(std::move(routers)), insecure_(routers_.size()) {
-    RestHandler::Config config;
-    config.redirect = options.redirect;
-    config.reads = options.reads;
-    config.version = options.version;
-    config.process_problems = options.process_problems;
-    config.advertised_host = options.advertised_host;
-    config.allowed_hosts = options.allowed_hosts;
-    config.security = options.security;
-    config.all_insecure = insecure_;
+      : options_(options), routers_(std::move(routers)), insecure_(routers_.size()) {
     for (size_t i = 0; i < routers_.size(); ++i) {
       stats_.push_back(std::make_unique<http::AccessStats>(kRouteClassNames));
-      config.all_stats.push_back(stats_.back().get());
     }
-    config.console = options.console;
-    traffic_ = std::make_unique<TrafficHistory>(config.all_stats);
-    config.traffic = traffic_.get();
+    traffic_ = std::make_unique<TrafficHistory>(pointers_to(stats_));
     for (keyspace::Router* router : routers_) {
       forwarders_.push_back(
           std::make_unique<Forwarder>(env, router->executor(), options.forward_connections_max));
-      config.all_forwarders.push_back(forwarders_.back().get());
-      config.all_routers.push_back(router);
       fallbacks_.push_back(std::make_unique<HttpRanges>(*forwarders_.back(), *router));
       router->executor().post(
           [router, way = fallbacks_.back().get()] { router->set_fallback(way); });
     }
     for (size_t i = 0; i < routers_.size(); ++i) {
-      handlers_.push_back(
-          std::make_unique<RestHandler>(config, env, *routers_[i], *forwarders_[i], insecure_[i]));
+      const auto metrics = [this] { return render_metrics(); };
+      handlers_.push_back(std::make_unique<RestHandler>(
+          Context{options_, env, *routers_[i], *forwarders_[i], *traffic_, metrics}, insecure_[i]));
     }
   }
 
@@ -94,7 +84,7 @@ class RestServerImpl final : public RestServer {
   }
 
   void stop() override {
-    if (server_) server_->stop(grace_ns_);
+    if (server_) server_->stop(options_.stop_grace_ns);
     for (size_t i = 0; i < routers_.size(); ++i) {
       routers_[i]->executor().run_and_wait([this, i] {
         routers_[i]->set_fallback(nullptr);
@@ -106,6 +96,12 @@ class RestServerImpl final : public RestServer {
   }
 
  private:
+  std::string render_metrics() const {
+    return http::AccessStats::render(pointers_to(stats_)) +
+           forwarding_metrics(routers_, pointers_to(forwarders_)) +
+           insecure_requests_metric(insecure_);
+  }
+
   void sample_traffic() {
     forwarders_.front()->after(TrafficHistory::kIntervalSeconds * env::kSecond, [this] {
       traffic_->sample();
@@ -122,7 +118,7 @@ class RestServerImpl final : public RestServer {
     return {text, static_cast<size_t>(n)};
   }
 
-  const int64_t grace_ns_;
+  const RestOptions options_;
   const std::vector<keyspace::Router*> routers_;
   std::vector<Counter> insecure_;
   std::vector<std::unique_ptr<http::AccessStats>> stats_;

@@ -1,13 +1,13 @@
-// The part of RestHandler for single keys below /v1.
+// Reads and writes single keys below /v1.
 
 #include <algorithm>
 
 #include "api/text.h"
 #include "rest/accept.h"
 #include "rest/etag.h"
+#include "rest/handlers.h"
 #include "rest/key_text.h"
 #include "rest/listed_write.h"
-#include "rest/rest_handler.h"
 
 namespace multiraft::rest {
 namespace {
@@ -16,14 +16,50 @@ bool is_visible_ascii(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < 0x7f; });
 }
 
+void on_written_v1(http::Exchange& exchange, const service::WriteAnswer& answer) {
+  if (!was_written(exchange, answer.outcome)) return;
+  http::Response& response = exchange.response;
+  response.status = 204;
+  if (exchange.method == http::Method::kDelete) {
+    const bool deleted = answer.outcome.code == kv::ResultCode::kApplied;
+    response.add_header("Multiraft-Deleted", uint64_t{deleted});
+  } else {
+    response.add_header("ETag", etag_of(answer.outcome.revision));
+  }
+}
+
+/// `others`: see listed_write.h.
+void write_listed(Call& call, std::string_view key, SharedBytes command,
+                  std::vector<kv::Revision> others) {
+  using Answer = service::WriteAnswer;
+  if (!hold_bytes(*call.exchange, command.size())) return;
+  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
+  if (call.path.has_group) {
+    const auto send = [&service = call.context.service, caller = call.caller,
+                       group = call.path.group](SharedBytes attempt,
+                                                Callback<void(service::Reply<Answer>)> done) {
+      service.write(caller, group, std::move(attempt), std::move(done));
+    };
+    return write_if_listed<service::Reply<Answer>>(
+        std::move(command), std::move(others), send, std::move(is_abandoned),
+        answer_with<on_written_v1>(std::move(call.exchange)));
+  }
+  const auto send = [&router = call.context.router, caller = call.caller, name = std::string(key)](
+                        SharedBytes attempt, keyspace::Router::Done<Answer> done) {
+    router.write(caller, name, std::move(attempt), std::move(done));
+  };
+  write_if_listed<keyspace::Routed<Answer>>(
+      std::move(command), std::move(others), send, std::move(is_abandoned),
+      answer_routed_with<on_written_v1>(std::move(call.exchange)));
+}
+
 }  // namespace
 
-bool RestHandler::is_idempotency_key(std::string_view text) {
+bool is_idempotency_key(std::string_view text) {
   return !text.empty() && kv::valid_token(text) && is_visible_ascii(text);
 }
 
-std::string RestHandler::take_write_options(const http::RequestHead& head,
-                                            kv::WriteOptions& options) {
+std::string take_write_options(const http::RequestHead& head, kv::WriteOptions& options) {
   if (head.idempotency_key) {
     options.token = *head.idempotency_key;
     if (!is_idempotency_key(options.token)) {
@@ -34,9 +70,9 @@ std::string RestHandler::take_write_options(const http::RequestHead& head,
   return take_condition(head.if_match, head.if_none_match, options.condition);
 }
 
-std::string RestHandler::take_read_options(service::ReadOptions& options) const {
-  options.consistency = config_.reads;
-  if (const std::string* word = query_.find("consistency")) {
+std::string take_read_options(const Call& call, service::ReadOptions& options) {
+  options.consistency = call.context.options.reads;
+  if (const std::string* word = call.query.find("consistency")) {
     if (*word == "linearizable") {
       options.consistency = service::Consistency::kLinearizable;
     } else if (*word == "lease") {
@@ -47,8 +83,8 @@ std::string RestHandler::take_read_options(service::ReadOptions& options) const 
       return "\"consistency\" must be linearizable, lease or local";
     }
   }
-  const std::string* const staleness = query_.find("max_staleness");
-  const std::string* const min_index = query_.find("min_index");
+  const std::string* const staleness = call.query.find("max_staleness");
+  const std::string* const min_index = call.query.find("min_index");
   if (staleness == nullptr && min_index == nullptr) return {};
   if (options.consistency != service::Consistency::kLocal) {
     return "\"max_staleness\" and \"min_index\" are allowed only with consistency=local";
@@ -57,12 +93,12 @@ std::string RestHandler::take_read_options(service::ReadOptions& options) const 
     options.staleness_ns_max = api::parse_duration(*staleness);
     if (!options.staleness_ns_max) return "\"max_staleness\" must be a time such as 2s or 500ms";
   }
-  return query_.take_number("min_index", 0, UINT64_MAX, options.min_index.value);
+  return call.query.take_number("min_index", 0, UINT64_MAX, options.min_index.value);
 }
 
-bool RestHandler::begin_read(Call& call, service::ReadOptions& options) {
-  if (std::string wrong = take_read_options(options); !wrong.empty()) {
-    refuse_with(*call.exchange, std::move(wrong));
+bool begin_read(Call& call, service::ReadOptions& options) {
+  if (std::string wrong = take_read_options(call, options); !wrong.empty()) {
+    send_problem(*call.exchange, std::move(wrong));
     return false;
   }
   // The answer depends on these fields, but the request's head will be gone.
@@ -72,24 +108,24 @@ bool RestHandler::begin_read(Call& call, service::ReadOptions& options) {
   return true;
 }
 
-void RestHandler::v1_key(Call& call) {
-  if (!take_key(call)) return call.exchange->finish();
-  if (!is_safe(call.head.method)) return write_key(call, key_, call.body);
+void v1_key(Call& call) {
+  if (!take_key(call)) return;
+  const std::string& key = call.context.key;
+  if (!is_safe(call.head.method)) return write_key(call, key, call.body);
   service::ReadOptions options;
   if (!begin_read(call, options)) return;
   RequestState& state = state_of(*call.exchange);
   state.wants_json = accepts_json(call.head.accept);
-  if (state.wants_json) state.key = key_;
+  if (state.wants_json) state.key = key;
   if (!call.path.has_group) {
-    return router_.read(
-        call.caller, key_, options,
-        routed<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
+    return call.context.router.read(call.caller, key, options,
+                                    answer_routed_with<on_read_v1>(std::move(call.exchange)));
   }
-  service_.read(call.caller, call.path.group, key_, options,
-                answer<&RestHandler::on_read_v1, service::ReadAnswer>(std::move(call.exchange)));
+  call.context.service.read(call.caller, call.path.group, key, options,
+                            answer_with<on_read_v1>(std::move(call.exchange)));
 }
 
-void RestHandler::write_key(Call& call, std::string_view key, std::string_view value) {
+void write_key(Call& call, std::string_view key, std::string_view value) {
   kv::WriteOptions options;
   std::string wrong = take_write_options(call.head, options);
   if (const std::string* ttl = call.query.find("ttl"); ttl != nullptr && wrong.empty()) {
@@ -106,62 +142,26 @@ void RestHandler::write_key(Call& call, std::string_view key, std::string_view v
   if (wrong.empty() && !others.empty() && !options.token.empty()) {
     wrong = "with an Idempotency-Key, If-Match can have only one ETag";
   }
-  if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   const bool deletes = call.head.method == http::Method::kDelete;
   if (!deletes && !kv::valid_value(value)) {
-    return refuse_with(*call.exchange, api::value_too_large());
+    return send_problem(*call.exchange, api::value_too_large());
   }
   SharedBytes command =
       deletes ? kv::encode_delete(key, options) : kv::encode_put(key, value, options);
   if (!others.empty()) return write_listed(call, key, std::move(command), std::move(others));
   if (call.path.family().counted_as == RouteClass::kKeyValue) {
-    return write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
-                                           std::move(command));
+    return write_to_group<on_written>(call, std::move(command));
   }
   if (call.path.has_group) {
-    return write<&RestHandler::on_written_v1>(std::move(call.exchange), call.path.group,
-                                              std::move(command));
+    return write_to_group<on_written_v1>(call, std::move(command));
   }
-  if (!hold(*call.exchange, command.size())) return call.exchange->finish();
-  router_.write(
-      call.caller, std::string(key), std::move(command),
-      routed<&RestHandler::on_written_v1, service::WriteAnswer>(std::move(call.exchange)));
+  if (!hold_bytes(*call.exchange, command.size())) return;
+  call.context.router.write(call.caller, std::string(key), std::move(command),
+                            answer_routed_with<on_written_v1>(std::move(call.exchange)));
 }
 
-void RestHandler::write_listed(Call& call, std::string_view key, SharedBytes command,
-                               std::vector<kv::Revision> others) {
-  using Answer = service::WriteAnswer;
-  if (!hold(*call.exchange, command.size())) return call.exchange->finish();
-  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
-  if (call.path.has_group) {
-    const auto send = [this, caller = call.caller, group = call.path.group](
-                          SharedBytes attempt, Callback<void(service::Reply<Answer>)> done) {
-      service_.write(caller, group, std::move(attempt), std::move(done));
-    };
-    return write_if_listed(std::move(command), std::move(others), send, std::move(is_abandoned),
-                           answer<&RestHandler::on_written_v1, Answer>(std::move(call.exchange)));
-  }
-  const auto send = [this, caller = call.caller, name = std::string(key)](
-                        SharedBytes attempt, keyspace::Router::Done<Answer> done) {
-    router_.write(caller, name, std::move(attempt), std::move(done));
-  };
-  write_if_listed(std::move(command), std::move(others), send, std::move(is_abandoned),
-                  routed<&RestHandler::on_written_v1, Answer>(std::move(call.exchange)));
-}
-
-void RestHandler::on_written_v1(http::Exchange& exchange, const service::WriteAnswer& answer) {
-  if (!was_written(exchange, answer.outcome)) return;
-  http::Response& response = exchange.response;
-  response.status = 204;
-  if (exchange.method == http::Method::kDelete) {
-    const bool deleted = answer.outcome.code == kv::ResultCode::kApplied;
-    response.add_header("Multiraft-Deleted", uint64_t{deleted});
-  } else {
-    response.add_header("ETag", etag_of(answer.outcome.revision));
-  }
-}
-
-void RestHandler::on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer) {
+void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer) {
   const RequestState& state = state_of(exchange);
   const std::string etag = answer.value ? etag_of(answer.revision) : std::string();
   if (!state.if_match.empty() &&

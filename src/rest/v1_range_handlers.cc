@@ -1,11 +1,11 @@
-// The part of RestHandler for several keys: scans and transactions.
+// Requests for several keys: scans and transactions.
 
 #include <utility>
 
 #include "api/transaction_body.h"
+#include "rest/handlers.h"
 #include "rest/key_bounds.h"
 #include "rest/key_text.h"
-#include "rest/rest_handler.h"
 
 namespace multiraft::rest {
 namespace {
@@ -13,21 +13,19 @@ namespace {
 constexpr uint64_t kPageDefault = 100;
 constexpr uint64_t kPageMax = 10'000;
 
-}  // namespace
-
-std::string RestHandler::take_scan(service::ScanQuery& query) const {
+std::string take_scan(const api::Query& parameters, service::ScanQuery& query) {
   KeyBounds range;
   uint64_t limit = kPageDefault;
-  std::string wrong = take_bounds(query_, range);
-  if (wrong.empty()) wrong = query_.take_number("limit", 1, kPageMax, limit);
-  if (wrong.empty()) wrong = query_.take_flag("keys_only", query.keys_only);
-  if (wrong.empty()) wrong = query_.take_flag("count_only", query.count_only);
+  std::string wrong = take_bounds(parameters, range);
+  if (wrong.empty()) wrong = parameters.take_number("limit", 1, kPageMax, limit);
+  if (wrong.empty()) wrong = parameters.take_flag("keys_only", query.keys_only);
+  if (wrong.empty()) wrong = parameters.take_flag("count_only", query.count_only);
   if (!wrong.empty()) return wrong;
-  if (const std::string* order = query_.find("order")) {
+  if (const std::string* order = parameters.find("order")) {
     if (*order != "asc" && *order != "desc") return "\"order\" must be asc or desc";
     query.reverse = *order == "desc";
   }
-  if (const std::string* token = query_.find("page_token")) {
+  if (const std::string* token = parameters.find("page_token")) {
     // The result would lack the keys of earlier pages.
     if (query.count_only) return "\"count_only\" counts the whole range: leave out \"page_token\"";
     wrong = take_page_token(*token, range, query.reverse);
@@ -38,36 +36,7 @@ std::string RestHandler::take_scan(service::ScanQuery& query) const {
   return wrong;
 }
 
-void RestHandler::v1_keys(Call& call) {
-  if (is_safe(call.head.method)) {
-    service::ScanQuery query;
-    service::ReadOptions options;
-    std::string wrong = take_scan(query);
-    if (wrong.empty()) wrong = take_read_options(options);
-    if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
-    RequestState& state = state_of(*call.exchange);
-    std::optional<std::string> prefix;
-    (void)query_.take_bytes("prefix", prefix);  // take_scan() has checked it.
-    state.scan = {query.reverse, query.keys_only, query.count_only, prefix ? prefix->size() : 0};
-    if (!call.path.has_group) return scan_keyspace(call, std::move(query), options);
-    return service_.scan(
-        call.caller, call.path.group, std::move(query), options,
-        answer<&RestHandler::on_page, service::ScanAnswer>(std::move(call.exchange)));
-  }
-  KeyBounds range;
-  kv::WriteOptions options;
-  std::string wrong = take_bounds(call.query, range);
-  if (wrong.empty()) wrong = take_write_options(call.head, options);
-  if (wrong.empty() && !range.given) {
-    wrong = "give the keys: \"prefix\", or \"start\" and \"end\"";
-  }
-  if (!wrong.empty()) return refuse_with(*call.exchange, std::move(wrong));
-  if (!call.path.has_group) return erase_keyspace(call, std::move(range), options.token);
-  write<&RestHandler::on_written>(std::move(call.exchange), call.path.group,
-                                  kv::encode_delete_range(range.start, range.end, options.token));
-}
-
-void RestHandler::on_page(http::Exchange& exchange, const service::ScanAnswer& answer) {
+void on_page(http::Exchange& exchange, const service::ScanAnswer& answer) {
   const RequestState::Scan& scan = state_of(exchange).scan;
   const kv::ScanPage& page = answer.page;
   http::Response& response = exchange.response;
@@ -83,34 +52,7 @@ void RestHandler::on_page(http::Exchange& exchange, const service::ScanAnswer& a
                     [&](TextWriter& out) { write_page(out, page, scan.keys_only, token); });
 }
 
-void RestHandler::transaction(Call& call) {
-  api::TransactionBody request;
-  kv::WriteOptions options;
-  std::string wrong = take_write_options(call.head, options);
-  if (wrong.empty()) wrong = api::parse_transaction_body(call.body, request);
-  if (const auto problem = api::problem_of(request, std::move(wrong))) {
-    return refuse_with(*call.exchange, *problem);
-  }
-  request.transaction.token = options.token;
-  if (!call.path.has_group) {
-    // The command is no longer than its JSON.
-    if (!hold(*call.exchange, call.body.size())) return call.exchange->finish();
-    return router_.transact(
-        call.caller, request.transaction,
-        routed<&RestHandler::on_transaction, service::WriteAnswer>(std::move(call.exchange)));
-  }
-  SharedBytes command = kv::encode_transaction(request.transaction);
-  if (request.transaction.writes() || !options.token.empty()) {
-    return write<&RestHandler::on_transaction>(std::move(call.exchange), call.path.group,
-                                               std::move(command));
-  }
-  if (!hold(*call.exchange, command.size())) return call.exchange->finish();
-  service_.read_transaction(
-      call.caller, call.path.group, std::move(command),
-      answer<&RestHandler::on_transaction, service::WriteAnswer>(std::move(call.exchange)));
-}
-
-void RestHandler::on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer) {
+void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer) {
   if (answer.outcome.code == kv::ResultCode::kTooLarge) {
     const service::Error error{StatusCode::kTooLarge,
                                "the transaction returns more than 4 MiB besides the largest value, "
@@ -120,6 +62,94 @@ void RestHandler::on_transaction(http::Exchange& exchange, const service::WriteA
   }
   if (!was_written(exchange, answer.outcome)) return;
   fill_charged_json(exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); });
+}
+
+void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOptions& options) {
+  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
+  const bool counts = query.count_only;
+  keyspace::Router::Done<service::ScanAnswer> done =
+      answer_routed_with<on_page>(std::move(call.exchange));
+  if (counts) {
+    // A count is not the state of any one range.
+    done = [done = std::move(done)](keyspace::Routed<service::ScanAnswer> reply) mutable {
+      done({{std::move(reply.result), {}}, {}});
+    };
+  }
+  call.context.router.scan(call.caller, std::move(query), options, std::move(done),
+                           std::move(is_abandoned));
+}
+
+void erase_keyspace(Call& call, KeyBounds bounds, std::string_view token) {
+  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
+  auto done = [exchange =
+                   std::move(call.exchange)](const keyspace::Routed<keyspace::EraseAnswer>& reply) {
+    if (exchange->is_abandoned()) return;
+    if (reply.is_ok()) {
+      on_written(*exchange, {{reply.value().code, reply.value().replayed, {}}});
+    } else if (const service::Error& error = reply.error();
+               error.reason == keyspace::kPartlyErased) {
+      fill_problem(*exchange, api::status_problem({error.code, error.detail, {}}, NodeId(), true));
+    } else {
+      fill_error(*exchange, error, reply.position.leader);
+    }
+    exchange->finish();
+  };
+  call.context.router.erase(call.caller, std::move(bounds.start), std::move(bounds.end),
+                            std::string(token), std::move(done), std::move(is_abandoned));
+}
+
+}  // namespace
+
+void v1_keys(Call& call) {
+  if (is_safe(call.head.method)) {
+    service::ScanQuery query;
+    service::ReadOptions options;
+    std::string wrong = take_scan(call.query, query);
+    if (wrong.empty()) wrong = take_read_options(call, options);
+    if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+    RequestState& state = state_of(*call.exchange);
+    std::optional<std::string> prefix;
+    (void)call.query.take_bytes("prefix", prefix);  // take_scan() has checked it.
+    state.scan = {query.reverse, query.keys_only, query.count_only, prefix ? prefix->size() : 0};
+    if (!call.path.has_group) return scan_keyspace(call, std::move(query), options);
+    return call.context.service.scan(call.caller, call.path.group, std::move(query), options,
+                                     answer_with<on_page>(std::move(call.exchange)));
+  }
+  KeyBounds range;
+  kv::WriteOptions options;
+  std::string wrong = take_bounds(call.query, range);
+  if (wrong.empty()) wrong = take_write_options(call.head, options);
+  if (wrong.empty() && !range.given) {
+    wrong = "give the keys: \"prefix\", or \"start\" and \"end\"";
+  }
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  if (!call.path.has_group) return erase_keyspace(call, std::move(range), options.token);
+  write_to_group<on_written>(call, kv::encode_delete_range(range.start, range.end, options.token));
+}
+
+void run_transaction(Call& call) {
+  api::TransactionBody request;
+  kv::WriteOptions options;
+  std::string wrong = take_write_options(call.head, options);
+  if (wrong.empty()) wrong = api::parse_transaction_body(call.body, request);
+  if (const auto problem = api::problem_of(request, std::move(wrong))) {
+    return send_problem(*call.exchange, *problem);
+  }
+  request.transaction.token = options.token;
+  if (!call.path.has_group) {
+    // The command is no longer than its JSON.
+    if (!hold_bytes(*call.exchange, call.body.size())) return;
+    return call.context.router.transact(
+        call.caller, request.transaction,
+        answer_routed_with<on_transaction>(std::move(call.exchange)));
+  }
+  SharedBytes command = kv::encode_transaction(request.transaction);
+  if (request.transaction.writes() || !options.token.empty()) {
+    return write_to_group<on_transaction>(call, std::move(command));
+  }
+  if (!hold_bytes(*call.exchange, command.size())) return;
+  call.context.service.read_transaction(call.caller, call.path.group, std::move(command),
+                                        answer_with<on_transaction>(std::move(call.exchange)));
 }
 
 }  // namespace multiraft::rest

@@ -13,12 +13,9 @@ constexpr int64_t kStreamCheckNs = 500 * env::kMillisecond;
 
 /// The checks that /readyz lists on request describe the cluster.
 Access access_of(const RouteMatch& path) {
-  if (path.route->family.counted_as != RouteClass::kProbe) return path.route->access;
-  http::QueryParameter parameter;
-  for (std::string_view query = path.query; http::next_parameter(query, parameter);) {
-    if (parameter.name == "verbose" && path.route->query == "verbose") return Access::kMonitor;
-  }
-  return path.route->access;
+  const bool is_verbose =
+      path.route->query == "verbose" && http::has_parameter(path.query, "verbose");
+  return is_verbose ? Access::kMonitor : path.route->access;
 }
 
 std::optional<auth::Role> role_for(Access access) {
@@ -78,7 +75,8 @@ Identity Gate::judge(const RouteMatch& path, const http::RequestHead& head,
   return identity;
 }
 
-bool Gate::admit(http::Exchange& exchange, const RouteMatch& path, const http::RequestHead& head) {
+std::optional<api::Problem> Gate::admit(http::Exchange& exchange, const RouteMatch& path,
+                                        const http::RequestHead& head) {
   const env::Peer& peer = exchange.peer();
   Identity identity = judge(path, head, peer);
   RequestState& state = state_of(exchange);
@@ -88,17 +86,14 @@ bool Gate::admit(http::Exchange& exchange, const RouteMatch& path, const http::R
   if (!identity.problem) {
     const bool is_secure = peer.is_node || (peer.is_tls && state.caller.user);
     if (!is_secure && access_of(path) != Access::kAnyone) insecure_.add();
-    return true;
-  }
-  if (identity.problem->status == 401) {
+  } else if (identity.problem->status == 401) {
     exchange.response.add_header("WWW-Authenticate", "Bearer realm=\"multiraft\"");
     // A browser would ask for a password, and then send it for any page that links here.
     if (head.sec_fetch_site.empty()) {
       exchange.response.add_header("WWW-Authenticate", "Basic realm=\"multiraft\"");
     }
   }
-  fill_problem(exchange, *identity.problem);
-  return false;
+  return std::move(identity.problem);
 }
 
 void Gate::pass(http::Exchange& exchange, const http::RequestHead& head, std::string_view body) {

@@ -28,8 +28,9 @@ class Gate {
   /// The sender, and the problem if the route is not for them. Has no effects.
   Identity judge(const RouteMatch& path, const http::RequestHead& head,
                  const env::Peer& peer) const;
-  /// Sets the caller of the request. If it is refused, fills the response and returns false.
-  bool admit(http::Exchange& exchange, const RouteMatch& path, const http::RequestHead& head);
+  /// Sets the caller of the request. Returns the problem if it is refused.
+  std::optional<api::Problem> admit(http::Exchange& exchange, const RouteMatch& path,
+                                    const http::RequestHead& head);
   /// The request goes to its handler now. If the answer is a stream, it ends when the credentials
   /// become invalid or the user loses a right.
   void pass(http::Exchange& exchange, const http::RequestHead& head, std::string_view body);

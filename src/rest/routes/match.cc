@@ -111,14 +111,6 @@ const PathNode* descend(const PathNode& node, std::string_view path, std::string
   return node.rest.get();
 }
 
-bool has_key_parameter(std::string_view query) {
-  http::QueryParameter parameter;
-  while (http::next_parameter(query, parameter)) {
-    if (parameter.name == "key_base64") return true;
-  }
-  return false;
-}
-
 }  // namespace
 
 RouteMatch match_route(http::Method method, std::string_view target) {
@@ -134,7 +126,7 @@ RouteMatch match_route(http::Method method, std::string_view target) {
   const PathNode* node = descend(path_tree(), parts->path, group, match);
   // ".../kv?key_base64=" is about one key, like ".../kv/{key}".
   if (node != nullptr && node->rest && parts->path.ends_with("/kv") &&
-      has_key_parameter(match.query)) {
+      http::has_parameter(match.query, "key_base64")) {
     node = node->rest.get();
   }
   if (node == nullptr) {

@@ -16,8 +16,8 @@
 
 namespace multiraft::rest {
 
-class RestHandler;
 struct Call;
+struct Context;
 
 /// The role that a request needs on a secure node (access/gate.h). For a reader or writer, the
 /// service or the router then checks each key.
@@ -105,7 +105,7 @@ struct Route {
   Body returns;
   std::string_view answers;  ///< Status codes besides those that every request may get.
   std::string_view summary;
-  void (*handler)(RestHandler&, Call&);
+  void (*handler)(Call&);
   Guard guard = Guard::kNone;
 
   bool takes_conditions() const { return guard == Guard::kOneKey; }
@@ -149,6 +149,7 @@ struct Call {
   const RouteMatch& path;
   const api::Query& query;  ///< Only below /v1, and for keys.
   Caller caller;
+  Context& context;
 };
 
 /// The path as documents show it: "/v1/kv/{key}".
