@@ -4,7 +4,7 @@ mr_module(rest
           key_bounds.cc key_text.cc remote/http_reply.cc batch_handler.cc kv_handlers.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
-          failure_log.cc stream_relay.cc remote_stream.cc watch/position_text.cc watch/event_streams.cc
+          stream_relay.cc remote_stream.cc watch/position_text.cc watch/event_streams.cc
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
           watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc routes/schema.cc
           console_handler.cc traffic_history.cc traffic_handler.cc

@@ -3,7 +3,7 @@
 #include "base/coverage.h"
 #include "base/reuse.h"
 #include "rest/access/audit_log.h"
-#include "rest/failure_log.h"
+#include "rest/limited_log.h"
 
 #include <utility>
 
@@ -23,6 +23,20 @@ void turn_into_event(http::Response& response) {
   response.headers.append("Cache-Control: no-store\r\n");
   std::erase(response.text, '\n');
   response.text = "event: unavailable\ndata: " + response.text + "\n\n";
+}
+
+/// So that an operator can find a request with a 5xx status by its id.
+void log_failure(const http::Exchange& exchange, const RequestState& state,
+                 const api::Problem& problem) {
+  if (!state.failures->admits()) return;
+  // The path is left out: it contains the key, which may be confidential.
+  std::vector<env::EventField> fields = {{"request_id", exchange.request_id},
+                                         {"status", std::to_string(problem.status)},
+                                         {"code", std::string(problem.code)}};
+  if (state.group) fields.push_back({"group", to_string(*state.group)});
+  if (state.term) fields.push_back({"term", to_string(state.term)});
+  fields.push_back({"detail", problem.detail});
+  state.failures->warn("request failed", std::move(fields));
 }
 
 }  // namespace
@@ -77,7 +91,7 @@ void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
   if (has_retry_after(problem.status)) response.add_header("Retry-After", kRetryAfterSeconds);
   const RequestState& state = state_of(exchange);
   if (problem.status >= 500 && state.failures != nullptr && !exchange.is_abandoned()) {
-    state.failures->write(exchange, state, problem);
+    log_failure(exchange, state, problem);
   }
   if (state.audit != nullptr && !exchange.is_abandoned()) state.audit->failed(exchange, problem);
   if (state.is_event_source && (has_retry_after(problem.status) || problem.status == 504)) {

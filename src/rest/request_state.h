@@ -16,7 +16,7 @@
 namespace multiraft::rest {
 
 class AuditLog;
-class FailureLog;
+class LimitedLog;
 struct Context;
 struct Route;
 
@@ -25,7 +25,7 @@ struct RequestState final : http::HandlerState {
   Caller caller;
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.
-  FailureLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.
+  LimitedLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.
   Context* context = nullptr;      ///< Set before the handler is called; valid like `failures`.
   // -- For a read: the answer depends on these fields, but the request's head is gone by then.
   std::string if_match;

@@ -9,8 +9,8 @@
 #include "http/connection_set.h"
 #include "rest/access/gate.h"
 #include "rest/access/hosts.h"
-#include "rest/failure_log.h"
 #include "rest/handlers.h"
+#include "rest/limited_log.h"
 
 namespace multiraft::rest {
 
@@ -46,7 +46,7 @@ class RestHandler final : public http::Handler {
                 std::string_view body, bool forwards);
 
   Context context_;
-  FailureLog failures_{context_.env};
+  LimitedLog failures_{context_.env, /*lines_per_window=*/10};
   const HostNames hosts_{context_.options.advertised_host, context_.options.allowed_hosts};
   std::optional<Gate> gate_;  ///< Only on a secure node.
   api::Query query_;  ///< The current request's query. A member, so that its memory is reused.

@@ -11,8 +11,6 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr int64_t kRefusalWindowNs = 10 * env::kSecond;
-constexpr uint32_t kRefusalsPerWindow = 20;
 constexpr size_t kAuditTextBytesMax = 1024;
 
 bool is_audited(const Route& route) {
@@ -63,27 +61,14 @@ void AuditLog::failed(http::Exchange& exchange, const api::Problem& problem) {
   const RequestState& state = state_of(exchange);
   const bool is_refusal = problem.status == 401 || problem.status == 403;
   if (!is_refusal && !(state.is_admitted && is_audited(*state.route))) return;
-  if (is_refusal) {
-    if (const env::MonotonicTime now = env_.clock().now(); now >= window_end_) {
-      window_end_ = now + kRefusalWindowNs;
-      refusals_left_ = kRefusalsPerWindow;
-    }
-    if (refusals_left_ == 0) {
-      ++suppressed_;
-      return;
-    }
-    --refusals_left_;
-  }
+  if (is_refusal && !refusals_.admits()) return;
   // Only the pattern of the path, because the path itself may contain a key.
   std::vector<env::EventField> fields = audit_fields(exchange, documented_path(*state.route));
   if (state.group) fields.push_back({"group", to_string(*state.group)});
   fields.push_back({"status", std::to_string(problem.status)});
   fields.push_back({"code", std::string(problem.code)});
-  if (is_refusal && suppressed_ > 0) {
-    fields.push_back({"suppressed", std::to_string(std::exchange(suppressed_, 0))});
-  }
-  env_.event_log().write(is_refusal ? env::Severity::kWarn : env::Severity::kInfo,
-                         is_refusal ? "audit: refused" : "audit: failed", fields);
+  if (is_refusal) return refusals_.warn("audit: refused", std::move(fields));
+  env_.event_log().write(env::Severity::kInfo, "audit: failed", fields);
 }
 
 }  // namespace multiraft::rest

@@ -2,12 +2,12 @@
 // The audit lines of a secure node: who has changed the cluster or taken a backup, and who was
 // refused. They contain no token, and neither the key nor the value of a request for keys.
 
-#include <cstdint>
 #include <string_view>
 
 #include "api/problem.h"
 #include "env/env.h"
 #include "http/exchange.h"
+#include "rest/limited_log.h"
 
 namespace multiraft::rest {
 
@@ -26,9 +26,7 @@ class AuditLog {
 
  private:
   env::Environment& env_;
-  env::MonotonicTime window_end_;
-  uint32_t refusals_left_ = 0;  ///< Until the window ends.
-  uint64_t suppressed_ = 0;
+  LimitedLog refusals_{env_, /*lines_per_window=*/20};
 };
 
 }  // namespace multiraft::rest
