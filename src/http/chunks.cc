@@ -3,18 +3,12 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "http/uri.h"
 
 namespace multiraft::http {
 namespace {
 
 constexpr int kSizeDigitsMax = 15;  // Far above any limit, without overflow.
-
-int size_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 }  // namespace
 
@@ -67,7 +61,7 @@ ChunkDecoder::State ChunkDecoder::take(char c, const BodyBuffer& body, size_t by
 }
 
 ChunkDecoder::State ChunkDecoder::take_size(char c) {
-  const int digit = size_digit(c);
+  const int digit = hex_digit(c);
   if (digit >= 0) {
     if (++digits_ > kSizeDigitsMax) return State::kTooLarge;
     size_ = size_ * 16 + static_cast<uint64_t>(digit);

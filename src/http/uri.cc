@@ -1,5 +1,7 @@
 #include "http/uri.h"
 
+#include <algorithm>
+
 namespace multiraft::http {
 namespace {
 
@@ -7,46 +9,30 @@ constexpr size_t kPortDigitsMax = 5;
 
 constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
 constexpr bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
-
-constexpr int hex_digit(char c) {
-  if (is_digit(c)) return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-bool equals_ignoring_case(std::string_view text, std::string_view lower) {
-  if (text.size() != lower.size()) return false;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if ((c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c) != lower[i]) return false;
-  }
-  return true;
+constexpr char to_lower(char c) {
+  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
 }
 
 bool is_valid_port(std::string_view port) {
-  if (port.size() > kPortDigitsMax) return false;
-  for (const char c : port) {
-    if (!is_digit(c)) return false;
-  }
-  return true;
+  return port.size() <= kPortDigitsMax && std::ranges::all_of(port, is_digit);
 }
 
 bool is_valid_name(std::string_view name) {
-  for (const char c : name) {
-    if (!is_digit(c) && !is_letter(c) && c != '-' && c != '.' && c != '_' && c != '~') return false;
-  }
-  return true;
+  return std::ranges::all_of(name, [](char c) {
+    return is_digit(c) || is_letter(c) || c == '-' || c == '.' || c == '_' || c == '~';
+  });
 }
 
 bool is_valid_ipv6(std::string_view address) {
-  for (const char c : address) {
-    if (hex_digit(c) < 0 && c != ':' && c != '.') return false;
-  }
-  return !address.empty();
+  const auto is_allowed = [](char c) { return hex_digit(c) >= 0 || c == ':' || c == '.'; };
+  return !address.empty() && std::ranges::all_of(address, is_allowed);
 }
 
 }  // namespace
+
+bool equals_ignoring_case(std::string_view a, std::string_view b) {
+  return std::ranges::equal(a, b, {}, to_lower, to_lower);
+}
 
 std::optional<Target> split_target(std::string_view target) {
   const bool is_https = target.size() > 4 && (target[4] == 's' || target[4] == 'S');

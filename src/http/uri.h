@@ -7,6 +7,17 @@
 
 namespace multiraft::http {
 
+/// -1 if it is no hexadecimal digit.
+constexpr int hex_digit(char c) {
+  if (c >= '0' && c <= '9') return c - '0';
+  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
+  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
+  return -1;
+}
+
+/// Only ASCII letters have a case.
+bool equals_ignoring_case(std::string_view a, std::string_view b);
+
 /// The parts of a request target, not decoded. Points into it.
 struct Target {
   std::string_view path;       ///< Begins with '/'.

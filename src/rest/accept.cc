@@ -1,17 +1,10 @@
 #include "rest/accept.h"
 
-#include <algorithm>
-
+#include "http/uri.h"
 #include "rest/field_list.h"
 
 namespace multiraft::rest {
 namespace {
-
-bool equals_ignoring_case(std::string_view text, std::string_view lower) {
-  return std::equal(text.begin(), text.end(), lower.begin(), lower.end(), [](char a, char b) {
-    return (a >= 'A' && a <= 'Z' ? a + ('a' - 'A') : a) == b;
-  });
-}
 
 /// A weight such as "1" or "0.25", in thousandths.
 int thousandths_of(std::string_view weight) {
@@ -28,10 +21,10 @@ int thousandths_of(std::string_view weight) {
 int weight_of(std::string_view accept, std::string_view type) {
   while (!accept.empty()) {
     std::string_view range = take_item(accept, ',');
-    if (!equals_ignoring_case(take_item(range, ';'), type)) continue;
+    if (!http::equals_ignoring_case(take_item(range, ';'), type)) continue;
     while (!range.empty()) {
       const std::string_view parameter = take_item(range, ';');
-      if (equals_ignoring_case(parameter.substr(0, 2), "q=")) {
+      if (http::equals_ignoring_case(parameter.substr(0, 2), "q=")) {
         return thousandths_of(parameter.substr(2));
       }
     }

@@ -68,7 +68,7 @@ void write_to_group(Call& call, SharedBytes command) {
                              answer_with<on_value>(std::move(call.exchange)));
 }
 
-// -- Several keys (v1_range_handlers.cc, batch_handler.cc).
+// -- Several keys (v1_range_handlers.cc).
 void v1_keys(Call& call);
 void run_transaction(Call& call);
 void run_batch(Call& call);

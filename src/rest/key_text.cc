@@ -1,11 +1,13 @@
 #include "rest/key_text.h"
 
+#include "api/problem.h"
 #include "api/text.h"
 
 namespace multiraft::rest {
 namespace {
 
-void append_expiry(std::string& out, kv::WallTime expires_at) {
+void append_version(std::string& out, kv::Revision revision, kv::WallTime expires_at) {
+  api::append_number(out += ',', "etag", revision.value);
   if (expires_at) out.append(",\"expires_at\":\"").append(api::time_text(expires_at.value)) += '"';
 }
 
@@ -26,12 +28,44 @@ void append_result(TextWriter& writer, const kv::OperationResult& result) {
       if (!result.found) break;
       out += ',';
       writer.append_bytes("value", result.value);
-      out += ',';
-      api::append_number(out, "etag", result.revision.value);
-      append_expiry(out, result.expires_at);
+      append_version(out, result.revision, result.expires_at);
       break;
   }
   out += "}}";
+}
+
+/// {"status":204,"etag":"7"}
+void append_batch_result(TextWriter& writer, const kv::OperationResult& result) {
+  std::string& out = writer.text();
+  switch (result.kind) {
+    case kv::Operation::Kind::kPut:
+      api::append_number(out += "{\"status\":204,", "etag", result.revision.value);
+      break;
+    case kv::Operation::Kind::kDelete:
+      out.append("{\"status\":204,\"deleted\":").append(result.found ? "true" : "false");
+      break;
+    case kv::Operation::Kind::kGet:
+      if (!result.found) {
+        out += "{\"status\":404,\"code\":\"no_such_key\"";
+        break;
+      }
+      out += "{\"status\":200,";
+      writer.append_bytes("value", result.value);
+      append_version(out, result.revision, result.expires_at);
+      break;
+  }
+  out += '}';
+}
+
+/// {"status":503,"code":"unavailable","outcome":"not_applied","detail":"..."}
+void append_batch_result(TextWriter& writer, const service::Error& error) {
+  std::string& out = writer.text();
+  const api::Problem problem = api::status_problem(error, NodeId(), false);
+  out += "{\"status\":" + std::to_string(problem.status) + ",\"code\":";
+  api::append_quoted(out, problem.code);
+  out += problem.outcome_unknown ? ",\"outcome\":\"unknown\"" : ",\"outcome\":\"not_applied\"";
+  api::append_quoted(out += ",\"detail\":", problem.detail);
+  out += '}';
 }
 
 }  // namespace
@@ -42,9 +76,7 @@ void write_key_text(TextWriter& writer, std::string_view key, const service::Rea
   writer.append_bytes("key", key);
   out += ',';
   writer.append_bytes("value", *answer.value);
-  out += ',';
-  api::append_number(out, "etag", answer.revision.value);
-  append_expiry(out, answer.expires_at);
+  append_version(out, answer.revision, answer.expires_at);
   out += "}\n";
 }
 
@@ -65,9 +97,7 @@ void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
       out += ',';
       writer.append_bytes("value", item.value);
     }
-    out += ',';
-    api::append_number(out, "etag", item.revision.value);
-    append_expiry(out, item.expires_at);
+    append_version(out, item.revision, item.expires_at);
     out += '}';
   }
   out += "],";
@@ -87,6 +117,15 @@ void write_outcome(TextWriter& writer, const kv::Outcome& outcome) {
     append_result(writer, result);
   }
   out += "]}\n";
+}
+
+void write_batch(TextWriter& out, const keyspace::BatchAnswer& answer) {
+  out.text() += "{\"results\":[";
+  for (const auto& result : answer.results) {
+    if (&result != answer.results.data()) out.text() += ',';
+    std::visit([&out](const auto& each) { append_batch_result(out, each); }, result);
+  }
+  out.text() += "]}\n";
 }
 
 }  // namespace multiraft::rest

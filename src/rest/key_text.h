@@ -1,10 +1,10 @@
 #pragma once
-// Writes keys, values and changes as JSON (docs/reference/http.md).
+// Writes keys, values and the results of operations as JSON (docs/reference/http.md).
 
 #include <string>
 #include <string_view>
 
-#include "kv/change_feed.h"
+#include "keyspace/router.h"
 #include "rest/charged_text.h"
 #include "service/service.h"
 
@@ -17,5 +17,7 @@ void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
                 std::string_view token);
 /// {"succeeded":true,"index":"9","results":[...]}
 void write_outcome(TextWriter& writer, const kv::Outcome& outcome);
+/// {"results":[{"status":204,"etag":"7"},...]}
+void write_batch(TextWriter& out, const keyspace::BatchAnswer& answer);
 
 }  // namespace multiraft::rest

@@ -3,8 +3,6 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
-#include <chrono>
-#include <cstdio>
 #include <string_view>
 
 #include "api/group_id.h"
@@ -22,19 +20,14 @@ json::value number_or_null(const std::optional<uint64_t>& number) {
   return number ? json::value(*number) : json::value(nullptr);
 }
 
+json::value node_or_null(NodeId node) {
+  return node ? json::value(node.value) : json::value(nullptr);
+}
+
 /// "2026-01-31T23:59:59Z".
 std::string utc_text(uint64_t unix_s) {
-  using namespace std::chrono;
-  const sys_seconds when{seconds(static_cast<int64_t>(unix_s))};
-  const auto day = floor<days>(when);
-  const year_month_day date(day);
-  const hh_mm_ss hour(when - day);
-  char text[32];
-  std::snprintf(text, sizeof text, "%04d-%02u-%02uT%02d:%02d:%02dZ", static_cast<int>(date.year()),
-                static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-                static_cast<int>(hour.hours().count()), static_cast<int>(hour.minutes().count()),
-                static_cast<int>(hour.seconds().count()));
-  return text;
+  const std::string text = api::time_text(unix_s * 1'000);
+  return text.substr(0, text.find('.')) + 'Z';
 }
 
 /// Parses "zone=a,rack=7".
@@ -84,6 +77,12 @@ json::object member_json(const service::MemberInfo& member) {
   return out;
 }
 
+json::array members_json(const std::vector<service::MemberInfo>& members) {
+  json::array list;
+  for (const service::MemberInfo& member : members) list.push_back(member_json(member));
+  return list;
+}
+
 json::object store_json(const service::GroupInfo& group) {
   const registry::StoreRecord& store = *group.store;
   const registry::StoreSettings& settings = store.settings;
@@ -110,11 +109,7 @@ json::object group_json(const service::GroupInfo& group) {
   out["state"] = group.state;
   if (group.hosted) {
     out["role"] = group.role;
-    if (group.leader) {
-      out["leader"] = group.leader.value;
-    } else {
-      out["leader"] = nullptr;
-    }
+    out["leader"] = node_or_null(group.leader);
     out["term"] = group.term.value;
     out["commit"] = to_string(group.commit);
     out["applied"] = to_string(group.applied);
@@ -123,12 +118,10 @@ json::object group_json(const service::GroupInfo& group) {
     if (group.size_bytes) out["size_bytes"] = std::to_string(*group.size_bytes);
     if (!group.stopped.empty()) out["stopped"] = group.stopped;
   } else {
-    out["leader"] = group.leader ? json::value(group.leader.value) : json::value(nullptr);
+    out["leader"] = node_or_null(group.leader);
     out["age_ms"] = group.age_ms;
   }
-  json::array members;
-  for (const service::MemberInfo& member : group.members) members.push_back(member_json(member));
-  out["members"] = std::move(members);
+  out["members"] = members_json(group.members);
   return out;
 }
 
@@ -162,15 +155,11 @@ std::string members_text(const std::vector<service::MemberInfo>& members) {
 }
 
 std::string v1_members_text(const std::vector<service::MemberInfo>& members) {
-  json::array list;
-  for (const service::MemberInfo& member : members) list.push_back(member_json(member));
-  return text_of(json::object{{"members", std::move(list)}});
+  return text_of(json::object{{"members", members_json(members)}});
 }
 
 std::string new_group_text(GroupId group, const std::vector<NodeId>& nodes) {
-  json::array ids;
-  for (const NodeId node : nodes) ids.push_back(node.value);
-  return text_of(json::object{{"GroupID", group.value}, {"IDs", std::move(ids)}});
+  return text_of(json::object{{"GroupID", group.value}, {"IDs", api::numbers_json(nodes)}});
 }
 
 std::string removed_member_text(GroupId group, NodeId node) {
@@ -188,25 +177,19 @@ std::string cluster_text(const service::ClusterInfo& cluster, std::string_view s
   out["groups"] = cluster.groups;
   out["ranges"] = cluster.ranges;
   out["security"] = std::string(security);
-  if (cluster.registry_leader) {
-    out["registry_leader"] = cluster.registry_leader.value;
-  } else {
-    out["registry_leader"] = nullptr;
-  }
+  out["registry_leader"] = node_or_null(cluster.registry_leader);
   return text_of(out);
 }
 
 std::string group_text(const service::GroupInfo& group) { return text_of(group_json(group)); }
 
 std::string node_text(const service::NodeInfo& node) {
-  json::array groups;
-  for (const GroupId group : node.groups) groups.push_back(group.value);
   json::object out{{"id", node.id.value},
                    {"raft_address", node.raft_address},
                    {"api_address", node.api_address},
                    {"state", node.state},
                    {"self", node.self},
-                   {"groups", std::move(groups)},
+                   {"groups", api::numbers_json(node.groups)},
                    {"ranges", node.ranges},
                    {"leaders", node.leaders}};
   out["last_heard_ms"] = number_or_null(node.last_heard_ms);
@@ -234,13 +217,10 @@ std::string range_text(const service::KeyRange& range, const service::GroupInfo&
     out += ",\"reads_per_s\":" + std::to_string(stats->reads_per_s);
     out += ",\"bytes_per_s\":" + std::to_string(stats->bytes_per_s);
     out += stats->is_full ? ",\"full\":true" : ",\"full\":false";
-    json::array reasons;
-    for (const std::string& reason : stats->not_split) reasons.emplace_back(reason);
+    const json::array reasons(stats->not_split.begin(), stats->not_split.end());
     out += ",\"not_split\":" + json::serialize(reasons);
   }
-  json::array members;
-  for (const service::MemberInfo& member : group.members) members.push_back(member_json(member));
-  return out + ",\"members\":" + json::serialize(members) + "}";
+  return out + ",\"members\":" + json::serialize(members_json(group.members)) + "}";
 }
 
 }  // namespace multiraft::rest

@@ -7,6 +7,7 @@
 #include "api/group_id.h"
 #include "api/problem.h"
 #include "api/text.h"
+#include "rest/listing.h"
 
 namespace multiraft::rest {
 namespace {
@@ -77,6 +78,21 @@ json::object operation_json(const service::OperationRecord& operation) {
   return out;
 }
 
+/// Borders may be any bytes.
+std::string span_text(std::string_view start, std::string_view end) {
+  std::string text = "{";
+  api::append_bytes(text, "start", start);
+  text += ',';
+  api::append_bytes(text, "end", end);
+  return text + "}";
+}
+
+std::string spans_text(const std::vector<cluster::KeySpan>& spans) {
+  std::string text = "[";
+  for (const cluster::KeySpan& span : spans) append_to_list(text, span_text(span.start, span.end));
+  return text + "]";
+}
+
 }  // namespace
 
 const char* operation_kind_name(service::OperationKind kind) {
@@ -135,37 +151,14 @@ std::string new_groups_text(const std::vector<service::NewGroupResult>& groups) 
   return json::serialize(list) + "\n";
 }
 
-namespace {
-
-/// Borders may be any bytes.
-std::string span_text(std::string_view start, std::string_view end) {
-  std::string text = "{";
-  api::append_bytes(text, "start", start);
-  text += ',';
-  api::append_bytes(text, "end", end);
-  return text + "}";
-}
-
-std::string spans_text(const std::vector<cluster::KeySpan>& spans) {
-  std::string text = "[";
-  for (const cluster::KeySpan& span : spans) {
-    text += (text.size() == 1 ? "" : ",") + span_text(span.start, span.end);
-  }
-  return text + "]";
-}
-
-}  // namespace
-
 std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
   json::array groups;
   for (const service::RecoveryPlan::Group& group : answer.plan.groups) {
-    json::array lost;
-    for (const NodeId node : group.lost) lost.emplace_back(node.value);
     json::object row{{"id", to_string(group.group)},
                      {"survivor", group.survivor.node().value},
                      {"last_term", to_string(group.last_term)},
                      {"last_index", to_string(group.last_index)},
-                     {"lost", std::move(lost)}};
+                     {"lost", api::numbers_json(group.lost)}};
     if (!dry_run) {
       row["has_leader"] = std::binary_search(answer.led.begin(), answer.led.end(), group.group);
     }
@@ -173,8 +166,6 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
   }
   json::array gone;
   for (const GroupId group : answer.plan.gone) gone.emplace_back(to_string(group));
-  json::array removed;
-  for (const NodeId node : answer.plan.removed) removed.emplace_back(node.value);
   std::vector<cluster::KeySpan> emptied;
   for (const registry::FillGap& gap : answer.plan.gaps) {
     if (!gap.heir) emptied.push_back({gap.start, gap.end});
@@ -183,7 +174,7 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
                    {"complete", answer.plan.is_complete},
                    {"groups", std::move(groups)},
                    {"gone", std::move(gone)},
-                   {"removed", std::move(removed)}};
+                   {"removed", api::numbers_json(answer.plan.removed)}};
   if (const NodeId node = answer.plan.registry_survivor) out["registry_survivor"] = node.value;
   std::string text = json::serialize(out);
   text.pop_back();
@@ -205,11 +196,9 @@ std::string rebuild_text(const service::RebuildAnswer& answer, bool dry_run) {
     }
     text += ",\"nodes\":" + json::serialize(nodes) + "}";
   }
-  json::array silent;
-  for (const NodeId node : answer.silent) silent.emplace_back(node.value);
   return text + "],\"holes\":" + spans_text(answer.plan.holes) +
          ",\"overlaps\":" + spans_text(answer.plan.overlaps) +
-         ",\"silent\":" + json::serialize(silent) + "}\n";
+         ",\"silent\":" + json::serialize(api::numbers_json(answer.silent)) + "}\n";
 }
 
 }  // namespace multiraft::rest

@@ -1,4 +1,4 @@
-// Requests for several keys: scans and transactions.
+// Requests for several keys: scans, transactions and batches.
 
 #include <utility>
 
@@ -150,6 +150,27 @@ void run_transaction(Call& call) {
   if (!hold_bytes(*call.exchange, command.size())) return;
   call.context.service.read_transaction(call.caller, call.path.group, std::move(command),
                                         answer_with<on_transaction>(std::move(call.exchange)));
+}
+
+void run_batch(Call& call) {
+  auto body = std::make_unique<api::TransactionBody>();
+  if (const auto problem = api::problem_of(*body, api::parse_batch_body(call.body, *body))) {
+    return send_problem(*call.exchange, *problem);
+  }
+  if (!hold_bytes(*call.exchange, call.body.size())) return;
+  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
+  std::vector<kv::Operation> operations = body->transaction.then;
+  auto done = [body = std::move(body),
+               exchange = std::move(call.exchange)](const keyspace::BatchAnswer& answer) {
+    if (exchange->is_abandoned()) return;
+    if (answer.refusal) return send_problem(*exchange, api::forbidden(answer.refusal->detail));
+    fill_charged_json(
+        *exchange, [&](TextWriter& out) { write_batch(out, answer); },
+        /*only_read=*/!body->transaction.writes());
+    exchange->finish();
+  };
+  call.context.router.batch(call.caller, std::move(operations), std::move(done),
+                            std::move(is_abandoned));
 }
 
 }  // namespace multiraft::rest

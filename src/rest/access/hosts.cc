@@ -1,7 +1,5 @@
 #include "rest/access/hosts.h"
 
-#include <absl/strings/match.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -22,7 +20,7 @@ bool HostNames::is_own(std::string_view name) const {
   }
   if (name.ends_with('.')) name.remove_suffix(1);
   return std::any_of(names_.begin(), names_.end(), [name](const std::string& own) {
-    return absl::EqualsIgnoreCase(own, {name.data(), name.size()});
+    return http::equals_ignoring_case(own, name);
   });
 }
 
