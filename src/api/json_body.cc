@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <boost/json/basic_parser_impl.hpp>
+#include <span>
+#include <utility>
 
 #include "base/limits.h"
 #include "base/typed_text.h"
+#include "http/uri.h"
 
 namespace multiraft::api {
 namespace {
@@ -28,11 +31,19 @@ void append_up_to(std::string& out, JsonView text, size_t bytes_max) {
   out.append(text.data(), std::min(text.size(), bytes_max - std::min(bytes_max, out.size())));
 }
 
-/// Handles Boost.JSON's events for one flat object, without building a document. Derived classes
-/// define the fields. Contents of unknown fields are skipped.
-///
-/// Field::kNone means an unknown field.
-template <class Fields>
+/// A known field of an object. It has one of the three places for its value.
+struct Field {
+  std::string_view name;
+  std::string_view type;  ///< For messages, like "a string".
+  std::string* text = nullptr;
+  uint64_t* number = nullptr;
+  std::vector<NodeId>* nodes = nullptr;
+  bool required = true;
+  bool seen = false;
+};
+
+/// Handles Boost.JSON's events for one flat object, without building a document. Contents of
+/// unknown fields are skipped.
 class ObjectHandler {
  public:
   static constexpr size_t max_object_size = static_cast<size_t>(-1);
@@ -40,7 +51,7 @@ class ObjectHandler {
   static constexpr size_t max_key_size = static_cast<size_t>(-1);
   static constexpr size_t max_string_size = static_cast<size_t>(-1);
 
-  explicit ObjectHandler(Fields& fields) : fields_(fields) {}
+  explicit ObjectHandler(std::span<Field> fields) : fields_(fields) {}
 
   bool on_document_begin(Error&) { return true; }
   bool on_document_end(Error&) { return true; }
@@ -57,7 +68,7 @@ class ObjectHandler {
     if (depth_ == 0) return fail("the body is not a JSON object", error);
     ++depth_;
     if (field_ == nullptr) return true;
-    return depth_ == 2 && fields_.begin_array(*field_) ? true : wrong_type(error);
+    return depth_ == 2 && field_->nodes != nullptr ? true : wrong_type(error);
   }
   bool on_array_end(size_t, Error&) {
     --depth_;
@@ -71,11 +82,11 @@ class ObjectHandler {
   bool on_key(JsonView text, size_t size, Error& error) {
     if (!on_key_part(text, size, error)) return false;
     if (depth_ != 1) return true;
-    field_ = fields_.find(key_);
-    std::string key;
-    key.swap(key_);
+    const std::string key = std::exchange(key_, {});
+    const auto found = std::ranges::find(fields_, std::string_view(key), &Field::name);
+    field_ = found == fields_.end() ? nullptr : &*found;
     if (field_ == nullptr) {
-      fields_.note_unknown(key);
+      note_unknown(key);
       return true;
     }
     if (field_->seen) return fail("the field " + in_quotes(key) + " appears twice", error);
@@ -104,7 +115,14 @@ class ObjectHandler {
   bool on_uint64(uint64_t number, JsonView, Error& error) {
     if (depth_ == 0) return fail("the body is not a JSON object", error);
     if (field_ == nullptr) return true;
-    return fields_.take_number(*field_, number, depth_ == 2) ? true : wrong_type(error);
+    if (depth_ == 1 && field_->number != nullptr) {
+      *field_->number = number;
+      return true;
+    }
+    if (depth_ != 2) return wrong_type(error);
+    // Within the list of nodes. One node above the limit is enough for the error.
+    if (field_->nodes->size() <= limits::kGroupMembersMax) field_->nodes->push_back(NodeId(number));
+    return true;
   }
   bool on_double(double, JsonView, Error& error) { return on_other(error); }
   bool on_bool(bool, Error& error) { return on_other(error); }
@@ -113,8 +131,16 @@ class ObjectHandler {
   bool on_comment(JsonView, Error&) { return true; }
 
   std::string message;
+  std::optional<std::string> unknown;  ///< The first unknown field.
+  std::string near_miss;               ///< One that differs from a known field only in its case.
 
  private:
+  void note_unknown(const std::string& name) {
+    if (!unknown) unknown = name;
+    for (const Field& field : fields_) {
+      if (http::equals_ignoring_case(name, field.name)) near_miss = name;
+    }
+  }
   bool on_other(Error& error) {
     if (depth_ == 0) return fail("the body is not a JSON object", error);
     return field_ == nullptr ? true : wrong_type(error);
@@ -129,96 +155,22 @@ class ObjectHandler {
     return false;
   }
 
-  Fields& fields_;
-  decltype(std::declval<Fields&>().find({})) field_ = nullptr;
+  const std::span<Field> fields_;
+  Field* field_ = nullptr;  ///< Null: an unknown one.
   std::string key_;
   int depth_ = 0;
 };
 
-/// A known field of an object.
-struct Field {
-  std::string_view name;
-  std::string_view type;        ///< For messages, like "a string".
-  std::string* text = nullptr;  ///< Receives the value of a string.
-  bool required = true;
-  bool seen = false;
-};
-
-template <size_t N>
-struct FieldList {
-  Field fields[N];
-  std::string near_miss;
-  std::optional<std::string> unknown{};  ///< The first unknown field.
-
-  Field* find(std::string_view name) {
-    for (Field& field : fields) {
-      if (field.name == name) return &field;
-    }
-    return nullptr;
-  }
-  /// Remembers the name, and whether it differs from a known field only in upper or lower case.
-  void note_unknown(std::string_view name) {
-    if (!unknown) unknown = name;
-    const auto lower = [](char c) {
-      return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    };
-    for (const Field& field : fields) {
-      if (std::equal(name.begin(), name.end(), field.name.begin(), field.name.end(),
-                     [&](char a, char b) { return lower(a) == lower(b); })) {
-        near_miss = name;
-      }
-    }
-  }
-  std::string missing() const {
-    for (const Field& field : fields) {
-      if (!field.required || field.seen) continue;
-      std::string why = "the field " + in_quotes(field.name) + " is missing";
-      if (!near_miss.empty()) why += " (the body has " + in_quotes(near_miss) + "; case matters)";
-      return why;
-    }
-    return {};
-  }
-  bool begin_array(Field&) { return false; }
-  bool take_number(Field&, uint64_t, bool) { return false; }
-};
-
-struct NewGroupFields : FieldList<3> {
-  uint64_t group = 0;
-  std::vector<NodeId>* nodes = nullptr;
-
-  bool begin_array(Field& field) { return &field == &fields[1]; }
-  bool take_number(Field& field, uint64_t number, bool in_array) {
-    if (&field == &fields[0] && !in_array) {
-      group = number;
-      return true;
-    }
-    if (&field != &fields[1] || !in_array) return false;
-    // One node above the limit is enough for the error.
-    if (nodes->size() <= limits::kGroupMembersMax) nodes->push_back(NodeId(number));
-    return true;
-  }
-};
-
-struct MemberFields : FieldList<2> {
-  uint64_t node = 0;
-
-  bool take_number(Field& field, uint64_t number, bool in_array) {
-    if (&field != &fields[0] || in_array) return false;
-    node = number;
-    return true;
-  }
-};
-
-template <class Fields>
-std::string parse_object(std::string_view body, Fields& fields) {
+std::string parse_flat_object(std::string_view body, std::span<Field> fields, bool skips_unknown) {
   const Result<std::string_view> unmarked = without_byte_order_mark(body);
   if (!unmarked) return "the body is not valid JSON: " + unmarked.status().message();
   const std::string_view text = *unmarked;
   if (text.empty()) return "the body is empty; it must be a JSON object";
-  json::basic_parser<ObjectHandler<Fields>> parser(json::parse_options(), fields);
+  json::basic_parser<ObjectHandler> parser(json::parse_options(), fields);
   Error error;
   const size_t used = parser.write_some(false, text.data(), text.size(), error);
-  if (!parser.handler().message.empty()) return std::move(parser.handler().message);
+  const ObjectHandler& found = parser.handler();
+  if (!found.message.empty()) return found.message;
   if (error == json::error::too_deep) return "the body is nested too deeply";
   if (error) {
     return "the body is not valid JSON: " + error.message() + " near byte " + std::to_string(used);
@@ -227,7 +179,22 @@ std::string parse_object(std::string_view body, Fields& fields) {
   if (rest != std::string_view::npos) {
     return "unexpected text after the JSON object, at byte " + std::to_string(rest);
   }
-  return fields.missing();
+  for (const Field& field : fields) {
+    if (!field.required || field.seen) continue;
+    std::string why = "the field " + in_quotes(field.name) + " is missing";
+    if (found.near_miss.empty()) return why;
+    return why + " (the body has " + in_quotes(found.near_miss) + "; case matters)";
+  }
+  if (skips_unknown || !found.unknown) return {};
+  return "the field " + in_quotes(*found.unknown) + " is not known";
+}
+
+/// The first of the fields is the id of a node.
+std::string parse_object_with_id(std::string_view body, std::span<Field> fields) {
+  std::string wrong = parse_flat_object(body, fields, /*skips_unknown=*/false);
+  const uint64_t id = *fields[0].number;
+  if (!wrong.empty() || !fields[0].seen || (id >= 1 && id <= limits::kNodeIdMax)) return wrong;
+  return "the field \"id\" is not from 1 to " + std::to_string(limits::kNodeIdMax);
 }
 
 }  // namespace
@@ -235,22 +202,20 @@ std::string parse_object(std::string_view body, Fields& fields) {
 std::string parse_put_body(std::string_view text, PutBody& out) {
   out.key.clear();
   out.value.clear();
-  FieldList<2> fields{{{"Key", "a string", &out.key}, {"Value", "a string", &out.value}}, {}};
-  return parse_object(text, fields);
+  Field fields[] = {{"Key", "a string", &out.key}, {"Value", "a string", &out.value}};
+  return parse_flat_object(text, fields, /*skips_unknown=*/true);
 }
 
 std::string parse_new_group_body(std::string_view text, NewGroupBody& out) {
   std::string join_address;
   out.nodes.clear();
-  NewGroupFields fields;
-  fields.fields[0] = {"GroupID", "a whole number, 1 or more"};
-  fields.fields[1] = {"IDs", "a list of node ids"};
-  fields.fields[2] = {"JoinAddr", "a string", &join_address, false};
-  fields.nodes = &out.nodes;
-  std::string wrong = parse_object(text, fields);
+  Field fields[] = {
+      {.name = "GroupID", .type = "a whole number, 1 or more", .number = &out.group.value},
+      {.name = "IDs", .type = "a list of node ids", .nodes = &out.nodes},
+      {.name = "JoinAddr", .type = "a string", .text = &join_address, .required = false}};
+  std::string wrong = parse_flat_object(text, fields, /*skips_unknown=*/true);
   if (!wrong.empty()) return wrong;
-  out.group = GroupId(fields.group);
-  if (fields.group == 0) return "the field \"GroupID\" is 0, which is the cluster's own registry";
+  if (!out.group) return "the field \"GroupID\" is 0, which is the cluster's own registry";
   if (out.nodes.empty()) return "the field \"IDs\" is empty; a group needs at least one node";
   if (out.nodes.size() > limits::kGroupMembersMax) {
     return "the field \"IDs\" has more than " + std::to_string(limits::kGroupMembersMax) + " nodes";
@@ -268,19 +233,13 @@ std::string parse_new_group_body(std::string_view text, NewGroupBody& out) {
 
 std::string parse_member_body(std::string_view text, MemberBody& out) {
   std::string type;
-  MemberFields fields;
-  fields.fields[0] = {"id", "a node id"};
-  fields.fields[1] = {"type", "\"voter\" or \"learner\"", &type, false};
-  std::string wrong = parse_object(text, fields);
-  if (!wrong.empty()) return wrong;
-  if (fields.unknown) return "the field " + in_quotes(*fields.unknown) + " is not known";
-  if (fields.node == 0 || fields.node > limits::kNodeIdMax) {
-    return "the field \"id\" is not from 1 to " + std::to_string(limits::kNodeIdMax);
-  }
-  if (fields.fields[1].seen && type != "voter" && type != "learner") {
+  Field fields[] = {
+      {.name = "id", .type = "a node id", .number = &out.node.value},
+      {.name = "type", .type = "\"voter\" or \"learner\"", .text = &type, .required = false}};
+  if (std::string wrong = parse_object_with_id(text, fields); !wrong.empty()) return wrong;
+  if (fields[1].seen && type != "voter" && type != "learner") {
     return "the field \"type\" is neither \"voter\" nor \"learner\"";
   }
-  out.node = NodeId(fields.node);
   out.voter = type != "learner";
   return {};
 }
@@ -288,18 +247,9 @@ std::string parse_member_body(std::string_view text, MemberBody& out) {
 std::string parse_leader_body(std::string_view text, NodeId& node) {
   node = NodeId();
   if (text.empty()) return {};
-  MemberFields fields;
-  fields.fields[0] = {"id", "a node id", nullptr, false};
-  // This body lacks the field: give it a name that matches nothing.
-  fields.fields[1] = {"", "", nullptr, false};
-  std::string wrong = parse_object(text, fields);
-  if (!wrong.empty()) return wrong;
-  if (fields.unknown) return "the field " + in_quotes(*fields.unknown) + " is not known";
-  if (fields.fields[0].seen && (fields.node == 0 || fields.node > limits::kNodeIdMax)) {
-    return "the field \"id\" is not from 1 to " + std::to_string(limits::kNodeIdMax);
-  }
-  node = NodeId(fields.node);
-  return {};
+  Field fields[] = {{.name = "id", .type = "a node id", .number = &node.value, .required = false},
+                    {.name = "", .type = "", .required = false}};
+  return parse_object_with_id(text, fields);
 }
 
 }  // namespace multiraft::api
