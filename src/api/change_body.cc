@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/json_document.h"
+#include "api/text.h"
 #include "base/limits.h"
 
 namespace multiraft::api {
@@ -15,18 +16,13 @@ namespace json = boost::json;
 
 constexpr size_t kGroupsPerRequestMax = 10'000;
 
-std::string_view view(json::string_view text) { return {text.data(), text.size()}; }
-
 std::string take_id(const json::value& value, uint64_t max, uint64_t& id) {
-  const bool is_number = value.is_int64() ? value.get_int64() > 0 : value.is_uint64();
-  id = !is_number          ? 0
-       : value.is_uint64() ? value.get_uint64()
-                           : static_cast<uint64_t>(value.get_int64());
+  id = whole_number(value).value_or(0);
   return id >= 1 && id <= max ? std::string() : "is not a number from 1 to " + std::to_string(max);
 }
 
 std::string take_role(const json::value& value, service::Place& place) {
-  const std::string_view type = value.is_string() ? view(value.get_string()) : std::string_view();
+  const std::string_view type = value.is_string() ? std::string_view(value.get_string()) : "";
   if (type != "voter" && type != "learner") return "\"type\" must be \"voter\" or \"learner\"";
   place = type == "voter" ? service::Place::kVoter : service::Place::kLearner;
   return {};
@@ -46,7 +42,7 @@ std::string take_member(const json::value& value, service::MemberPlace& member) 
     } else if (field.key() == "type") {
       wrong = take_role(field.value(), member.place);
     } else {
-      wrong = "a member has the unknown field " + quoted_name(view(field.key()));
+      wrong = "a member has the unknown field " + quoted_name(field.key());
     }
     if (!wrong.empty()) return wrong;
   }
@@ -70,15 +66,17 @@ std::string take_members(const json::value& value, std::vector<service::MemberPl
 
 template <class Number>
 std::string take_setting(const json::key_value_pair& field, std::optional<Number>& setting) {
-  const json::value& value = field.value();
-  if (!value.is_uint64() && !(value.is_int64() && value.get_int64() >= 0)) {
-    return quoted_name(view(field.key())) + " is not a whole number of 0 or more";
-  }
-  const auto number = value.to_number<uint64_t>();
-  if (number > std::numeric_limits<Number>::max()) {
-    return quoted_name(view(field.key())) + " is too large";
-  }
-  setting = static_cast<Number>(number);
+  const std::optional<uint64_t> number = whole_number(field.value());
+  if (!number) return quoted_name(field.key()) + " is not a whole number of 0 or more";
+  if (*number > std::numeric_limits<Number>::max())
+    return quoted_name(field.key()) + " is too large";
+  setting = static_cast<Number>(*number);
+  return {};
+}
+
+std::string take_bool(const json::key_value_pair& field, bool& flag) {
+  if (!field.value().is_bool()) return quoted_name(field.key()) + " is neither true nor false";
+  flag = field.value().get_bool();
   return {};
 }
 
@@ -90,22 +88,17 @@ struct StoreFields {
 };
 
 std::string take_store_field(const json::key_value_pair& field, StoreFields& store) {
-  const std::string_view name = view(field.key());
+  const std::string_view name = field.key();
   if (name == "port") return take_setting(field, store.change.port);
   if (name == "quota_bytes") return take_setting(field, store.change.quota_bytes);
   if (name == "compact_after_s") return take_setting(field, store.change.compact_after_s);
   if (name == "progress_s") return take_setting(field, store.change.progress_s);
   if (name == "requests_per_s") return take_setting(field, store.change.requests_per_s);
   if (name == "first_revision") return take_setting(field, store.first_revision);
-  if (name == "client_ca") {
-    if (!field.value().is_string()) return "\"client_ca\" is not a string";
-    store.change.client_ca = std::string(view(field.value().get_string()));
-  } else if (name == "restoring") {
-    if (!field.value().is_bool()) return "\"restoring\" is neither true nor false";
-    store.restoring = field.value().get_bool();
-  } else {
-    return "\"etcd\" has the unknown field " + quoted_name(name);
-  }
+  if (name == "restoring") return take_bool(field, store.restoring.emplace());
+  if (name != "client_ca") return "\"etcd\" has the unknown field " + quoted_name(name);
+  if (!field.value().is_string()) return "\"client_ca\" is not a string";
+  store.change.client_ca = std::string(field.value().get_string());
   return {};
 }
 
@@ -139,11 +132,24 @@ std::string take_group(const json::value& value, service::NewGroup& group) {
     } else if (field.key() == "etcd") {
       wrong = take_store(field.value(), group.store.emplace());
     } else {
-      wrong = "a group has the unknown field " + quoted_name(view(field.key()));
+      wrong = "a group has the unknown field " + quoted_name(field.key());
     }
     if (!wrong.empty()) return wrong;
   }
   return group.members.empty() ? "a group has no \"members\"" : "";
+}
+
+std::string take_recovery_field(const json::key_value_pair& field,
+                                service::RecoveryRequest& request) {
+  if (field.key() == "dry_run") return take_bool(field, request.dry_run);
+  if (field.key() == "remove_lost") return take_bool(field, request.remove_lost);
+  if (field.key() != "lost") return "the unknown field " + quoted_name(field.key());
+  if (!field.value().is_array()) return "\"lost\" is no list of nodes";
+  for (const json::value& node : field.value().get_array()) {
+    const std::string wrong = take_id(node, limits::kNodeIdMax, request.lost.emplace_back().value);
+    if (!wrong.empty()) return "a node of \"lost\" " + wrong;
+  }
+  return {};
 }
 
 }  // namespace
@@ -191,27 +197,10 @@ std::string parse_recovery_body(std::string_view text, service::RecoveryRequest&
   json::value document;
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
   if (!document.is_object()) return "the body is no JSON object";
-  bool has_lost = false;
   for (const auto& field : document.get_object()) {
-    if (field.key() == "dry_run") {
-      if (!field.value().is_bool()) return "\"dry_run\" is neither true nor false";
-      request.dry_run = field.value().get_bool();
-    } else if (field.key() == "remove_lost") {
-      if (!field.value().is_bool()) return "\"remove_lost\" is neither true nor false";
-      request.remove_lost = field.value().get_bool();
-    } else if (field.key() == "lost") {
-      if (!field.value().is_array()) return "\"lost\" is no list of nodes";
-      has_lost = true;
-      for (const json::value& node : field.value().get_array()) {
-        const std::string wrong =
-            take_id(node, limits::kNodeIdMax, request.lost.emplace_back().value);
-        if (!wrong.empty()) return "a node of \"lost\" " + wrong;
-      }
-    } else {
-      return "the unknown field " + quoted_name(view(field.key()));
-    }
+    if (std::string wrong = take_recovery_field(field, request); !wrong.empty()) return wrong;
   }
-  return has_lost ? std::string() : "the field \"lost\" is missing";
+  return document.get_object().contains("lost") ? "" : "the field \"lost\" is missing";
 }
 
 std::string parse_rebuild_body(std::string_view text, bool& dry_run) {
@@ -220,9 +209,8 @@ std::string parse_rebuild_body(std::string_view text, bool& dry_run) {
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
   if (!document.is_object()) return "the body is no JSON object";
   for (const auto& field : document.get_object()) {
-    if (field.key() != "dry_run") return "the unknown field " + quoted_name(view(field.key()));
-    if (!field.value().is_bool()) return "\"dry_run\" is neither true nor false";
-    dry_run = field.value().get_bool();
+    if (field.key() != "dry_run") return "the unknown field " + quoted_name(field.key());
+    if (std::string wrong = take_bool(field, dry_run); !wrong.empty()) return wrong;
   }
   return {};
 }
@@ -232,7 +220,7 @@ std::string parse_role_body(std::string_view text, service::Place& place) {
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
   if (!document.is_object()) return "the body is not a JSON object";
   for (const auto& field : document.get_object()) {
-    if (field.key() != "type") return "the unknown field " + quoted_name(view(field.key()));
+    if (field.key() != "type") return "the unknown field " + quoted_name(field.key());
     return take_role(field.value(), place);
   }
   return "the field \"type\" is missing";

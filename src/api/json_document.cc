@@ -97,10 +97,9 @@ std::string parse_document(std::string_view body, json::value& out, DocumentLimi
   return {};
 }
 
-std::string quoted_name(std::string_view name) {
-  std::string out = "\"";
-  for (const char c : name.substr(0, 40)) out += c >= ' ' && c < 0x7f && c != '"' ? c : '?';
-  return out + "\"";
+std::optional<uint64_t> whole_number(const json::value& value) {
+  if (!value.is_uint64() && !(value.is_int64() && value.get_int64() >= 0)) return std::nullopt;
+  return value.to_number<uint64_t>();
 }
 
 }  // namespace multiraft::api

@@ -2,6 +2,7 @@
 // Parses JSON bodies with nested values. Used only by the sources of api.
 
 #include <boost/json/value.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -23,7 +24,7 @@ struct DocumentLimits {
 std::string parse_document(std::string_view text, boost::json::value& out, DocumentLimits& limits);
 std::string parse_document(std::string_view text, boost::json::value& out);
 
-/// A name that a client has sent, for use in a message: printable ASCII, quoted, of limited length.
-std::string quoted_name(std::string_view name);
+/// nullopt unless it is a whole number of 0 or more.
+std::optional<uint64_t> whole_number(const boost::json::value& value);
 
 }  // namespace multiraft::api

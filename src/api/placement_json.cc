@@ -20,10 +20,9 @@ using placement::Constraint;
 constexpr const char* kUnknownField = "is not a known field";
 
 std::string take(const json::value& value, uint32_t& number) {
-  if (!value.is_int64() || value.get_int64() < 0 || value.get_int64() > UINT32_MAX) {
-    return "must be a number from 0 to " + std::to_string(UINT32_MAX);
-  }
-  number = static_cast<uint32_t>(value.get_int64());
+  const uint64_t given = whole_number(value).value_or(UINT64_MAX);
+  if (given > UINT32_MAX) return "must be a number from 0 to " + std::to_string(UINT32_MAX);
+  number = static_cast<uint32_t>(given);
   return {};
 }
 
@@ -113,17 +112,14 @@ std::string parse_placement_object(std::string_view text, T& out) {
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
   if (!document.is_object()) return "the body is not a JSON object";
   for (const auto& field : document.get_object()) {
-    const std::string_view name(field.key().data(), field.key().size());
-    const std::string wrong = take_field(name, field.value(), out);
-    if (!wrong.empty()) return quoted_name(name) + " " + wrong;
+    const std::string wrong = take_field(field.key(), field.value(), out);
+    if (!wrong.empty()) return quoted_name(field.key()) + " " + wrong;
   }
   return {};
 }
 
 json::array to_array(const std::vector<std::string>& texts) {
-  json::array list;
-  for (const std::string& text : texts) list.emplace_back(text);
-  return list;
+  return json::array(texts.begin(), texts.end());
 }
 
 json::array to_array(const std::vector<Constraint>& constraints) {

@@ -14,13 +14,7 @@ namespace json = boost::json;
 
 Problem make(uint16_t status, std::string_view code, std::string_view title, std::string detail,
              bool retryable = false) {
-  Problem problem;
-  problem.status = status;
-  problem.code = code;
-  problem.title = title;
-  problem.detail = std::move(detail);
-  problem.retryable = retryable;
-  return problem;
+  return {status, code, title, std::move(detail), retryable};
 }
 
 json::array members_json(const std::vector<service::MemberAddress>& members) {
@@ -29,6 +23,52 @@ json::array members_json(const std::vector<service::MemberAddress>& members) {
     list.push_back({{"id", member.node.value}, {"api_address", member.api_address}});
   }
   return list;
+}
+
+Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
+  switch (error.code) {
+    case StatusCode::kInvalidArgument:
+      return bad_request(error.detail);
+    case StatusCode::kNoSuchGroup:
+      return make(404, "no_such_group", "There is no such group", error.detail);
+    case StatusCode::kNotFound:
+      return make(404, "no_such_member",
+                  error.reason == "no_such_node"        ? "There is no such node"
+                  : error.reason == "no_such_operation" ? "There is no such operation"
+                  : error.reason == "no_such_rule"      ? "There is no such rule"
+                  : error.reason == "no_such_user"      ? "There is no such user"
+                  : error.reason == "no_such_token"     ? "There is no such token"
+                                                        : "There is no such member",
+                  error.detail);
+    case StatusCode::kConflict:
+    case StatusCode::kAlreadyExists:
+      return make(409, "conflict", "The request conflicts with the current state", error.detail);
+    case StatusCode::kWrongNode:
+      return make(421, "wrong_node", "Another node must be asked", error.detail);
+    case StatusCode::kTooLarge:
+      return make(413, "too_large", "The request is too large", error.detail);
+    case StatusCode::kOverloaded:
+      return overloaded(error.detail);
+    case StatusCode::kUnavailable:
+    case StatusCode::kNotLeader:
+    case StatusCode::kCancelled:
+      return make(503, "unavailable", "The group cannot serve requests now", error.detail, true);
+    case StatusCode::kUnsupported:
+      return make(503, "upgrade_needed", "The node's version is too old for the group",
+                  error.detail, true);
+    case StatusCode::kUnknownOutcome:
+      return make(504, "outcome_unknown", "The request was not confirmed in time", error.detail,
+                  retry_is_safe);
+    case StatusCode::kNoSpace:
+      return make(507, "no_space", "The disk is full", error.detail, true);
+    case StatusCode::kInternal:
+    case StatusCode::kOk:
+    case StatusCode::kCorruption:
+    case StatusCode::kIoError:
+    case StatusCode::kStateRollback:
+      break;
+  }
+  return make(500, "internal", "The node has an internal error", error.detail);
 }
 
 }  // namespace
@@ -133,7 +173,7 @@ Problem protocol_problem(http::ProtocolError error, std::string_view detail) {
   std::string why(detail);
   switch (error) {
     case http::ProtocolError::kMalformed:
-      return make(400, "malformed_http", "The request is not valid HTTP", std::move(why));
+      break;
     case http::ProtocolError::kTimeout:
       return make(408, "timeout", "The request took too long to arrive", std::move(why), true);
     case http::ProtocolError::kTargetTooLong:
@@ -161,63 +201,8 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   if (error.reason == "no_owner") return no_owner();
   if (error.reason == "cross_range") return cross_range(error.detail);
   if (error.reason == service::kForbidden) return forbidden(error.detail);
-  Problem problem;
-  switch (error.code) {
-    case StatusCode::kInvalidArgument:
-      problem = bad_request(error.detail);
-      break;
-    case StatusCode::kNoSuchGroup:
-      problem = make(404, "no_such_group", "There is no such group", error.detail);
-      break;
-    case StatusCode::kNotFound:
-      problem = make(404, "no_such_member",
-                     error.reason == "no_such_node"        ? "There is no such node"
-                     : error.reason == "no_such_operation" ? "There is no such operation"
-                     : error.reason == "no_such_rule"      ? "There is no such rule"
-                     : error.reason == "no_such_user"      ? "There is no such user"
-                     : error.reason == "no_such_token"     ? "There is no such token"
-                                                           : "There is no such member",
-                     error.detail);
-      break;
-    case StatusCode::kConflict:
-    case StatusCode::kAlreadyExists:
-      problem = make(409, "conflict", "The request conflicts with the current state", error.detail);
-      break;
-    case StatusCode::kWrongNode:
-      problem = make(421, "wrong_node", "Another node must be asked", error.detail);
-      break;
-    case StatusCode::kTooLarge:
-      problem = make(413, "too_large", "The request is too large", error.detail);
-      break;
-    case StatusCode::kOverloaded:
-      problem = overloaded(error.detail);
-      break;
-    case StatusCode::kUnavailable:
-    case StatusCode::kNotLeader:
-    case StatusCode::kCancelled:
-      problem = make(503, "unavailable", "The group cannot serve requests now", error.detail, true);
-      break;
-    case StatusCode::kUnsupported:
-      problem = make(503, "upgrade_needed", "The node's version is too old for the group",
-                     error.detail, true);
-      break;
-    case StatusCode::kUnknownOutcome:
-      problem = make(504, "outcome_unknown", "The request was not confirmed in time", error.detail,
-                     retry_is_safe);
-      problem.outcome_unknown = true;
-      break;
-    case StatusCode::kNoSpace:
-      problem = make(507, "no_space", "The disk is full", error.detail, true);
-      break;
-    case StatusCode::kInternal:
-    case StatusCode::kOk:
-    case StatusCode::kCorruption:
-    case StatusCode::kIoError:
-    case StatusCode::kStateRollback:
-      problem = make(500, "internal", "The node has an internal error", error.detail);
-      problem.outcome_unknown = true;
-      break;
-  }
+  Problem problem = problem_by_code(error, retry_is_safe);
+  problem.outcome_unknown = problem.status == 500 || problem.status == 504;
   if (!error.reason.empty()) problem.code = error.reason;
   problem.leader = leader;
   problem.members = error.members;

@@ -20,9 +20,9 @@ struct Problem {
   std::string detail;            ///< What happened in this case, and what to do. Valid UTF-8.
   bool retryable = false;        ///< The same request may succeed later, and repeating it is safe.
   bool outcome_unknown = false;  ///< For writes: it may have been applied.
-  NodeId leader;                 ///< Zero: unknown.
-  std::vector<service::MemberAddress> members;  ///< Other nodes to ask.
-  uint64_t operation = 0;                       ///< The operation that prevents this one.
+  NodeId leader = {};            ///< Zero: unknown.
+  std::vector<service::MemberAddress> members = {};  ///< Other nodes to ask.
+  uint64_t operation = 0;                            ///< The operation that prevents this one.
 };
 
 /// The errors of this module; callers write `detail`.

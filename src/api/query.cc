@@ -8,13 +8,6 @@
 namespace multiraft::api {
 namespace {
 
-/// Text from a client, for use in a message.
-std::string quoted_parameter(std::string_view text) {
-  std::string out = "\"";
-  for (const char c : text.substr(0, 40)) out += c >= ' ' && c < 0x7f && c != '"' ? c : '?';
-  return out + "\"";
-}
-
 bool lists(std::string_view names, std::string_view name) {
   while (!names.empty()) {
     const size_t end = names.find(' ');
@@ -32,12 +25,12 @@ std::string Query::parse(std::string_view query, std::string_view names, bool sk
   while (http::next_parameter(query, parameter)) {
     if (!lists(names, parameter.name)) {
       if (skips_unknown) continue;
-      return quoted_parameter(parameter.name) + " is not a query parameter of this path" +
+      return quoted_name(parameter.name) + " is not a query parameter of this path" +
              (names.empty() ? "" : "; the known ones are: " + std::string(names));
     }
     if (parameter.name == "page_token" && parameter.value.empty()) continue;
     if (find(parameter.name) != nullptr) {
-      return "the query parameter " + quoted_parameter(parameter.name) + " appears twice";
+      return "the query parameter " + quoted_name(parameter.name) + " appears twice";
     }
     std::string encoded(parameter.value);
     std::replace(encoded.begin(), encoded.end(), '+', ' ');
@@ -62,7 +55,7 @@ std::string Query::take_bytes(std::string_view name, std::optional<std::string>&
   const std::string* const plain = find(name);
   const std::string* const encoded = find(encoded_name);
   if (plain != nullptr && encoded != nullptr) {
-    return quoted_parameter(name) + " and " + quoted_parameter(encoded_name) +
+    return quoted_name(name) + " and " + quoted_name(encoded_name) +
            " mean the same: send only one of them";
   }
   if (plain != nullptr) value = *plain;
@@ -71,7 +64,7 @@ std::string Query::take_bytes(std::string_view name, std::optional<std::string>&
   std::string text = *encoded;
   std::replace(text.begin(), text.end(), ' ', '+');
   value = decode_base64(text);
-  return value ? std::string() : quoted_parameter(encoded_name) + " is not base64";
+  return value ? std::string() : quoted_name(encoded_name) + " is not base64";
 }
 
 std::string Query::take_number(std::string_view name, uint64_t min, uint64_t max,
@@ -79,7 +72,7 @@ std::string Query::take_number(std::string_view name, uint64_t min, uint64_t max
   const std::string* const text = find(name);
   if (text == nullptr) return {};
   if (parse_number(*text, value) && value >= min && value <= max) return {};
-  return quoted_parameter(name) + " is not a number from " + std::to_string(min) + " to " +
+  return quoted_name(name) + " is not a number from " + std::to_string(min) + " to " +
          std::to_string(max);
 }
 
@@ -87,8 +80,7 @@ std::string Query::take_flag(std::string_view name, bool& value) const {
   const std::string* const text = find(name);
   if (text == nullptr) return {};
   value = text->empty() || *text == "true";
-  return value || *text == "false" ? std::string()
-                                   : quoted_parameter(name) + " must be true or false";
+  return value || *text == "false" ? std::string() : quoted_name(name) + " must be true or false";
 }
 
 }  // namespace multiraft::api

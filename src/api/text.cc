@@ -178,6 +178,12 @@ std::optional<std::string> decode_base64(std::string_view text) {
   return bytes;
 }
 
+std::string quoted_name(std::string_view name) {
+  std::string out = "\"";
+  for (const char c : name.substr(0, 40)) out += c >= ' ' && c < 0x7f && c != '"' ? c : '?';
+  return out + "\"";
+}
+
 std::string time_text(uint64_t unix_ms) {
   namespace chrono = std::chrono;
   const chrono::sys_time<chrono::milliseconds> moment{

@@ -29,6 +29,9 @@ void append_base64(std::string& out, std::string_view bytes, Base64 alphabet = B
 /// Accepts both alphabets, with or without padding.
 std::optional<std::string> decode_base64(std::string_view text);
 
+/// A name that a client has sent, for use in a message: printable ASCII, quoted, of limited length.
+std::string quoted_name(std::string_view name);
+
 /// "2026-12-17T21:04:05.678Z"
 std::string time_text(uint64_t unix_ms);
 /// The opposite of time_text(), for the years 1970 to 9999.

@@ -14,57 +14,42 @@ namespace {
 
 namespace json = boost::json;
 
-std::string_view as_view(json::string_view text) { return {text.data(), text.size()}; }
-
 /// Parsing stops at the first error.
 class TransactionParser {
  public:
   explicit TransactionParser(TransactionBody& out) : out_(out) {}
 
-  std::string run_batch(const json::value& document) {
+  std::string run(const json::value& document, bool is_batch) {
     if (!document.is_object()) return "the body is not a JSON object";
-    bool found = false;
     for (const auto& field : document.get_object()) {
-      if (field.key() == "ops") {
-        found = true;
-        each(field.value(), "ops",
-             [this](const json::object& o) { take_operation(o, out_.transaction.then); });
-      } else {
+      if (field.key() == (is_batch ? "ops" : "then")) {
+        each(field, [this](const json::object& o) { take_operation(o, out_.transaction.then); });
+      } else if (is_batch) {
         unknown(field.key());
-      }
-    }
-    if (!found) fail("has no \"ops\"");
-    return std::move(wrong_);
-  }
-
-  std::string run(const json::value& document) {
-    if (!document.is_object()) return "the body is not a JSON object";
-    for (const auto& field : document.get_object()) {
-      if (field.key() == "compare") {
-        each(field.value(), "compare", [this](const json::object& o) { take_compare(o); });
-      } else if (field.key() == "then") {
-        each(field.value(), "then",
-             [this](const json::object& o) { take_operation(o, out_.transaction.then); });
+      } else if (field.key() == "compare") {
+        each(field, [this](const json::object& o) { take_compare(o); });
       } else if (field.key() == "else") {
-        each(field.value(), "else",
+        each(field,
              [this](const json::object& o) { take_operation(o, out_.transaction.otherwise); });
       } else {
         where_.clear();
         unknown(field.key());
       }
-      if (!wrong_.empty()) return std::move(wrong_);
+      if (!wrong_.empty()) break;
     }
-    return {};
+    if (is_batch && !document.get_object().contains("ops")) fail("has no \"ops\"");
+    return std::move(wrong_);
   }
 
  private:
   template <class Take>
-  void each(const json::value& list, const char* name, Take take) {
+  void each(const json::key_value_pair& field, Take take) {
+    const std::string name(field.key());
     where_ = name;
-    if (!list.is_array()) return fail("is not a list");
+    if (!field.value().is_array()) return fail("is not a list");
     size_t number = 0;
-    for (const json::value& element : list.get_array()) {
-      where_ = std::string(name) + "[" + std::to_string(number++) + "]";
+    for (const json::value& element : field.value().get_array()) {
+      where_ = name + "[" + std::to_string(number++) + "]";
       if (!element.is_object()) return fail("is not an object");
       take(element.get_object());
       if (!wrong_.empty()) return;
@@ -107,7 +92,7 @@ class TransactionParser {
   void take_etag(const json::value& value, kv::Compare& compare) {
     compare.kind = kv::Compare::Kind::kRevision;
     uint64_t number = 0;
-    std::string_view text = value.is_string() ? as_view(value.get_string()) : std::string_view();
+    std::string_view text = value.is_string() ? std::string_view(value.get_string()) : "";
     // Accept an entity tag with or without its quotes.
     if (text.size() >= 2 && text.front() == '"' && text.back() == '"') {
       text = text.substr(1, text.size() - 2);
@@ -160,7 +145,7 @@ class TransactionParser {
   /// True if the field is `name` or `name`_base64.
   bool take_bytes(const json::key_value_pair& field, std::string_view name,
                   std::optional<std::string_view>& bytes) {
-    const std::string_view key = as_view(field.key());
+    const std::string_view key = field.key();
     const bool encoded = key.size() == name.size() + 7 && key.substr(0, name.size()) == name &&
                          key.ends_with("_base64");
     if (key != name && !encoded) return false;
@@ -169,7 +154,7 @@ class TransactionParser {
       return true;
     }
     if (bytes) fail("has \"" + std::string(name) + "\" twice");
-    const std::string_view text = as_view(field.value().get_string());
+    const std::string_view text = field.value().get_string();
     if (encoded) {
       std::optional<std::string> decoded = decode_base64(text);
       if (!decoded) fail("has a \"" + std::string(key) + "\" that is not base64");
@@ -184,12 +169,7 @@ class TransactionParser {
   void check_key(std::string_view key) {
     if (key.empty()) fail("has an empty key");
   }
-  void unknown(json::string_view field) {
-    std::string name;
-    for (const char c : as_view(field).substr(0, 40))
-      name += c >= ' ' && c < 0x7f && c != '"' ? c : '?';
-    fail("has the unknown field \"" + name + "\"");
-  }
+  void unknown(std::string_view field) { fail("has the unknown field " + quoted_name(field)); }
   void fail(std::string_view why) {
     if (!wrong_.empty()) return;
     wrong_ = where_.empty() ? "the body " : "\"" + where_ + "\" ";
@@ -201,12 +181,7 @@ class TransactionParser {
   std::string wrong_;
 };
 
-}  // namespace
-
-namespace {
-
-template <class Run>
-std::string parse(std::string_view text, TransactionBody& out, Run run) {
+std::string parse_operations(std::string_view text, TransactionBody& out, bool is_batch) {
   out.transaction.clear();
   out.texts.clear();
   json::monotonic_resource memory;
@@ -221,23 +196,17 @@ std::string parse(std::string_view text, TransactionBody& out, Run run) {
     return "more than 1024 compares and operations, or more than 4 MiB of keys and values "
            "besides one value of up to 8 MiB: send the body in parts";
   }
-  if (!wrong.empty()) return wrong;
-  TransactionParser parser(out);
-  return run(parser, document);
+  return wrong.empty() ? TransactionParser(out).run(document, is_batch) : wrong;
 }
 
 }  // namespace
 
 std::string parse_transaction_body(std::string_view text, TransactionBody& out) {
-  return parse(text, out, [](TransactionParser& parser, const json::value& document) {
-    return parser.run(document);
-  });
+  return parse_operations(text, out, /*is_batch=*/false);
 }
 
 std::string parse_batch_body(std::string_view text, TransactionBody& out) {
-  return parse(text, out, [](TransactionParser& parser, const json::value& document) {
-    return parser.run_batch(document);
-  });
+  return parse_operations(text, out, /*is_batch=*/true);
 }
 
 std::optional<Problem> problem_of(const TransactionBody& body, std::string wrong) {
@@ -271,7 +240,7 @@ std::string parse_keys_body(std::string_view text, std::vector<std::string>& key
     if (!field.value().is_array()) return "\"keys\" is not a list";
     for (const json::value& key : field.value().get_array()) {
       std::optional<std::string> bytes;
-      if (key.is_string()) bytes.emplace(as_view(key.get_string()));
+      if (key.is_string()) bytes.emplace(key.get_string());
       if (bytes && encoded) bytes = decode_base64(*bytes);
       if (!bytes || !kv::valid_key(*bytes)) {
         return "\"keys\" must hold only keys of 1 to " + std::to_string(limits::kKeyBytesMax) +

@@ -19,7 +19,7 @@ std::string check_object(const json::value& value, const std::string& what,
                          std::initializer_list<std::string_view> known) {
   if (!value.is_object()) return what + " is not a JSON object";
   for (const auto& field : value.get_object()) {
-    const std::string_view name(field.key().data(), field.key().size());
+    const std::string_view name = field.key();
     if (std::find(known.begin(), known.end(), name) != known.end()) continue;
     return what + " has the unknown field " + quoted_name(name);
   }
@@ -36,13 +36,7 @@ std::string parse_object(std::string_view body, std::initializer_list<std::strin
 std::optional<std::string> string_field(const json::object& object, const char* name) {
   const json::value* value = object.if_contains(name);
   if (value == nullptr || !value->is_string()) return std::nullopt;
-  return std::string(value->get_string().data(), value->get_string().size());
-}
-
-/// 0 if it is not a whole number from 1 on.
-uint64_t positive_number(const json::value& value) {
-  if (value.is_uint64()) return value.get_uint64();
-  return value.is_int64() && value.get_int64() > 0 ? static_cast<uint64_t>(value.get_int64()) : 0;
+  return std::string(value->get_string());
 }
 
 std::string take_scope(const json::object& object, auth::Grant& grant) {
@@ -54,7 +48,7 @@ std::string take_scope(const json::object& object, auth::Grant& grant) {
   }
   grant.scope = auth::Scope::kGroup;
   if (!text || !parse_number(*text, grant.group.value)) {
-    grant.group.value = positive_number(object.at("group"));
+    grant.group.value = whole_number(object.at("group")).value_or(0);
   }
   return grant.group ? "" : "the \"group\" of a grant is a number from 1 on, \"sharded\" or \"*\"";
 }
@@ -123,7 +117,7 @@ std::string parse_new_token_body(std::string_view body, uint64_t& ttl_seconds) {
   if (std::string wrong = parse_object(body, {"ttl"}, document); !wrong.empty()) return wrong;
   const json::value* ttl = document.get_object().if_contains("ttl");
   if (ttl == nullptr) return {};
-  ttl_seconds = positive_number(*ttl);
+  ttl_seconds = whole_number(*ttl).value_or(0);
   if (ttl_seconds >= 1 && ttl_seconds <= kTokenTtlSecondsMax) return {};
   return "\"ttl\" must be a number of seconds from 1 to " + std::to_string(kTokenTtlSecondsMax);
 }
