@@ -16,29 +16,30 @@ size_t slot_of(uint16_t status) {
                              kStatuses.begin());
 }
 
-template <class... Args>
-void append(std::string& out, const char* format, Args... args) {
-  char line[256];
-  int n = 0;
-  if constexpr (sizeof...(args) == 0) {
-    n = std::snprintf(line, sizeof line, "%s", format);
-  } else {
-    n = std::snprintf(line, sizeof line, format, args...);
+std::string metric_head(const std::string& name, const char* type, const char* help) {
+  return "# HELP " + name + " " + help + "\n# TYPE " + name + " " + type + "\n";
+}
+
+std::string seconds_text(double seconds, int digits) {
+  char text[32];
+  std::snprintf(text, sizeof text, "%.*g", digits, seconds);
+  return text;
+}
+
+std::string durations_text(const std::string& name, const std::string& label,
+                           const LatencyBuckets& durations) {
+  if (durations.count() == 0) return {};
+  const std::string bucket = name + "_bucket{" + label + ",le=\"";
+  const std::string count = std::to_string(durations.count());
+  std::string out;
+  for (size_t i = 0; i < LatencyBuckets::kEndsUs.size(); ++i) {
+    out += bucket + seconds_text(static_cast<double>(LatencyBuckets::kEndsUs[i]) / 1e6, 6) +
+           "\"} " + std::to_string(durations.count_through(i)) + "\n";
   }
-  out.append(line, std::min(static_cast<size_t>(std::max(n, 0)), sizeof line - 1));
-}
-
-void header(std::string& out, const char* name, const char* type, const char* help) {
-  append(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-}
-
-unsigned long long number(uint64_t value) { return value; }
-
-template <class Get>
-uint64_t sum(std::span<const AccessStats* const> all, Get get) {
-  uint64_t total = 0;
-  for (const AccessStats* stats : all) total += get(*stats).value();
-  return total;
+  out += bucket + "+Inf\"} " + count + "\n";
+  out += name + "_sum{" + label + "} " +
+         seconds_text(static_cast<double>(durations.sum_ns()) / 1e9, 9) + "\n";
+  return out + name + "_count{" + label + "} " + count + "\n";
 }
 
 }  // namespace
@@ -59,65 +60,52 @@ uint64_t AccessStats::failures(size_t route) const {
 }
 
 std::string AccessStats::render(std::span<const AccessStats* const> all) {
-  std::string out;
-  const uint64_t accepted = sum(
-      all, [](auto& s) -> auto& { return s.connections_accepted; });
-  const uint64_t closed = sum(
-      all, [](auto& s) -> auto& { return s.connections_closed; });
-  header(out, "multiraft_http_connections", "gauge", "Open connections of clients");
-  append(out, "multiraft_http_connections %llu\n", number(accepted - std::min(accepted, closed)));
-  const auto counter = [&](const char* name, const char* help, uint64_t value) {
-    header(out, name, "counter", help);
-    append(out, "%s %llu\n", name, number(value));
+  const auto sum = [all](Counter AccessStats::*counter) {
+    uint64_t total = 0;
+    for (const AccessStats* stats : all) total += (stats->*counter).value();
+    return total;
   };
-  counter("multiraft_http_connections_total", "Connections accepted", accepted);
-  counter("multiraft_http_connections_refused_total",
-          "Connections refused because the limit was reached",
-          sum(
-              all, [](auto& s) -> auto& { return s.connections_refused; }));
-  counter("multiraft_http_timeouts_total", "Clients that were too slow",
-          sum(
-              all, [](auto& s) -> auto& { return s.timeouts; }));
-  counter("multiraft_http_protocol_errors_total", "Requests that were malformed or too large",
-          sum(
-              all, [](auto& s) -> auto& { return s.protocol_errors; }));
+  const uint64_t accepted = sum(&AccessStats::connections_accepted);
+  const uint64_t closed = sum(&AccessStats::connections_closed);
+  std::string out =
+      metric_text("multiraft_http_connections", "gauge", "Open connections of clients",
+                  accepted - std::min(accepted, closed));
+  out +=
+      metric_text("multiraft_http_connections_total", "counter", "Connections accepted", accepted);
+  out += metric_text("multiraft_http_connections_refused_total", "counter",
+                     "Connections refused because the limit was reached",
+                     sum(&AccessStats::connections_refused));
+  out += metric_text("multiraft_http_timeouts_total", "counter", "Clients that were too slow",
+                     sum(&AccessStats::timeouts));
+  out +=
+      metric_text("multiraft_http_protocol_errors_total", "counter",
+                  "Requests that were malformed or too large", sum(&AccessStats::protocol_errors));
 
-  header(out, "multiraft_http_requests_total", "counter", "Requests answered");
+  out += metric_head("multiraft_http_requests_total", "counter", "Requests answered");
+  const std::string histogram = "multiraft_http_request_duration_seconds";
+  std::string histograms =
+      metric_head(histogram, "histogram", "Time from the complete request to its answer");
   const std::span<const std::string_view> routes = all.front()->route_names_;
   for (size_t route = 0; route < routes.size(); ++route) {
+    const std::string label = "route=\"" + std::string(routes[route]) + "\"";
     for (size_t slot = 0; slot < kStatusSlots; ++slot) {
-      const uint64_t n = sum(
-          all, [&](auto& s) -> auto& { return s.routes_[route].by_status[slot]; });
+      uint64_t n = 0;
+      for (const AccessStats* stats : all) n += stats->routes_[route].by_status[slot].value();
       if (n == 0) continue;
-      append(out, "multiraft_http_requests_total{route=\"%s\",code=\"%u\"} %llu\n",
-             routes[route].data(), slot < kStatuses.size() ? kStatuses[slot] : 0U, number(n));
+      const std::string code = std::to_string(slot < kStatuses.size() ? kStatuses[slot] : 0);
+      out += "multiraft_http_requests_total{" + label + ",code=\"" + code + "\"} " +
+             std::to_string(n) + "\n";
     }
+    LatencyBuckets durations;
+    for (const AccessStats* stats : all) durations.merge(stats->durations(route));
+    histograms += durations_text(histogram, label, durations);
   }
-  header(out, "multiraft_http_request_duration_seconds", "histogram",
-         "Time from the complete request to its answer");
-  for (size_t route = 0; route < routes.size(); ++route) render_route(all, route, out);
-  return out;
+  return out + histograms;
 }
 
-void AccessStats::render_route(std::span<const AccessStats* const> all, size_t route,
-                               std::string& out) {
-  constexpr const char* kName = "multiraft_http_request_duration_seconds";
-  const char* name = all.front()->route_names_[route].data();
-  constexpr double kUsPerSecond = 1e6;
-  constexpr double kNsPerSecond = 1e9;
-  LatencyBuckets durations;
-  for (const AccessStats* stats : all) durations.merge(stats->routes_[route].durations);
-  const auto count = number(durations.count());
-  if (count == 0) return;
-  for (size_t i = 0; i < LatencyBuckets::kEndsUs.size(); ++i) {
-    append(out, "%s_bucket{route=\"%s\",le=\"%g\"} %llu\n", kName, name,
-           static_cast<double>(LatencyBuckets::kEndsUs[i]) / kUsPerSecond,
-           number(durations.count_through(i)));
-  }
-  append(out, "%s_bucket{route=\"%s\",le=\"+Inf\"} %llu\n", kName, name, count);
-  append(out, "%s_sum{route=\"%s\"} %.9g\n", kName, name,
-         static_cast<double>(durations.sum_ns()) / kNsPerSecond);
-  append(out, "%s_count{route=\"%s\"} %llu\n", kName, name, count);
+std::string metric_text(const std::string& name, const char* type, const char* help,
+                        uint64_t value) {
+  return metric_head(name, type, help) + name + " " + std::to_string(value) + "\n";
 }
 
 }  // namespace multiraft::http

@@ -44,10 +44,13 @@ class AccessStats {
     std::array<Counter, kStatusSlots> by_status;
     LatencyBuckets durations;
   };
-  static void render_route(std::span<const AccessStats* const> all, size_t route, std::string& out);
 
   const std::span<const std::string_view> route_names_;
   std::vector<Route> routes_;
 };
+
+/// A metric without labels, in Prometheus text format. `type`: "counter" or "gauge".
+std::string metric_text(const std::string& name, const char* type, const char* help,
+                        uint64_t value);
 
 }  // namespace multiraft::http

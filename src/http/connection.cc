@@ -70,10 +70,10 @@ const std::shared_ptr<MemoryBudget>& Connection::budget() const { return set_.sh
 
 void Connection::start() { read_more(); }
 
-void Connection::refuse_connection() {
+bool Connection::refuse_connection() {
   set_.stats().connections_refused.add();
-  refuse(ProtocolError::kTooManyConnections,
-         "this node has too many connections; only probes and metrics are answered");
+  return refuse(ProtocolError::kTooManyConnections,
+                "this node has too many connections; only probes and metrics are answered");
 }
 
 void Connection::read_more() {
@@ -204,21 +204,14 @@ bool Connection::step_head() {
     return refuse_large_head(head.find('\n') >= limits::kHttpHeaderBytesMax);
   }
   const HeadOutcome parsed = parse_head(head, request_.head);
-  if (!parsed.ok) {
-    refuse(parsed.error, parsed.detail);
-    return false;
-  }
+  if (!parsed.ok) return refuse(parsed.error, parsed.detail);
   if (!peer_.is_tls && set_.needs_tls(request_.head)) {
-    refuse(ProtocolError::kMalformed,
-           "this port needs TLS: use https:// instead of http://, or give multiraftctl "
-           "--cacert or --security-dir");
-    return false;
+    return refuse(ProtocolError::kMalformed,
+                  "this port needs TLS: use https:// instead of http://, or give multiraftctl "
+                  "--cacert or --security-dir");
   }
   if (probes_only_) {
-    if (!set_.handler().is_probe(request_.head)) {
-      refuse_connection();
-      return false;
-    }
+    if (!set_.handler().is_probe(request_.head)) return refuse_connection();
     MR_COVERAGE("probe answered beyond the limit of connections");
     request_.head.keep_alive = false;
   }
@@ -228,9 +221,8 @@ bool Connection::step_head() {
 }
 
 bool Connection::refuse_large_head(bool target) {
-  refuse(target ? ProtocolError::kTargetTooLong : ProtocolError::kHeadTooLarge,
-         target ? "the request target is too long" : "the header fields are too large");
-  return false;
+  return refuse(target ? ProtocolError::kTargetTooLong : ProtocolError::kHeadTooLarge,
+                target ? "the request target is too long" : "the header fields are too large");
 }
 
 bool Connection::head_incomplete() {
@@ -259,13 +251,18 @@ bool Connection::wants_body() {
   return (is_small && !head.expects_continue) || handler.admits_sender(head, peer_);
 }
 
+bool Connection::refuse_unread_body() {
+  MR_COVERAGE("request refused before its body");
+  return refuse(ProtocolError::kMalformed,
+                "the request would be refused whatever its body, so the body was not read");
+}
+
 bool Connection::begin_body() {
   state_ = State::kBody;
   request_.body_bytes = 0;
   const uint64_t announced = request_.head.content_length.value_or(0);
   if (announced > request_.body_bytes_max) {
-    refuse(ProtocolError::kBodyTooLarge, "the body is too large");
-    return false;
+    return refuse(ProtocolError::kBodyTooLarge, "the body is too large");
   }
   request_.body_bytes = static_cast<size_t>(announced);
   const size_t arrived = in_.size() - request_.head_bytes;
@@ -274,16 +271,10 @@ bool Connection::begin_body() {
     state_ = State::kComplete;
     return true;
   }
-  if (!wants_body()) {
-    MR_COVERAGE("request refused before its body");
-    refuse(ProtocolError::kMalformed,
-           "the request would be refused whatever its body, so the body was not read");
-    return false;
-  }
+  if (!wants_body()) return refuse_unread_body();
   if (arrived == 0) send_continue();
   if (!request_.body.append(in_.view().substr(request_.head_bytes))) {
-    refuse(ProtocolError::kOverloaded, "the server is holding too many request bodies");
-    return false;
+    return refuse(ProtocolError::kOverloaded, "the server is holding too many request bodies");
   }
   in_.consume_after(request_.head_bytes, arrived);
   since_ = set_.now();
@@ -301,11 +292,7 @@ bool Connection::begin_chunks() {
   state_ = State::kChunks;
   request_.body_is_inline = false;
   request_.chunks = ChunkDecoder();
-  if (!wants_body()) {
-    refuse(ProtocolError::kMalformed,
-           "the request would be refused whatever its body, so the body was not read");
-    return false;
-  }
+  if (!wants_body()) return refuse_unread_body();
   if (in_.size() == request_.head_bytes) send_continue();
   // The head must stay in the buffer until the request is handled, so the body uses the space after
   // it. If the buffer moves, the views are restored by parsing the head again.
@@ -330,14 +317,11 @@ bool Connection::step_chunks() {
       state_ = State::kComplete;
       return true;
     case ChunkDecoder::State::kMalformed:
-      refuse(ProtocolError::kMalformed, "the chunked body is malformed");
-      return false;
+      return refuse(ProtocolError::kMalformed, "the chunked body is malformed");
     case ChunkDecoder::State::kTooLarge:
-      refuse(ProtocolError::kBodyTooLarge, "the body is too large");
-      return false;
+      return refuse(ProtocolError::kBodyTooLarge, "the body is too large");
     case ChunkDecoder::State::kNoMemory:
-      refuse(ProtocolError::kOverloaded, "the server is holding too many request bodies");
-      return false;
+      return refuse(ProtocolError::kOverloaded, "the server is holding too many request bodies");
   }
   return false;
 }
@@ -361,7 +345,7 @@ void Connection::dispatch() {
 }
 
 /// Answers without the handler and accepts no further requests.
-void Connection::refuse(ProtocolError error, std::string_view detail) {
+bool Connection::refuse(ProtocolError error, std::string_view detail) {
   const bool with_head = state_ != State::kHead;
   if (error == ProtocolError::kTimeout) {
     set_.stats().timeouts.add();
@@ -379,6 +363,7 @@ void Connection::refuse(ProtocolError error, std::string_view detail) {
   }
   set_.handler().refuse(*exchange, with_head ? &request_.head : nullptr, error, detail);
   exchange->finish();
+  return false;
 }
 
 void Connection::send_continue() {
@@ -461,7 +446,8 @@ void Connection::sweep(env::MonotonicTime now) {
     if (waited_ns >= limits.idle_timeout_ns) die();
   } else if (waited_ns >= limits.body_window_ns) {
     if (request_.body.size() - window_bytes_ < limits.body_window_bytes_min) {
-      return refuse(ProtocolError::kTimeout, "the body is arriving too slowly");
+      refuse(ProtocolError::kTimeout, "the body is arriving too slowly");
+      return;
     }
     since_ = now;
     window_bytes_ = request_.body.size();

@@ -157,8 +157,10 @@ class Connection {
   bool begin_chunks();
   bool step_chunks();
   void dispatch();
-  void refuse(ProtocolError error, std::string_view detail);
-  void refuse_connection();
+  /// Returns false, as a step does after which none can follow. So do all other refusals.
+  bool refuse(ProtocolError error, std::string_view detail);
+  bool refuse_connection();
+  bool refuse_unread_body();
   void send_continue();
   ExchangePtr enqueue(bool safe);
   void describe(Exchange& exchange) const;

@@ -97,9 +97,14 @@ class RestServerImpl final : public RestServer {
 
  private:
   std::string render_metrics() const {
+    uint64_t insecure = 0;
+    for (const Counter& each : insecure_) insecure += each.value();
     return http::AccessStats::render(pointers_to(stats_)) +
            forwarding_metrics(routers_, pointers_to(forwarders_)) +
-           insecure_requests_metric(insecure_);
+           http::metric_text(
+               "multiraft_insecure_requests_total", "counter",
+               "Requests without TLS or without credentials that the permissive mode has let in",
+               insecure);
   }
 
   void sample_traffic() {

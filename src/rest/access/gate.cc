@@ -142,14 +142,4 @@ void name_sender(http::Exchange& exchange, client::Request& forwarded) {
   }
 }
 
-std::string insecure_requests_metric(std::span<const Counter> counters) {
-  uint64_t count = 0;
-  for (const Counter& each : counters) count += each.value();
-  const std::string name = "multiraft_insecure_requests_total";
-  return "# HELP " + name +
-         " Requests without TLS or without credentials that the permissive mode has let in\n"
-         "# TYPE " +
-         name + " counter\n" + name + " " + std::to_string(count) + "\n";
-}
-
 }  // namespace multiraft::rest

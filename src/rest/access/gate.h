@@ -4,7 +4,6 @@
 // touch is decided below, by the service and the router.
 
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,8 +51,5 @@ class Gate {
 
 /// Tells the node that gets a forwarded request who has sent it, and from where.
 void name_sender(http::Exchange& exchange, client::Request& forwarded);
-
-/// The sum of the counters of all workers, in Prometheus text format. Any thread.
-std::string insecure_requests_metric(std::span<const Counter> counters);
 
 }  // namespace multiraft::rest
