@@ -9,46 +9,47 @@
 #include <vector>
 
 #include "env/posix/process.h"
+#include "etcd/store/stores.h"
+#include "nodes/gossip/agent.h"
 #include "rest/operation_text.h"
+#include "server/logging.h"
 
 namespace multiraft::server {
 namespace {
 
 class Families {
  public:
+  /// Prometheus has only floating-point values.
+  struct Value {
+    template <class Number>
+    Value(Number given) : number(static_cast<double>(given)) {}
+    double number;
+  };
   /// The value of a label and the value of the metric.
-  using Labelled = std::pair<std::string_view, double>;
+  using Labelled = std::pair<std::string_view, Value>;
 
+  void counter(const char* name, const char* help, Value value) {
+    add(name, help, prometheus::MetricType::Counter).counter.value = value.number;
+  }
+  void gauge(const char* name, const char* help, Value value) {
+    add(name, help, prometheus::MetricType::Gauge).gauge.value = value.number;
+  }
   void counters(const char* name, const char* help, const char* label,
                 const std::vector<Labelled>& values) {
     for (const auto& [label_value, value] : values) {
-      prometheus::ClientMetric metric;
-      metric.counter.value = value;
-      metric.label.push_back({label, std::string(label_value)});
-      add(name, help, prometheus::MetricType::Counter, std::move(metric));
+      counter(name, help, value);
+      label_last(label, label_value);
     }
   }
   void gauges(const char* name, const char* help, const char* label,
               const std::vector<Labelled>& values) {
     for (const auto& [label_value, value] : values) {
-      prometheus::ClientMetric metric;
-      metric.gauge.value = value;
-      metric.label.push_back({label, std::string(label_value)});
-      add(name, help, prometheus::MetricType::Gauge, std::move(metric));
+      gauge(name, help, value);
+      label_last(label, label_value);
     }
   }
-  void counter(const char* name, const char* help, double value) {
-    prometheus::ClientMetric metric;
-    metric.counter.value = value;
-    add(name, help, prometheus::MetricType::Counter, std::move(metric));
-  }
-  void gauge(const char* name, const char* help, double value) {
-    prometheus::ClientMetric metric;
-    metric.gauge.value = value;
-    add(name, help, prometheus::MetricType::Gauge, std::move(metric));
-  }
   void histogram(const char* name, const char* help, const LatencyBuckets& latency) {
-    prometheus::ClientMetric metric;
+    prometheus::ClientMetric& metric = add(name, help, prometheus::MetricType::Histogram);
     metric.histogram.sample_count = latency.count();
     metric.histogram.sample_sum = static_cast<double>(latency.sum_ns()) / 1e9;
     for (size_t i = 0; i < LatencyBuckets::kEndsUs.size(); ++i) {
@@ -56,101 +57,88 @@ class Families {
           {latency.count_through(i), static_cast<double>(LatencyBuckets::kEndsUs[i]) / 1e6});
     }
     metric.histogram.bucket.push_back({latency.count(), std::numeric_limits<double>::infinity()});
-    add(name, help, prometheus::MetricType::Histogram, std::move(metric));
   }
   std::string text() const { return prometheus::TextSerializer().Serialize(families_); }
 
  private:
-  void add(const char* name, const char* help, prometheus::MetricType type,
-           prometheus::ClientMetric metric) {
-    if (!families_.empty() && families_.back().name == name) {
-      families_.back().metric.push_back(std::move(metric));
-      return;
-    }
-    prometheus::MetricFamily family;
-    family.name = name;
-    family.help = help;
-    family.type = type;
-    family.metric.push_back(std::move(metric));
-    families_.push_back(std::move(family));
+  prometheus::ClientMetric& add(const char* name, const char* help, prometheus::MetricType type) {
+    if (families_.empty() || families_.back().name != name)
+      families_.push_back({name, help, type, {}});
+    return families_.back().metric.emplace_back();
   }
+  void label_last(const char* label, std::string_view value) {
+    families_.back().metric.back().label.push_back({label, std::string(value)});
+  }
+
   std::vector<prometheus::MetricFamily> families_;
 };
 
-double number(uint64_t value) { return static_cast<double>(value); }
 double seconds(int64_t ns) { return static_cast<double>(ns) / 1e9; }
 
 void add_groups(const host::HostStats& h, Families& f) {
-  f.gauge("multiraft_groups", "Replicas hosted by this node", number(h.groups));
-  f.gauge("multiraft_groups_led", "Groups that this node leads", number(h.groups_led));
+  f.gauge("multiraft_groups", "Replicas hosted by this node", h.groups);
+  f.gauge("multiraft_groups_led", "Groups that this node leads", h.groups_led);
   f.gauge("multiraft_groups_unfilled",
-          "Replicas on this node that are waiting for their first snapshot",
-          number(h.groups_unfilled));
+          "Replicas on this node that are waiting for their first snapshot", h.groups_unfilled);
   f.gauge("multiraft_groups_hibernating", "Replicas of idle groups, which exchange no heartbeats.",
-          number(h.groups_hibernating));
+          h.groups_hibernating);
   f.gauge("multiraft_groups_without_leader", "Replicas on this node that know no leader",
-          number(h.groups_without_leader));
+          h.groups_without_leader);
   f.gauge("multiraft_writes_waiting", "Writes that were admitted and have no answer yet",
-          number(h.writes_waiting));
-  f.gauge("multiraft_writes_waiting_bytes", "The size of these writes",
-          number(h.write_bytes_waiting));
+          h.writes_waiting);
+  f.gauge("multiraft_writes_waiting_bytes", "The size of these writes", h.write_bytes_waiting);
   f.gauge("multiraft_reads_waiting", "Reads that were admitted and have no answer yet",
-          number(h.reads_waiting));
-  f.counter("multiraft_turns_total", "Turns (rounds of the event loop) of all workers",
-            number(h.turns));
-  f.counter("multiraft_groups_visited_total", "Groups visited by turns", number(h.groups_visited));
+          h.reads_waiting);
+  f.counter("multiraft_turns_total", "Turns (rounds of the event loop) of all workers", h.turns);
+  f.counter("multiraft_groups_visited_total", "Groups visited by turns", h.groups_visited);
   f.gauge("multiraft_worker_pause_seconds_max",
           "Longest single turn of a worker in the last one to two minutes",
           seconds(h.worker_pause_ns_max));
-  f.counter("multiraft_entries_applied_total", "Log entries applied", number(h.entries_applied));
+  f.counter("multiraft_entries_applied_total", "Log entries applied", h.entries_applied);
   f.histogram(
       "multiraft_commit_duration_seconds",
       "Time from the proposal of a write on this node until it is committed and can be applied",
       h.commit_latency);
   f.histogram("multiraft_apply_duration_seconds",
               "Time that a turn of a worker spends applying entries", h.apply_latency);
-  f.counter("multiraft_writes_total", "Writes accepted from clients and other nodes",
-            number(h.writes));
-  f.counter("multiraft_reads_total", "Reads accepted from clients", number(h.reads));
+  f.counter("multiraft_writes_total", "Writes accepted from clients and other nodes", h.writes);
+  f.counter("multiraft_reads_total", "Reads accepted from clients", h.reads);
   f.counter("multiraft_writes_forwarded_total", "Writes forwarded to leaders on other nodes",
-            number(h.writes_forwarded));
+            h.writes_forwarded);
   f.gauge(
       "multiraft_replicas_stopped",
       "Replicas that have stopped; see the log, or \"stopped\" in /v1/groups/{g}, for the reason",
-      number(h.replicas_stopped));
+      h.replicas_stopped);
   f.gauge("multiraft_replicas_to_upgrade",
           "Replicas that have stopped at a command of a newer version, until this node is upgraded",
-          number(h.replicas_to_upgrade));
+          h.replicas_to_upgrade);
   f.counter("multiraft_stray_messages_total",
-            "Messages received for replicas that this node does not have",
-            number(h.stray_messages));
+            "Messages received for replicas that this node does not have", h.stray_messages);
   f.counter("multiraft_entry_checksum_failures_total",
             "Entries and commands from other nodes that arrived with a wrong checksum, changed in "
             "some memory",
-            number(h.checksum_failures));
-  f.counter("multiraft_snapshots_sent_total", "Snapshots sent", number(h.snapshots_sent));
-  f.counter("multiraft_snapshots_installed_total", "Snapshots installed",
-            number(h.snapshots_installed));
+            h.checksum_failures);
+  f.counter("multiraft_snapshots_sent_total", "Snapshots sent", h.snapshots_sent);
+  f.counter("multiraft_snapshots_installed_total", "Snapshots installed", h.snapshots_installed);
 }
 
 void add_disk(const host::HostStats& h, Families& f) {
   f.gauge("multiraft_disk_free_bytes", "Free bytes on the disk of the state directory",
-          number(h.disk_free_bytes));
+          h.disk_free_bytes);
   f.gauge("multiraft_disk_state",
           "Free disk space: 0 enough, 1 low (writes that need space are refused), 2 critical",
-          number(static_cast<uint64_t>(h.disk_state)));
+          static_cast<uint64_t>(h.disk_state));
   f.counter("multiraft_disk_stalls_total",
-            "Times that a log write took longer than an election timeout", number(h.disk_stalls));
+            "Times that a log write took longer than an election timeout", h.disk_stalls);
   f.gauge("multiraft_disk_stalled_seconds",
           "How long a log write has been hanging; 0 while none hangs", seconds(h.disk_stalled_ns));
   if (h.disk_free_files) {
     f.gauge("multiraft_disk_free_files",
             "Files (inodes) that can still be created on the disk of the state directory",
-            number(*h.disk_free_files));
+            *h.disk_free_files);
   }
   f.counter("multiraft_engine_stalled_total",
-            "Times that the engine accepted no writes for an election timeout",
-            number(h.engine_stalls));
+            "Times that the engine accepted no writes for an election timeout", h.engine_stalls);
   f.gauge("multiraft_engine_stalled_seconds",
           "How long the engine has accepted no writes; 0 while it is not stalled",
           seconds(h.engine_stalled_ns));
@@ -161,86 +149,76 @@ void add_disk(const host::HostStats& h, Families& f) {
 }
 
 void add_log(const log::LogStats& l, Families& f) {
-  f.counter("multiraft_log_batches_total", "Batches written to the log", number(l.batches));
-  f.counter("multiraft_log_records_total", "Records written to the log", number(l.records));
-  f.counter("multiraft_log_bytes_total", "Bytes written to the log", number(l.bytes_written));
-  f.counter("multiraft_log_syncs_total", "Synced writes of the log", number(l.syncs));
+  f.counter("multiraft_log_batches_total", "Batches written to the log", l.batches);
+  f.counter("multiraft_log_records_total", "Records written to the log", l.records);
+  f.counter("multiraft_log_bytes_total", "Bytes written to the log", l.bytes_written);
+  f.counter("multiraft_log_syncs_total", "Synced writes of the log", l.syncs);
   f.histogram("multiraft_log_sync_duration_seconds", "Time of a synced write of the log",
               l.sync_latency);
   f.counter("multiraft_log_sync_seconds_total", "Time spent in synced writes of the log",
             seconds(static_cast<int64_t>(l.sync_latency.sum_ns())));
   f.gauge("multiraft_log_sync_seconds_max", "Longest synced write", seconds(l.sync_ns_max));
-  f.gauge("multiraft_log_segments", "Segments of the log", number(l.segments));
+  f.gauge("multiraft_log_segments", "Segments of the log", l.segments);
   f.counter("multiraft_log_segments_recycled_total", "Log segments used again",
-            number(l.segments_recycled));
+            l.segments_recycled);
   f.counter("multiraft_log_entries_rewritten_total", "Log entries moved to free a segment",
-            number(l.entries_rewritten));
-  f.gauge("multiraft_log_entries", "Entries kept in the logs of all groups", number(l.entries));
+            l.entries_rewritten);
+  f.gauge("multiraft_log_entries", "Entries kept in the logs of all groups", l.entries);
   f.gauge("multiraft_log_entry_bytes", "Bytes of the entries kept in the logs of all groups",
-          number(l.entry_bytes));
-  f.gauge("multiraft_log_cache_bytes", "Memory used by cached log entries", number(l.cache_bytes));
+          l.entry_bytes);
+  f.gauge("multiraft_log_cache_bytes", "Memory used by cached log entries", l.cache_bytes);
   f.gauge("multiraft_log_index_bytes", "Memory used by the index of the log entries",
-          number(l.index_bytes));
-  f.counter("multiraft_log_cache_misses_total", "Log entries read back from disk",
-            number(l.cache_misses));
+          l.index_bytes);
+  f.counter("multiraft_log_cache_misses_total", "Log entries read back from disk", l.cache_misses);
   f.gauge("multiraft_log_read_bytes",
-          "Memory used by log entries read back from disk and not yet used", number(l.read_bytes));
+          "Memory used by log entries read back from disk and not yet used", l.read_bytes);
   f.gauge("multiraft_log_torn_bytes",
           "Bytes of an incomplete write that the last start removed from the log",
-          number(l.torn_bytes_cut));
+          l.torn_bytes_cut);
 }
 
 void add_transport(const transport::TransportStats& t, Families& f) {
-  f.counter("multiraft_peer_frames_sent_total", "Frames sent to other nodes",
-            number(t.frames_sent));
+  f.counter("multiraft_peer_frames_sent_total", "Frames sent to other nodes", t.frames_sent);
   f.counter("multiraft_peer_frames_received_total", "Frames received from other nodes",
-            number(t.frames_received));
-  f.counter("multiraft_peer_bytes_sent_total", "Bytes sent to other nodes", number(t.bytes_sent));
+            t.frames_received);
+  f.counter("multiraft_peer_bytes_sent_total", "Bytes sent to other nodes", t.bytes_sent);
   f.counter("multiraft_peer_bytes_received_total", "Bytes received from other nodes",
-            number(t.bytes_received));
-  f.counter("multiraft_peer_messages_sent_total", "Messages sent to other nodes",
-            number(t.messages_sent));
+            t.bytes_received);
+  f.counter("multiraft_peer_messages_sent_total", "Messages sent to other nodes", t.messages_sent);
   f.counter("multiraft_peer_messages_received_total", "Messages received from other nodes",
-            number(t.messages_received));
+            t.messages_received);
   f.counter("multiraft_peer_messages_dropped_total",
-            "Messages dropped because a send queue was full", number(t.messages_dropped));
+            "Messages dropped because a send queue was full", t.messages_dropped);
   f.counter("multiraft_peer_frames_rejected_total",
-            "Frames rejected as malformed or with a wrong checksum", number(t.frames_rejected));
+            "Frames rejected as malformed or with a wrong checksum", t.frames_rejected);
   f.counter("multiraft_peer_connections_refused_total", "Connections refused in the handshake",
-            number(t.connections_refused));
-  f.gauge("multiraft_snapshots_sending", "Snapshots being sent", number(t.snapshots_sending));
-  f.gauge("multiraft_snapshots_receiving", "Snapshots being received",
-          number(t.snapshots_receiving));
+            t.connections_refused);
+  f.gauge("multiraft_snapshots_sending", "Snapshots being sent", t.snapshots_sending);
+  f.gauge("multiraft_snapshots_receiving", "Snapshots being received", t.snapshots_receiving);
   f.counter("multiraft_snapshots_resumed_total",
-            "Snapshot transfers that continued after a broken connection",
-            number(t.snapshots_resumed));
+            "Snapshot transfers that continued after a broken connection", t.snapshots_resumed);
   f.counter("multiraft_snapshots_refused_total",
-            "Snapshots that the receiver refused before they were sent",
-            number(t.snapshots_refused));
+            "Snapshots that the receiver refused before they were sent", t.snapshots_refused);
   f.counter("multiraft_snapshots_abandoned_total",
-            "Snapshots that began to arrive but were never installed",
-            number(t.snapshots_abandoned));
-  f.counter("multiraft_snapshot_chunks_sent_total", "Snapshot chunks sent",
-            number(t.snapshot_chunks_sent));
+            "Snapshots that began to arrive but were never installed", t.snapshots_abandoned);
+  f.counter("multiraft_snapshot_chunks_sent_total", "Snapshot chunks sent", t.snapshot_chunks_sent);
   f.counter("multiraft_snapshot_chunks_resent_total",
-            "Snapshot chunks sent again after a broken connection",
-            number(t.snapshot_chunks_resent));
+            "Snapshot chunks sent again after a broken connection", t.snapshot_chunks_resent);
   f.counter("multiraft_snapshot_bytes_sent_total", "Bytes of snapshots sent, before compression",
-            number(t.snapshot_bytes_sent));
+            t.snapshot_bytes_sent);
   f.counter("multiraft_snapshot_bytes_received_total",
-            "Bytes of snapshots received, after decompression", number(t.snapshot_bytes_received));
+            "Bytes of snapshots received, after decompression", t.snapshot_bytes_received);
 }
 
 void add_engine(const kv::KvEngineStats& e, Families& f) {
-  f.gauge("multiraft_engine_memtable_bytes", "Bytes in RocksDB's memtables",
-          number(e.memtable_bytes));
+  f.gauge("multiraft_engine_memtable_bytes", "Bytes in RocksDB's memtables", e.memtable_bytes);
   f.gauge("multiraft_engine_block_cache_bytes", "Bytes of blocks cached by RocksDB",
-          number(e.block_cache_bytes));
-  f.gauge("multiraft_engine_disk_bytes", "Bytes of RocksDB's table files", number(e.disk_bytes));
+          e.block_cache_bytes);
+  f.gauge("multiraft_engine_disk_bytes", "Bytes of RocksDB's table files", e.disk_bytes);
   f.counter("multiraft_engine_stalls_total", "Commits that RocksDB delayed by a write stall",
-            number(e.batches_refused));
+            e.batches_refused);
   f.gauge("multiraft_engine_level0_files", "Table files in level 0 that are waiting for compaction",
-          number(e.l0_files));
+          e.l0_files);
   f.gauge("multiraft_engine_keeps_up",
           "1: normal; 0: compactions have fallen behind, and leaders on this node refuse writes",
           e.keeps_up ? 1 : 0);
@@ -252,43 +230,39 @@ void add_gossip(const nodes::gossip::AgentStats& g, Families& f) {
   std::vector<Families::Labelled> members;
   for (const MemberState state : {MemberState::kLive, MemberState::kSuspect, MemberState::kDead,
                                   MemberState::kLeft, MemberState::kRemoved}) {
-    members.emplace_back(nodes::member_state_name(state),
-                         number(g.members[static_cast<size_t>(state)]));
+    members.emplace_back(nodes::member_state_name(state), g.members[static_cast<size_t>(state)]);
   }
   f.gauges("multiraft_gossip_members", "Nodes by their state according to gossip", "state",
            members);
   std::vector<Families::Labelled> refused;
   for (size_t i = 1; i < g.refused.size(); ++i) {
-    refused.emplace_back(nodes::gossip::refusal_name(static_cast<Refusal>(i)),
-                         number(g.refused[i]));
+    refused.emplace_back(nodes::gossip::refusal_name(static_cast<Refusal>(i)), g.refused[i]);
   }
   f.counters("multiraft_gossip_packets_refused_total", "Gossip datagrams that were refused",
              "reason", refused);
-  f.counter("multiraft_gossip_packets_sent_total", "Gossip datagrams sent", number(g.packets_sent));
+  f.counter("multiraft_gossip_packets_sent_total", "Gossip datagrams sent", g.packets_sent);
   f.counter("multiraft_gossip_packets_received_total", "Gossip datagrams received",
-            number(g.packets_received));
-  f.counter("multiraft_gossip_bytes_sent_total", "Bytes of gossip datagrams sent",
-            number(g.bytes_sent));
+            g.packets_received);
+  f.counter("multiraft_gossip_bytes_sent_total", "Bytes of gossip datagrams sent", g.bytes_sent);
   f.counter("multiraft_gossip_bytes_received_total", "Bytes of gossip datagrams received",
-            number(g.bytes_received));
-  f.counter("multiraft_gossip_probes_total", "Probes sent to other nodes", number(g.swim.probes));
+            g.bytes_received);
+  f.counter("multiraft_gossip_probes_total", "Probes sent to other nodes", g.swim.probes);
   f.counter("multiraft_gossip_probes_failed_total", "Probes without an answer",
-            number(g.swim.probes_failed));
-  f.counter("multiraft_gossip_acks_total", "Direct answers to probes", number(g.swim.acks));
+            g.swim.probes_failed);
+  f.counter("multiraft_gossip_acks_total", "Direct answers to probes", g.swim.acks);
   f.histogram("multiraft_peer_round_trip_seconds",
               "Time from a gossip probe of another node to its direct answer", g.swim.round_trips);
   f.counter("multiraft_gossip_suspicions_total",
-            "Times that a node became suspect, seen here or reported by others",
-            number(g.swim.suspicions));
+            "Times that a node became suspect, seen here or reported by others", g.swim.suspicions);
   f.counter("multiraft_gossip_refutations_total",
-            "Times that this node was suspected and refuted it", number(g.swim.refutations));
+            "Times that this node was suspected and refuted it", g.swim.refutations);
   f.gauge("multiraft_gossip_awareness",
           "0: healthy; above 0: this node misses answers and may itself be the cause",
-          number(g.swim.awareness));
+          g.swim.awareness);
   f.counter("multiraft_gossip_exchanges_total", "Full exchanges of gossip state with another node",
-            number(g.exchanges));
+            g.exchanges);
   f.gauge("multiraft_gossip_leader_hints", "Groups whose leader is known by gossip",
-          number(g.leader_hints));
+          g.leader_hints);
 }
 
 /// The gauges are 0 except on the leader of group 0.
@@ -296,7 +270,7 @@ void add_placement(const cluster::PlacementStats& stats, Families& f) {
   const placement::Summary& summary = stats.summary;
   f.gauge("multiraft_placement_moves", "Replicas that are on their way", summary.moves);
   f.gauge("multiraft_placement_unmet_ranges", "Ranges that do not meet their rule",
-          number(summary.unmet_ranges));
+          summary.unmet_ranges);
   f.gauge("multiraft_placement_imbalance", "Fraction by which the fullest node exceeds the mean",
           summary.imbalance);
   f.gauge("multiraft_placement_leader_imbalance",
@@ -308,7 +282,7 @@ void add_placement(const cluster::PlacementStats& stats, Families& f) {
   }
   std::vector<Families::Labelled> actions;
   for (const auto& [reason, count] : stats.actions) {
-    actions.emplace_back(placement::reason_name(reason), number(count));
+    actions.emplace_back(placement::reason_name(reason), count);
   }
   f.counters("multiraft_placement_actions_total",
              "Changes of replicas, leaders and borders that this node has started", "reason",
@@ -319,7 +293,7 @@ void add_operations(const registry::OperationTable& operations, Families& f) {
   std::vector<Families::Labelled> running;
   for (int i = 0; i <= static_cast<int>(last_of(registry::OperationKind{})); ++i) {
     const auto kind = static_cast<registry::OperationKind>(i);
-    running.emplace_back(rest::operation_kind_name(kind), number(operations.running(kind)));
+    running.emplace_back(rest::operation_kind_name(kind), operations.running(kind));
   }
   f.gauges("multiraft_operations_running", "Operations under way in the whole cluster", "kind",
            running);
@@ -328,130 +302,127 @@ void add_operations(const registry::OperationTable& operations, Families& f) {
 void add_merges(const cluster::MergeStats& stats, Families& f) {
   f.counters("multiraft_range_merges_total",
              "Merges that were decided while this node led the lower range", "outcome",
-             {{"merged", number(stats.merged)}, {"cancelled", number(stats.cancelled)}});
+             {{"merged", stats.merged}, {"cancelled", stats.cancelled}});
   f.gauge("multiraft_ranges_frozen",
           "Ranges that were frozen for a merge while led here, and whose keys still pause",
-          number(stats.frozen));
+          stats.frozen);
   f.histogram("multiraft_range_frozen_seconds", "Time for which the keys of such a range paused",
               stats.pauses);
 }
 
-void add_process(const MetricsInput& input, Families& f) {
+void add_process(const MetricsInput& input, node::Node& node, const node::KvNodeStats& kv,
+                 Families& f) {
+  const auto view = node.controller().view();
   const env::ProcessUsage usage = env::process_usage();
-  f.gauge("multiraft_node_id", "The id of this node", number(input.node.value));
+  f.gauge("multiraft_node_id", "The id of this node", input.node.value);
   f.counter("multiraft_cold_reads_total", "Reads of clients that waited for the disk",
-            number(input.kv.cold_reads));
+            kv.cold_reads);
   f.gauge("multiraft_watch_history_bytes", "Bytes of changes kept for clients that watch keys",
-          number(input.kv.watch_history_bytes));
+          kv.watch_history_bytes);
   f.gauge("multiraft_ranges", "Ranges of the sharded keyspace in the whole cluster",
-          number(input.ranges));
+          view->ranges().size());
   f.counter("multiraft_range_splits_total", "Ranges that were split while this node led them",
-            number(input.range_splits));
-  const upkeep::RangeMetrics& led = input.kv.led_ranges;
+            node.controller().range_splits());
+  const upkeep::RangeMetrics& led = kv.led_ranges;
   f.counters("multiraft_range_automatic_splits_total", "Splits that this node decided on", "reason",
-             {{"size", number(led.splits_by_size)}, {"load", number(led.splits_by_load)}});
+             {{"size", led.splits_by_size}, {"load", led.splits_by_load}});
   f.gauge("multiraft_ranges_full", "Ranges led here that refuse to grow until they are split",
-          number(led.full));
-  f.gauge("multiraft_range_largest_bytes", "Size of the largest range led here",
-          number(led.bytes_max));
+          led.full);
+  f.gauge("multiraft_range_largest_bytes", "Size of the largest range led here", led.bytes_max);
   f.gauge("multiraft_range_busiest_ops",
-          "Reads and writes per second of the busiest range led here", number(led.ops_per_s_max));
-  const keyspace::TransactionStats& across = input.kv.transactions;
-  f.counters("multiraft_transactions_total",
-             "Transactions across ranges that this node has coordinated", "outcome",
-             {{"completed", number(across.completed)},
-              {"failed", number(across.failed)},
-              {"unknown", number(across.unknown)}});
+          "Reads and writes per second of the busiest range led here", led.ops_per_s_max);
+  const keyspace::TransactionStats& across = kv.transactions;
+  f.counters(
+      "multiraft_transactions_total", "Transactions across ranges that this node has coordinated",
+      "outcome",
+      {{"completed", across.completed}, {"failed", across.failed}, {"unknown", across.unknown}});
   f.counter("multiraft_transaction_retries_total", "Further attempts at transactions across ranges",
-            number(across.repeated));
+            across.repeated);
   f.counter("multiraft_transactions_swept_total",
             "Times that this node has ended a transaction whose coordinator was gone",
-            number(across.swept));
-  f.gauge("multiraft_transaction_locks", "Locked keys in the replicas of this node",
-          number(across.locks));
+            across.swept);
+  f.gauge("multiraft_transaction_locks", "Locked keys in the replicas of this node", across.locks);
   f.gauge("multiraft_transaction_records",
-          "Unfinished transactions whose home is in a replica of this node",
-          number(across.records));
+          "Unfinished transactions whose home is in a replica of this node", across.records);
   f.gauge("multiraft_transaction_oldest_lock_seconds",
-          "Age of the oldest lock in the replicas of this node",
-          number(across.oldest_lock_ms / 1'000));
+          "Age of the oldest lock in the replicas of this node", across.oldest_lock_ms / 1'000);
   f.counter("multiraft_states_equal_total",
-            "Comparisons of a group's state in which all of its members agreed",
-            number(input.kv.states_equal));
+            "Comparisons of a group's state in which all of its members agreed", kv.states_equal);
   f.counter("multiraft_states_different_total",
             "Comparisons that found a member whose state differs from the others'",
-            number(input.kv.states_different));
+            kv.states_different);
   f.gauge("multiraft_groups_differing", "Groups of the cluster whose replicas are known to differ",
-          number(input.kv.groups_differing));
+          kv.groups_differing);
   f.gauge("multiraft_uptime_seconds", "Time since the process started", seconds(input.uptime_ns));
   f.gauge("multiraft_clock_offset_seconds",
           "How far the clock of this machine is ahead of the time on which most nodes agree",
-          seconds(input.clock_error_ns));
+          seconds(node.cluster_clock().own_error_ns()));
   f.gauges("multiraft_build_info", "1, with the version of the program", "version",
-           {{input.version, 1}});
+           {{MULTIRAFT_VERSION, 1}});
   f.gauge("multiraft_cluster_version", "The version with which the cluster works",
-          input.cluster_version);
+          view->cluster_version());
   f.counter("multiraft_elections_total", "Times that a replica on this node asked for votes",
-            number(input.campaigns));
+            node.elections().campaigns.load());
   f.counter("multiraft_leader_changes_total",
             "Times that a replica on this node became leader or learned of a new one",
-            number(input.new_leaders));
+            node.elections().new_leaders.load());
   f.gauge("process_start_time_seconds", "Start of the process, in seconds since 1970",
           seconds(input.started_unix_ns));
   f.counter("process_cpu_seconds_total", "CPU time of the process",
             seconds(usage.cpu_user_ns + usage.cpu_system_ns));
-  f.gauge("process_resident_memory_bytes", "Resident memory", number(usage.resident_bytes));
-  f.gauge("process_open_fds", "Open file descriptors", number(usage.open_files));
-  f.gauge("process_max_fds", "Limit of open file descriptors", number(usage.open_files_max));
+  f.gauge("process_resident_memory_bytes", "Resident memory", usage.resident_bytes);
+  f.gauge("process_open_fds", "Open file descriptors", usage.open_files);
+  f.gauge("process_max_fds", "Limit of open file descriptors", usage.open_files_max);
   f.gauge("multiraft_http_connections_max",
           "Limit of client connections; above it only probes and metrics are answered",
-          number(input.http_connections_max));
+          input.http_connections_max);
   f.counter("multiraft_log_lines_lost_total",
             "Log lines of this process that were dropped because nobody read them fast enough",
-            number(input.log_lines_lost));
+            log_lines_lost());
 }
 
-void add_stores(const MetricsInput& input, Families& f) {
-  const etcd::StoresStats& stores = input.stores;
-  f.gauge("multiraft_etcd_stores", "Stores whose replica on this node takes calls",
-          number(stores.stores));
-  f.gauge("multiraft_etcd_stores_full", "Those that have used up their quota",
-          number(input.stores_full));
-  f.gauge("multiraft_etcd_watchers", "Watchers of stores on this node", number(stores.watchers));
+void add_stores(const etcd::Stores& all, Families& f) {
+  const etcd::StoresStats stores = all.stats();
+  f.gauge("multiraft_etcd_stores", "Stores whose replica on this node takes calls", stores.stores);
+  f.gauge("multiraft_etcd_stores_full", "Those that have used up their quota", all.full().size());
+  f.gauge("multiraft_etcd_watchers", "Watchers of stores on this node", stores.watchers);
   f.gauge("multiraft_etcd_watchers_behind", "Those that read the history or wait for their client",
-          number(stores.watchers_behind));
-  f.gauge("multiraft_etcd_leases", "Leases in the replicas on this node", number(stores.leases));
+          stores.watchers_behind);
+  f.gauge("multiraft_etcd_leases", "Leases in the replicas on this node", stores.leases);
   f.gauge("multiraft_etcd_store_memory_bytes", "Memory of watchers and waiting calls",
-          number(stores.bytes_held));
-  f.counter("multiraft_etcd_calls_total", "Calls that stores have taken", number(stores.calls));
+          stores.bytes_held);
+  f.counter("multiraft_etcd_calls_total", "Calls that stores have taken", stores.calls);
   f.counter("multiraft_etcd_calls_refused_total", "Calls, watchers and grants that met a limit",
-            number(stores.calls_refused));
+            stores.calls_refused);
   f.counter("multiraft_etcd_proposals_total", "Commands that stores have proposed",
-            number(stores.proposals));
+            stores.proposals);
   f.counter("multiraft_etcd_proposals_repeated_total", "Those that were repeated for a new leader",
-            number(stores.proposals_repeated));
+            stores.proposals_repeated);
   f.counter("multiraft_etcd_proposals_timed_out_total", "Those whose outcome stayed unknown",
-            number(stores.proposals_timed_out));
-  f.counter("multiraft_etcd_events_total", "Events sent to watchers", number(stores.events_sent));
+            stores.proposals_timed_out);
+  f.counter("multiraft_etcd_events_total", "Events sent to watchers", stores.events_sent);
   f.counter("multiraft_etcd_leases_expired_total", "Leases that this node has ended as the leader",
-            number(stores.leases_expired));
+            stores.leases_expired);
 }
 
 }  // namespace
 
-std::string render_metrics(const MetricsInput& input) {
+std::string render_metrics(node::KvNode& kv_node, const host::HostStats& host,
+                           const MetricsInput& input) {
+  node::Node& node = kv_node.node();
+  const node::KvNodeStats kv = kv_node.stats();
   Families families;
-  add_placement(input.placement, families);
-  add_merges(input.merges, families);
-  add_operations(input.operations, families);
-  add_process(input, families);
-  add_groups(input.host, families);
-  add_disk(input.host, families);
-  add_log(input.host.log, families);
-  add_transport(input.host.transport, families);
-  add_engine(input.kv.engine, families);
-  add_stores(input, families);
-  if (input.gossip) add_gossip(*input.gossip, families);
+  add_placement(node.controller().placement_stats(), families);
+  add_merges(node.controller().merge_stats(), families);
+  add_operations(node.controller().view()->operations(), families);
+  add_process(input, node, kv, families);
+  add_groups(host, families);
+  add_disk(host, families);
+  add_log(host.log, families);
+  add_transport(host.transport, families);
+  add_engine(kv.engine, families);
+  add_stores(kv_node.stores(), families);
+  if (const auto gossip = node.gossip().stats()) add_gossip(*gossip, families);
   return families.text();
 }
 

@@ -356,29 +356,11 @@ Status ServerImpl::start_rest() {
 }
 
 std::string ServerImpl::metrics(const host::HostStats& stats) {
-  MetricsInput input;
-  input.node = options_.id;
-  input.host = stats;
-  input.kv = kv_node_.stats();
-  input.uptime_ns = env_.clock().now() - started_;
-  input.started_unix_ns = started_unix_ns_;
-  input.clock_error_ns = node_.cluster_clock().own_error_ns();
-  input.version = MULTIRAFT_VERSION;
-  input.campaigns = node_.elections().campaigns;
-  input.new_leaders = node_.elections().new_leaders;
-  input.http_connections_max = http_connections_max_;
-  input.log_lines_lost = log_lines_lost();
-  input.gossip = node_.gossip().stats();
-  const auto registry = node_.controller().view();
-  input.cluster_version = registry->cluster_version();
-  input.ranges = registry->ranges().size();
-  input.operations = registry->operations();
-  input.range_splits = node_.controller().range_splits();
-  input.merges = node_.controller().merge_stats();
-  input.placement = node_.controller().placement_stats();
-  input.stores = kv_node_.stores().stats();
-  input.stores_full = kv_node_.stores().full().size();
-  return render_metrics(input) + security_->metrics() + store_ports_.metrics();
+  const MetricsInput input{.node = options_.id,
+                           .uptime_ns = env_.clock().now() - started_,
+                           .started_unix_ns = started_unix_ns_,
+                           .http_connections_max = http_connections_max_};
+  return render_metrics(kv_node_, stats, input) + security_->metrics() + store_ports_.metrics();
 }
 
 void ServerImpl::on_ready() {
