@@ -60,29 +60,9 @@ void NodeReporter::on_removed() {
   shutdown_request_.request(ExitStatus::kOk);
 }
 
-void NodeReporter::on_replaced(const Status& status) {
-  log_event(Severity::kError, "replaced", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void NodeReporter::on_other_cluster(const Status& status) {
-  log_event(Severity::kError, "state directory of another cluster", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void NodeReporter::on_unsupported(const Status& status) {
-  log_event(Severity::kError, "version of the cluster", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void NodeReporter::on_force_refused(const Status& status) {
-  log_event(Severity::kError, "new registry refused", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kStateDirectory);
-}
-
-void NodeReporter::on_refused(const Status& status) {
-  log_event(Severity::kError, "join refused", {{"reason", status.message()}});
-  shutdown_request_.request(ExitStatus::kJoinRefused);
+void NodeReporter::stop_for(std::string_view event, const Status& status, ExitStatus exit) {
+  log_event(Severity::kError, event, {{"reason", status.message()}});
+  shutdown_request_.request(exit);
 }
 
 /// Each worker has connections of its own to the node, and reports it.

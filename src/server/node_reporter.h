@@ -25,11 +25,15 @@ class NodeReporter final : public node::NodeListener {
 
   void on_ready() override { ready_(); }
   void on_removed() override;
-  void on_replaced(const Status& status) override;
-  void on_other_cluster(const Status& status) override;
-  void on_unsupported(const Status& status) override;
-  void on_force_refused(const Status& status) override;
-  void on_refused(const Status& status) override;
+  void on_replaced(const Status& status) override { stop_for("replaced", status); }
+  void on_other_cluster(const Status& status) override {
+    stop_for("state directory of another cluster", status);
+  }
+  void on_unsupported(const Status& status) override { stop_for("version of the cluster", status); }
+  void on_force_refused(const Status& status) override { stop_for("new registry refused", status); }
+  void on_refused(const Status& status) override {
+    stop_for("join refused", status, ExitStatus::kJoinRefused);
+  }
   void on_state_rollback(const Status&) override { shutdown_request_.request_rejoin(); }
   void on_fatal(const Status& status) override;
   void on_node_down(NodeId node) override;
@@ -37,6 +41,9 @@ class NodeReporter final : public node::NodeListener {
   void log(raft::LogLevel level, std::string_view text) override;
 
  private:
+  void stop_for(std::string_view event, const Status& status,
+                ExitStatus exit = ExitStatus::kStateDirectory);
+
   env::Clock& clock_;
   ShutdownRequest& shutdown_request_;
   const std::function<void()> ready_;

@@ -365,6 +365,18 @@ Status one_of(const char* name, const std::string& value,
   return usage("-" + std::string(name) + ": \"" + value + "\" is not one of " + list);
 }
 
+/// For a flag whose 0 means a default. `unit`: by which its value is multiplied.
+template <class Number>
+Status read_size(const absl::Flag<uint32_t>& source, uint32_t min, uint32_t max, Number& out,
+                 uint64_t unit = 1) {
+  const uint32_t value = absl::GetFlag(source);
+  out = static_cast<Number>(value * unit);
+  if (value == 0 || (value >= min && value <= max)) return Status::ok();
+  return usage("-" + std::string(absl::GetFlagReflectionHandle(source).Name()) + " must be " +
+               (min > 0 ? "0, or from " : "from ") + std::to_string(min) + " to " +
+               std::to_string(max));
+}
+
 /// An IPv6 address may have brackets. Empty text leaves `host` as it is.
 Status read_host(const char* name, std::string_view text, std::string& host) {
   const std::string typed(trim_blanks(text));
@@ -534,25 +546,8 @@ Status check_security(ServerOptions& o) {
   return Status::ok();
 }
 
-Status read_engine_sizes(ServerOptions& o) {
-  const uint32_t buffer_kb = absl::GetFlag(FLAGS_engine_buffer_kb);
-  // The plan for the memory has no room for larger buffers.
-  if (buffer_kb != 0 && (buffer_kb < 64 || buffer_kb > 16 * 1024)) {
-    return usage("-engine_buffer_kb must be 0, or from 64 to 16384");
-  }
-  o.engine_buffer_bytes = buffer_kb * limits::kKiB;
-  const uint32_t table_kb = absl::GetFlag(FLAGS_engine_table_kb);
-  if (table_kb != 0 && (table_kb < 4 || table_kb > 256 * 1024)) {
-    return usage("-engine_table_kb must be 0, or from 4 to 262144");
-  }
-  o.engine_table_bytes = table_kb * limits::kKiB;
-  const uint32_t cache_mb = absl::GetFlag(FLAGS_cache_mb);
-  if (cache_mb > 16 * 1024 * 1024) return usage("-cache_mb must be from 0 to 16777216");
-  o.cache_bytes = cache_mb * limits::kMiB;
-  return Status::ok();
-}
-
 Status check(ServerOptions& o) {
+  using limits::kKiB, limits::kMiB;
   o.state_dir = absl::GetFlag(FLAGS_state_dir);
   if (o.state_dir.empty())
     return usage("-state_dir is missing: give the directory for this node's state");
@@ -579,16 +574,9 @@ Status check(ServerOptions& o) {
   }
   o.heartbeat_ns = heartbeat_ms * env::kMillisecond;
   o.election_ns = election_ms * env::kMillisecond;
-  o.workers = absl::GetFlag(FLAGS_workers);
-  o.engine_files = absl::GetFlag(FLAGS_engine_files);
-  if (o.engine_files != 0 && (o.engine_files < 16 || o.engine_files > 1'000'000)) {
-    return usage("-engine_files must be 0, or from 16 to 1000000");
-  }
-  o.engine_jobs = absl::GetFlag(FLAGS_engine_jobs);
-  if (o.engine_jobs == 1 || o.engine_jobs > 64) {
-    return usage("-engine_jobs must be 0, or from 2 to 64");
-  }
-  if (o.workers > 64) return usage("-workers must be from 0 to 64");
+  MR_RETURN_IF_ERROR(read_size(FLAGS_engine_files, 16, 1'000'000, o.engine_files));
+  MR_RETURN_IF_ERROR(read_size(FLAGS_engine_jobs, 2, 64, o.engine_jobs));
+  MR_RETURN_IF_ERROR(read_size(FLAGS_workers, 0, 64, o.workers));
   o.redirect = absl::GetFlag(FLAGS_redirect);
   o.console = absl::GetFlag(FLAGS_console);
   MR_RETURN_IF_ERROR(read_allowed_hosts(absl::GetFlag(FLAGS_allowed_hosts), o.allowed_hosts));
@@ -613,18 +601,18 @@ Status check(ServerOptions& o) {
   const uint32_t memory_mb = absl::GetFlag(FLAGS_memory_mb);
   if (memory_mb != 0 && memory_mb < 512) return usage("-memory_mb must be 0 or at least 512");
   o.memory_bytes = memory_mb * limits::kMiB;
-  MR_RETURN_IF_ERROR(read_engine_sizes(o));
+  // The plan for the memory has no room for larger buffers.
+  MR_RETURN_IF_ERROR(read_size(FLAGS_engine_buffer_kb, 64, 16'384, o.engine_buffer_bytes, kKiB));
+  MR_RETURN_IF_ERROR(read_size(FLAGS_engine_table_kb, 4, 262'144, o.engine_table_bytes, kKiB));
+  MR_RETURN_IF_ERROR(read_size(FLAGS_cache_mb, 0, 16'777'216, o.cache_bytes, kMiB));
   o.range_bytes_max = absl::GetFlag(FLAGS_range_max_mb) * limits::kMiB;
   o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
   MR_RETURN_IF_ERROR(read_placement(o));
-  const uint32_t keep_mb = absl::GetFlag(FLAGS_log_keep_mb);
-  if (keep_mb > 1024 * 1024) return usage("-log_keep_mb must be from 0 to 1048576");
-  o.log_keep_bytes = keep_mb * limits::kMiB;
-  const uint32_t segment_mb = absl::GetFlag(FLAGS_log_segment_mb);
-  if (segment_mb > 1024) return usage("-log_segment_mb must be from 0 to 1024");
+  MR_RETURN_IF_ERROR(read_size(FLAGS_log_keep_mb, 0, 1'048'576, o.log_keep_bytes, kMiB));
+  MR_RETURN_IF_ERROR(read_size(FLAGS_log_segment_mb, 0, 1'024, o.log_segment_bytes, kMiB));
   // The minimum grows with the largest proposal, which must not stop a node after an upgrade.
-  if (segment_mb != 0) {
-    o.log_segment_bytes = std::max(segment_mb * limits::kMiB, limits::kLogSegmentBytesMin);
+  if (o.log_segment_bytes != 0) {
+    o.log_segment_bytes = std::max(o.log_segment_bytes, limits::kLogSegmentBytesMin);
   }
   o.log_writer = absl::GetFlag(FLAGS_log_writer);
   return one_of("log_writer", o.log_writer, {"auto", "pwrite", "uring"});
