@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/bytes.h"
 #include "base/field_codec.h"
 
 namespace multiraft::cluster {
@@ -10,63 +9,11 @@ namespace {
 
 constexpr uint8_t kVersion = 1;
 
-// Lists the fields for encoding and decoding; `M` is const when encoding.
-template <class Io, class M>
-void join_request_fields(Io& io, M& m) {
-  io(m.cluster);
-  io(m.node);
-  io(m.uuid);
-  io(m.raft_address);
-  io(m.api_address);
-  io(m.initial_group);
-  io(m.replaces_lost_disk);
-  io(m.versions);
-}
-template <class Io, class M>
-void join_answer_fields(Io& io, M& m) {
-  io(m.text);
-  io(m.leader_address);
-  io(m.cluster);
-  io(m.registry_replica);
-  io(m.serial_floor);
-  io(m.nodes);
-}
-
-template <class Io, class M>
-void members_fields(Io& io, M& m) {
-  io(m.version);
-  io(m.self);
-  io(m.nodes);
-}
-
-template <class Io, class M>
-void registry_position_fields(Io& io, M& m) {
-  io(m.restorations);
-  io(m.leader_known);
-  io(m.last_term);
-  io(m.last_index);
-}
-
-template <class Io, class M>
-void range_stats_fields(Io& io, M& m) {
-  io(m.size_bytes);
-  io(m.writes_per_s);
-  io(m.reads_per_s);
-  io(m.bytes_per_s);
-  io(m.is_full);
-  io(m.not_split);
-}
-
 template <class Io>
 struct AdminFields {
   Io& io;
-  template <class M>
-  void group_and_replica(M& m) {
-    io(m.group);
-    io(m.replica);
-  }
-  void operator()(MembershipCheck& m) { group_and_replica(m); }
-  void operator()(RemovedNotice& m) { group_and_replica(m); }
+  void operator()(MembershipCheck& m) { io(m.group, m.replica); }
+  void operator()(RemovedNotice& m) { io(m.group, m.replica); }
   void operator()(LeaderQuery& m) { io(m.group); }
   void operator()(IdentityProbe&) {}
   void operator()(MembersQuery&) {}
@@ -74,26 +21,13 @@ struct AdminFields {
   void operator()(RegistryQuery&) {}
   void operator()(ReplicasQuery& m) { io(m.from); }
   void operator()(RangeStatsQuery& m) { io(m.range); }
-  void operator()(LoadQuery& m) {
-    io(m.from);
-    io(m.problems);
-  }
-  void operator()(TransferOrder& m) {
-    io(m.range);
-    io(m.to);
-  }
-  void operator()(BorderOrder& m) {
-    io(m.range);
-    io(m.key);
-  }
+  void operator()(LoadQuery& m) { io(m.from, m.problems); }
+  void operator()(TransferOrder& m) { io(m.range, m.to); }
+  void operator()(BorderOrder& m) { io(m.range, m.key); }
   void operator()(PlacementQuery& m) { io(m.range); }
   void operator()(FlushHint&) {}
   void operator()(MergeReadyQuery& m) {
-    io(m.member);
-    io(m.left);
-    io(m.right);
-    io(m.left_version);
-    io(m.right_version);
+    io(m.member, m.left, m.right, m.left_version, m.right_version);
   }
   void operator()(ForceOrder&) {}
   void operator()(RestoreOrder& m) { io(m.lost); }
@@ -110,214 +44,138 @@ bool make_admin(uint8_t kind, AdminRequest& request) {
   }
 }
 
-Status malformed(const char* what) {
+template <class... T>
+SharedBytes bytes_of(const T&... values) {
+  return SharedBytes::copy_of(encode_fields(values...));
+}
+
+/// `what` names the message in the error.
+template <class Message>
+Result<Message> read_message(std::string_view bytes, const char* what) {
+  Message message{};
+  if (decode_fields(bytes, message)) return message;
   return Status(StatusCode::kCorruption, std::string("malformed ") + what);
 }
-Status check_version(ByteReader& in) {
+
+/// The same for a message that follows kVersion.
+template <class Message>
+Result<Message> read_versioned(std::string_view bytes, const char* what) {
+  ByteReader in(bytes);
   const uint8_t version = in.u8();
-  if (in.failed() || version == kVersion) return Status::ok();
+  if (in.failed() || version == kVersion) {
+    return read_message<Message>(in.bytes(in.remaining()), what);
+  }
   return Status(StatusCode::kCorruption, "version " + std::to_string(version) +
                                              " of the membership protocol is not supported");
 }
 
 }  // namespace
 
-SharedBytes encode(const JoinRequest& request) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kVersion);
-  FieldEncoder io{out};
-  join_request_fields(io, request);
-  return SharedBytes::copy_of(bytes);
+constexpr JoinAnswer::Kind last_of(JoinAnswer::Kind) { return JoinAnswer::Kind::kRefused; }
+constexpr MembershipStatus last_of(MembershipStatus) { return MembershipStatus::kGivenUp; }
+
+template <class Io, MaybeConst<JoinRequest> M>
+void fields(Io& io, M& m) {
+  io(m.cluster, m.node, m.uuid, m.raft_address, m.api_address, m.initial_group,
+     m.replaces_lost_disk, m.versions);
 }
 
-Result<JoinRequest> decode_join_request(std::string_view bytes) {
-  ByteReader in(bytes);
-  MR_RETURN_IF_ERROR(check_version(in));
-  JoinRequest request;
-  FieldDecoder io{in};
-  join_request_fields(io, request);
-  if (!in.complete()) return malformed("request to join");
-  return request;
+template <class Io, MaybeConst<JoinAnswer> M>
+void fields(Io& io, M& m) {
+  io(m.kind, m.text, m.leader_address, m.cluster, m.registry_replica, m.serial_floor, m.nodes);
+  io.require(m.kind >= JoinAnswer::Kind::kAccepted);
 }
 
-SharedBytes encode(const JoinAnswer& answer) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kVersion);
-  out.u8(static_cast<uint8_t>(answer.kind));
-  FieldEncoder io{out};
-  join_answer_fields(io, answer);
-  return SharedBytes::copy_of(bytes);
+template <class Io, MaybeConst<Members> M>
+void fields(Io& io, M& m) {
+  io(m.version, m.self, m.nodes);
 }
 
-Result<JoinAnswer> decode_join_answer(std::string_view bytes) {
-  ByteReader in(bytes);
-  MR_RETURN_IF_ERROR(check_version(in));
-  JoinAnswer answer;
-  const uint8_t kind = in.u8();
-  FieldDecoder io{in};
-  join_answer_fields(io, answer);
-  if (!in.complete() || kind < static_cast<uint8_t>(JoinAnswer::Kind::kAccepted) ||
-      kind > static_cast<uint8_t>(JoinAnswer::Kind::kRefused)) {
-    return malformed("answer to a join");
-  }
-  answer.kind = static_cast<JoinAnswer::Kind>(kind);
-  return answer;
+template <class Io, MaybeConst<RegistryPosition> M>
+void fields(Io& io, M& m) {
+  io(m.restorations, m.leader_known, m.last_term, m.last_index);
 }
 
-SharedBytes encode(const AdminRequest& request) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kVersion);
-  out.u8(static_cast<uint8_t>(request.index() + 1));
-  FieldEncoder io{out};
-  AdminRequest copy = request;
-  std::visit(AdminFields<FieldEncoder>{io}, copy);
-  return SharedBytes::copy_of(bytes);
+template <class Io, MaybeConst<RangeStats> M>
+void fields(Io& io, M& m) {
+  io(m.size_bytes, m.writes_per_s, m.reads_per_s, m.bytes_per_s, m.is_full, m.not_split);
 }
 
-Result<AdminRequest> decode_admin_request(std::string_view bytes) {
-  ByteReader in(bytes);
-  MR_RETURN_IF_ERROR(check_version(in));
-  AdminRequest request;
-  if (!make_admin(in.u8(), request)) return malformed("question of a node");
-  FieldDecoder io{in};
+template <class Io, MaybeConst<ReplicaReport> M>
+void fields(Io& io, M& m) {
+  io(m.group, m.replica, m.voters, m.voters_outgoing, m.learners, m.last_term, m.last_index,
+     m.version, m.start, m.end);
+}
+
+template <class Io, MaybeConst<ReplicaReports> M>
+void fields(Io& io, M& m) {
+  io(m.more, m.replicas);
+  io.require(!m.more || !m.replicas.empty());
+}
+
+// A request begins with the number of its alternative, counted from 1.
+void fields(FieldEncoder& io, AdminRequest request) {
+  io(static_cast<uint8_t>(request.index() + 1));
+  std::visit(AdminFields<FieldEncoder>{io}, request);
+}
+void fields(FieldDecoder& io, AdminRequest& request) {
+  io.require(make_admin(io.in.u8(), request));
   std::visit(AdminFields<FieldDecoder>{io}, request);
-  if (!in.complete()) return malformed("question of a node");
-  return request;
 }
 
-SharedBytes encode(MembershipStatus verdict) {
-  const char byte = static_cast<char>(verdict);
-  return SharedBytes::copy_of({&byte, 1});
+SharedBytes encode(const JoinRequest& request) { return bytes_of(kVersion, request); }
+Result<JoinRequest> decode_join_request(std::string_view bytes) {
+  return read_versioned<JoinRequest>(bytes, "request to join");
 }
 
-Result<MembershipStatus> decode_verdict(std::string_view bytes) {
-  if (bytes.size() != 1 || bytes[0] < 0 ||
-      bytes[0] > static_cast<char>(MembershipStatus::kGivenUp)) {
-    return malformed("verdict");
-  }
-  return static_cast<MembershipStatus>(bytes[0]);
+SharedBytes encode(const JoinAnswer& answer) { return bytes_of(kVersion, answer); }
+Result<JoinAnswer> decode_join_answer(std::string_view bytes) {
+  return read_versioned<JoinAnswer>(bytes, "answer to a join");
 }
 
-SharedBytes encode(const RegistryPosition& position) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kVersion);
-  FieldEncoder io{out};
-  registry_position_fields(io, position);
-  return SharedBytes::copy_of(bytes);
+SharedBytes encode(const AdminRequest& request) { return bytes_of(kVersion, request); }
+Result<AdminRequest> decode_admin_request(std::string_view bytes) {
+  return read_versioned<AdminRequest>(bytes, "question of a node");
 }
 
+SharedBytes encode(const RegistryPosition& position) { return bytes_of(kVersion, position); }
 Result<RegistryPosition> decode_registry_position(std::string_view bytes) {
-  ByteReader in(bytes);
-  MR_RETURN_IF_ERROR(check_version(in));
-  RegistryPosition position;
-  FieldDecoder io{in};
-  registry_position_fields(io, position);
-  if (!in.complete()) return malformed("position of a registry");
-  return position;
+  return read_versioned<RegistryPosition>(bytes, "position of a registry");
 }
 
-SharedBytes encode(const ReplicaReports& reports) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kVersion);
-  FieldEncoder io{out};
-  io(reports.more);
-  io(reports.replicas);
-  return SharedBytes::copy_of(bytes);
-}
-
+SharedBytes encode(const ReplicaReports& reports) { return bytes_of(kVersion, reports); }
 Result<ReplicaReports> decode_replica_reports(std::string_view bytes) {
-  ByteReader in(bytes);
-  MR_RETURN_IF_ERROR(check_version(in));
-  ReplicaReports reports;
-  FieldDecoder io{in};
-  io(reports.more);
-  io(reports.replicas);
-  if (!in.complete() || (reports.more && reports.replicas.empty())) {
-    return malformed("list of replicas");
-  }
-  return reports;
+  return read_versioned<ReplicaReports>(bytes, "list of replicas");
 }
 
-SharedBytes encode(const Members& members) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kVersion);
-  FieldEncoder io{out};
-  members_fields(io, members);
-  return SharedBytes::copy_of(bytes);
-}
-
+SharedBytes encode(const Members& members) { return bytes_of(kVersion, members); }
 Result<Members> decode_members(std::string_view bytes) {
-  ByteReader in(bytes);
-  MR_RETURN_IF_ERROR(check_version(in));
-  Members members;
-  FieldDecoder io{in};
-  members_fields(io, members);
-  if (!in.complete()) return malformed("list of members");
-  return members;
+  return read_versioned<Members>(bytes, "list of members");
 }
 
-SharedBytes encode(const RangeStats& stats) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kVersion);
-  FieldEncoder io{out};
-  range_stats_fields(io, stats);
-  return SharedBytes::copy_of(bytes);
-}
-
+SharedBytes encode(const RangeStats& stats) { return bytes_of(kVersion, stats); }
 Result<RangeStats> decode_range_stats(std::string_view bytes) {
-  ByteReader in(bytes);
-  MR_RETURN_IF_ERROR(check_version(in));
-  RangeStats stats;
-  FieldDecoder io{in};
-  range_stats_fields(io, stats);
-  if (!in.complete()) return malformed("measurements of a range");
-  return stats;
+  return read_versioned<RangeStats>(bytes, "measurements of a range");
 }
 
-SharedBytes encode_leader_known(bool known) {
-  const char byte = known ? 1 : 0;
-  return SharedBytes::copy_of({&byte, 1});
+SharedBytes encode(MembershipStatus verdict) { return bytes_of(verdict); }
+Result<MembershipStatus> decode_verdict(std::string_view bytes) {
+  return read_message<MembershipStatus>(bytes, "verdict");
 }
 
+SharedBytes encode_leader_known(bool known) { return bytes_of(known); }
 Result<bool> decode_leader_known(std::string_view bytes) {
-  if (bytes.size() != 1 || bytes[0] < 0 || bytes[0] > 1) return malformed("answer about a leader");
-  return bytes[0] == 1;
+  return read_message<bool>(bytes, "answer about a leader");
 }
 
-SharedBytes encode_leader_hint(NodeId leader) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u64(leader.value);
-  return SharedBytes::copy_of(bytes);
-}
-
+SharedBytes encode_leader_hint(NodeId leader) { return bytes_of(leader); }
 Result<NodeId> decode_leader_hint(std::string_view bytes) {
-  ByteReader in(bytes);
-  const NodeId leader(in.u64());
-  if (!in.complete()) return malformed("hint of a leader");
-  return leader;
+  return read_message<NodeId>(bytes, "hint of a leader");
 }
 
-SharedBytes encode(const StateDirId& uuid) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  FieldEncoder{out}(uuid);
-  return SharedBytes::copy_of(bytes);
-}
-
+SharedBytes encode(const StateDirId& uuid) { return bytes_of(uuid); }
 Result<StateDirId> decode_uuid(std::string_view bytes) {
-  ByteReader in(bytes);
-  StateDirId uuid;
-  FieldDecoder{in}(uuid);
-  if (!in.complete()) return malformed("uuid");
-  return uuid;
+  return read_message<StateDirId>(bytes, "uuid");
 }
 
 }  // namespace multiraft::cluster

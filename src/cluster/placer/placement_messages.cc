@@ -1,9 +1,9 @@
 #include "cluster/placer/placement_messages.h"
 
+#include <algorithm>
 #include <bit>
 #include <cmath>
 
-#include "base/bytes.h"
 #include "base/field_codec.h"
 
 namespace multiraft::cluster {
@@ -19,112 +19,60 @@ void real(FieldDecoder& io, double& number) {
   if (!std::isfinite(number)) io.in.fail();
 }
 
-template <class Message>
-SharedBytes encode_message(const Message& message) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u8(kPlacementVersion);
-  FieldEncoder io{out};
-  fields(io, message);
-  return SharedBytes::copy_of(bytes);
-}
-
-template <class Message>
-bool decode_message(std::string_view bytes, Message& message) {
-  ByteReader in(bytes);
-  if (in.u8() != kPlacementVersion) return false;
-  FieldDecoder io{in};
-  fields(io, message);
-  return in.complete();
-}
-
-bool is_plausible(const NodeLoad& load) {
-  for (const LedRange& range : load.ranges) {
-    for (const uint64_t number : {range.size_bytes, range.ops_per_s, range.bytes_per_s}) {
-      if (number > kMeasurementMax) return false;
-    }
-  }
-  return load.cpu_percent <= 100 && placement::Labels::parse(load.labels);
-}
-
 }  // namespace
 
-template <class Io, placement::Fields<LedRange> M>
+template <class Io, MaybeConst<LedRange> M>
 void fields(Io& io, M& m) {
-  io(m.id);
-  io(m.is_measured);
-  io(m.size_bytes);
-  io(m.ops_per_s);
-  io(m.bytes_per_s);
-  io(m.lagging);
+  io(m.id, m.is_measured, m.size_bytes, m.ops_per_s, m.bytes_per_s, m.lagging);
+  io.require(std::max({m.size_bytes, m.ops_per_s, m.bytes_per_s}) <= kMeasurementMax);
 }
 
-template <class Io, placement::Fields<NodeLoad> M>
+template <class Io, MaybeConst<NodeLoad> M>
 void fields(Io& io, M& m) {
-  io(m.uuid);
-  io(m.labels);
-  io(m.disk_total_bytes);
-  io(m.disk_free_bytes);
-  io(m.store_bytes);
-  io(m.sync_us_p99);
-  io(m.stalled);
-  io(m.disk_low);
-  io(m.stopping);
-  io(m.ranges);
-  io(m.next);
-  io(m.cpu_percent);
+  io(m.uuid, m.labels, m.disk_total_bytes, m.disk_free_bytes, m.store_bytes, m.sync_us_p99,
+     m.stalled, m.disk_low, m.stopping, m.ranges, m.next, m.cpu_percent);
+  io.require(m.cpu_percent <= 100);
 }
 
-template <class Io, placement::Fields<PlacedNode> M>
+template <class Io, MaybeConst<PlacedNode> M>
 void fields(Io& io, M& m) {
   io(m.report.id);
   real(io, m.report.score);
-  io(m.report.replicas);
-  io(m.report.leaders);
-  io(m.report.data_bytes);
-  io(m.report.free_bytes);
+  io(m.report.replicas, m.report.leaders, m.report.data_bytes, m.report.free_bytes);
   real(io, m.report.load);
-  io(m.report.incoming);
-  io(m.report.outgoing);
-  io(m.report.reasons);
-  io(m.labels);
-  io(m.answers);
-  io(m.report.cpu_percent);
-  io(m.report.is_full);
+  io(m.report.incoming, m.report.outgoing, m.report.reasons, m.labels, m.answers,
+     m.report.cpu_percent, m.report.is_full);
 }
 
-template <class Io, placement::Fields<PlacementStatus> M>
+template <class Io, MaybeConst<PlacementStatus> M>
 void fields(Io& io, M& m) {
-  io(m.enabled);
-  io(m.paused);
-  io(m.summary.waiting);
+  io(m.enabled, m.paused, m.summary.waiting);
   real(io, m.summary.imbalance);
   real(io, m.summary.leader_imbalance);
-  io(m.summary.unfit_ranges);
-  io(m.summary.unmet_ranges);
-  io(m.summary.moves);
-  io(m.summary.unmet);
-  io(m.summary.forced);
-  io(m.nodes);
-  io(m.rule);
-  io(m.faults);
-  io(m.reasons);
-  io(m.operation);
+  io(m.summary.unfit_ranges, m.summary.unmet_ranges, m.summary.moves, m.summary.unmet,
+     m.summary.forced, m.nodes, m.rule, m.faults, m.reasons, m.operation);
 }
 
-SharedBytes encode(const NodeLoad& load) { return encode_message(load); }
+SharedBytes encode(const NodeLoad& load) {
+  return SharedBytes::copy_of(encode_fields(kPlacementVersion, load));
+}
 
 Result<NodeLoad> decode_node_load(std::string_view bytes) {
+  uint8_t version = 0;
   NodeLoad load;
-  if (decode_message(bytes, load) && is_plausible(load)) return load;
+  const bool is_read = decode_fields(bytes, version, load) && version == kPlacementVersion;
+  if (is_read && placement::Labels::parse(load.labels)) return load;
   return Status(StatusCode::kCorruption, "malformed load of a node");
 }
 
-SharedBytes encode(const PlacementStatus& status) { return encode_message(status); }
+SharedBytes encode(const PlacementStatus& status) {
+  return SharedBytes::copy_of(encode_fields(kPlacementVersion, status));
+}
 
 Result<PlacementStatus> decode_placement_status(std::string_view bytes) {
+  uint8_t version = 0;
   PlacementStatus status;
-  if (decode_message(bytes, status)) return status;
+  if (decode_fields(bytes, version, status) && version == kPlacementVersion) return status;
   return Status(StatusCode::kCorruption, "malformed status of placement");
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <tuple>
 
-#include "base/bytes.h"
 #include "base/coverage.h"
 #include "base/crc32c.h"
 #include "base/field_codec.h"
@@ -46,33 +45,22 @@ std::vector<NodeId> nodes_of(const std::vector<ReplicaId>& replicas) {
 }  // namespace
 
 std::string encode_plan(const RestorePlan& plan) {
-  std::string bytes;
-  ByteWriter out(bytes);
-  out.u64(kMagic);
-  out.u32(kSeedVersion);
-  out.u64(plan.replica.value);
-  out.sized(plan.state);
-  FieldEncoder io{out};
-  io(plan.new_cluster);
-  io(plan.survivors);
-  out.u32(crc32c(bytes));
-  return bytes;
+  const std::string bytes = encode_fields(kMagic, kSeedVersion, plan.replica, plan.state,
+                                          plan.new_cluster, plan.survivors);
+  return bytes + encode_fields(crc32c(bytes));
 }
 
 Result<RestorePlan> decode_plan(std::string_view bytes) {
   const auto corrupt = [](const char* why) { return Status(StatusCode::kCorruption, why); };
-  ByteReader in(bytes);
-  if (in.u64() != kMagic) return corrupt("offset 0: not the plan of a new registry");
-  const uint32_t version = in.u32();
+  uint64_t magic = 0;
+  uint32_t version = 0;
   RestorePlan plan;
-  plan.replica.value = in.u64();
-  plan.state = in.sized();
-  FieldDecoder io{in};
-  io(plan.new_cluster);
-  io(plan.survivors);
-  const size_t checked = in.position();
-  const uint32_t crc = in.u32();
-  if (!in.complete()) return corrupt("its length is wrong");
+  uint32_t crc = 0;
+  const bool is_whole = decode_fields(bytes, magic, version, plan.replica, plan.state,
+                                      plan.new_cluster, plan.survivors, crc);
+  if (magic != kMagic) return corrupt("offset 0: not the plan of a new registry");
+  if (!is_whole) return corrupt("its length is wrong");
+  const size_t checked = bytes.size() - sizeof crc;
   if (crc != crc32c(bytes.substr(0, checked))) return corrupt("offset 0: the checksum is wrong");
   if (version != kSeedVersion) {
     return Status(StatusCode::kUnsupported, "offset 8: version " + std::to_string(version) +

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "base/field_codec.h"
 #include "base/task.h"
 #include "cluster/common/node_context.h"
 #include "multiraft/types.h"
@@ -29,21 +28,6 @@ struct ReplicaReport {
   static constexpr size_t kEncodedBytesMin = 60;
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
-
-template <class Io, class T>
-requires std::is_same_v<std::remove_const_t<T>, ReplicaReport>
-void fields(Io& io, T& report) {
-  io(report.group);
-  io(report.replica);
-  io(report.voters);
-  io(report.voters_outgoing);
-  io(report.learners);
-  io(report.last_term);
-  io(report.last_index);
-  io(report.version);
-  io(report.start);
-  io(report.end);
-}
 
 /// A page of them, group ids ascending.
 struct ReplicaReports {
