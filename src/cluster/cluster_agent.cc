@@ -163,32 +163,30 @@ void Controller::ClusterAgent::warn_of_spent_flags() {
 
 void Controller::ClusterAgent::boots_changed() {
   if (posted_.boots.exchange(true)) return;
-  context_.executor.post(context_.guard([this] {
+  context_.post([this] {
     posted_.boots.store(false);
     files_.save_boots();
-  }));
+  });
 }
 
 void Controller::ClusterAgent::on_state_rollback(const transport::StateRollback& rollback) {
-  context_.executor.post(context_.guard([this, rollback] { rollback_guard_.on_claim(rollback); }));
+  context_.post([this, rollback] { rollback_guard_.on_claim(rollback); });
 }
 
 /// Processes what has happened before the agent started.
 void Controller::ClusterAgent::resync() {
-  context_.host.list(
-      context_.executor,
-      context_.guard_posted([this](const std::vector<host::ReplicaStatus>& replicas) {
-        for (const host::ReplicaStatus& status : replicas) {
-          if (status.group == registry::kRegistryGroup && !progress_.registry_state_known) {
-            leadership(registry::kRegistryGroup, status.raft.soft_state);
-          } else if (status.raft.soft_state.role == raft::Role::kLeader) {
-            keeper_.enqueue(status.group);
-            ranges_.on_leading(status.group);
-            placement_.on_leading(status.group);
-            if (is_range_group(status.group)) divider_.on_leading(status.group);
-          }
-        }
-      }));
+  context_.list_replicas([this](const std::vector<host::ReplicaStatus>& replicas) {
+    for (const host::ReplicaStatus& status : replicas) {
+      if (status.group == registry::kRegistryGroup && !progress_.registry_state_known) {
+        leadership(registry::kRegistryGroup, status.raft.soft_state);
+      } else if (status.raft.soft_state.role == raft::Role::kLeader) {
+        keeper_.enqueue(status.group);
+        ranges_.on_leading(status.group);
+        placement_.on_leading(status.group);
+        if (is_range_group(status.group)) divider_.on_leading(status.group);
+      }
+    }
+  });
 }
 
 void Controller::ClusterAgent::stop() {
@@ -205,11 +203,8 @@ void Controller::ClusterAgent::found_cluster() {
   context_.log(raft::LogLevel::kInfo,
                "new cluster " + to_string(files_.facts().cluster) + " on an empty state directory");
   context_.registry_replica = founder;
-  raft::Snapshot log_start{LogIndex(1), Term(1), {}};
-  log_start.conf_state.voters = {founder};
-  context_.host.create_replica(
-      registry::kRegistryGroup, founder, log_start, context_.executor,
-      context_.guard_posted([this](const Status& status) { registry_replica_created(status); }));
+  context_.create_replica(registry::kRegistryGroup, founder, {founder},
+                          [this](const Status& status) { registry_replica_created(status); });
 }
 
 /// A node that gave up its replicas knows other nodes of its cluster, while -join may name one that
@@ -268,9 +263,8 @@ void Controller::ClusterAgent::enter_registry(const JoinAnswer& answer) {
   // Save the addresses before the replica exists. Afterwards a restart does not ask to join again,
   // and without addresses it could not answer the nodes that send it the registry.
   files_.save_addresses(std::move(book), [this, replica = answer.registry_replica] {
-    context_.host.create_replica(
-        registry::kRegistryGroup, replica, {}, context_.executor,
-        context_.guard_posted([this](const Status& status) { registry_replica_created(status); }));
+    context_.create_replica(registry::kRegistryGroup, replica, {},
+                            [this](const Status& status) { registry_replica_created(status); });
   });
 }
 
@@ -288,10 +282,10 @@ void Controller::ClusterAgent::registry_replica_created(const Status& status) {
 
 void Controller::ClusterAgent::applied() {
   if (posted_.registry.exchange(true)) return;
-  context_.executor.post(context_.guard([this] {
+  context_.post([this] {
     posted_.registry.store(false);
     registry_changed();
-  }));
+  });
 }
 
 void Controller::ClusterAgent::registry_changed() {
@@ -326,18 +320,18 @@ void Controller::ClusterAgent::registry_changed() {
 }
 
 void Controller::ClusterAgent::address_heard(NodeId node, const env::Address& address) {
-  context_.executor.post(context_.guard([this, node, address] {
+  context_.post([this, node, address] {
     if (!addresses_.others().contains(node)) return search_.ask_stranger(node, address);
     addresses_.heard(node, address.to_string());
-  }));
+  });
 }
 
 /// An unknown node believes that this one is a member of its cluster.
 void Controller::ClusterAgent::unknown_caller(const transport::UnknownCaller& caller) {
-  context_.executor.post(context_.guard([this, caller] {
+  context_.post([this, caller] {
     if (caller.other_cluster) return called_by_other_cluster(caller.node, caller.remote_address);
     search_.ask_about_stranger(caller.node);
-  }));
+  });
 }
 
 /// A node that lost its disk, and was started again without -join, must not offer a second, empty

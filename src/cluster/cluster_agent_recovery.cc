@@ -79,11 +79,10 @@ void Controller::ClusterAgent::follow_new_registry() {
     context_.registry_state = {};
     keeper_.on_registry_leadership(false);
     placement_.on_registry();
-    context_.host.destroy_replica(registry::kRegistryGroup, former, context_.executor,
-                                  context_.guard_posted([this](const Status& status) {
-                                    if (status) return join();
-                                    listener_.on_fatal(status);
-                                  }));
+    context_.destroy_replica(registry::kRegistryGroup, former, [this](const Status& status) {
+      if (status) return join();
+      listener_.on_fatal(status);
+    });
   });
 }
 

@@ -72,18 +72,16 @@ template <class Work>
 void Controller::post(Work work) {
   ClusterAgent* agent = live_.load(std::memory_order_acquire);
   if (!agent) return;
-  agent->context().executor.post(
-      agent->context().guard([agent, work = std::move(work)]() mutable { work(*agent); }));
+  agent->context().post([agent, work = std::move(work)]() mutable { work(*agent); });
 }
 
 template <class Answer, class Work>
 void Controller::request(env::Executor& reply_on, Callback<void(Answer)> done, Work work) {
   ClusterAgent* agent = live_.load(std::memory_order_acquire);
   if (!agent) return env::posted_to(reply_on, std::move(done))(refusal<Answer>());
-  agent->context().executor.post(
-      agent->context().guard([agent, work = std::move(work), done = std::move(done)]() mutable {
-        work(*agent, std::move(done));
-      }));
+  agent->context().post([agent, work = std::move(work), done = std::move(done)]() mutable {
+    work(*agent, std::move(done));
+  });
 }
 
 void Controller::change(registry::RegistryCommand command, const ChangeOptions& options,
@@ -187,9 +185,9 @@ void Controller::on_leadership(GroupId group, const raft::SoftState& state, Term
   }
   // When a node fails, leaderships of thousands of groups change. One task handles all changes that
   // have accumulated, instead of one task for each.
-  work->context().executor.post(work->context().guard([this, work] {
+  work->context().post([this, work] {
     for (const auto& [changed, now] : take_leadership()) work->leadership(changed, now);
-  }));
+  });
 }
 
 std::vector<std::pair<GroupId, raft::SoftState>> Controller::take_leadership() {
@@ -236,10 +234,10 @@ void Controller::on_request(NodeId from, wire::Request request,
     respond(StatusCode::kUnavailable, SharedBytes::copy_of(kNotRunning));
     return;
   }
-  work->context().executor.post(work->context().guard(
+  work->context().post(
       [work, from, request = std::move(request), respond = std::move(respond)]() mutable {
         work->requests().on_request(from, request, std::move(respond));
-      }));
+      });
 }
 
 void Controller::on_node_down(NodeId node) { listener_.on_node_down(node); }

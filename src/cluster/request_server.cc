@@ -45,13 +45,12 @@ void RequestServer::answer_leader_query(NodeId from, GroupId group, Respond resp
                   encode_leader_known(fresh && has_ended(*context_.view(), from, group)));
         });
   }
-  context_.host.read(group, host::ReadMode::kLinearizable,
-                     context_.guard_posted([from, respond = std::move(respond)](
-                                               const host::ReadPermit& permit) mutable {
-                       const bool known = permit.status && permit.leader != raft::kNoReplica &&
-                                          permit.leader.node() != from;
-                       respond(StatusCode::kOk, encode_leader_known(known));
-                     }));
+  context_.confirm_leader(
+      group, [from, respond = std::move(respond)](const host::ReadPermit& permit) mutable {
+        const bool known =
+            permit.status && permit.leader != raft::kNoReplica && permit.leader.node() != from;
+        respond(StatusCode::kOk, encode_leader_known(known));
+      });
 }
 
 void RequestServer::answer(NodeId from, const AdminRequest& request, Respond respond) {
@@ -89,10 +88,9 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
   } else if (std::get_if<IdentityProbe>(&request)) {
     respond(StatusCode::kOk, encode(context_.uuid));
   } else if (std::get_if<RegistryQuery>(&request)) {
-    context_.host.status(
-        registry::kRegistryGroup, context_.executor,
-        context_.guard_posted([this, respond = std::move(respond)](
-                                  const Result<host::ReplicaStatus>& status) mutable {
+    context_.replica_status(
+        registry::kRegistryGroup,
+        [this, respond = std::move(respond)](const Result<host::ReplicaStatus>& status) mutable {
           RegistryPosition position;
           position.restorations = static_cast<uint32_t>(context_.view()->restorations());
           if (status) {
@@ -103,7 +101,7 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
           // Between an old group 0 and its successor: nobody else may create one now.
           if (context_.view()->empty() && !context_.followed->empty()) position.leader_known = true;
           respond(StatusCode::kOk, encode(position));
-        }));
+        });
   } else if (const auto* replicas = std::get_if<ReplicasQuery>(&request)) {
     report_replicas(context_, replicas->from,
                     [respond = std::move(respond)](const ReplicaReports& reports) mutable {

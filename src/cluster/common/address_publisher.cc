@@ -64,31 +64,27 @@ void AddressPublisher::announce(NodeId node) {
   if (!location.addresses.empty()) context_.host.transport().set_node(node, location);
 }
 
-void AddressPublisher::call(NodeId node, const AdminRequest& query, int64_t timeout_ns,
-                            Answer done) const {
-  wire::Request request;
-  request.kind = wire::RequestKind::kAdmin;
-  request.payload = encode(query);
-  std::vector<env::Address> addresses = addresses_of(node);
+void AddressPublisher::ask_at(NodeId node, std::vector<env::Address> addresses,
+                              const SharedBytes& query, int64_t timeout_ns, Answer done) const {
   if (addresses.empty()) {
     return context_.after(0, [done = std::move(done)]() mutable {
       done(Status(StatusCode::kUnavailable, "the node's address is not known"));
     });
   }
-  ask_at(node, std::move(addresses), request, timeout_ns, std::move(done));
-}
-
-void AddressPublisher::ask_at(NodeId node, std::vector<env::Address> addresses,
-                              const wire::Request& request, int64_t timeout_ns, Answer done) const {
   const transport::Callee callee(addresses.front(), node);
   addresses.erase(addresses.begin());
-  context_.host.transport().call(
-      callee, request, timeout_ns, context_.executor,
-      context_.guard_posted([this, node, rest = std::move(addresses), request, timeout_ns,
-                             done = std::move(done)](const Result<wire::Response>& answer) mutable {
-        if (answer || rest.empty()) return done(answer);
-        ask_at(node, std::move(rest), request, timeout_ns, std::move(done));
-      }));
+  context_.call(callee, wire::RequestKind::kAdmin, query, timeout_ns,
+                [this, node, rest = std::move(addresses), query, timeout_ns,
+                 done = std::move(done)](const Result<wire::Response>& answer) mutable {
+                  if (answer || rest.empty()) return done(answer);
+                  ask_at(node, std::move(rest), query, timeout_ns, std::move(done));
+                });
+}
+
+std::vector<NodeId> AddressPublisher::other_ids() const {
+  std::vector<NodeId> nodes;
+  for (const auto& [node, address] : known_) nodes.push_back(node);
+  return nodes;
 }
 
 std::vector<state_dir::NodeAddress> AddressPublisher::all() const {
@@ -120,22 +116,15 @@ void AddressPublisher::update(const registry::RegistryView& view) {
     }
     book.nodes.push_back({node.id, known_[node.id], node.uuid});
   }
-  for (auto known = known_.begin(); known != known_.end();) {
-    if (view.node(known->first)) {
-      ++known;
-    } else {
-      forget_later(known->first);
-      details_.erase(known->first);
-      known = known_.erase(known);
-    }
+  for (const NodeId node : other_ids()) {
+    if (view.node(node)) continue;
+    known_.erase(node);
+    details_.erase(node);
+    context_.after(kForgetAfterNs, [this, node] {
+      if (!known_.contains(node)) context_.host.transport().forget(node);
+    });
   }
   files_.save_addresses(std::move(book));
-}
-
-void AddressPublisher::forget_later(NodeId node) {
-  context_.after(kForgetAfterNs, [this, node] {
-    if (!known_.contains(node)) context_.host.transport().forget(node);
-  });
 }
 
 }  // namespace multiraft::cluster

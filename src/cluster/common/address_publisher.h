@@ -27,6 +27,8 @@ class AddressPublisher {
   void heard(NodeId node, const std::string& address);
   /// The most recent address of each node.
   const std::map<NodeId, std::string>& others() const { return known_; }
+  /// Their ids, ascending.
+  std::vector<NodeId> other_ids() const;
   /// For the answer to a MembersQuery.
   std::vector<state_dir::NodeAddress> all() const;
   /// The most recent one first. Empty if the node is not known.
@@ -34,13 +36,21 @@ class AddressPublisher {
 
   /// Asks the node on a connection of its own, which works even if the node refuses this one's
   /// messages. Tries its addresses in turn, each for `timeout_ns`, so the query must change
-  /// nothing. `done` gets an AnswerTo<Query> later, on the context's executor.
-  template <class Query, class Done>
-  void ask(NodeId node, const Query& query, int64_t timeout_ns, Done done) const {
-    call(node, query, timeout_ns,
-         [done = std::move(done)](const Result<wire::Response>& response) mutable {
-           done(read_answer<Query>(response));
-         });
+  /// nothing. `done` runs later, on the context's executor.
+  template <class Query>
+  void ask(NodeId node, const Query& query, int64_t timeout_ns,
+           Callback<void(AnswerTo<Query>)> done) const {
+    ask_at(node, addresses_of(node), encode(AdminRequest(query)), timeout_ns,
+           [done = std::move(done)](const Result<wire::Response>& response) mutable {
+             done(read_answer<Query>(response));
+           });
+  }
+  /// The same with all of these nodes at once, as ask_all() does it.
+  template <class Query>
+  void ask_each(const std::vector<NodeId>& nodes, const Query& query, int64_t timeout_ns,
+                Callback<void(const Answers<AnswerTo<Query>>&)> done) const {
+    const auto ask_one = [&](NodeId node, auto to) { ask(node, query, timeout_ns, std::move(to)); };
+    ask_all<AnswerTo<Query>>(nodes, ask_one, std::move(done));
   }
 
  private:
@@ -55,10 +65,8 @@ class AddressPublisher {
 
   void set(NodeId node, const std::string& address, const StateDirId& uuid);
   void announce(NodeId node);
-  void call(NodeId node, const AdminRequest& query, int64_t timeout_ns, Answer done) const;
-  void ask_at(NodeId node, std::vector<env::Address> addresses, const wire::Request& request,
+  void ask_at(NodeId node, std::vector<env::Address> addresses, const SharedBytes& query,
               int64_t timeout_ns, Answer done) const;
-  void forget_later(NodeId node);
 
   NodeContext& context_;
   NodeFiles& files_;

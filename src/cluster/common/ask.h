@@ -1,11 +1,12 @@
 #pragma once
 // Typed requests to other nodes: the type of a query (messages.h) decides the type of its answer.
 
+#include <absl/functional/function_ref.h>
+
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -56,10 +57,10 @@ AnswerTo<Query> read_answer(const Result<wire::Response>& response) {
   return kDecoder<Query>(response->payload);
 }
 
-/// Asks another member of the cluster. Any thread; `done` gets an AnswerTo<Query> on `reply_on`.
-template <class Query, class Done>
+/// Asks another member of the cluster. Any thread; `done` runs on `reply_on`.
+template <class Query>
 void ask_node(host::NodeHost& host, NodeId node, const Query& query, int64_t timeout_ns,
-              env::Executor& reply_on, Done done) {
+              env::Executor& reply_on, Callback<void(AnswerTo<Query>)> done) {
   host.ask(node, wire::RequestKind::kAdmin, encode(AdminRequest(query)), timeout_ns, reply_on,
            [done = std::move(done)](const Result<SharedBytes>& bytes) mutable {
              done(read_answer<Query>(bytes));
@@ -67,9 +68,9 @@ void ask_node(host::NodeHost& host, NodeId node, const Query& query, int64_t tim
 }
 
 /// The same for parts of the controller: `done` runs later on its executor, unless it has stopped.
-template <class Query, class Done>
+template <class Query>
 void ask_node(NodeContext& context, NodeId node, const Query& query, int64_t timeout_ns,
-              Done done) {
+              Callback<void(AnswerTo<Query>)> done) {
   ask_node(context.host, node, query, timeout_ns, context.executor,
            context.guard_posted(std::move(done)));
 }
@@ -78,11 +79,12 @@ void ask_node(NodeContext& context, NodeId node, const Query& query, int64_t tim
 template <class Answer>
 using Answers = std::vector<std::pair<NodeId, Answer>>;
 
-/// Calls `ask_one(node, Callback<void(Answer)>)` for each node, and `done` when all have answered;
+/// Calls `ask_one` for each node, and `done` when all have answered;
 /// at once if there is none. All callbacks must run on one thread.
-template <class Answer, class AskOne>
-void ask_all(const std::vector<NodeId>& nodes, AskOne ask_one,
-             std::type_identity_t<Callback<void(const Answers<Answer>&)>> done) {
+template <class Answer>
+void ask_all(const std::vector<NodeId>& nodes,
+             absl::FunctionRef<void(NodeId, Callback<void(Answer)>)> ask_one,
+             Callback<void(const Answers<Answer>&)> done) {
   struct Round {
     size_t open = 0;
     Answers<Answer> answers;
@@ -91,10 +93,10 @@ void ask_all(const std::vector<NodeId>& nodes, AskOne ask_one,
   if (nodes.empty()) return done({});
   const auto round = std::make_shared<Round>(Round{nodes.size(), {}, std::move(done)});
   for (const NodeId node : nodes) {
-    ask_one(node, Callback<void(Answer)>([round, node](Answer answer) {
-              round->answers.emplace_back(node, std::move(answer));
-              if (--round->open == 0) round->finish(round->answers);
-            }));
+    ask_one(node, [round, node](Answer answer) {
+      round->answers.emplace_back(node, std::move(answer));
+      if (--round->open == 0) round->finish(round->answers);
+    });
   }
 }
 

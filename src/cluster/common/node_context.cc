@@ -4,36 +4,68 @@
 
 namespace multiraft::cluster {
 
-void NodeContext::propose(const registry::RegistryCommand& command,
-                          Callback<void(Result<registry::RegistryOutcome>)> done) {
+void NodeContext::propose(const registry::RegistryCommand& command, Callback<void(Outcome)> done) {
   const uint32_t needed = registry::version_needed(command);
   if (const uint32_t version = view()->cluster_version(); needed > std::max(1U, version)) {
-    executor.post(guard([done = std::move(done), needed, version]() mutable {
+    return post([done = std::move(done), needed, version]() mutable {
       done(Status(StatusCode::kUnsupported, "this needs cluster version " + std::to_string(needed) +
                                                 ", and the cluster is at " +
                                                 std::to_string(version) +
                                                 ": upgrade all nodes first"));
-    }));
-    return;
+    });
   }
-  host.write(
-      registry::kRegistryGroup, registry::encode_command(command), executor,
-      guard_posted([done = std::move(done)](host::WriteResult result) mutable {
-        if (result.status) {
-          done(registry::decode_outcome(result.result));
-        } else if (result.status.code() == StatusCode::kNotFound) {
-          done(Status(StatusCode::kUnavailable, "this node is not a member of a cluster yet"));
-        } else {
-          done(result.status);
-        }
-      }));
+  auto written = [done = std::move(done)](const host::WriteResult& result) mutable {
+    if (result.status) return done(registry::decode_outcome(result.result));
+    if (result.status.code() != StatusCode::kNotFound) return done(result.status);
+    done(Status(StatusCode::kUnavailable, "this node is not a member of a cluster yet"));
+  };
+  host.write(registry::kRegistryGroup, registry::encode_command(command), executor,
+             guard_posted<host::WriteResult>(std::move(written)));
+}
+
+void NodeContext::execute(const registry::RegistryCommand& command, Callback<void(Status)> done) {
+  propose(command, [done = std::move(done)](const Outcome& outcome) mutable {
+    done(outcome ? outcome->status() : outcome.status());
+  });
 }
 
 void NodeContext::read_barrier(Callback<void(Status)> done) {
-  host.read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
-            guard_posted([done = std::move(done)](const host::ReadPermit& permit) mutable {
-              done(permit.status);
-            }));
+  confirm_leader(
+      registry::kRegistryGroup,
+      [done = std::move(done)](const host::ReadPermit& permit) mutable { done(permit.status); });
+}
+
+void NodeContext::confirm_leader(GroupId group, Callback<void(host::ReadPermit)> done) {
+  host.read(group, host::ReadMode::kLinearizable, guard_posted(std::move(done)));
+}
+
+void NodeContext::replica_status(GroupId group, Callback<void(Result<host::ReplicaStatus>)> done) {
+  host.status(group, executor, guard_posted(std::move(done)));
+}
+
+void NodeContext::list_replicas(Callback<void(std::vector<host::ReplicaStatus>)> done) {
+  host.list(executor, guard_posted(std::move(done)));
+}
+
+void NodeContext::create_replica(GroupId group, ReplicaId replica, std::vector<ReplicaId> founders,
+                                 Callback<void(Status)> done) {
+  raft::Snapshot log_start{};
+  if (!founders.empty()) log_start = {LogIndex(1), Term(1), {}};
+  log_start.conf_state.voters = std::move(founders);
+  host.create_replica(group, replica, log_start, executor, guard_posted(std::move(done)));
+}
+
+void NodeContext::destroy_replica(GroupId group, ReplicaId replica, Callback<void(Status)> done) {
+  host.destroy_replica(group, replica, executor, guard_posted(std::move(done)));
+}
+
+void NodeContext::call(const transport::Callee& callee, wire::RequestKind kind, SharedBytes payload,
+                       int64_t timeout_ns, Callback<void(Result<wire::Response>)> done) {
+  wire::Request request;
+  request.kind = kind;
+  request.payload = std::move(payload);
+  host.transport().call(callee, std::move(request), timeout_ns, executor,
+                        guard_posted(std::move(done)));
 }
 
 void NodeContext::reply(env::Executor& reply_on, Callback<void(Status)> done, Status status) {

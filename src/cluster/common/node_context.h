@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/backoff.h"
 #include "base/lifetime.h"
@@ -24,6 +25,8 @@ struct Timing {
 };
 
 using LogSink = std::function<void(raft::LogLevel, std::string_view)>;
+
+using Outcome = Result<registry::RegistryOutcome>;
 
 class NodeContext {
  public:
@@ -74,26 +77,38 @@ class NodeContext {
   bool stopped() const { return lifetime_.ended(); }
 
   /// Wraps a callback that may come after stop(): it then does nothing.
-  template <class F>
-  auto guard(F work) const {
-    return if_alive(lifetime_, std::move(work));
-  }
+  Task guard(Task work) const { return if_alive(lifetime_, std::move(work)); }
   /// The same for callbacks that come on another thread, or before the call has returned.
-  template <class F>
-  auto guard_posted(F work) const {
-    return env::posted_to(executor, guard(std::move(work)));
+  template <class Answer>
+  Callback<void(Answer)> guard_posted(Callback<void(Answer)> work) const {
+    return env::posted_to(executor, if_alive(lifetime_, std::move(work)));
   }
-  template <class F>
-  void after(int64_t delay_ns, F work) {
+  /// Runs guarded work on the executor. Any thread.
+  void post(Task work) const { executor.post(guard(std::move(work))); }
+  void after(int64_t delay_ns, Task work) {
     executor.run_at(now() + delay_ns, guard(std::move(work)));
   }
 
+  // -- Calls of the host and the transport. Their callbacks are guarded, and run on the executor.
   /// Commits a command in group 0, also from nodes that do not lead it. The Result's status says
   /// whether it was committed; the outcome says what the registry made of it.
-  void propose(const registry::RegistryCommand& command,
-               Callback<void(Result<registry::RegistryOutcome>)> done);
+  void propose(const registry::RegistryCommand& command, Callback<void(Outcome)> done);
+  /// The same with one status for both: ok if it was committed and the registry has accepted it.
+  void execute(const registry::RegistryCommand& command, Callback<void(Status)> done);
   /// Calls `done` when the view includes every command that was acknowledged before.
   void read_barrier(Callback<void(Status)> done);
+  /// A linearizable read of the group. The state machine in the permit must not be used.
+  void confirm_leader(GroupId group, Callback<void(host::ReadPermit)> done);
+  void replica_status(GroupId group, Callback<void(Result<host::ReplicaStatus>)> done);
+  void list_replicas(Callback<void(std::vector<host::ReplicaStatus>)> done);
+  /// `founders` are the voters that a new group begins with. Without any, the replica joins an
+  /// existing group and waits for a snapshot.
+  void create_replica(GroupId group, ReplicaId replica, std::vector<ReplicaId> founders,
+                      Callback<void(Status)> done);
+  void destroy_replica(GroupId group, ReplicaId replica, Callback<void(Status)> done);
+  /// Sends a request on a connection of its own.
+  void call(const transport::Callee& callee, wire::RequestKind kind, SharedBytes payload,
+            int64_t timeout_ns, Callback<void(Result<wire::Response>)> done);
   /// Passes an answer to another executor.
   static void reply(env::Executor& reply_on, Callback<void(Status)> done, Status status);
 

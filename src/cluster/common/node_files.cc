@@ -44,13 +44,11 @@ void NodeFiles::load_addresses() {
 void NodeFiles::change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable) {
   change(facts_);
   serial_floor_.store(facts_.serial_floor);
-  auto done = context_.guard_posted([this, durable = std::move(durable)](Status status) mutable {
-    if (status) {
-      durable();
-    } else {
-      fatal_(status);
-    }
-  });
+  auto done = context_.guard_posted<Status>(
+      [this, durable = std::move(durable)](const Status& status) mutable {
+        if (!status) return fatal_(status);
+        durable();
+      });
   thread_->post(
       [this, facts = facts_, done = std::move(done)]() mutable { done(identity_.save(facts)); });
 }
@@ -73,12 +71,13 @@ void NodeFiles::save_boots() {
 }
 
 void NodeFiles::write_addresses(Task tried) {
-  auto done = context_.guard_posted([this, tried = std::move(tried)](const Status& status) mutable {
-    if (!status) {
-      context_.log(raft::LogLevel::kWarn, "addresses not saved: " + status.message());
-    }
-    if (tried) tried();
-  });
+  auto done =
+      context_.guard_posted<Status>([this, tried = std::move(tried)](const Status& status) mutable {
+        if (!status) {
+          context_.log(raft::LogLevel::kWarn, "addresses not saved: " + status.message());
+        }
+        if (tried) tried();
+      });
   thread_->post(
       [&fs = context_.env.file_system(), path = addresses_path_,
        bytes = state_dir::encode_known_nodes(addresses_),

@@ -8,6 +8,11 @@
 
 namespace multiraft::cluster {
 
+/// All nodes of the registry, ascending.
+std::vector<NodeId> registered_nodes(const registry::RegistryView& view);
+/// The nodes of these replicas, in the same order.
+std::vector<NodeId> nodes_of(const std::vector<ReplicaId>& replicas);
+
 /// How long a roll call waits for an answer.
 enum class Patience {
   kHeartbeats,  ///< A few heartbeats. Enough for a caller that asks again later.
@@ -19,5 +24,10 @@ enum class Patience {
 /// executor. An answer only counts if the node has the registered state directory.
 void call_roll(NodeContext& context, std::vector<NodeId> nodes, Patience patience,
                Callback<void(std::vector<NodeId>)> done);
+
+/// Finds out whether any of the nodes, which may include this one, knows a leader of the group that
+/// a quorum has just confirmed. Other nodes deny it if this one is that leader.
+void ask_if_led(NodeContext& context, const std::vector<NodeId>& nodes, GroupId group,
+                Callback<void(bool)> done);
 
 }  // namespace multiraft::cluster

@@ -43,12 +43,8 @@ void Joiner::start(Callback<void(JoinAnswer)> accepted, Callback<void(Status)> r
 
 void Joiner::attempt() {
   ++attempts_;
-  wire::Request request;
-  request.kind = wire::RequestKind::kJoin;
-  request.payload = encode(request_);
-  context_.host.transport().call(
-      next_, std::move(request), kCallTimeoutNs, context_.executor,
-      context_.guard_posted([this](Result<wire::Response> r) { answered(std::move(r)); }));
+  context_.call(next_, wire::RequestKind::kJoin, encode(request_), kCallTimeoutNs,
+                [this](Result<wire::Response> r) { answered(std::move(r)); });
 }
 
 void Joiner::answered(Result<wire::Response> response) {
@@ -174,24 +170,18 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
 void JoinServer::check_address(const JoinRequest& request, Answer answer) {
   const auto address = env::Address::parse(request.raft_address);
   if (!address) return answer(join_refusal("\"" + request.raft_address + "\" is not an address"));
-  wire::Request probe;
-  probe.kind = wire::RequestKind::kAdmin;
-  probe.payload = encode(AdminRequest(IdentityProbe{}));
   // If there is no answer, the node may only be unreachable for the moment.
-  context_.host.transport().call(
-      *address, std::move(probe), context_.timing.election_ns, context_.executor,
-      context_.guard_posted(
-          [this, request, answer = std::move(answer)](const Result<wire::Response>& found) mutable {
-            if (!transport::leads_back(found.status())) {
-              return enter(request, {}, std::move(answer));
-            }
-            MR_COVERAGE("meta: address that leads back refused");
-            answer(join_refusal(
-                "node " + to_string(request.node) + " advertises the raft address " +
-                request.raft_address + ", but from node " + to_string(context_.self) +
-                " this address leads back to that node itself. Start it with "
-                "-advertise_raft=HOST:PORT, an address that the other nodes can reach"));
-          }));
+  auto probed = [this, request,
+                 answer = std::move(answer)](const Result<wire::Response>& found) mutable {
+    if (!transport::leads_back(found.status())) return enter(request, {}, std::move(answer));
+    MR_COVERAGE("meta: address that leads back refused");
+    answer(join_refusal("node " + to_string(request.node) + " advertises the raft address " +
+                        request.raft_address + ", but from node " + to_string(context_.self) +
+                        " this address leads back to that node itself. Start it with "
+                        "-advertise_raft=HOST:PORT, an address that the other nodes can reach"));
+  };
+  context_.call(*address, wire::RequestKind::kAdmin, encode(AdminRequest(IdentityProbe{})),
+                context_.timing.election_ns, std::move(probed));
 }
 
 /// Another state directory is registered with this id. If that node is alive, the new one has a
@@ -217,10 +207,9 @@ void JoinServer::judge_predecessor(const JoinRequest& request,
 /// A node that was heard of a moment ago may only be slow to answer.
 void JoinServer::check_silence(const JoinRequest& request, const registry::NodeRecord& registered,
                                Answer answer) {
-  context_.host.status(
-      registry::kRegistryGroup, context_.executor,
-      context_.guard_posted([this, request, registered, answer = std::move(answer)](
-                                const Result<host::ReplicaStatus>& status) mutable {
+  context_.replica_status(
+      registry::kRegistryGroup, [this, request, registered, answer = std::move(answer)](
+                                    const Result<host::ReplicaStatus>& status) mutable {
         const bool heard =
             !status ||
             std::any_of(status->raft.members.begin(), status->raft.members.end(),
@@ -237,7 +226,7 @@ void JoinServer::check_silence(const JoinRequest& request, const registry::NodeR
                                                 " replaces the node that was registered at " +
                                                 registered.raft_address + ", whose disk is lost");
         enter(request, registered.uuid, std::move(answer));
-      }));
+      });
 }
 
 void JoinServer::enter(const JoinRequest& request, StateDirId replaces, Answer answer) {
@@ -249,8 +238,7 @@ void JoinServer::enter(const JoinRequest& request, StateDirId replaces, Answer a
   command.api_address = request.api_address;
   command.initial_group = request.initial_group;
   command.versions = request.versions;
-  context_.propose(command, [this, answer = std::move(answer)](
-                                const Result<registry::RegistryOutcome>& outcome) mutable {
+  context_.propose(command, [this, answer = std::move(answer)](const Outcome& outcome) mutable {
     if (!outcome) return answer(try_again_later(outcome.status().message()));
     if (outcome->code == registry::RegistryCode::kOk) return answer(accepted(*outcome));
     if (outcome->code == registry::RegistryCode::kStaleDecision)

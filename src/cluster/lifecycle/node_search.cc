@@ -93,24 +93,27 @@ std::optional<env::Address> NodeSearch::any_address_of(NodeId node) {
   return addresses[context_.random.below(addresses.size())];
 }
 
+void NodeSearch::query_members(const transport::Callee& callee,
+                               Callback<void(Result<Members>)> done) {
+  context_.call(callee, wire::RequestKind::kAdmin, encode(AdminRequest(MembersQuery{})),
+                context_.timing.election_ns,
+                [done = std::move(done)](const Result<wire::Response>& response) mutable {
+                  done(read_answer<MembersQuery>(response));
+                });
+}
+
 void NodeSearch::ask_for_members(const transport::Callee& callee,
                                  Callback<void(const Status&)> done) {
-  wire::Request request;
-  request.kind = wire::RequestKind::kAdmin;
-  request.payload = encode(AdminRequest(MembersQuery{}));
-  context_.host.transport().call(
-      callee, std::move(request), context_.timing.election_ns, context_.executor,
-      context_.guard_posted([this, address = callee.address, done = std::move(done)](
-                                const Result<wire::Response>& response) mutable {
-        Result<Members> members = read_answer<MembersQuery>(response);
-        if (!members) return done(members.status());
-        // The node may not know yet that its own address has changed.
-        for (state_dir::NodeAddress& node : members->nodes) {
-          if (node.node == members->self) node.raft_address = address.to_string();
-        }
-        members_known(*members);
-        done(Status::ok());
-      }));
+  query_members(callee, [this, address = callee.address,
+                         done = std::move(done)](Result<Members> members) mutable {
+    if (!members) return done(members.status());
+    // The node may not know yet that its own address has changed.
+    for (state_dir::NodeAddress& node : members->nodes) {
+      if (node.node == members->self) node.raft_address = address.to_string();
+    }
+    members_known(*members);
+    done(Status::ok());
+  });
 }
 
 LogIndex NodeSearch::registry_version() const {
@@ -157,19 +160,13 @@ void NodeSearch::ask_about_stranger(NodeId stranger) {
 void NodeSearch::ask_stranger(NodeId stranger, const env::Address& address) {
   if (context_.registry_state.leader != raft::kNoReplica || !strangers_.contains(stranger)) return;
   if (std::exchange(asking_stranger_, true)) return;
-  wire::Request request;
-  request.kind = wire::RequestKind::kAdmin;
-  request.payload = encode(AdminRequest(MembersQuery{}));
-  context_.host.transport().call(
-      {address, stranger}, std::move(request), context_.timing.election_ns, context_.executor,
-      context_.guard_posted([this](const Result<wire::Response>& response) {
-        asking_stranger_ = false;
-        const Result<Members> members = read_answer<MembersQuery>(response);
-        if (!members || members->version <= registry_version()) return;
-        for (const state_dir::NodeAddress& node : members->nodes) {
-          if (!addresses_.others().contains(node.node)) addresses_.learn({node});
-        }
-      }));
+  query_members({address, stranger}, [this](const Result<Members>& members) {
+    asking_stranger_ = false;
+    if (!members || members->version <= registry_version()) return;
+    for (const state_dir::NodeAddress& node : members->nodes) {
+      if (!addresses_.others().contains(node.node)) addresses_.learn({node});
+    }
+  });
 }
 
 void NodeSearch::find_unlisted(Callback<void(std::vector<NodeId>)> done) {
@@ -177,16 +174,11 @@ void NodeSearch::find_unlisted(Callback<void(std::vector<NodeId>)> done) {
     return context_.after(
         early_ns, [this, done = std::move(done)]() mutable { find_unlisted(std::move(done)); });
   }
-  std::vector<NodeId> heard_of;
-  for (const auto& [node, address] : addresses_.others()) {
-    if (!context_.view()->node(node)) heard_of.push_back(node);
-  }
-  using Identity = Result<StateDirId>;
-  const auto probe = [this](NodeId node, Callback<void(Identity)> answer) {
-    addresses_.ask(node, IdentityProbe{}, context_.timing.election_ns, std::move(answer));
-  };
-  ask_all<Identity>(
-      heard_of, probe, [this, done = std::move(done)](const Answers<Identity>& all) mutable {
+  std::vector<NodeId> heard_of = addresses_.other_ids();
+  std::erase_if(heard_of, [&](NodeId node) { return context_.view()->node(node) != nullptr; });
+  addresses_.ask_each(
+      heard_of, IdentityProbe{}, context_.timing.election_ns,
+      [this, done = std::move(done)](const Answers<Result<StateDirId>>& all) mutable {
         std::vector<NodeId> running;
         for (const auto& [node, identity] : all) {
           if (identity) insert_id(running, node);

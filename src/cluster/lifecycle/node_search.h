@@ -46,6 +46,7 @@ class NodeSearch {
   void ask_known(Task done);
   std::optional<env::Address> any_address_of(NodeId node);
   void ask_for_members(const transport::Callee& callee, Callback<void(const Status&)> done);
+  void query_members(const transport::Callee& callee, Callback<void(Result<Members>)> done);
   void members_known(const Members& members);
 
   NodeContext& context_;

@@ -37,13 +37,12 @@ void Registration::raise_version() {
   }
   if (!common.is_valid() || common.max <= view->cluster_version()) return;
   raising_ = true;
-  context_.propose(registry::RaiseClusterVersion{common.max},
-                   [this](const Result<registry::RegistryOutcome>&) {
-                     context_.after(raise_backoff_.next_ns(context_.random), [this] {
-                       raising_ = false;
-                       raise_version();
-                     });
-                   });
+  context_.propose(registry::RaiseClusterVersion{common.max}, [this](const Outcome&) {
+    context_.after(raise_backoff_.next_ns(context_.random), [this] {
+      raising_ = false;
+      raise_version();
+    });
+  });
 }
 
 /// The first command of a new cluster. If the log already contains it but it is not applied yet,
@@ -59,7 +58,7 @@ void Registration::bootstrap() {
   command.api_address = options_.api_address;
   command.initial_group = options_.initial_group;
   command.versions = options_.versions;
-  context_.propose(command, [this](const Result<registry::RegistryOutcome>& outcome) {
+  context_.propose(command, [this](const Outcome& outcome) {
     bootstrapping_ = false;
     if (outcome && outcome->code == registry::RegistryCode::kInvalid) {
       listener_.on_refused(outcome->status());
@@ -90,7 +89,7 @@ void Registration::publish() {
   publishing_ = true;
   // Others learn this node's address from the connections that it makes. So the leader can be
   // reached sooner or later and will register it.
-  context_.propose(command, [this](const Result<registry::RegistryOutcome>&) {
+  context_.propose(command, [this](const Outcome&) {
     context_.after(publish_backoff_.next_ns(context_.random), [this] {
       publishing_ = false;
       publish();

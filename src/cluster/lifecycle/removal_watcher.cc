@@ -102,7 +102,7 @@ void RemovalWatcher::inquire(GroupId group, ReplicaId replica) {
   auto inquiry = std::make_shared<Inquiry>();
   inquiry->group = group;
   inquiry->replica = replica;
-  for (const auto& [node, address] : addresses_.others()) inquiry->nodes.push_back(node);
+  inquiry->nodes = addresses_.other_ids();
   if (inquiry->nodes.empty() || !asking_.insert(replica.value).second) return;
   // Do not always start with the same node.
   const auto first = inquiry->nodes.begin() +
@@ -193,15 +193,13 @@ void RemovalWatcher::gone(MembershipStatus verdict) {
 
 void RemovalNotices::on_stray(GroupId group, NodeId node, ReplicaId from) {
   // Limits the number of tasks during a flood of such messages, which are repeated anyway.
-  if (waiting_->fetch_add(1, std::memory_order_relaxed) >= kStraysWaitingMax) {
-    waiting_->fetch_sub(1, std::memory_order_relaxed);
+  if (waiting_.fetch_add(1, std::memory_order_relaxed) >= kStraysWaitingMax) {
+    waiting_.fetch_sub(1, std::memory_order_relaxed);
     return;
   }
-  context_.executor.post([waiting = waiting_, work = context_.guard([this, group, node, from] {
+  context_.post([this, group, node, from] {
+    waiting_.fetch_sub(1, std::memory_order_relaxed);
     consider(group, node, from);
-  })]() mutable {
-    waiting->fetch_sub(1, std::memory_order_relaxed);
-    work();
   });
 }
 

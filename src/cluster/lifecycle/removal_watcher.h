@@ -102,7 +102,7 @@ class RemovalNotices {
   void send(GroupId group, NodeId node, ReplicaId replica);
 
   NodeContext& context_;
-  std::shared_ptr<std::atomic<int>> waiting_ = std::make_shared<std::atomic<int>>(0);
+  std::atomic<int> waiting_{0};
   absl::flat_hash_map<uint64_t, env::MonotonicTime> told_;  ///< By replica.
 };
 

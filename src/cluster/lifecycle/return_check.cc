@@ -90,20 +90,15 @@ void ReturnCheck::ask_everybody() {
   if (addresses_.others().empty()) return pass();
   const ReplicaId own = context_.registry_replica;
   if (!own) return ask_again_soon();  // It is joining a group 0 that was created again.
-  const size_t step = (addresses_.others().size() - 1) / kNodesAskedMax + 1;
+  const std::vector<NodeId> others = addresses_.other_ids();
+  const size_t step = (others.size() - 1) / kNodesAskedMax + 1;
   std::vector<NodeId> nodes;
-  size_t position = 0;
-  for (const auto& other : addresses_.others()) {
-    if (position++ % step == 0) nodes.push_back(other.first);
-  }
-  using Verdict = Result<MembershipStatus>;
-  const auto ask_one = [this, own](NodeId node, Callback<void(Verdict)> answer) {
-    addresses_.ask(node, MembershipCheck{registry::kRegistryGroup, own},
-                   context_.timing.election_ns, std::move(answer));
-  };
-  ask_all<Verdict>(nodes, ask_one, [this, round, own](const Answers<Verdict>& answers) {
-    if (round == round_) judge(own, answers);
-  });
+  for (size_t i = 0; i < others.size(); i += step) nodes.push_back(others[i]);
+  addresses_.ask_each(nodes, MembershipCheck{registry::kRegistryGroup, own},
+                      context_.timing.election_ns,
+                      [this, round, own](const Answers<Result<MembershipStatus>>& answers) {
+                        if (round == round_) judge(own, answers);
+                      });
 }
 
 void ReturnCheck::judge(ReplicaId asked_about, const Answers<Result<MembershipStatus>>& answers) {

@@ -18,18 +18,15 @@ void RollbackGuard::on_claim(const transport::StateRollback& rollback) {
 }
 
 void RollbackGuard::begin_questions() {
-  context_.host.list(
-      context_.executor,
-      context_.guard_posted([this](const std::vector<host::ReplicaStatus>& replicas) {
-        auto round = std::make_shared<Round>();
-        for (const host::ReplicaStatus& replica : replicas) round->groups.push_back(replica.group);
-        ask_others(std::move(round));
-      }));
+  context_.list_replicas([this](const std::vector<host::ReplicaStatus>& replicas) {
+    auto round = std::make_shared<Round>();
+    for (const host::ReplicaStatus& replica : replicas) round->groups.push_back(replica.group);
+    ask_others(std::move(round));
+  });
 }
 
 void RollbackGuard::ask_others(std::shared_ptr<Round> round) {
-  round->nodes.clear();
-  for (const auto& [node, address] : addresses_.others()) round->nodes.push_back(node);
+  round->nodes = addresses_.other_ids();
   round->node = round->asked = 0;
   next_question(std::move(round));
 }

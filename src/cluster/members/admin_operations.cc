@@ -49,9 +49,8 @@ void AdminOperations::begin(const registry::RegistryCommand& command, GroupId gr
   waiting->done = std::move(done);
   waiting_.push_back(std::move(waiting));
   context_.after(timeout_ns_, [this, id] { expire(id); });
-  context_.propose(command, [this, id, what](const Result<registry::RegistryOutcome>& outcome) {
-    registered(id, what, outcome);
-  });
+  context_.propose(command,
+                   [this, id, what](const Outcome& outcome) { registered(id, what, outcome); });
 }
 
 void AdminOperations::await_leader(GroupId group, int64_t timeout_ns, Callback<void(Status)> done) {
@@ -67,8 +66,7 @@ void AdminOperations::await_leader(GroupId group, int64_t timeout_ns, Callback<v
   look_for_leader(id);
 }
 
-void AdminOperations::registered(uint64_t id, For what,
-                                 const Result<registry::RegistryOutcome>& outcome) {
+void AdminOperations::registered(uint64_t id, For what, const Outcome& outcome) {
   Waiting* waiting = find(id);
   if (!waiting) return;
   const Status status = outcome ? outcome->status() : outcome.status();

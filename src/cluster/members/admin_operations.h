@@ -49,7 +49,7 @@ class AdminOperations {
              std::vector<uint64_t>& undone);
   void begin(const registry::RegistryCommand& command, GroupId group, For what,
              env::Executor& reply_on, Callback<void(Status)> done);
-  void registered(uint64_t id, For what, const Result<registry::RegistryOutcome>& outcome);
+  void registered(uint64_t id, For what, const Outcome& outcome);
   Waiting* find(uint64_t id);
   void finish(uint64_t id, Status status);
   void expire(uint64_t id);

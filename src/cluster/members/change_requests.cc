@@ -14,12 +14,6 @@ constexpr size_t kRequestsWaitingMax = 4096;
 /// The time that group 0 has at least, even if the caller waits less for the operation.
 constexpr int64_t kProposalNs = 10 * env::kSecond;
 
-std::vector<NodeId> all_nodes(const registry::RegistryView& view) {
-  std::vector<NodeId> nodes;
-  for (const registry::NodeRecord& node : view.nodes()) nodes.push_back(node.id);
-  return nodes;
-}
-
 std::string_view reason_of(registry::RegistryCode code) {
   if (code == registry::RegistryCode::kMerging) return "merging";
   return code == registry::RegistryCode::kInProgress ? "change_in_progress" : "";
@@ -67,7 +61,7 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
     if (!options.force) return judge_members(request, *change);
   } else if (auto* removal = std::get_if<registry::RemoveNode>(&request->command)) {
     removal->now_ms = now_ms;
-    call_roll(context_, all_nodes(*context_.view()), Patience::kElection,
+    call_roll(context_, registered_nodes(*context_.view()), Patience::kElection,
               [this, request, removal, force = options.force](const std::vector<NodeId>& answered) {
                 removal->successors = answered;
                 if (force) return propose(request);
@@ -119,14 +113,12 @@ void ChangeRequests::propose(const RequestPtr& request) {
                         "group 0 did not answer in time; GET /v1/operations shows whether the "
                         "change has begun"));
   });
-  context_.propose(request->command,
-                   [this, request](const Result<registry::RegistryOutcome>& outcome) {
-                     if (find(request->id)) answered(request, outcome);
-                   });
+  context_.propose(request->command, [this, request](const Outcome& outcome) {
+    if (find(request->id)) answered(request, outcome);
+  });
 }
 
-void ChangeRequests::answered(const RequestPtr& request,
-                              const Result<registry::RegistryOutcome>& outcome) {
+void ChangeRequests::answered(const RequestPtr& request, const Outcome& outcome) {
   if (!outcome) return refuse(request, outcome.status());
   request->result.operation = outcome->operation;
   if (Status status = outcome->status(); !status) {

@@ -75,7 +75,7 @@ class ChangeRequests {
   void judge_members(const RequestPtr& request, registry::ChangeMembers& change);
   void judge_removal(const RequestPtr& request, registry::RemoveNode& removal);
   void propose(const RequestPtr& request);
-  void answered(const RequestPtr& request, const Result<registry::RegistryOutcome>& outcome);
+  void answered(const RequestPtr& request, const Outcome& outcome);
   void await_leaders(const RequestPtr& request, size_t next);
   /// True if the request has been answered.
   bool look(const RequestPtr& request, const registry::RegistryView& view);

@@ -39,15 +39,14 @@ void DeletionReporter::look() {
 }
 
 void DeletionReporter::report(std::vector<registry::RemainingReplica> gone) {
-  context_.propose(registry::ReplicasDestroyed{std::move(gone)},
-                   [this](const Result<registry::RegistryOutcome>& outcome) {
-                     if (outcome) backoff_.reset();
-                     // This node's view may be outdated.
-                     context_.after(backoff_.next_ns(context_.random), [this] {
-                       busy_ = false;
-                       look();
-                     });
-                   });
+  context_.propose(registry::ReplicasDestroyed{std::move(gone)}, [this](const Outcome& outcome) {
+    if (outcome) backoff_.reset();
+    // This node's view may be outdated.
+    context_.after(backoff_.next_ns(context_.random), [this] {
+      busy_ = false;
+      look();
+    });
+  });
 }
 
 }  // namespace multiraft::cluster

@@ -65,8 +65,7 @@ void LeaderHints::ask(GroupId group, const registry::GroupRecord& record) {
                answered(group, round, leader ? *leader : NodeId());
              });
   }
-  context_.executor.post(
-      context_.guard([this, group, round] { answered(group, round, NodeId()); }));
+  context_.post([this, group, round] { answered(group, round, NodeId()); });
 }
 
 /// The first member that knows a leader decides; other answers are not awaited.
@@ -98,12 +97,10 @@ void LeaderHints::make_room() {
 }
 
 void LeaderHints::answer(GroupId group, Callback<void(NodeId)> done) {
-  context_.host.status(
-      group, context_.executor,
-      context_.guard_posted(
-          [done = std::move(done)](const Result<host::ReplicaStatus>& status) mutable {
-            done(status ? status->raft.soft_state.leader.node() : NodeId());
-          }));
+  context_.replica_status(
+      group, [done = std::move(done)](const Result<host::ReplicaStatus>& status) mutable {
+        done(status ? status->raft.soft_state.leader.node() : NodeId());
+      });
 }
 
 }  // namespace multiraft::cluster

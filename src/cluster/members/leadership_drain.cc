@@ -62,10 +62,8 @@ void LeadershipDrain::look() {
     looking_ = false;
     return;
   }
-  context_.host.list(context_.executor,
-                     context_.guard_posted([this](const std::vector<host::ReplicaStatus>& all) {
-                       transfer_leadership_away(all);
-                     }));
+  context_.list_replicas(
+      [this](const std::vector<host::ReplicaStatus>& all) { transfer_leadership_away(all); });
 }
 
 void LeadershipDrain::transfer_leadership_away(const std::vector<host::ReplicaStatus>& replicas) {
@@ -106,8 +104,7 @@ void LeadershipDrain::watch_others() {
 void LeadershipDrain::report(NodeId node) {
   if (!context_.view()->operations().of_node(registry::OperationKind::kDrainNode, node)) return;
   MR_COVERAGE("meta: drained node leads nothing any more");
-  context_.propose(registry::NodeDrained{node},
-                   [](const Result<registry::RegistryOutcome>&) {});  // The next look repeats it.
+  context_.propose(registry::NodeDrained{node}, [](const Outcome&) {});  // The next look retries.
 }
 
 }  // namespace multiraft::cluster

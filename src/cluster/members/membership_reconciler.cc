@@ -88,7 +88,9 @@ void MembershipReconciler::pump() {
     queue_.pop_front();
     work_.at(group).state = GroupWork::State::kRunning;
     ++running_;
-    run(group);
+    context_.replica_status(group, [this, group](const Result<host::ReplicaStatus>& status) {
+      first_look(group, status);
+    });
   }
 }
 
@@ -136,13 +138,6 @@ void MembershipReconciler::pause(GroupId group, GroupWork& work, int64_t delay_n
 
 // -- One step of one group.
 
-void MembershipReconciler::run(GroupId group) {
-  context_.host.status(group, context_.executor,
-                       context_.guard_posted([this, group](const Result<host::ReplicaStatus>& s) {
-                         first_look(group, s);
-                       }));
-}
-
 void MembershipReconciler::first_look(GroupId group, const Result<host::ReplicaStatus>& status) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::GroupRecord* record = view->group(group);
@@ -165,37 +160,34 @@ void MembershipReconciler::first_look(GroupId group, const Result<host::ReplicaS
 /// A linearizable read shows that all entries of earlier terms are applied here. So a member that
 /// an earlier leader wanted to add cannot appear after its removal was confirmed.
 void MembershipReconciler::confirm_term(GroupId group, Term term) {
-  context_.host.read(group, host::ReadMode::kLinearizable,
-                     context_.guard_posted([this, group, term](const host::ReadPermit& permit) {
-                       if (!permit.status) return finish(group, Next::kRetry);
-                       second_look(group, term, {});
-                     }));
+  context_.confirm_leader(group, [this, group, term](const host::ReadPermit& permit) {
+    if (!permit.status) return finish(group, Next::kRetry);
+    second_look(group, term, {});
+  });
 }
 
 void MembershipReconciler::second_look(GroupId group, Term term, Answered answered) {
-  context_.host.status(
-      group, context_.executor,
-      context_.guard_posted([this, group, term, answered = std::move(answered)](
-                                const Result<host::ReplicaStatus>& status) {
-        const std::shared_ptr<const registry::RegistryView> view = context_.view();
-        const registry::GroupRecord* record = view->group(group);
-        if (!status || !leads(*view, *status) || !record) return finish(group, Next::kDone);
-        if (status->raft.hard_state.term != term) {
-          MR_COVERAGE("meta: leadership changed while the registry was read");
-          return finish(group, Next::kRetry);
-        }
-        if (group == registry::kRegistryGroup) {
-          if (auto voters = registry_voters_.choose(*record, status->raft, answered)) {
-            if (!answered) return ask_members(group, term, status->raft.conf_state);
-            return set_registry_voters(std::move(*voters));
-          }
-        }
-        const Step step = step_for(*view, *record, status->raft, status->last_index, answered);
-        if (changes_voters(step) && !answered) {
-          return ask_members(group, term, status->raft.conf_state);
-        }
-        take(group, term, step);
-      }));
+  context_.replica_status(group, [this, group, term, answered = std::move(answered)](
+                                     const Result<host::ReplicaStatus>& status) {
+    const std::shared_ptr<const registry::RegistryView> view = context_.view();
+    const registry::GroupRecord* record = view->group(group);
+    if (!status || !leads(*view, *status) || !record) return finish(group, Next::kDone);
+    if (status->raft.hard_state.term != term) {
+      MR_COVERAGE("meta: leadership changed while the registry was read");
+      return finish(group, Next::kRetry);
+    }
+    if (group == registry::kRegistryGroup) {
+      if (auto voters = registry_voters_.choose(*record, status->raft, answered)) {
+        if (!answered) return ask_members(group, term, status->raft.conf_state);
+        return set_registry_voters(std::move(*voters));
+      }
+    }
+    const Step step = step_for(*view, *record, status->raft, status->last_index, answered);
+    if (changes_voters(step) && !answered) {
+      return ask_members(group, term, status->raft.conf_state);
+    }
+    take(group, term, step);
+  });
 }
 
 void MembershipReconciler::ask_members(GroupId group, Term term, const raft::ConfState& conf) {
@@ -213,11 +205,7 @@ void MembershipReconciler::set_registry_voters(std::vector<ReplicaId> voters) {
   std::string text = "the voters of group 0 are to be on nodes";
   for (ReplicaId voter : voters) text += " " + to_string(voter.node());
   context_.log(raft::LogLevel::kInfo, text);
-  context_.propose(registry::SetRegistryVoters{std::move(voters)},
-                   [this](const Result<registry::RegistryOutcome>& outcome) {
-                     const bool done = outcome && outcome->code == registry::RegistryCode::kOk;
-                     finish(registry::kRegistryGroup, done ? Next::kAtOnce : Next::kRetry);
-                   });
+  report(registry::kRegistryGroup, registry::SetRegistryVoters{std::move(voters)});
 }
 
 void MembershipReconciler::take(GroupId group, Term term, const Step& step) {
@@ -247,7 +235,7 @@ void MembershipReconciler::change(GroupId group, Term term, const Step& step) {
   context_.log(raft::LogLevel::kInfo, text_of(group, step));
   context_.host.change_membership(
       group, term, change_for(step), context_.executor,
-      context_.guard_posted([this, group](const Status& status) {
+      context_.guard_posted<Status>([this, group](const Status& status) {
         if (!status) {
           context_.log(raft::LogLevel::kInfo,
                        "group " + to_string(group) + ": change of members: " + status.to_string());
@@ -261,9 +249,9 @@ void MembershipReconciler::change(GroupId group, Term term, const Step& step) {
 /// guarantees that they know.
 void MembershipReconciler::confirm_removed(GroupId group, ReplicaId replica) {
   context_.host.barrier(group, context_.executor,
-                        context_.guard_posted([this, group, replica](const Status& status) {
+                        context_.guard_posted<Status>([this, group, replica](const Status& status) {
                           if (!status) return finish(group, Next::kRetry);
-                          propose_removed(group, replica);
+                          report(group, registry::ReplicaRemoved{group, replica});
                         }));
 }
 
@@ -272,19 +260,13 @@ void MembershipReconciler::settle(GroupId group, ReplicaId replica) {
   const registry::GroupRecord* record = view->group(group);
   const registry::MemberRecord* member = record ? record->member(replica) : nullptr;
   if (!member) return finish(group, Next::kRetry);
-  context_.propose(registry::MemberConfirmed{group, replica, member->voter},
-                   [this, group](const Result<registry::RegistryOutcome>& outcome) {
-                     const bool done = outcome && outcome->code == registry::RegistryCode::kOk;
-                     finish(group, done ? Next::kAtOnce : Next::kRetry);
-                   });
+  report(group, registry::MemberConfirmed{group, replica, member->voter});
 }
 
-void MembershipReconciler::propose_removed(GroupId group, ReplicaId replica) {
-  context_.propose(registry::ReplicaRemoved{group, replica},
-                   [this, group](const Result<registry::RegistryOutcome>& outcome) {
-                     const bool done = outcome && outcome->code == registry::RegistryCode::kOk;
-                     finish(group, done ? Next::kAtOnce : Next::kRetry);
-                   });
+void MembershipReconciler::report(GroupId group, const registry::RegistryCommand& command) {
+  context_.execute(command, [this, group](const Status& status) {
+    finish(group, status ? Next::kAtOnce : Next::kRetry);
+  });
 }
 
 }  // namespace multiraft::cluster

@@ -47,7 +47,6 @@ class MembershipReconciler {
   enum class Next : uint8_t { kDone, kAtOnce, kWait, kRetry, kElection };
 
   void pump();
-  void run(GroupId group);
   void finish(GroupId group, Next next);
   void pause(GroupId group, GroupWork& work, int64_t delay_ns);
 
@@ -60,7 +59,8 @@ class MembershipReconciler {
   void change(GroupId group, Term term, const Step& step);
   void settle(GroupId group, ReplicaId replica);
   void confirm_removed(GroupId group, ReplicaId replica);
-  void propose_removed(GroupId group, ReplicaId replica);
+  /// Ends the step with a command of the registry.
+  void report(GroupId group, const registry::RegistryCommand& command);
 
   NodeContext& context_;
   RegistryVoters registry_voters_;

@@ -75,13 +75,12 @@ void RegistryVoters::on_leadership(bool leads) {
 
 void RegistryVoters::tick(uint64_t reign) {
   if (!leads_ || reign != reign_) return;
-  context_.host.status(registry::kRegistryGroup, context_.executor,
-                       context_.guard_posted([this](const Result<host::ReplicaStatus>& status) {
-                         const registry::GroupRecord* registry =
-                             context_.view()->group(registry::kRegistryGroup);
-                         if (!leads_ || !status || !registry) return;
-                         if (choose(*registry, status->raft, {})) reconsider_();
-                       }));
+  context_.replica_status(
+      registry::kRegistryGroup, [this](const Result<host::ReplicaStatus>& status) {
+        const registry::GroupRecord* registry = context_.view()->group(registry::kRegistryGroup);
+        if (!leads_ || !status || !registry) return;
+        if (choose(*registry, status->raft, {})) reconsider_();
+      });
   context_.after(context_.timing.election_ns, [this, reign] { tick(reign); });
 }
 

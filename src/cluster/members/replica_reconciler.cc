@@ -11,13 +11,6 @@
 namespace multiraft::cluster {
 namespace {
 
-/// The start of a founder's log, with the configuration that all founders begin with.
-raft::Snapshot founders_log_start(const registry::GroupRecord& record) {
-  raft::Snapshot log_start{LogIndex(1), Term(1), {}};
-  log_start.conf_state.voters = record.founders;
-  return log_start;
-}
-
 /// True if the member is in the configuration of a range that a split has made, whether or not its
 /// node has a replica yet.
 bool may_be_of_split(const registry::GroupRecord& record, const registry::MemberRecord& member) {
@@ -226,7 +219,7 @@ void ReplicaReconciler::inspect_frozen(GroupId range, const kv::Freeze& frozen) 
       return inspected(range, false);
     }
     context_.host.persist(frozen.into, context_.timing.election_ns, context_.executor,
-                          context_.guard_posted([this, range](const Status& durable) {
+                          context_.guard_posted<Status>([this, range](const Status& durable) {
                             inspected(range, durable.is_ok());
                           }));
   });
@@ -287,11 +280,9 @@ void ReplicaReconciler::create(GroupId group, Local& local, const registry::Regi
   const ReplicaId replica = local.wanted;
   local.busy = true;
   context_.log(raft::LogLevel::kInfo, replica_text(group, replica) + " is being created here");
-  context_.host.create_replica(
-      group, replica, record->is_founder(replica) ? founders_log_start(*record) : raft::Snapshot{},
-      context_.executor, context_.guard_posted([this, group, replica](const Status& status) {
-        created(group, replica, status);
-      }));
+  context_.create_replica(
+      group, replica, record->is_founder(replica) ? record->founders : std::vector<ReplicaId>(),
+      [this, group, replica](const Status& status) { created(group, replica, status); });
 }
 
 void ReplicaReconciler::take_over(GroupId group, Local& local) {
@@ -300,10 +291,10 @@ void ReplicaReconciler::take_over(GroupId group, Local& local) {
   context_.log(raft::LogLevel::kWarn, replica_text(group, replica) + " takes the place of " +
                                           std::to_string(local.hosted.serial()) +
                                           " with its state");
-  context_.host.take_over(group, local.hosted, replica, context_.executor,
-                          context_.guard_posted([this, group, replica](const Status& status) {
-                            created(group, replica, status);
-                          }));
+  context_.host.take_over(
+      group, local.hosted, replica, context_.executor,
+      context_.guard_posted<Status>(
+          [this, group, replica](const Status& status) { created(group, replica, status); }));
 }
 
 void ReplicaReconciler::created(GroupId group, ReplicaId replica, const Status& status) {
@@ -364,30 +355,28 @@ void ReplicaReconciler::destroy(GroupId group) {
   context_.log(
       raft::LogLevel::kInfo,
       replica_text(group, replica) + " was removed from the group; its data here is being deleted");
-  context_.host.destroy_replica(
-      group, replica, context_.executor,
-      context_.guard_posted([this, group, replica](const Status& status) {
-        Local& local = local_[group];
-        local.busy = false;
-        if (!status) {
-          context_.log(raft::LogLevel::kError, replica_text(group, replica) +
-                                                   " cannot be destroyed: " + status.to_string());
-          local.failed = true;
-          context_.after(context_.timing.election_ns, [this, group] {
-            if (const auto found = local_.find(group); found != local_.end()) {
-              found->second.failed = false;
-            }
-            advance();
-          });
-          return;
+  context_.destroy_replica(group, replica, [this, group, replica](const Status& status) {
+    Local& local = local_[group];
+    local.busy = false;
+    if (!status) {
+      context_.log(raft::LogLevel::kError,
+                   replica_text(group, replica) + " cannot be destroyed: " + status.to_string());
+      local.failed = true;
+      context_.after(context_.timing.election_ns, [this, group] {
+        if (const auto found = local_.find(group); found != local_.end()) {
+          found->second.failed = false;
         }
-        doomed_.erase(replica.serial());
-        local.hosted = {};
-        local.doomed = false;
-        update(group, *context_.followed);
         advance();
-        changed_();
-      }));
+      });
+      return;
+    }
+    doomed_.erase(replica.serial());
+    local.hosted = {};
+    local.doomed = false;
+    update(group, *context_.followed);
+    advance();
+    changed_();
+  });
 }
 
 }  // namespace multiraft::cluster

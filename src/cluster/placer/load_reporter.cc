@@ -45,15 +45,13 @@ void LoadReporter::report(GroupId from, Callback<void(const NodeLoad&)> done) {
     // Erased before the question, so that a late answer cannot undo on_leading().
     next = led_.erase(next);
     ++report->open;
-    context_.host.status(
-        range, context_.executor,
-        context_.guard_posted([this, report](const Result<host::ReplicaStatus>& status) {
-          if (status && status->raft.soft_state.role == raft::Role::kLeader) {
-            led_.insert(status->group);
-            report->load.ranges.push_back(describe_range(*status));
-          }
-          report->close_one();
-        }));
+    context_.replica_status(range, [this, report](const Result<host::ReplicaStatus>& status) {
+      if (status && status->raft.soft_state.role == raft::Role::kLeader) {
+        led_.insert(status->group);
+        report->load.ranges.push_back(describe_range(*status));
+      }
+      report->close_one();
+    });
   }
   if (next != led_.end()) report->load.next = *next;
   report->close_one();
@@ -87,10 +85,11 @@ LedRange LoadReporter::describe_range(const host::ReplicaStatus& status) const {
 }
 
 void LoadReporter::measure_syncs() {
-  context_.host.stats(context_.executor, context_.guard([this](const host::HostStats& stats) {
-    sync_us_p99_ = p99_us_between(syncs_, stats.log.sync_latency);
-    syncs_ = stats.log.sync_latency;
-  }));
+  context_.host.stats(context_.executor,
+                      context_.guard_posted<host::HostStats>([this](const host::HostStats& stats) {
+                        sync_us_p99_ = p99_us_between(syncs_, stats.log.sync_latency);
+                        syncs_ = stats.log.sync_latency;
+                      }));
 }
 
 }  // namespace multiraft::cluster

@@ -43,8 +43,7 @@ void PlacementAgent::on_leading(GroupId group) {
 }
 
 void PlacementAgent::ask(NodeId node, const AdminRequest& request, Reply reply) {
-  Reply later = context_.guard_posted(
-      [reply = std::move(reply)](const Result<SharedBytes>& answer) mutable { reply(answer); });
+  Reply later = context_.guard_posted(std::move(reply));
   if (node == context_.self) return serve(request, std::move(later));
   context_.host.ask(node, wire::RequestKind::kAdmin, encode(request),
                     kTimeoutElections * context_.timing.election_ns, context_.executor,
@@ -58,12 +57,11 @@ void PlacementAgent::serve(const AdminRequest& request, Reply reply) {
       reply(encode(load));
     });
   } else if (const auto* transfer = std::get_if<TransferOrder>(&request)) {
-    context_.host.status(
-        transfer->range, context_.executor,
-        context_.guard_posted([this, to = transfer->to, reply = std::move(reply)](
-                                  const Result<host::ReplicaStatus>& status) mutable {
+    context_.replica_status(
+        transfer->range, [this, to = transfer->to, reply = std::move(reply)](
+                             const Result<host::ReplicaStatus>& status) mutable {
           reply(empty_answer(status ? hand_over(*status, to) : status.status()));
-        }));
+        });
   } else if (const auto* split = std::get_if<BorderOrder>(&request)) {
     if (!is_range_group(split->range) || split->key.size() > limits::kKeyBytesMax) {
       return reply(Status(StatusCode::kInvalidArgument, "a split needs a range and a valid key"));

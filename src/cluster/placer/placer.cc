@@ -171,11 +171,9 @@ void Placer::start(const Action& action) {
   }
   const auto command = command_for(*view_, action, context_.unix_ms());
   if (!command) return planner_.refused(action.range);
-  context_.propose(
-      *command,
-      if_alive(lifetime_, [this, action](const Result<registry::RegistryOutcome>& outcome) {
-        started(action, outcome ? outcome->status() : outcome.status());
-      }));
+  context_.execute(*command, if_alive(lifetime_, [this, action](const Status& status) {
+    started(action, status);
+  }));
 }
 
 void Placer::order(NodeId leader, const AdminRequest& request, const Action& action) {

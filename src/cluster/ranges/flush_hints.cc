@@ -54,9 +54,9 @@ void FlushHints::send(const raft::ConfState& members, Task done) {
 void FlushHints::flush(Task done) {
   waiting_.push_back(std::move(done));
   if (waiting_.size() > 1) return;
-  Task flushed = context_.guard_posted([this] {
+  Task flushed = env::posted_to(context_.executor, context_.guard([this] {
     for (Task& each : std::exchange(waiting_, {})) each();
-  });
+  }));
   if (!flush_engine_) return flushed();
   flush_engine_(std::move(flushed));
 }

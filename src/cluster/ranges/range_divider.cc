@@ -6,8 +6,8 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
-#include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
+#include "cluster/common/roll_call.h"
 #include "cluster/members/former_leader.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
@@ -78,32 +78,10 @@ Offspring nobody_beside(const raft::ConfState& members) {
 }
 
 bool has_two_on_one_node(const raft::ConfState& members) {
-  std::vector<NodeId> nodes;
-  for (const ReplicaId id : members.voters) nodes.push_back(id.node());
+  std::vector<NodeId> nodes = nodes_of(members.voters);
   for (const ReplicaId id : members.learners) nodes.push_back(id.node());
   std::sort(nodes.begin(), nodes.end());
   return std::adjacent_find(nodes.begin(), nodes.end()) != nodes.end();
-}
-
-/// Finds out whether a member knows a leader that a quorum has just confirmed.
-void ask_if_led(NodeContext& context, const registry::GroupRecord& group,
-                Callback<void(bool)> done) {
-  std::vector<NodeId> nodes;
-  for (const registry::MemberRecord& m : group.members) nodes.push_back(m.replica.node());
-  const auto ask_one = [&](NodeId node, Callback<void(bool)> answer) {
-    if (node == context.self) {
-      return context.host.read(
-          group.id, host::ReadMode::kLinearizable,
-          [reply = context.guard_posted(std::move(answer))](
-              const host::ReadPermit& permit) mutable { reply(permit.status.is_ok()); });
-    }
-    ask_node(
-        context, node, LeaderQuery{group.id}, context.timing.election_ns,
-        [answer = std::move(answer)](const Result<bool>& led) mutable { answer(led && *led); });
-  };
-  ask_all<bool>(nodes, ask_one, [done = std::move(done)](const Answers<bool>& all) mutable {
-    done(std::any_of(all.begin(), all.end(), [](const auto& each) { return each.second; }));
-  });
 }
 
 /// True while the range is being recovered, and afterwards for its former members.
@@ -149,13 +127,12 @@ void RangeDivider::start() {
 
 void RangeDivider::look_at_all() {
   start();
-  context_.host.list(context_.executor,
-                     context_.guard_posted([this](const std::vector<host::ReplicaStatus>& all) {
-                       for (const host::ReplicaStatus& each : all) {
-                         const bool leads = each.raft.soft_state.role == raft::Role::kLeader;
-                         if (leads && is_range_group(each.group)) glance(each.group);
-                       }
-                     }));
+  context_.list_replicas([this](const std::vector<host::ReplicaStatus>& all) {
+    for (const host::ReplicaStatus& each : all) {
+      const bool leads = each.raft.soft_state.role == raft::Role::kLeader;
+      if (leads && is_range_group(each.group)) glance(each.group);
+    }
+  });
 }
 
 void RangeDivider::glance(GroupId range) {
@@ -233,10 +210,8 @@ void RangeDivider::finish(GroupId range, Status status) {
 /// While a split is in the log and not applied the range still looks whole, and a read that needs
 /// no other member to be confirmed would say so.
 void RangeDivider::learn(GroupId range, Callback<void(Result<Facts>)> done) {
-  context_.host.status(
-      range, context_.executor,
-      context_.guard_posted([this, range, done = std::move(done)](
-                                const Result<host::ReplicaStatus>& now) mutable {
+  context_.replica_status(
+      range, [this, range, done = std::move(done)](const Result<host::ReplicaStatus>& now) mutable {
         if (!now) return done(now.status());
         if (now->raft.soft_state.role != raft::Role::kLeader) return done(not_leading());
         if (now->change_pending) {
@@ -244,16 +219,15 @@ void RangeDivider::learn(GroupId range, Callback<void(Result<Facts>)> done) {
           return done(Status(StatusCode::kUnavailable, "a change of the range is not applied yet"));
         }
         read_descriptor(range, *now, std::move(done));
-      }));
+      });
 }
 
 void RangeDivider::read_descriptor(GroupId range, const host::ReplicaStatus& leader,
                                    Callback<void(Result<Facts>)> done) {
   context_.host.read(
       range, host::ReadMode::kLinearizable,
-      [this, term = leader.raft.hard_state.term, id = leader.raft.id,
-       members = leader.raft.conf_state,
-       done = std::move(done)](const host::ReadPermit& permit) mutable {
+      [term = leader.raft.hard_state.term, id = leader.raft.id, members = leader.raft.conf_state,
+       done = context_.guard_posted(std::move(done))](const host::ReadPermit& permit) mutable {
         Result<Facts> facts = not_leading();
         if (!permit.status) {
           facts = permit.status;
@@ -261,8 +235,7 @@ void RangeDivider::read_descriptor(GroupId range, const host::ReplicaStatus& lea
           const auto reader = kv::reader_of(*permit.state_machine);
           facts = Facts{term, id, std::move(members), reader->descriptor()};
         }
-        context_.executor.post(context_.guard(
-            [facts = std::move(facts), done = std::move(done)]() mutable { done(facts); }));
+        done(std::move(facts));
       });
 }
 
@@ -311,12 +284,11 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
 
 void RangeDivider::report(GroupId range, const Facts& facts) {
   const kv::RangeDescriptor& now = facts.descriptor;
-  context_.propose(registry::SplitDone{range, now.last_child, now.end, now.version},
-                   [this, range](const Result<registry::RegistryOutcome>& outcome) {
-                     // This node's copy of the registry may be older than the answer.
-                     const bool done = outcome && outcome->code == registry::RegistryCode::kOk;
-                     look_again(range, done ? kLookNs : context_.timing.heartbeat_ns);
-                   });
+  const registry::SplitDone split{range, now.last_child, now.end, now.version};
+  context_.execute(split, [this, range](const Status& status) {
+    // This node's copy of the registry may be older than the answer.
+    look_again(range, status ? kLookNs : context_.timing.heartbeat_ns);
+  });
 }
 
 void RangeDivider::correct(GroupId range, const Facts& facts) {
@@ -331,15 +303,13 @@ void RangeDivider::correct(GroupId range, const Facts& facts) {
     }
     const registry::KnownGroup known{range,         facts.members.voters, facts.members.learners,
                                      truth.version, truth.start,          truth.end};
-    context_.propose(registry::LearnGroups{{known}},
-                     [this, range](const Result<registry::RegistryOutcome>& outcome) {
-                       if (outcome && outcome->code == registry::RegistryCode::kOk) {
-                         context_.log(raft::LogLevel::kWarn,
-                                      "range " + to_string(range) +
-                                          " has corrected its borders in the registry");
-                       }
-                       look_again(range, context_.timing.election_ns);
-                     });
+    context_.execute(registry::LearnGroups{{known}}, [this, range](const Status& status) {
+      if (status) {
+        context_.log(raft::LogLevel::kWarn,
+                     "range " + to_string(range) + " has corrected its borders in the registry");
+      }
+      look_again(range, context_.timing.election_ns);
+    });
   });
 }
 
@@ -353,7 +323,10 @@ void RangeDivider::cut_back(GroupId range, const Facts& facts) {
       has_two_on_one_node(facts.members)) {
     return look_again(range, context_.timing.heartbeat_ns);
   }
-  ask_if_led(context_, *view->group(neighbour->group), [this, range, facts, end](bool is_led) {
+  const registry::GroupRecord& other = *view->group(neighbour->group);
+  std::vector<NodeId> nodes;
+  for (const registry::MemberRecord& m : other.members) nodes.push_back(m.replica.node());
+  ask_if_led(context_, nodes, other.id, [this, range, facts, end](bool is_led) {
     if (!is_led) return look_again(range, context_.timing.election_ns);
     context_.read_barrier([this, range, facts, end](const Status& fresh) {
       const std::shared_ptr<const registry::RegistryView> now = context_.view();
@@ -371,7 +344,7 @@ void RangeDivider::propose_cut(GroupId range, const Facts& facts, const std::str
   const kv::SplitRange cut{facts.descriptor.version, end, nobody_beside(facts.members)};
   context_.host.propose_admin(
       range, facts.term, kv::encode_split(cut), context_.executor,
-      context_.guard_posted([this, range](const host::WriteResult& result) {
+      context_.guard_posted<host::WriteResult>([this, range](const host::WriteResult& result) {
         if (!result.status) return look_again(range, context_.timing.heartbeat_ns);
         if (result.result.code == static_cast<uint64_t>(kv::ResultCode::kApplied)) {
           context_.log(raft::LogLevel::kWarn,
@@ -384,11 +357,10 @@ void RangeDivider::propose_cut(GroupId range, const Facts& facts, const std::str
 
 void RangeDivider::drop(GroupId range, Term term) {
   MR_COVERAGE("cluster: a leader drops a reservation that was left");
-  context_.propose(registry::DropReservation{range, term},
-                   [this, range](const Result<registry::RegistryOutcome>& outcome) {
-                     if (!outcome) return look_again(range, context_.timing.heartbeat_ns);
-                     next_later(range, 0);
-                   });
+  context_.propose(registry::DropReservation{range, term}, [this, range](const Outcome& outcome) {
+    if (!outcome) return look_again(range, context_.timing.heartbeat_ns);
+    next_later(range, 0);
+  });
 }
 
 // -- One split.
@@ -411,23 +383,22 @@ void RangeDivider::begin(GroupId range, const Facts& facts) {
 }
 
 void RangeDivider::reserve(GroupId range, const Facts& facts) {
-  context_.propose(registry::ReserveSplit{range, facts.descriptor.version, facts.term,
-                                          facts.members.voters, facts.members.learners},
-                   [this, range, facts](const Result<registry::RegistryOutcome>& outcome) {
-                     using registry::RegistryCode;
-                     // It may come to be all the same, or this node's copy of the registry is
-                     // behind.
-                     if (!outcome || outcome->code == RegistryCode::kStaleDecision) {
-                       return look_again(range, context_.timing.heartbeat_ns);
-                     }
-                     if (outcome->code != RegistryCode::kOk) {
-                       return finish(range, Status(StatusCode::kUnavailable, outcome->text));
-                     }
-                     context_.read_barrier([this, range, facts](const Status& fresh) {
-                       if (!fresh) return look_again(range, context_.timing.heartbeat_ns);
-                       propose(range, facts);
-                     });
-                   });
+  const registry::ReserveSplit command{range, facts.descriptor.version, facts.term,
+                                       facts.members.voters, facts.members.learners};
+  context_.propose(command, [this, range, facts](const Outcome& outcome) {
+    using registry::RegistryCode;
+    // It may come to be all the same, or this node's copy of the registry is behind.
+    if (!outcome || outcome->code == RegistryCode::kStaleDecision) {
+      return look_again(range, context_.timing.heartbeat_ns);
+    }
+    if (outcome->code != RegistryCode::kOk) {
+      return finish(range, Status(StatusCode::kUnavailable, outcome->text));
+    }
+    context_.read_barrier([this, range, facts](const Status& fresh) {
+      if (!fresh) return look_again(range, context_.timing.heartbeat_ns);
+      propose(range, facts);
+    });
+  });
 }
 
 void RangeDivider::propose(GroupId range, const Facts& facts) {
@@ -444,7 +415,7 @@ void RangeDivider::propose(GroupId range, const Facts& facts) {
                                           to_string(reserved->id) + " will hold its upper part");
   context_.host.propose_admin(
       range, facts.term, kv::encode_split(order), context_.executor,
-      context_.guard_posted(
+      context_.guard_posted<host::WriteResult>(
           [this, range, split = registry::SplitDone{range, reserved->id, key, order.version + 1}](
               const host::WriteResult& result) { proposed(range, split, result); }));
 }
@@ -467,34 +438,29 @@ void RangeDivider::proposed(GroupId range, const registry::SplitDone& split,
     return next_later(range, 0);
   }
   splits_.add();
-  context_.propose(
-      split, [this, range, offspring = split.offspring](const Result<registry::RegistryOutcome>&) {
-        await_leader(range, offspring, context_.now() + kLeaderWithinNs);
-      });
+  context_.propose(split, [this, range, offspring = split.offspring](const Outcome&) {
+    await_leader(range, offspring, context_.now() + kLeaderWithinNs);
+  });
 }
 
 void RangeDivider::await_leader(GroupId range, GroupId offspring, env::MonotonicTime deadline) {
-  context_.host.status(
-      offspring, context_.executor,
-      context_.guard_posted([this, range, offspring,
-                             deadline](const Result<host::ReplicaStatus>& status) {
-        if (status && status->raft.soft_state.leader != raft::kNoReplica) {
-          const int64_t took_ns =
-              kOrderNs + (context_.now() - work_.at(range).orders.front().deadline);
-          context_.log(raft::LogLevel::kInfo, "range " + to_string(range) + " was split in " +
-                                                  std::to_string(took_ns / env::kMillisecond) +
-                                                  " ms: range " + to_string(offspring) +
-                                                  " has a leader");
-          return finish(range, Status::ok());
-        }
-        if (context_.now() >= deadline) {
-          return finish(range, Status(StatusCode::kUnknownOutcome,
-                                      "the range was split, but its upper part has no leader yet"));
-        }
-        context_.after(kLookNs, [this, range, offspring, deadline] {
-          await_leader(range, offspring, deadline);
-        });
-      }));
+  context_.replica_status(offspring, [this, range, offspring,
+                                      deadline](const Result<host::ReplicaStatus>& status) {
+    if (status && status->raft.soft_state.leader != raft::kNoReplica) {
+      const int64_t took_ns = kOrderNs + (context_.now() - work_.at(range).orders.front().deadline);
+      context_.log(raft::LogLevel::kInfo, "range " + to_string(range) + " was split in " +
+                                              std::to_string(took_ns / env::kMillisecond) +
+                                              " ms: range " + to_string(offspring) +
+                                              " has a leader");
+      return finish(range, Status::ok());
+    }
+    if (context_.now() >= deadline) {
+      return finish(range, Status(StatusCode::kUnknownOutcome,
+                                  "the range was split, but its upper part has no leader yet"));
+    }
+    context_.after(
+        kLookNs, [this, range, offspring, deadline] { await_leader(range, offspring, deadline); });
+  });
 }
 
 }  // namespace multiraft::cluster

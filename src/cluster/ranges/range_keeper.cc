@@ -54,10 +54,10 @@ void RangeKeeper::look() {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   if (view->cluster_version() < kRangesVersion) return;
   if (view->ranges().size() > 0 || std::exchange(busy_, true)) return;
-  context_.host.status(registry::kRegistryGroup, context_.executor,
-                       context_.guard_posted([this](const Result<host::ReplicaStatus>& status) {
-                         create(status ? live_nodes(status->raft) : std::vector<NodeId>());
-                       }));
+  context_.replica_status(registry::kRegistryGroup,
+                          [this](const Result<host::ReplicaStatus>& status) {
+                            create(status ? live_nodes(status->raft) : std::vector<NodeId>());
+                          });
 }
 
 void RangeKeeper::create(const std::vector<NodeId>& live) {
@@ -69,7 +69,7 @@ void RangeKeeper::create(const std::vector<NodeId>& live) {
     if (stays && command.nodes.size() < kFoundersMax) command.nodes.push_back(id);
   }
   if (command.nodes.empty()) return look_again();
-  context_.propose(command, [this](const Result<registry::RegistryOutcome>&) { look_again(); });
+  context_.propose(command, [this](const Outcome&) { look_again(); });
 }
 
 void RangeKeeper::look_again() {
@@ -111,12 +111,13 @@ void RangeKeeper::raise_and_claim(GroupId group, const SharedBytes& command) {
 }
 
 void RangeKeeper::write(GroupId group, SharedBytes command, Task next) {
-  context_.host.write(group, std::move(command), context_.executor,
-                      context_.guard_posted([this, group, next = std::move(next)](
-                                                const host::WriteResult& result) mutable {
-                        if (result.status) return next();
-                        if (result.status.code() != StatusCode::kNotFound) claim_later(group);
-                      }));
+  context_.host.write(
+      group, std::move(command), context_.executor,
+      context_.guard_posted<host::WriteResult>(
+          [this, group, next = std::move(next)](const host::WriteResult& result) mutable {
+            if (result.status) return next();
+            if (result.status.code() != StatusCode::kNotFound) claim_later(group);
+          }));
 }
 
 void RangeKeeper::claim_later(GroupId group) {

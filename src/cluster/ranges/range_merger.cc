@@ -58,8 +58,7 @@ void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again aga
 
 /// Without all members the merge will be cancelled, so the range keeps serving its keys meanwhile.
 void RangeMerger::freeze(const kv::MergeStep& step, const RangeFacts& facts, Again again) {
-  std::vector<NodeId> nodes;
-  for (const ReplicaId voter : facts.members.voters) nodes.push_back(voter.node());
+  const std::vector<NodeId> nodes = nodes_of(facts.members.voters);
   call_roll(context_, nodes, Patience::kHeartbeats,
             [this, step, facts, nodes,
              again = std::move(again)](const std::vector<NodeId>& answered) mutable {
@@ -108,8 +107,7 @@ void RangeMerger::ask_members(const kv::MergeStep& step, const RangeFacts& facts
   if (!members.learners.empty() || !members.voters_outgoing.empty()) {
     return done(Status(StatusCode::kUnavailable, "the members of the left range are changing"));
   }
-  std::vector<NodeId> nodes;
-  for (const ReplicaId voter : members.voters) nodes.push_back(voter.node());
+  const std::vector<NodeId> nodes = nodes_of(members.voters);
   const auto ask_one = [&](NodeId node, Callback<void(Status)> answer) {
     ask(*std::ranges::find(members.voters, node, &ReplicaId::node), step, std::move(answer));
   };
@@ -146,7 +144,7 @@ void RangeMerger::get_ready(const MergeReadyQuery& query, Callback<void(Status)>
                [this, right = query.right, answer = std::move(answer)](const Status& fit) mutable {
                  if (!fit) return answer(fit);
                  context_.host.persist(right, context_.timing.election_ns, context_.executor,
-                                       context_.guard_posted(std::move(answer)));
+                                       context_.guard_posted<Status>(std::move(answer)));
                });
 }
 
@@ -174,12 +172,13 @@ void RangeMerger::propose(GroupId range, Term term, kv::CommandKind kind, const 
   }
   context_.host.propose_admin(
       range, term, std::move(command), context_.executor,
-      context_.guard_posted([this, kind, step, proposed = context_.now(),
-                             again = std::move(again)](const host::WriteResult& result) mutable {
-        const bool applied = result.status && result.result.code == 0;
-        if (applied) measure(kind, step, proposed);
-        again(applied ? 0 : context_.timing.heartbeat_ns);
-      }));
+      context_.guard_posted<host::WriteResult>(
+          [this, kind, step, proposed = context_.now(),
+           again = std::move(again)](const host::WriteResult& result) mutable {
+            const bool applied = result.status && result.result.code == 0;
+            if (applied) measure(kind, step, proposed);
+            again(applied ? 0 : context_.timing.heartbeat_ns);
+          }));
 }
 
 void RangeMerger::measure(kv::CommandKind applied, const kv::MergeStep& step,
@@ -207,11 +206,9 @@ void RangeMerger::report_decision(const kv::MergeStep& step, bool absorbed, Agai
 }
 
 void RangeMerger::report(const registry::RegistryCommand& command, std::string event, Again again) {
-  context_.propose(command, [this, event = std::move(event), again = std::move(again)](
-                                const Result<registry::RegistryOutcome>& outcome) mutable {
-    if (!outcome || outcome->code != registry::RegistryCode::kOk) {
-      return again(context_.timing.heartbeat_ns);
-    }
+  context_.execute(command, [this, event = std::move(event),
+                             again = std::move(again)](const Status& status) mutable {
+    if (!status) return again(context_.timing.heartbeat_ns);
     if (!event.empty()) context_.log(raft::LogLevel::kInfo, event);
     // Otherwise the next look could find the same duty in this node's copy of the registry.
     context_.read_barrier([again = std::move(again)](const Status&) mutable { again(0); });

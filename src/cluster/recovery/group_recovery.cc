@@ -30,20 +30,13 @@ constexpr size_t kGroupsAtOnce = 1'000;
 
 using CommandQueue = std::deque<registry::RegistryCommand>;
 
-std::vector<NodeId> registered_nodes(const registry::RegistryView& view) {
-  std::vector<NodeId> nodes;
-  for (const registry::NodeRecord& node : view.nodes()) nodes.push_back(node.id);
-  return nodes;
-}
-
 /// One after the other, up to the first that fails. If none does, the view then shows them all.
 void propose_all(NodeContext& context, CommandQueue commands, Callback<void(Status)> done) {
   if (commands.empty()) return context.read_barrier(std::move(done));
   const registry::RegistryCommand command = std::move(commands.front());
   commands.pop_front();
-  context.propose(command, [&context, commands = std::move(commands), done = std::move(done)](
-                               const Result<registry::RegistryOutcome>& outcome) mutable {
-    const Status status = outcome ? outcome->status() : outcome.status();
+  context.execute(command, [&context, commands = std::move(commands),
+                            done = std::move(done)](const Status& status) mutable {
     if (!status) return done(status);
     propose_all(context, std::move(commands), std::move(done));
   });
@@ -322,7 +315,8 @@ void RecoveryRun::await_leaders() {
   const GroupId group = awaited_.back();
   awaited_.pop_back();
   leaders_.await_leader(
-      group, left_ns, context_.guard_posted([self = shared_from_this(), group](const Status& led) {
+      group, left_ns,
+      context_.guard_posted<Status>([self = shared_from_this(), group](const Status& led) {
         if (led) insert_id(self->result_.led, group);
         self->await_leaders();
       }));

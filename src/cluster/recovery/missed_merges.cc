@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/range_groups.h"
-#include "cluster/common/ask.h"
+#include "cluster/common/roll_call.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -85,15 +85,9 @@ void catch_up_replica(NodeContext& context, const MissedMerge& missed, Callback<
   // Another node would deny a LeaderQuery if this one leads.
   const auto view = context.view();
   const registry::GroupRecord* group = view->group(missed.range);
-  if (missed.witness.node() == context.self || (group && group->member_on(context.self))) {
-    return context.host.read(
-        missed.range, host::ReadMode::kLinearizable,
-        [reply = context.guard_posted(std::move(done))](const host::ReadPermit& permit) mutable {
-          reply(permit.status.is_ok());
-        });
-  }
-  ask_node(context, missed.witness.node(), LeaderQuery{missed.range}, context.timing.election_ns,
-           [done = std::move(done)](const Result<bool>& led) mutable { done(led && *led); });
+  const bool is_member = group && group->member_on(context.self);
+  const NodeId node = is_member ? context.self : missed.witness.node();
+  ask_if_led(context, {node}, missed.range, std::move(done));
 }
 
 }  // namespace multiraft::cluster

@@ -31,12 +31,11 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
         done_(std::move(done)) {}
 
   void start() {
-    context_.host.status(
-        registry::kRegistryGroup, context_.executor,
-        context_.guard_posted([self = shared_from_this()](const Result<host::ReplicaStatus>& own) {
-          if (!own) return self->fail("this node is joining it");
-          self->look_for_leader(*own);
-        }));
+    context_.replica_status(registry::kRegistryGroup,
+                            [self = shared_from_this()](const Result<host::ReplicaStatus>& own) {
+                              if (!own) return self->fail("this node is joining it");
+                              self->look_for_leader(*own);
+                            });
   }
 
  private:

@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
+#include "cluster/common/roll_call.h"
 #include "registry/codec.h"
 #include "registry/registry.h"
 
@@ -34,12 +35,6 @@ std::string encoded_state(const std::shared_ptr<const registry::RegistryView>& v
 
 Status restore_refusal(const std::string& why) {
   return {StatusCode::kConflict, "-force_new_registry: " + why};
-}
-
-std::vector<NodeId> nodes_of(const std::vector<ReplicaId>& replicas) {
-  std::vector<NodeId> nodes;
-  for (const ReplicaId replica : replicas) nodes.push_back(replica.node());
-  return nodes;
 }
 
 }  // namespace
@@ -171,11 +166,11 @@ void RegistryRestore::start_now(const std::vector<NodeId>& lost, Callback<void(S
 }
 
 void RegistryRestore::look() {
-  context_.host.status(registry::kRegistryGroup, context_.executor,
-                       context_.guard_posted([this](const Result<host::ReplicaStatus>& status) {
-                         if (!status) return refuse(status.status().message());
-                         new_cluster_ ? begin_new_cluster(*status) : ask(*status);
-                       }));
+  context_.replica_status(registry::kRegistryGroup,
+                          [this](const Result<host::ReplicaStatus>& status) {
+                            if (!status) return refuse(status.status().message());
+                            new_cluster_ ? begin_new_cluster(*status) : ask(*status);
+                          });
 }
 
 void RegistryRestore::refuse(const std::string& why) {
@@ -212,16 +207,14 @@ void RegistryRestore::begin_new_cluster(const host::ReplicaStatus& status) {
   if (context_.view()->empty()) return refuse("this node has no copy of the registry");
   context_.log(raft::LogLevel::kWarn, "this node leaves its cluster and becomes cluster " +
                                           to_string(new_cluster_) + " with the groups that it has");
-  context_.host.list(
-      context_.executor,
-      context_.guard_posted([this](const std::vector<host::ReplicaStatus>& replicas) {
-        for (const host::ReplicaStatus& replica : replicas) {
-          const bool has_state = !replica.raft.conf_state.empty();
-          if (replica.group == registry::kRegistryGroup || !has_state) continue;
-          survivors_.push_back({replica.group, replica.raft.id});
-        }
-        read_tail();
-      }));
+  context_.list_replicas([this](const std::vector<host::ReplicaStatus>& replicas) {
+    for (const host::ReplicaStatus& replica : replicas) {
+      const bool has_state = !replica.raft.conf_state.empty();
+      if (replica.group == registry::kRegistryGroup || !has_state) continue;
+      survivors_.push_back({replica.group, replica.raft.id});
+    }
+    read_tail();
+  });
 }
 
 void RegistryRestore::ask(const host::ReplicaStatus& status) {
@@ -238,20 +231,15 @@ void RegistryRestore::ask(const host::ReplicaStatus& status) {
   if (context_.view()->empty()) {
     return refuse("this node has no copy of the registry: use the flag on another node");
   }
-  std::vector<NodeId> others;
-  for (const auto& [node, address] : addresses_.others()) {
-    if (std::find(lost_.begin(), lost_.end(), node) == lost_.end()) others.push_back(node);
-  }
-  using Position = Result<RegistryPosition>;
-  const auto ask_one = [this](NodeId node, Callback<void(Position)> answer) {
-    addresses_.ask(node, RegistryQuery{}, 4 * context_.timing.election_ns, std::move(answer));
-  };
-  ask_all<Position>(others, ask_one, [this, inquiry](const Answers<Position>& positions) {
-    for (const auto& [node, position] : positions) {
-      if (position) inquiry->answers.emplace_back(node, *position);
-    }
-    judge(*inquiry);
-  });
+  std::vector<NodeId> others = addresses_.other_ids();
+  for (const NodeId node : lost_) std::erase(others, node);
+  addresses_.ask_each(others, RegistryQuery{}, 4 * context_.timing.election_ns,
+                      [this, inquiry](const Answers<Result<RegistryPosition>>& positions) {
+                        for (const auto& [node, position] : positions) {
+                          if (position) inquiry->answers.emplace_back(node, *position);
+                        }
+                        judge(*inquiry);
+                      });
 }
 
 void RegistryRestore::judge(const Inquiry& inquiry) {
@@ -266,43 +254,43 @@ void RegistryRestore::judge(const Inquiry& inquiry) {
 /// The lost majority may have committed entries at the end of this log without telling this node.
 /// So all of them are kept; nobody can know the fate of those that were not committed.
 void RegistryRestore::read_tail() {
-  context_.host.unapplied_entries(
-      registry::kRegistryGroup, context_.executor,
-      context_.guard_posted([this](const Result<std::vector<raft::Entry>>& tail) {
-        if (!tail) return refuse(tail.status().message());
-        registry::Registry registry(*context_.view());
-        for (const raft::Entry& entry : *tail) {
-          if (entry.type != raft::EntryType::kNormal || entry.data.empty()) continue;
-          if (entry.data.view().starts_with(registry::kImportedChange)) {
-            auto after = registry::RegistryReader::read_change(registry.state(), entry.data.view());
-            if (after) registry = registry::Registry(std::move(*after));
-            continue;
-          }
-          const Result<registry::RegistryCommand> command =
-              registry::decode_command(entry.data.view());
-          if (command.status().code() == StatusCode::kUnsupported) {
-            return refuse(command.status().message() + ": use a newer version of multiraft");
-          }
-          if (command) (void)registry.apply(*command, entry.index);
-        }
-        RestorePlan plan;
-        plan.state = encoded_state(registry.share());
-        plan.replica = registry::restored_replica(registry.state(), context_.self);
-        plan.new_cluster = new_cluster_;
-        plan.survivors = std::move(survivors_);
-        if (plan.state.size() > limits::kValueBytesMax) {
-          return refuse("the registry has more than " + std::to_string(limits::kValueBytesMax) +
-                        " bytes");
-        }
-        plan_ = std::move(plan);
-        write_plan();
-      }));
+  using Tail = Result<std::vector<raft::Entry>>;
+  auto read = [this](const Tail& tail) {
+    if (!tail) return refuse(tail.status().message());
+    registry::Registry registry(*context_.view());
+    for (const raft::Entry& entry : *tail) {
+      if (entry.type != raft::EntryType::kNormal || entry.data.empty()) continue;
+      if (entry.data.view().starts_with(registry::kImportedChange)) {
+        auto after = registry::RegistryReader::read_change(registry.state(), entry.data.view());
+        if (after) registry = registry::Registry(std::move(*after));
+        continue;
+      }
+      const Result<registry::RegistryCommand> command = registry::decode_command(entry.data.view());
+      if (command.status().code() == StatusCode::kUnsupported) {
+        return refuse(command.status().message() + ": use a newer version of multiraft");
+      }
+      if (command) (void)registry.apply(*command, entry.index);
+    }
+    RestorePlan plan;
+    plan.state = encoded_state(registry.share());
+    plan.replica = registry::restored_replica(registry.state(), context_.self);
+    plan.new_cluster = new_cluster_;
+    plan.survivors = std::move(survivors_);
+    if (plan.state.size() > limits::kValueBytesMax) {
+      return refuse("the registry has more than " + std::to_string(limits::kValueBytesMax) +
+                    " bytes");
+    }
+    plan_ = std::move(plan);
+    write_plan();
+  };
+  context_.host.unapplied_entries(registry::kRegistryGroup, context_.executor,
+                                  context_.guard_posted<Tail>(read));
 }
 
 void RegistryRestore::write_plan() {
   thread_->post([&fs = context_.env.file_system(), path = plan_path(state_dir_),
                  bytes = encode_plan(*plan_),
-                 done = context_.guard_posted([this](const Status& status) {
+                 done = context_.guard_posted<Status>([this](const Status& status) {
                    if (!status) return failed(status, &RegistryRestore::write_plan);
                    replace_replica();
                  })]() mutable { done(fs.write_file_atomically(path, bytes)); });
@@ -338,28 +326,20 @@ void RegistryRestore::replace_replica() {
   context_.log(raft::LogLevel::kWarn, "creating group 0 again, on this node alone");
   const auto create = [this] {
     context_.registry_replica = plan_->replica;
-    raft::Snapshot log_start{LogIndex(1), Term(1), {}};
-    log_start.conf_state.voters = {plan_->replica};
-    context_.host.create_replica(registry::kRegistryGroup, plan_->replica, log_start,
-                                 context_.executor,
-                                 context_.guard_posted([this](const Status& status) {
-                                   if (!status) {
-                                     return failed(status, &RegistryRestore::replace_replica);
-                                   }
-                                   created_ = true;
-                                   if (context_.leads_registry()) propose();
-                                 }));
+    context_.create_replica(registry::kRegistryGroup, plan_->replica, {plan_->replica},
+                            [this](const Status& status) {
+                              if (!status) return failed(status, &RegistryRestore::replace_replica);
+                              created_ = true;
+                              if (context_.leads_registry()) propose();
+                            });
   };
   const ReplicaId former = context_.registry_replica;
   if (former == raft::kNoReplica) return create();
   context_.registry_state = {};
-  context_.host.destroy_replica(registry::kRegistryGroup, former, context_.executor,
-                                context_.guard_posted([this, create](const Status& status) {
-                                  if (!status) {
-                                    return failed(status, &RegistryRestore::replace_replica);
-                                  }
-                                  create();
-                                }));
+  context_.destroy_replica(registry::kRegistryGroup, former, [this, create](const Status& status) {
+    if (!status) return failed(status, &RegistryRestore::replace_replica);
+    create();
+  });
 }
 
 void RegistryRestore::on_leadership() {
@@ -371,7 +351,7 @@ void RegistryRestore::propose() {
   if (std::exchange(proposing_, true)) return;
   const registry::RestoreRegistry command{context_.self, context_.uuid,      plan_->replica,
                                           plan_->state,  plan_->new_cluster, plan_->survivors};
-  context_.propose(command, [this](const Result<registry::RegistryOutcome>& outcome) {
+  context_.propose(command, [this](const Outcome& outcome) {
     proposing_ = false;
     if (outcome && outcome->code != registry::RegistryCode::kOk && context_.view()->empty()) {
       return callbacks_.fatal(outcome->status());

@@ -59,41 +59,39 @@ struct Collection : std::enable_shared_from_this<Collection> {
 void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaReports)> done) {
   auto page = std::make_shared<Page>();
   page->done = std::move(done);
-  context.host.list(
-      context.executor,
-      context.guard_posted([&context, from, page](const std::vector<host::ReplicaStatus>& all) {
-        std::vector<ReplicaReport>& reports = page->reports.replicas;
-        for (const host::ReplicaStatus& status : all) {
-          if (status.group < from || status.group == registry::kRegistryGroup) continue;
-          page->reports.more = reports.size() == kPageMax;
-          if (page->reports.more) break;
-          const raft::ConfState& conf = status.raft.conf_state;
-          reports.push_back({status.group,
-                             status.raft.id,
-                             conf.voters,
-                             conf.voters_outgoing,
-                             conf.learners,
-                             status.last_term,
-                             status.last_index,
-                             0,
-                             {},
-                             {}});
-        }
-        for (size_t i = 0; i < reports.size(); ++i) {
-          if (!is_range_group(reports[i].group)) continue;
-          ++page->open;
-          read_local_range(context, reports[i].group, [page, i](const Result<LocalRange>& local) {
-            if (local) {
-              ReplicaReport& report = page->reports.replicas[i];
-              report.version = local->descriptor.version;
-              report.start = local->descriptor.start;
-              report.end = local->descriptor.end;
-            }
-            page->close_one();
-          });
+  context.list_replicas([&context, from, page](const std::vector<host::ReplicaStatus>& all) {
+    std::vector<ReplicaReport>& reports = page->reports.replicas;
+    for (const host::ReplicaStatus& status : all) {
+      if (status.group < from || status.group == registry::kRegistryGroup) continue;
+      page->reports.more = reports.size() == kPageMax;
+      if (page->reports.more) break;
+      const raft::ConfState& conf = status.raft.conf_state;
+      reports.push_back({status.group,
+                         status.raft.id,
+                         conf.voters,
+                         conf.voters_outgoing,
+                         conf.learners,
+                         status.last_term,
+                         status.last_index,
+                         0,
+                         {},
+                         {}});
+    }
+    for (size_t i = 0; i < reports.size(); ++i) {
+      if (!is_range_group(reports[i].group)) continue;
+      ++page->open;
+      read_local_range(context, reports[i].group, [page, i](const Result<LocalRange>& local) {
+        if (local) {
+          ReplicaReport& report = page->reports.replicas[i];
+          report.version = local->descriptor.version;
+          report.start = local->descriptor.start;
+          report.end = local->descriptor.end;
         }
         page->close_one();
-      }));
+      });
+    }
+    page->close_one();
+  });
 }
 
 void collect_reports(NodeContext& context, std::vector<NodeId> nodes,
