@@ -63,7 +63,6 @@ Controller::ClusterAgent::ClusterAgent(
       leader_hints_(context_),
       operations_(context_, leader_hints_, options.operation_timeout_ns),
       changes_(context_, operations_),
-      recovery_(context_, operations_, restore_now()),
       search_(context_, files_, addresses_, options.join,
               [this](const std::string& why) { other_cluster(why); }),
       registration_(context_, files_, options, listener),

@@ -57,7 +57,6 @@ class Controller::ClusterAgent {
   NodeContext& context() { return context_; }
   AdminOperations& operations() { return operations_; }
   ChangeRequests& changes() { return changes_; }
-  GroupRecovery& recovery() { return recovery_; }
   RemovalNotices& notices() { return notices_; }
   LeaderHints& leader_hints() { return leader_hints_; }
   RequestServer& requests() { return requests_; }
@@ -65,9 +64,8 @@ class Controller::ClusterAgent {
   const RangeMerger& merger() const { return merger_; }
   PlacementAgent& placement() { return placement_; }
 
-  /// GroupRecovery::begin(), unless nodes run that it would overlook.
-  void recover(RecoveryRequest request, env::Executor& reply_on,
-               Callback<void(RecoveryResult)> done);
+  /// begin_recovery(), unless nodes run that it would overlook.
+  void recover(RecoveryRequest request, Callback<void(RecoveryResult)> done);
 
   void leadership(GroupId group, const raft::SoftState& state);
   void conf_state(GroupId group, const raft::ConfState& state);
@@ -124,7 +122,6 @@ class Controller::ClusterAgent {
   LeaderHints leader_hints_;
   AdminOperations operations_;
   ChangeRequests changes_;
-  GroupRecovery recovery_;
   NodeSearch search_;
   Registration registration_;
   RemovalWatcher departure_;

@@ -9,14 +9,14 @@
 namespace multiraft::cluster {
 
 /// With a leader of group 0 the recovery brings this node's registry up to date by itself.
-void Controller::ClusterAgent::recover(RecoveryRequest request, env::Executor& reply_on,
+void Controller::ClusterAgent::recover(RecoveryRequest request,
                                        Callback<void(RecoveryResult)> done) {
-  if (context_.registry_state.leader != raft::kNoReplica || context_.view()->empty()) {
-    return recovery_.begin(std::move(request), reply_on, std::move(done));
-  }
-  search_.find_unlisted([this, request = std::move(request), &reply_on,
-                         done = std::move(done)](const std::vector<NodeId>& unlisted) mutable {
-    if (unlisted.empty()) return recovery_.begin(std::move(request), reply_on, std::move(done));
+  auto begin = [this, request = std::move(request),
+                done = std::move(done)](const std::vector<NodeId>& unlisted) mutable {
+    if (unlisted.empty()) {
+      return begin_recovery(context_, operations_, restore_now(), std::move(request),
+                            std::move(done));
+    }
     RecoveryResult refusal;
     refusal.status = {StatusCode::kConflict,
                       "the registry of node " + to_string(context_.self) + " lacks " +
@@ -26,8 +26,11 @@ void Controller::ClusterAgent::recover(RecoveryRequest request, env::Executor& r
                           to_string(unlisted.back()) +
                           ". If that node was removed from the cluster, stop it instead"};
     refusal.reason = "node_is_live";
-    env::posted_to(reply_on, std::move(done))(std::move(refusal));
-  });
+    done(std::move(refusal));
+  };
+  if (context_.registry_state.leader != raft::kNoReplica || context_.view()->empty())
+    return begin({});
+  search_.find_unlisted(std::move(begin));
 }
 
 RestoreNow Controller::ClusterAgent::restore_now() {

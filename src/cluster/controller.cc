@@ -70,104 +70,100 @@ Answer refusal() {
 
 template <class Work>
 void Controller::post(Work work) {
-  ClusterAgent* agent = live_.load(std::memory_order_acquire);
-  if (!agent) return;
-  agent->context().post([agent, work = std::move(work)]() mutable { work(*agent); });
+  if (ClusterAgent* agent = live()) {
+    agent->context().post([agent, work = std::move(work)]() mutable { work(*agent); });
+  }
 }
 
 template <class Answer, class Work>
 void Controller::request(env::Executor& reply_on, Callback<void(Answer)> done, Work work) {
-  ClusterAgent* agent = live_.load(std::memory_order_acquire);
-  if (!agent) return env::posted_to(reply_on, std::move(done))(refusal<Answer>());
-  agent->context().post([agent, work = std::move(work), done = std::move(done)]() mutable {
-    work(*agent, std::move(done));
+  Callback<void(Answer)> reply = env::posted_to(reply_on, std::move(done));
+  ClusterAgent* agent = live();
+  if (!agent) return reply(refusal<Answer>());
+  agent->context().post([agent, work = std::move(work), reply = std::move(reply)]() mutable {
+    work(*agent, std::move(reply));
   });
 }
 
 void Controller::change(registry::RegistryCommand command, const ChangeOptions& options,
                         env::Executor& reply_on, Callback<void(ChangeResult)> done) {
   request(reply_on, std::move(done),
-          [command = std::move(command), options, &reply_on](ClusterAgent& agent, auto to) mutable {
-            agent.changes().begin(std::move(command), options, reply_on, std::move(to));
+          [command = std::move(command), options](ClusterAgent& agent, auto to) mutable {
+            agent.changes().begin(std::move(command), options, std::move(to));
           });
 }
 
 void Controller::await_operation(registry::OperationId operation, int64_t wait_ns,
                                  env::Executor& reply_on, Callback<void(ChangeResult)> done) {
-  request(reply_on, std::move(done), [operation, wait_ns, &reply_on](ClusterAgent& agent, auto to) {
-    agent.changes().await(operation, wait_ns, reply_on, std::move(to));
+  request(reply_on, std::move(done), [operation, wait_ns](ClusterAgent& agent, auto to) {
+    agent.changes().await(operation, wait_ns, std::move(to));
   });
 }
 
 void Controller::recover_groups(RecoveryRequest recovery, env::Executor& reply_on,
                                 Callback<void(RecoveryResult)> done) {
   request(reply_on, std::move(done),
-          [recovery = std::move(recovery), &reply_on](ClusterAgent& agent, auto to) mutable {
-            agent.recover(std::move(recovery), reply_on, std::move(to));
+          [recovery = std::move(recovery)](ClusterAgent& agent, auto to) {
+            agent.recover(recovery, std::move(to));
           });
 }
 
 void Controller::rebuild_registry(bool dry_run, env::Executor& reply_on,
                                   Callback<void(RebuildResult)> done) {
-  request(reply_on, std::move(done), [dry_run, &reply_on](ClusterAgent& agent, auto to) {
-    agent.recovery().rebuild_registry(dry_run, reply_on, std::move(to));
+  request(reply_on, std::move(done), [dry_run](ClusterAgent& agent, auto to) {
+    begin_rebuild(agent.context(), dry_run, std::move(to));
   });
 }
 
 void Controller::create_group(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
                               Callback<void(Status)> done) {
   request(reply_on, std::move(done),
-          [group, nodes = std::move(nodes), &reply_on](ClusterAgent& agent, auto to) mutable {
-            agent.operations().create_group(group, std::move(nodes), reply_on, std::move(to));
+          [group, nodes = std::move(nodes)](ClusterAgent& agent, auto to) {
+            agent.operations().create_group(group, nodes, std::move(to));
           });
 }
 
 void Controller::find_leader(GroupId group, env::Executor& reply_on, Callback<void(NodeId)> done) {
-  request(reply_on, std::move(done), [group, &reply_on](ClusterAgent& agent, auto to) {
-    agent.leader_hints().find(group, env::posted_to(reply_on, std::move(to)));
+  request(reply_on, std::move(done), [group](ClusterAgent& agent, auto to) {
+    agent.leader_hints().find(group, std::move(to));
   });
 }
 
 void Controller::remove_member(GroupId group, NodeId node, env::Executor& reply_on,
                                Callback<void(Status)> done) {
-  request(reply_on, std::move(done), [group, node, &reply_on](ClusterAgent& agent, auto to) {
-    agent.operations().remove_member(group, node, reply_on, std::move(to));
+  request(reply_on, std::move(done), [group, node](ClusterAgent& agent, auto to) {
+    agent.operations().remove_member(group, node, std::move(to));
   });
 }
 
 void Controller::split_range(GroupId range, std::string key, env::Executor& reply_on,
                              Callback<void(Status)> done) {
-  request(reply_on, std::move(done),
-          [range, key = std::move(key), &reply_on](ClusterAgent& agent, auto to) mutable {
-            agent.divider().split(range, std::move(key), env::posted_to(reply_on, std::move(to)));
-          });
+  request(reply_on, std::move(done), [range, key = std::move(key)](ClusterAgent& agent, auto to) {
+    agent.divider().split(range, key, std::move(to));
+  });
 }
 
 void Controller::explain_placement(GroupId range, env::Executor& reply_on,
                                    Callback<void(Result<PlacementStatus>)> done) {
-  ask_placer(PlacementQuery{range}, reply_on, std::move(done));
+  request(reply_on, std::move(done), [range](ClusterAgent& agent, auto to) {
+    agent.placement().ask_placer(PlacementQuery{range}, std::move(to));
+  });
 }
 
 void Controller::force_placement(env::Executor& reply_on,
                                  Callback<void(Result<PlacementStatus>)> done) {
-  ask_placer(ForceOrder{}, reply_on, std::move(done));
-}
-
-void Controller::ask_placer(std::variant<PlacementQuery, ForceOrder> query, env::Executor& reply_on,
-                            Callback<void(Result<PlacementStatus>)> done) {
-  request(reply_on, std::move(done), [query, &reply_on](ClusterAgent& agent, auto to) {
-    const AdminRequest message = std::visit([](auto each) { return AdminRequest(each); }, query);
-    agent.placement().ask_placer(message, env::posted_to(reply_on, std::move(to)));
+  request(reply_on, std::move(done), [](ClusterAgent& agent, auto to) {
+    agent.placement().ask_placer(ForceOrder{}, std::move(to));
   });
 }
 
 uint64_t Controller::range_splits() const {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
+  ClusterAgent* work = live();
   return work ? work->divider().splits() : 0;
 }
 
 MergeStats Controller::merge_stats() const {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
+  ClusterAgent* work = live();
   return work ? work->merger().stats() : MergeStats();
 }
 
@@ -176,7 +172,7 @@ void Controller::on_born(GroupId group, ReplicaId replica) {
 }
 
 void Controller::on_leadership(GroupId group, const raft::SoftState& state, Term) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
+  ClusterAgent* work = live();
   if (!work) return;
   {
     MutexLock lock(leadership_mutex_);
@@ -201,39 +197,33 @@ void Controller::on_conf_state(GroupId group, const raft::ConfState& state) {
 
 void Controller::on_applied(GroupId group, LogIndex) {
   if (group != registry::kRegistryGroup) return;
-  if (ClusterAgent* work = live_.load(std::memory_order_acquire)) work->applied();
+  if (ClusterAgent* work = live()) work->applied();
 }
 
 void Controller::on_boots_changed() {
-  if (ClusterAgent* work = live_.load(std::memory_order_acquire)) work->boots_changed();
+  if (ClusterAgent* work = live()) work->boots_changed();
 }
 
 void Controller::on_state_rollback(const transport::StateRollback& rollback) {
-  if (ClusterAgent* work = live_.load(std::memory_order_acquire)) work->on_state_rollback(rollback);
+  if (ClusterAgent* work = live()) work->on_state_rollback(rollback);
 }
 
 void Controller::on_address(NodeId node, const env::Address& address) {
-  if (ClusterAgent* work = live_.load(std::memory_order_acquire))
-    work->address_heard(node, address);
+  if (ClusterAgent* work = live()) work->address_heard(node, address);
 }
 
 void Controller::on_unknown_caller(const transport::UnknownCaller& caller) {
-  if (ClusterAgent* work = live_.load(std::memory_order_acquire)) work->unknown_caller(caller);
+  if (ClusterAgent* work = live()) work->unknown_caller(caller);
 }
 
 void Controller::on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId) {
-  if (ClusterAgent* work = live_.load(std::memory_order_acquire)) {
-    work->notices().on_stray(group, from_node, from);
-  }
+  if (ClusterAgent* work = live()) work->notices().on_stray(group, from_node, from);
 }
 
 void Controller::on_request(NodeId from, wire::Request request,
                             Callback<void(StatusCode, SharedBytes)> respond) {
-  ClusterAgent* work = live_.load(std::memory_order_acquire);
-  if (!work) {
-    respond(StatusCode::kUnavailable, SharedBytes::copy_of(kNotRunning));
-    return;
-  }
+  ClusterAgent* work = live();
+  if (!work) return respond(StatusCode::kUnavailable, SharedBytes::copy_of(kNotRunning));
   work->context().post(
       [work, from, request = std::move(request), respond = std::move(respond)]() mutable {
         work->requests().on_request(from, request, std::move(respond));

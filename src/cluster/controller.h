@@ -10,7 +10,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "base/mutex.h"
@@ -190,12 +189,11 @@ class Controller final : public host::HostListener {
   /// Runs `work(agent)` on the controller's executor. Does nothing unless the controller runs.
   template <class Work>
   void post(Work work);
-  /// Runs `work(agent, done)` there, or gives `done` a refusal on `reply_on`.
+  /// Runs `work(agent, reply)` there, or refuses. `reply` posts the answer to `done` on `reply_on`.
   template <class Answer, class Work>
   void request(env::Executor& reply_on, Callback<void(Answer)> done, Work work);
-  void ask_placer(std::variant<PlacementQuery, ForceOrder> query, env::Executor& reply_on,
-                  Callback<void(Result<PlacementStatus>)> done);
-
+  /// Null before attach() and after stop(). Any thread.
+  ClusterAgent* live() const { return live_.load(std::memory_order_acquire); }
   std::vector<std::pair<GroupId, raft::SoftState>> take_leadership();
 
   state_dir::NodeIdentity& identity_;
@@ -207,7 +205,6 @@ class Controller final : public host::HostListener {
   RangeStatsTable range_stats_;
   PlacementBoard placement_board_;
   std::unique_ptr<ClusterAgent> work_;
-  /// For callbacks on other threads: null before attach() and after stop().
   std::atomic<ClusterAgent*> live_{nullptr};
   Mutex leadership_mutex_;
   /// Changes that the agent has not processed yet, oldest first.

@@ -12,7 +12,7 @@
 #include "cluster/placer/placement_agent.h"
 #include "cluster/ranges/flush_hints.h"
 #include "cluster/ranges/range_merger.h"
-#include "cluster/recovery/registry_restore.h"
+#include "cluster/recovery/group_recovery.h"
 
 namespace multiraft::cluster {
 

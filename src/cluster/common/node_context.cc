@@ -68,9 +68,4 @@ void NodeContext::call(const transport::Callee& callee, wire::RequestKind kind, 
                         guard_posted(std::move(done)));
 }
 
-void NodeContext::reply(env::Executor& reply_on, Callback<void(Status)> done, Status status) {
-  reply_on.post(
-      [done = std::move(done), status = std::move(status)]() mutable { done(std::move(status)); });
-}
-
 }  // namespace multiraft::cluster

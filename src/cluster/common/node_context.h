@@ -109,8 +109,6 @@ class NodeContext {
   /// Sends a request on a connection of its own.
   void call(const transport::Callee& callee, wire::RequestKind kind, SharedBytes payload,
             int64_t timeout_ns, Callback<void(Result<wire::Response>)> done);
-  /// Passes an answer to another executor.
-  static void reply(env::Executor& reply_on, Callback<void(Status)> done, Status status);
 
  private:
   const registry::RegistryEngine& registry_;

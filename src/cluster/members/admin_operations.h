@@ -4,7 +4,7 @@
 // also after a crash.
 
 #include <cstdint>
-#include <memory>
+#include <map>
 #include <vector>
 
 #include "cluster/common/node_context.h"
@@ -13,18 +13,16 @@ namespace multiraft::cluster {
 
 class LeaderHints;
 
-/// On the controller's executor. Answers go to the executor given with the request.
+/// On the controller's executor. `done` must not call this object: it is meant to post the answer.
 class AdminOperations {
  public:
   AdminOperations(NodeContext& context, LeaderHints& leaders, int64_t timeout_ns)
       : context_(context), leaders_(leaders), timeout_ns_(timeout_ns) {}
 
-  void create_group(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
-                    Callback<void(Status)> done);
-  void remove_member(GroupId group, NodeId node, env::Executor& reply_on,
-                     Callback<void(Status)> done);
+  void create_group(GroupId group, std::vector<NodeId> nodes, Callback<void(Status)> done);
+  void remove_member(GroupId group, NodeId node, Callback<void(Status)> done);
 
-  /// For an existing group: `done` comes when its members know a leader.
+  /// For an existing group: `done` is posted when its members know a leader.
   void await_leader(GroupId group, int64_t timeout_ns, Callback<void(Status)> done);
 
   void on_registry(const registry::RegistryView& view);
@@ -36,21 +34,19 @@ class AdminOperations {
  private:
   enum class For : uint8_t { kRegistry, kLeader, kRemoval };
   struct Waiting {
-    uint64_t id = 0;
     For what = For::kRegistry;
     GroupId group;
-    ReplicaId member;
-    bool seen_leaving = false;  ///< Used by kRemoval.
-    env::Executor* reply_on = nullptr;
     Callback<void(Status)> done;
+    ReplicaId member = {};
+    bool seen_leaving = false;  ///< Used by kRemoval.
   };
 
-  void watch(Waiting& waiting, const registry::RegistryView& view, std::vector<uint64_t>& done,
-             std::vector<uint64_t>& undone);
   void begin(const registry::RegistryCommand& command, GroupId group, For what,
-             env::Executor& reply_on, Callback<void(Status)> done);
+             Callback<void(Status)> done);
+  /// Returns the id of the request.
+  uint64_t admit(Waiting waiting, int64_t timeout_ns);
   void registered(uint64_t id, For what, const Outcome& outcome);
-  Waiting* find(uint64_t id);
+  std::vector<uint64_t> waiting_for(For what) const;
   void finish(uint64_t id, Status status);
   void expire(uint64_t id);
   void look_for_leader(uint64_t id);
@@ -58,7 +54,7 @@ class AdminOperations {
   NodeContext& context_;
   LeaderHints& leaders_;
   const int64_t timeout_ns_;
-  std::vector<std::unique_ptr<Waiting>> waiting_;
+  std::map<uint64_t, Waiting> waiting_;  ///< By id.
   uint64_t next_id_ = 1;
 };
 

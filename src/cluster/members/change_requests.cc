@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/quorum_check.h"
 
@@ -35,12 +36,9 @@ bool removes(const registry::RegistryCommand& command, NodeId node) {
 
 }  // namespace
 
-ChangeRequests::RequestPtr ChangeRequests::admit(int64_t wait_ns, env::Executor& reply_on,
-                                                 Done done) {
+ChangeRequests::RequestPtr ChangeRequests::admit(int64_t wait_ns, Done done) {
   auto request = std::make_shared<Request>();
-  request->id = next_id_++;
   request->deadline = context_.now() + wait_ns;
-  request->reply_on = &reply_on;
   request->done = std::move(done);
   const bool full = waiting_.size() >= kRequestsWaitingMax;
   waiting_.push_back(request);
@@ -51,8 +49,8 @@ ChangeRequests::RequestPtr ChangeRequests::admit(int64_t wait_ns, env::Executor&
 }
 
 void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOptions& options,
-                           env::Executor& reply_on, Done done) {
-  const RequestPtr request = admit(options.wait_ns, reply_on, std::move(done));
+                           Done done) {
+  const RequestPtr request = admit(options.wait_ns, std::move(done));
   if (!request) return;
   request->command = std::move(command);
   const uint64_t now_ms = context_.unix_ms();
@@ -104,17 +102,16 @@ void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNo
 }
 
 void ChangeRequests::propose(const RequestPtr& request) {
-  if (!find(request->id)) return;  // Answered, as the node stops.
-  context_.after(kProposalNs, [this, id = request->id] {
-    const RequestPtr late = find(id);
+  if (!request->done) return;  // Answered, as the node stops.
+  context_.after(kProposalNs, [this, request] {
     // After group 0 has answered, the request waits for an operation or for leaders of new groups.
-    if (!late || late->operation || !late->result.groups.empty()) return;
-    refuse(late, Status(StatusCode::kUnknownOutcome,
-                        "group 0 did not answer in time; GET /v1/operations shows whether the "
-                        "change has begun"));
+    if (!request->done || request->operation || !request->result.groups.empty()) return;
+    refuse(request, Status(StatusCode::kUnknownOutcome,
+                           "group 0 did not answer in time; GET /v1/operations shows whether the "
+                           "change has begun"));
   });
   context_.propose(request->command, [this, request](const Outcome& outcome) {
-    if (find(request->id)) answered(request, outcome);
+    if (request->done) answered(request, outcome);
   });
 }
 
@@ -132,21 +129,19 @@ void ChangeRequests::answered(const RequestPtr& request, const Outcome& outcome)
       outcome->operation && !std::holds_alternative<registry::CancelOperation>(request->command);
   if (!waits) return finish(request);
   request->operation = outcome->operation;
-  if (look(request, *context_.view())) return;
+  look(request, *context_.view());
+  if (!request->done) return;
   const int64_t left_ns = std::max<int64_t>(request->deadline - context_.now(), 0);
-  context_.after(left_ns, [this, id = request->id] {
-    if (const RequestPtr late = find(id)) finish(late);
-  });
-  if (std::holds_alternative<registry::DeleteGroup>(request->command)) look_for_living(request->id);
+  context_.after(left_ns, [this, request] { finish(request); });
+  if (std::holds_alternative<registry::DeleteGroup>(request->command)) look_for_living(request);
 }
 
-void ChangeRequests::await(registry::OperationId operation, int64_t wait_ns,
-                           env::Executor& reply_on, Done done) {
-  const RequestPtr request = admit(wait_ns, reply_on, std::move(done));
+void ChangeRequests::await(registry::OperationId operation, int64_t wait_ns, Done done) {
+  const RequestPtr request = admit(wait_ns, std::move(done));
   if (!request) return;
   // Another node may have started it a moment ago.
   context_.read_barrier([this, request, operation](const Status& fresh) {
-    if (!find(request->id)) return;
+    if (!request->done) return;
     if (!fresh) return refuse(request, fresh);
     if (!context_.view()->operations().find(operation)) {
       return refuse(request,
@@ -166,26 +161,25 @@ void ChangeRequests::await_leaders(const RequestPtr& request, size_t next) {
   if (next == groups.size() || left_ns <= 0) return finish(request);
   leaders_.await_leader(groups[next].outcome.group, left_ns,
                         [this, request, next](const Status& status) {
-                          if (!find(request->id)) return;
+                          if (!request->done) return;
                           request->result.groups[next].has_leader = status.is_ok();
                           await_leaders(request, next + 1);
                         });
 }
 
-bool ChangeRequests::look(const RequestPtr& request, const registry::RegistryView& view) {
+void ChangeRequests::look(const RequestPtr& request, const registry::RegistryView& view) {
   const registry::OperationRecord* operation = view.operations().find(request->operation);
   if (!operation) {
     // The view may be older than the operation. If it is not, the operation ended long ago.
     if (view.version().value < request->operation.value) {
       request->result.state = registry::OperationState::kRunning;
-      return false;
+      return;
     }
     request->result.state = registry::OperationState::kDone;
-    finish(request);
-    return true;
+    return finish(request);
   }
   request->result.state = operation->state;
-  if (operation->is_running()) return false;
+  if (operation->is_running()) return;
   if (operation->state != registry::OperationState::kDone) {
     request->result.status =
         Status(StatusCode::kConflict,
@@ -194,36 +188,32 @@ bool ChangeRequests::look(const RequestPtr& request, const registry::RegistryVie
                    : "operation " + to_string(operation->id) + " failed: " + operation->detail);
   }
   finish(request);
-  return true;
 }
 
 void ChangeRequests::on_registry(const registry::RegistryView& view) {
   const std::vector<RequestPtr> waiting = waiting_;
   for (const RequestPtr& request : waiting) {
-    if (request->operation) (void)look(request, view);
+    if (request->operation) look(request, view);
   }
 }
 
-void ChangeRequests::look_for_living(uint64_t id) {
-  context_.after(context_.timing.election_ns, [this, id] {
-    const RequestPtr request = find(id);
-    if (!request) return;
+void ChangeRequests::look_for_living(const RequestPtr& request) {
+  context_.after(context_.timing.election_ns, [this, request] {
+    if (!request->done) return;
     const GroupId group = std::get<registry::DeleteGroup>(request->command).group;
     std::vector<NodeId> nodes;
     for (const registry::RemainingReplica& replica : context_.view()->remaining()) {
       if (replica.group == group) nodes.push_back(replica.replica.node());
     }
     call_roll(context_, nodes, Patience::kHeartbeats,
-              [this, id, nodes](const std::vector<NodeId>& answered) {
-                const RequestPtr late = find(id);
-                if (!late) return;
-                const bool any_lives = std::any_of(nodes.begin(), nodes.end(), [&](NodeId node) {
-                  return std::binary_search(answered.begin(), answered.end(), node);
-                });
-                if (any_lives || nodes.empty()) return look_for_living(id);
+              [this, request, nodes](const std::vector<NodeId>& answered) {
+                if (!request->done) return;
+                const auto lives = [&](NodeId node) { return contains(answered, node); };
+                if (nodes.empty() || std::any_of(nodes.begin(), nodes.end(), lives))
+                  return look_for_living(request);
                 MR_COVERAGE("meta: group deleted while a member is dead");
-                late->result.state = registry::OperationState::kDone;
-                finish(late);
+                request->result.state = registry::OperationState::kDone;
+                finish(request);
               });
   });
 }
@@ -246,16 +236,7 @@ void ChangeRequests::refuse(const RequestPtr& request, Status status, std::strin
 
 void ChangeRequests::finish(const RequestPtr& request) {
   if (std::erase(waiting_, request) == 0) return;
-  request->reply_on->post(
-      [done = std::move(request->done), result = std::move(request->result)]() mutable {
-        done(std::move(result));
-      });
-}
-
-ChangeRequests::RequestPtr ChangeRequests::find(uint64_t id) const {
-  const auto found = std::find_if(waiting_.begin(), waiting_.end(),
-                                  [&](const RequestPtr& request) { return request->id == id; });
-  return found == waiting_.end() ? nullptr : *found;
+  std::exchange(request->done, nullptr)(std::move(request->result));
 }
 
 void ChangeRequests::fail_all(const Status& status) {

@@ -38,7 +38,7 @@ struct ChangeResult {
   std::vector<NewGroupResult> groups;  ///< For CreateGroups, in the same order.
 };
 
-/// On the controller's executor. Answers go to the executor given with the request.
+/// On the controller's executor. `done` must not call this object: it is meant to post the answer.
 class ChangeRequests {
  public:
   using Done = Callback<void(ChangeResult)>;
@@ -49,10 +49,9 @@ class ChangeRequests {
 
   /// Starts CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation or a
   /// command of placement. Times and successors are filled in here.
-  void begin(registry::RegistryCommand command, const ChangeOptions& options,
-             env::Executor& reply_on, Done done);
+  void begin(registry::RegistryCommand command, const ChangeOptions& options, Done done);
   /// Waits for the end of an operation that was started earlier. kNotFound: unknown number.
-  void await(registry::OperationId operation, int64_t wait_ns, env::Executor& reply_on, Done done);
+  void await(registry::OperationId operation, int64_t wait_ns, Done done);
 
   void on_registry(const registry::RegistryView& view);
   /// This node has left the cluster, and so has whatever it was asked to remove.
@@ -61,34 +60,29 @@ class ChangeRequests {
 
  private:
   struct Request {
-    uint64_t id = 0;
     registry::RegistryCommand command;
     registry::OperationId operation;  ///< Set while waiting for it.
     env::MonotonicTime deadline;
-    env::Executor* reply_on = nullptr;
-    Done done;
+    Done done;  ///< Null once it has been answered.
     ChangeResult result;
   };
   using RequestPtr = std::shared_ptr<Request>;
 
-  RequestPtr admit(int64_t wait_ns, env::Executor& reply_on, Done done);
+  RequestPtr admit(int64_t wait_ns, Done done);
   void judge_members(const RequestPtr& request, registry::ChangeMembers& change);
   void judge_removal(const RequestPtr& request, registry::RemoveNode& removal);
   void propose(const RequestPtr& request);
   void answered(const RequestPtr& request, const Outcome& outcome);
   void await_leaders(const RequestPtr& request, size_t next);
-  /// True if the request has been answered.
-  bool look(const RequestPtr& request, const registry::RegistryView& view);
+  void look(const RequestPtr& request, const registry::RegistryView& view);
   /// Deletes only wait for live nodes: dead ones delete their data when they return.
-  void look_for_living(uint64_t id);
+  void look_for_living(const RequestPtr& request);
   void refuse(const RequestPtr& request, Status status, std::string_view reason = {});
   void finish(const RequestPtr& request);
-  RequestPtr find(uint64_t id) const;
 
   NodeContext& context_;
   AdminOperations& leaders_;
   std::vector<RequestPtr> waiting_;
-  uint64_t next_id_ = 1;
 };
 
 }  // namespace multiraft::cluster

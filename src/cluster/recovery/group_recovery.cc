@@ -60,11 +60,11 @@ bool has_place(const registry::RegistryView& view, NodeId node) {
 /// One request of an operator.
 class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
  public:
-  RecoveryRun(NodeContext& context, AdminOperations& leaders, const RestoreNow& restore,
+  RecoveryRun(NodeContext& context, AdminOperations& leaders, RestoreNow restore,
               RecoveryRequest request, Callback<void(RecoveryResult)> done)
       : context_(context),
         leaders_(leaders),
-        restore_(restore),
+        restore_(std::move(restore)),
         request_(std::move(request)),
         deadline_(context.now() + request_.wait_ns),
         done_(std::move(done)) {}
@@ -103,7 +103,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
 
   NodeContext& context_;
   AdminOperations& leaders_;
-  const RestoreNow& restore_;
+  const RestoreNow restore_;
   const RecoveryRequest request_;
   const env::MonotonicTime deadline_;
   Callback<void(RecoveryResult)> done_;
@@ -344,7 +344,7 @@ bool RecoveryRun::is_at_rest(const registry::RegistryView& view) const {
                       [&](NodeId node) { return has_member_on(view, node); });
 }
 
-/// For rebuild_registry(), once the registry has all that the replicas know.
+/// For begin_rebuild(), once the registry has all that the replicas know.
 void fill_holes(NodeContext& context, const std::vector<NodeId>& answered,
                 const std::vector<ReplicaReport>& reports, Callback<void(Status)> done) {
   const auto view = context.view();
@@ -360,26 +360,24 @@ void fill_holes(NodeContext& context, const std::vector<NodeId>& answered,
 
 }  // namespace
 
-void GroupRecovery::begin(RecoveryRequest request, env::Executor& reply_on,
-                          Callback<void(RecoveryResult)> done) {
+void begin_recovery(NodeContext& context, AdminOperations& leaders, RestoreNow restore,
+                    RecoveryRequest request, Callback<void(RecoveryResult)> done) {
   std::vector<NodeId>& lost = request.lost;
   std::sort(lost.begin(), lost.end());
   lost.erase(std::unique(lost.begin(), lost.end()), lost.end());
-  std::make_shared<RecoveryRun>(context_, leaders_, restore_, std::move(request),
-                                env::posted_to(reply_on, std::move(done)))
+  std::make_shared<RecoveryRun>(context, leaders, std::move(restore), std::move(request),
+                                std::move(done))
       ->start();
 }
 
-void GroupRecovery::rebuild_registry(bool dry_run, env::Executor& reply_on,
-                                     Callback<void(RebuildResult)> done) {
-  Callback<void(RebuildResult)> reply = env::posted_to(reply_on, std::move(done));
-  context_.read_barrier([this, dry_run, reply = std::move(reply)](const Status& fresh) mutable {
+void begin_rebuild(NodeContext& context, bool dry_run, Callback<void(RebuildResult)> done) {
+  context.read_barrier([&context, dry_run, reply = std::move(done)](const Status& fresh) mutable {
     if (!fresh) return reply({fresh, {}, {}});
-    const std::vector<NodeId> nodes = registered_nodes(*context_.view());
-    auto on_reports = [this, dry_run, nodes, reply = std::move(reply)](
+    const std::vector<NodeId> nodes = registered_nodes(*context.view());
+    auto on_reports = [&context, dry_run, nodes, reply = std::move(reply)](
                           const std::vector<NodeId>& answered,
                           const std::vector<ReplicaReport>& reports) mutable {
-      RebuildResult result{{}, plan_rebuild(*context_.view(), reports), {}};
+      RebuildResult result{{}, plan_rebuild(*context.view(), reports), {}};
       std::set_difference(nodes.begin(), nodes.end(), answered.begin(), answered.end(),
                           std::back_inserter(result.silent));
       if (dry_run) return reply(std::move(result));
@@ -391,13 +389,13 @@ void GroupRecovery::rebuild_registry(bool dry_run, env::Executor& reply_on,
         reply(std::move(result));
       };
       propose_all(
-          context_, std::move(commands),
-          [this, answered, reports, finish = std::move(finish)](const Status& learned) mutable {
+          context, std::move(commands),
+          [&context, answered, reports, finish = std::move(finish)](const Status& learned) mutable {
             if (!learned) return finish(learned);
-            fill_holes(context_, answered, reports, std::move(finish));
+            fill_holes(context, answered, reports, std::move(finish));
           });
     };
-    collect_reports(context_, nodes, std::move(on_reports));
+    collect_reports(context, nodes, std::move(on_reports));
   });
 }
 

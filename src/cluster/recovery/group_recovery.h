@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <functional>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "cluster/common/node_context.h"
@@ -40,25 +39,16 @@ struct RebuildResult {
   std::vector<NodeId> silent;  ///< Nodes whose replicas could not be asked about, ascending.
 };
 
-/// On the controller's executor; answers are posted to the executor given with the request.
-class GroupRecovery {
- public:
-  /// Creates group 0 again on this node; see RegistryRestore::start_now().
-  using Restore = std::function<void(const std::vector<NodeId>& lost, Callback<void(Status)>)>;
+/// Creates group 0 again on this node; see RegistryRestore::start_now().
+using RestoreNow = std::function<void(const std::vector<NodeId>& lost, Callback<void(Status)>)>;
 
-  /// `leaders` waits for those of the recovered groups.
-  GroupRecovery(NodeContext& context, AdminOperations& leaders, Restore restore)
-      : context_(context), leaders_(leaders), restore_(std::move(restore)) {}
+// -- On the controller's executor.
 
-  void begin(RecoveryRequest request, env::Executor& reply_on, Callback<void(RecoveryResult)> done);
-  /// Enters in the registry what the replicas of all nodes know and it lacks. If all nodes answer,
-  /// keys that none of them has get empty ranges.
-  void rebuild_registry(bool dry_run, env::Executor& reply_on, Callback<void(RebuildResult)> done);
-
- private:
-  NodeContext& context_;
-  AdminOperations& leaders_;
-  const Restore restore_;
-};
+/// `leaders` waits for those of the recovered groups.
+void begin_recovery(NodeContext& context, AdminOperations& leaders, RestoreNow restore,
+                    RecoveryRequest request, Callback<void(RecoveryResult)> done);
+/// Enters in the registry what the replicas of all nodes know and it lacks. If all nodes answer,
+/// keys that none of them has get empty ranges.
+void begin_rebuild(NodeContext& context, bool dry_run, Callback<void(RebuildResult)> done);
 
 }  // namespace multiraft::cluster

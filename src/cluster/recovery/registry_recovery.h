@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cluster/common/node_context.h"
-#include "cluster/recovery/registry_restore.h"
+#include "cluster/recovery/group_recovery.h"
 
 namespace multiraft::cluster {
 

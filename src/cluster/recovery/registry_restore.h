@@ -43,9 +43,6 @@ Status judge_restore(NodeId self, const RegistryPosition& own,
 /// flag arms it again. Blocks.
 bool arm_force_new_registry(env::FileSystem& fs, const std::string& state_dir, bool is_given);
 
-/// See RegistryRestore::start_now().
-using RestoreNow = std::function<void(const std::vector<NodeId>& lost, Callback<void(Status)>)>;
-
 /// On the controller's executor. It can be used again after each restoration.
 class RegistryRestore {
  public:
