@@ -1,11 +1,12 @@
 mr_module(cluster
-  PUBLIC controller.h common/merge_meter.h common/merge_rules.h common/node_context.h
-         common/node_files.h common/range_stats.h common/range_stats_query.h
+  PUBLIC controller.h common/listener.h common/merge_meter.h common/merge_rules.h
+         common/node_context.h common/node_files.h common/range_stats.h
+         common/range_stats_query.h
          members/admin_operations.h members/change_requests.h members/leader_fitness.h
          placer/placement_board.h placer/placement_commands.h placer/placement_messages.h
          placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
          recovery/rebuild_plan.h recovery/recovery_plan.h recovery/replica_reports.h
-  SOURCES cluster_agent.cc controller.cc request_server.cc common/address_publisher.cc
+  SOURCES cluster_agent.cc controller.cc cluster_agent_requests.cc common/address_publisher.cc
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc
           common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc

@@ -36,15 +36,13 @@ Controller::ClusterAgent::ClusterAgent(
     const ControllerOptions& options, ControllerListener& listener)
     : options_(options),
       listener_(listener),
+      range_stats_(range_stats),
       found_{host.recovered(), identity.state_dir(),
              read_plan(env.file_system(), identity.state_dir()),
              forces_registry(env, identity, options)},
-      context_(
-          host, env, registry, identity.facts().node, identity.facts().uuid,
-          Timing{options.heartbeat_ns, options.election_ns},
-          [&listener](raft::LogLevel level, std::string_view text) { listener.log(level, text); }),
-      files_(context_, identity, serial_floor,
-             [&listener](const Status& status) { listener.on_fatal(status); }),
+      context_(host, env, registry, identity.facts().node, identity.facts().uuid,
+               Timing{options.heartbeat_ns, options.election_ns}, listener),
+      files_(context_, identity, serial_floor),
       addresses_(context_, files_),
       replicas_(context_, files_,
                 [this] {
@@ -65,7 +63,7 @@ Controller::ClusterAgent::ClusterAgent(
       changes_(context_, operations_),
       search_(context_, files_, addresses_, options.join,
               [this](const std::string& why) { other_cluster(why); }),
-      registration_(context_, files_, options, listener),
+      registration_(context_, files_, options),
       departure_(
           context_, addresses_, [this](MembershipStatus verdict) { removed(verdict); },
           [this](GroupId group, ReplicaId replica) {
@@ -74,10 +72,8 @@ Controller::ClusterAgent::ClusterAgent(
           [this] { follow_new_registry(); }),
       return_check_(context_, addresses_, replicas_, departure_, [this] { check_ready(); }),
       notices_(context_),
-      requests_(context_, addresses_, search_, leader_hints_, departure_, range_stats, placement_,
-                flush_hints_, merger_, restore_now(), options.raft_address),
-      rollback_guard_(context_, addresses_, files_.facts().boot_count,
-                      [this](const Status& why) { listener_.on_state_rollback(why); }) {
+      join_server_(context_),
+      rollback_guard_(context_, addresses_, files_.facts().boot_count) {
   for (const auto& [group, replica] : found_.replicas) {
     if (group == registry::kRegistryGroup) context_.registry_replica = replica;
   }
@@ -229,9 +225,9 @@ void Controller::ClusterAgent::join() {
   request.initial_group = options_.initial_group;
   request.replaces_lost_disk = options_.replaces_lost_disk;
   request.versions = options_.versions;
-  joiner_.emplace(context_, join_targets(), std::move(request));
-  joiner_->start([this](const JoinAnswer& answer) { accepted(answer); },
-                 [this](const Status& status) { listener_.on_refused(status); });
+  joiner_.emplace(context_, join_targets(), std::move(request),
+                  [this](const JoinAnswer& answer) { accepted(answer); });
+  joiner_->attempt();
 }
 
 void Controller::ClusterAgent::accepted(const JoinAnswer& answer) {

@@ -32,7 +32,6 @@
 #include "cluster/ranges/range_merger.h"
 #include "cluster/recovery/group_recovery.h"
 #include "cluster/recovery/registry_restore.h"
-#include "cluster/request_server.h"
 
 namespace multiraft::cluster {
 
@@ -59,13 +58,16 @@ class Controller::ClusterAgent {
   ChangeRequests& changes() { return changes_; }
   RemovalNotices& notices() { return notices_; }
   LeaderHints& leader_hints() { return leader_hints_; }
-  RequestServer& requests() { return requests_; }
   RangeDivider& divider() { return divider_; }
   const RangeMerger& merger() const { return merger_; }
   PlacementAgent& placement() { return placement_; }
 
   /// begin_recovery(), unless nodes run that it would overlook.
   void recover(RecoveryRequest request, Callback<void(RecoveryResult)> done);
+
+  using Respond = JoinServer::Respond;
+  /// Answers another node. `from` is 0 if that node is unknown here.
+  void on_request(NodeId from, const wire::Request& request, Respond respond);
 
   void leadership(GroupId group, const raft::SoftState& state);
   void conf_state(GroupId group, const raft::ConfState& state);
@@ -97,8 +99,13 @@ class Controller::ClusterAgent {
   bool is_restoring() const { return restore_ && restore_->is_active(); }
   void follow_new_registry();
 
+  void answer(NodeId from, const AdminRequest& request, Respond respond);
+  void answer_leader_query(NodeId from, GroupId group, Respond respond);
+  void answer_registry_query(Respond respond);
+
   const ControllerOptions& options_;
   ControllerListener& listener_;
+  const RangeStatsTable& range_stats_;
   /// What was on the disk at the start.
   struct Found {
     std::vector<std::pair<GroupId, ReplicaId>> replicas;
@@ -127,7 +134,7 @@ class Controller::ClusterAgent {
   RemovalWatcher departure_;
   ReturnCheck return_check_;
   RemovalNotices notices_;
-  RequestServer requests_;
+  JoinServer join_server_;
   RollbackGuard rollback_guard_;
   std::optional<Joiner> joiner_;
   std::unique_ptr<RegistryRestore> restore_;

@@ -44,18 +44,15 @@ RestoreNow Controller::ClusterAgent::restore_now() {
 
 RegistryRestore& Controller::ClusterAgent::restore() {
   if (restore_) return *restore_;
-  RegistryRestore::Callbacks callbacks;
-  callbacks.refused = [this](const Status& status) { listener_.on_force_refused(status); };
-  callbacks.fatal = [this](const Status& status) { listener_.on_fatal(status); };
-  callbacks.done = [this] {
+  const auto restored = [this] {
     files_.change(
         [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
         [this] { registry_changed(); });
   };
   const bool separates = files_.facts().phase == state_dir::NodePhase::kSeparating;
-  restore_ = std::make_unique<RegistryRestore>(context_, addresses_, found_.state_dir,
-                                               separates ? files_.facts().cluster : ClusterId(),
-                                               std::move(callbacks));
+  restore_ =
+      std::make_unique<RegistryRestore>(context_, addresses_, found_.state_dir,
+                                        separates ? files_.facts().cluster : ClusterId(), restored);
   return *restore_;
 }
 

@@ -226,7 +226,7 @@ void Controller::on_request(NodeId from, wire::Request request,
   if (!work) return respond(StatusCode::kUnavailable, SharedBytes::copy_of(kNotRunning));
   work->context().post(
       [work, from, request = std::move(request), respond = std::move(respond)]() mutable {
-        work->requests().on_request(from, request, std::move(respond));
+        work->on_request(from, request, std::move(respond));
       });
 }
 

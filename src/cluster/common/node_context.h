@@ -3,7 +3,6 @@
 // worker.
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -13,6 +12,7 @@
 #include "base/backoff.h"
 #include "base/lifetime.h"
 #include "base/prng.h"
+#include "cluster/common/listener.h"
 #include "host/node_host.h"
 #include "registry/command.h"
 #include "registry/machine.h"
@@ -24,28 +24,28 @@ struct Timing {
   int64_t election_ns = 1'000 * env::kMillisecond;
 };
 
-using LogSink = std::function<void(raft::LogLevel, std::string_view)>;
-
+/// Whether a command was committed in group 0, and if so, what the registry made of it.
 using Outcome = Result<registry::RegistryOutcome>;
 
 class NodeContext {
  public:
   NodeContext(host::NodeHost& node_host, env::Environment& environment,
               const registry::RegistryEngine& engine, NodeId node, StateDirId node_uuid,
-              Timing times, LogSink sink)
+              Timing times, ControllerListener& events)
       : host(node_host),
         executor(node_host.executor(node_host.worker_of(registry::kRegistryGroup))),
         env(environment),
+        listener(events),
         self(node),
         uuid(node_uuid),
         timing(times),
         random(environment.random_u64()),
-        registry_(engine),
-        log_(std::move(sink)) {}
+        registry_(engine) {}
 
   host::NodeHost& host;
   env::Executor& executor;
   env::Environment& env;
+  ControllerListener& listener;
   const NodeId self;
   const StateDirId uuid;
   const Timing timing;
@@ -68,13 +68,10 @@ class NodeContext {
   uint64_t unix_ms() const {
     return static_cast<uint64_t>(cluster_clock->wall_ns() / env::kMillisecond);
   }
-  void log(raft::LogLevel level, std::string_view text) const {
-    if (log_) log_(level, text);
-  }
+  void log(raft::LogLevel level, std::string_view text) const { listener.log(level, text); }
 
   /// After this no guarded callback runs any more.
   void stop() { lifetime_.end(); }
-  bool stopped() const { return lifetime_.ended(); }
 
   /// Wraps a callback that may come after stop(): it then does nothing.
   Task guard(Task work) const { return if_alive(lifetime_, std::move(work)); }
@@ -90,8 +87,7 @@ class NodeContext {
   }
 
   // -- Calls of the host and the transport. Their callbacks are guarded, and run on the executor.
-  /// Commits a command in group 0, also from nodes that do not lead it. The Result's status says
-  /// whether it was committed; the outcome says what the registry made of it.
+  /// Commits a command in group 0, also from nodes that do not lead it.
   void propose(const registry::RegistryCommand& command, Callback<void(Outcome)> done);
   /// The same with one status for both: ok if it was committed and the registry has accepted it.
   void execute(const registry::RegistryCommand& command, Callback<void(Status)> done);
@@ -112,7 +108,6 @@ class NodeContext {
 
  private:
   const registry::RegistryEngine& registry_;
-  const LogSink log_;
   Lifetime lifetime_;
 };
 

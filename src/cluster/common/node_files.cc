@@ -15,22 +15,13 @@ Result<state_dir::KnownNodes> read_known_nodes(env::FileSystem& fs, const std::s
 }
 
 NodeFiles::NodeFiles(NodeContext& context, state_dir::NodeIdentity& identity,
-                     std::atomic<uint32_t>& serial_floor, std::function<void(const Status&)> fatal)
+                     std::atomic<uint32_t>& serial_floor)
     : context_(context),
       identity_(identity),
       serial_floor_(serial_floor),
       addresses_path_(identity.state_dir() + "/peers"),
-      fatal_(std::move(fatal)),
       facts_(identity.facts()),
       thread_(context.env.start_blocking_executor("node-files")) {
-  load_addresses();
-}
-
-NodeFiles::~NodeFiles() { close(); }
-
-void NodeFiles::close() { thread_->stop(); }
-
-void NodeFiles::load_addresses() {
   auto addresses = read_known_nodes(context_.env.file_system(), identity_.state_dir());
   if (addresses) {
     addresses_ = std::move(*addresses);
@@ -41,12 +32,16 @@ void NodeFiles::load_addresses() {
   }
 }
 
+NodeFiles::~NodeFiles() { close(); }
+
+void NodeFiles::close() { thread_->stop(); }
+
 void NodeFiles::change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable) {
   change(facts_);
   serial_floor_.store(facts_.serial_floor);
   auto done = context_.guard_posted<Status>(
       [this, durable = std::move(durable)](const Status& status) mutable {
-        if (!status) return fatal_(status);
+        if (!status) return context_.listener.on_fatal(status);
         durable();
       });
   thread_->post(

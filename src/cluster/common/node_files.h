@@ -18,10 +18,9 @@ Result<state_dir::KnownNodes> read_known_nodes(env::FileSystem& fs, const std::s
 /// On the controller's executor. `identity` belongs to this object until close().
 class NodeFiles {
  public:
-  /// `serial_floor` is a copy for other threads. `fatal` is called if the identity cannot be
-  /// written any more.
+  /// `serial_floor` is a copy for other threads. It is fatal if the identity cannot be written.
   NodeFiles(NodeContext& context, state_dir::NodeIdentity& identity,
-            std::atomic<uint32_t>& serial_floor, std::function<void(const Status&)> fatal);
+            std::atomic<uint32_t>& serial_floor);
   ~NodeFiles();
 
   const state_dir::SavedIdentity& facts() const { return facts_; }
@@ -39,14 +38,12 @@ class NodeFiles {
   void close();
 
  private:
-  void load_addresses();
   void write_addresses(Task tried);
 
   NodeContext& context_;
   state_dir::NodeIdentity& identity_;
   std::atomic<uint32_t>& serial_floor_;
   const std::string addresses_path_;
-  const std::function<void(const Status&)> fatal_;
   state_dir::SavedIdentity facts_;
   state_dir::KnownNodes addresses_;
   std::unique_ptr<env::Executor> thread_;

@@ -35,12 +35,6 @@ bool is_final(StatusCode code) {
 
 // -- The node that asks.
 
-void Joiner::start(Callback<void(JoinAnswer)> accepted, Callback<void(Status)> refused) {
-  accepted_ = std::move(accepted);
-  refused_ = std::move(refused);
-  attempt();
-}
-
 void Joiner::attempt() {
   ++attempts_;
   context_.call(next_, wire::RequestKind::kJoin, encode(request_), kCallTimeoutNs,
@@ -71,8 +65,7 @@ void Joiner::answered(Result<wire::Response> response) {
         return refused(StatusCode::kConflict,
                        "the node has begun to join another cluster: its -state_dir must be empty");
       }
-      accepted_(std::move(*answer));
-      return;
+      return accepted_(std::move(*answer));
     case JoinAnswer::Kind::kAskLeader:
       return follow(answer->leader_address);
     case JoinAnswer::Kind::kTryAgain:
@@ -105,25 +98,21 @@ void Joiner::try_again(const std::string& why) {
 }
 
 void Joiner::refused(StatusCode code, const std::string& why) {
-  refused_(Status(code, "join through " + next_.to_string() + " refused: " + why));
+  context_.listener.on_refused({code, "join through " + next_.to_string() + " refused: " + why});
 }
 
 // -- The node that answers.
 
 void JoinServer::on_request(NodeId from, std::string_view payload, Respond respond) {
+  const auto refuse = [&](std::string_view why) {
+    respond(StatusCode::kInvalidArgument, SharedBytes::copy_of(why));
+  };
   Result<JoinRequest> request = decode_join_request(payload);
-  if (!request) {
-    respond(StatusCode::kInvalidArgument, SharedBytes::copy_of(request.status().message()));
-    return;
-  }
-  if (request->node != from) {
-    respond(StatusCode::kInvalidArgument,
-            SharedBytes::copy_of("the request names another node than the one that sent it"));
-    return;
-  }
+  if (!request) return refuse(request.status().message());
+  if (request->node != from)
+    return refuse("the request names another node than the one that sent it");
   if (in_progress_ >= kInProgressMax) {
-    respond(StatusCode::kOk, encode(try_again_later("too many nodes are joining at once")));
-    return;
+    return respond(StatusCode::kOk, encode(try_again_later("too many nodes are joining at once")));
   }
   ++in_progress_;
   decide(*request, [this, respond = std::move(respond)](const JoinAnswer& answer) mutable {

@@ -13,19 +13,20 @@ namespace multiraft::cluster {
 /// the leader that they name. On the controller's executor.
 class Joiner {
  public:
-  /// Needs at least one target.
-  Joiner(NodeContext& context, std::vector<env::Address> targets, JoinRequest request)
+  /// Needs at least one target. Ends with one call of `accepted`, or of the listener's
+  /// on_refused().
+  Joiner(NodeContext& context, std::vector<env::Address> targets, JoinRequest request,
+         Callback<void(JoinAnswer)> accepted)
       : context_(context),
         targets_(std::move(targets)),
         next_(targets_.front()),
         request_(std::move(request)),
+        accepted_(std::move(accepted)),
         backoff_(100 * env::kMillisecond, env::kSecond) {}
 
-  /// Calls exactly one of the two, once. `refused` means that asking again would not help.
-  void start(Callback<void(JoinAnswer)> accepted, Callback<void(Status)> refused);
+  void attempt();
 
  private:
-  void attempt();
   void answered(Result<wire::Response> response);
   void follow(const std::string& leader_address);
   void try_again(const std::string& why);
@@ -36,7 +37,6 @@ class Joiner {
   env::Address next_;
   const JoinRequest request_;
   Callback<void(JoinAnswer)> accepted_;
-  Callback<void(Status)> refused_;
   Backoff backoff_;
   uint64_t attempts_ = 0;
   int hops_ = 0;

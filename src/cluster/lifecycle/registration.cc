@@ -13,7 +13,7 @@ bool Registration::check_version(const registry::RegistryView& view) {
   if (!options_.versions.contains(version)) {
     MR_COVERAGE("meta: the cluster's version is not supported");
     unsupported_ = true;
-    listener_.on_unsupported(
+    context_.listener.on_unsupported(
         {StatusCode::kUnsupported, version_conflict(context_.self, options_.versions, version)});
     return false;
   }
@@ -61,7 +61,7 @@ void Registration::bootstrap() {
   context_.propose(command, [this](const Outcome& outcome) {
     bootstrapping_ = false;
     if (outcome && outcome->code == registry::RegistryCode::kInvalid) {
-      listener_.on_refused(outcome->status());
+      context_.listener.on_refused(outcome->status());
       return;
     }
     if (!outcome) {

@@ -11,12 +11,10 @@ namespace multiraft::cluster {
 /// On the controller's executor. Methods may be called at any time and do only what is necessary.
 class Registration {
  public:
-  Registration(NodeContext& context, NodeFiles& files, const ControllerOptions& options,
-               ControllerListener& listener)
+  Registration(NodeContext& context, NodeFiles& files, const ControllerOptions& options)
       : context_(context),
         files_(files),
         options_(options),
-        listener_(listener),
         bootstrap_backoff_(options.heartbeat_ns / 5, options.election_ns),
         publish_backoff_(options.heartbeat_ns, 10 * options.election_ns),
         raise_backoff_(options.heartbeat_ns, 10 * options.election_ns) {}
@@ -36,7 +34,6 @@ class Registration {
   NodeContext& context_;
   NodeFiles& files_;
   const ControllerOptions& options_;
-  ControllerListener& listener_;
   bool bootstrapping_ = false;
   bool publishing_ = false;
   bool raising_ = false;

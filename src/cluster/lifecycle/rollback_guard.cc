@@ -1,5 +1,6 @@
 #include "cluster/lifecycle/rollback_guard.h"
 
+#include <string>
 #include <utility>
 
 #include "base/coverage.h"
@@ -14,63 +15,48 @@ void RollbackGuard::on_claim(const transport::StateRollback& rollback) {
                                                 to_string(rollback.teller) + " knows of number " +
                                                 std::to_string(rollback.known.number) + ")");
   context_.log(raft::LogLevel::kError, "older state directory: " + why_.message());
-  begin_questions();
-}
-
-void RollbackGuard::begin_questions() {
   context_.list_replicas([this](const std::vector<host::ReplicaStatus>& replicas) {
-    auto round = std::make_shared<Round>();
-    for (const host::ReplicaStatus& replica : replicas) round->groups.push_back(replica.group);
-    ask_others(std::move(round));
+    for (const host::ReplicaStatus& replica : replicas) groups_.push_back(replica.group);
+    ask_others();
   });
 }
 
-void RollbackGuard::ask_others(std::shared_ptr<Round> round) {
-  round->nodes = addresses_.other_ids();
-  round->node = round->asked = 0;
-  next_question(std::move(round));
+void RollbackGuard::ask_others() {
+  nodes_ = addresses_.other_ids();
+  node_ = asked_ = 0;
+  next_question();
 }
 
-void RollbackGuard::next_question(std::shared_ptr<Round> round) {
-  if (round->group == round->groups.size()) {
-    give_up_(why_);
-    return;
-  }
-  const GroupId group = round->groups[round->group];
-  if (round->asked == round->nodes.size()) {
-    MR_COVERAGE("meta: older state is kept while a group has no leader elsewhere");
-    return wait(std::move(round), "group " + to_string(group) + " has no leader on another node");
-  }
-  const NodeId node = round->nodes[round->node];
-  addresses_.ask(node, LeaderQuery{group}, context_.timing.election_ns,
-                 [this, round = std::move(round)](const Result<bool>& known) mutable {
-                   answered(std::move(round), known && *known);
-                 });
-}
-
-void RollbackGuard::answered(std::shared_ptr<Round> round, bool leader_known) {
-  if (leader_known) {
-    ++round->group;
-    round->asked = 0;
-  } else {
-    ++round->asked;
-    round->node = (round->node + 1) % round->nodes.size();
-  }
-  next_question(std::move(round));
+void RollbackGuard::next_question() {
+  if (group_ == groups_.size()) return context_.listener.on_state_rollback(why_);
+  if (asked_ == nodes_.size()) return wait(groups_[group_]);
+  const auto answered = [this](const Result<bool>& leader_known) {
+    if (leader_known && *leader_known) {
+      ++group_;
+      asked_ = 0;
+    } else {
+      ++asked_;
+      node_ = (node_ + 1) % nodes_.size();
+    }
+    next_question();
+  };
+  addresses_.ask(nodes_[node_], LeaderQuery{groups_[group_]}, context_.timing.election_ns,
+                 answered);
 }
 
 /// Groups that were confirmed earlier stay confirmed, because other nodes served them after the
 /// claim. Starting again from the first group might never end if there are many groups.
-void RollbackGuard::wait(std::shared_ptr<Round> round, const std::string& for_what) {
+void RollbackGuard::wait(GroupId group) {
+  MR_COVERAGE("meta: older state is kept while a group has no leader elsewhere");
   if (!std::exchange(waiting_reported_, true)) {
     context_.log(
         raft::LogLevel::kError,
-        "the replicas of this node are too old to take part, but they are kept: " + for_what +
-            ". Start the other nodes. If their state is lost, see \"An older state\" in "
-            "docs/operate/failures.md");
+        "the replicas of this node are too old to take part, but they are kept: group " +
+            to_string(group) +
+            " has no leader on another node. Start the other nodes. If their state is lost, "
+            "see \"An older state\" in docs/operate/failures.md");
   }
-  context_.after(backoff_.next_ns(context_.random),
-                 [this, round = std::move(round)]() mutable { ask_others(std::move(round)); });
+  context_.after(backoff_.next_ns(context_.random), [this] { ask_others(); });
 }
 
 }  // namespace multiraft::cluster

@@ -126,19 +126,13 @@ Status judge_restore(NodeId self, const RegistryPosition& own,
   return Status::ok();
 }
 
-struct RegistryRestore::Inquiry {
-  RegistryPosition own;
-  std::vector<std::vector<NodeId>> voters;
-  std::vector<std::pair<NodeId, RegistryPosition>> answers;
-};
-
 RegistryRestore::RegistryRestore(NodeContext& context, const AddressPublisher& addresses,
-                                 std::string state_dir, ClusterId new_cluster, Callbacks callbacks)
+                                 std::string state_dir, ClusterId new_cluster, Task restored)
     : context_(context),
       addresses_(addresses),
       state_dir_(std::move(state_dir)),
       new_cluster_(new_cluster),
-      callbacks_(std::move(callbacks)),
+      restored_(std::move(restored)),
       thread_(context.env.start_blocking_executor("new-registry")) {}
 
 RegistryRestore::~RegistryRestore() { close(); }
@@ -179,7 +173,7 @@ void RegistryRestore::refuse(const std::string& why) {
 }
 
 void RegistryRestore::refuse(const Status& status) {
-  if (!ordered_) return callbacks_.refused(status);
+  if (!ordered_) return context_.listener.on_force_refused(status);
   is_active_ = false;
   // What stands around the cause is advice about the flag.
   std::string_view cause = status.message();
@@ -193,7 +187,7 @@ void RegistryRestore::end() {
   new_cluster_ = {};
   survivors_.clear();
   is_active_ = is_forced_ = created_ = false;
-  callbacks_.done();
+  restored_();
   if (ordered_) std::exchange(ordered_, nullptr)(Status::ok());
 }
 
@@ -219,12 +213,6 @@ void RegistryRestore::begin_new_cluster(const host::ReplicaStatus& status) {
 
 void RegistryRestore::ask(const host::ReplicaStatus& status) {
   if (!status.stopped.empty()) return refuse(status.stopped);
-  auto inquiry = std::make_shared<Inquiry>();
-  inquiry->own.restorations = static_cast<uint32_t>(context_.view()->restorations());
-  inquiry->own.last_term = status.last_term;
-  inquiry->own.last_index = status.last_index;
-  inquiry->voters = {nodes_of(status.raft.conf_state.voters),
-                     nodes_of(status.raft.conf_state.voters_outgoing)};
   if (status.raft.soft_state.leader != raft::kNoReplica) {
     return refuse("group 0 has a leader: start without the flag");
   }
@@ -233,22 +221,21 @@ void RegistryRestore::ask(const host::ReplicaStatus& status) {
   }
   std::vector<NodeId> others = addresses_.other_ids();
   for (const NodeId node : lost_) std::erase(others, node);
-  addresses_.ask_each(others, RegistryQuery{}, 4 * context_.timing.election_ns,
-                      [this, inquiry](const Answers<Result<RegistryPosition>>& positions) {
-                        for (const auto& [node, position] : positions) {
-                          if (position) inquiry->answers.emplace_back(node, *position);
-                        }
-                        judge(*inquiry);
-                      });
-}
-
-void RegistryRestore::judge(const Inquiry& inquiry) {
-  const Status may = judge_restore(context_.self, inquiry.own, inquiry.voters, inquiry.answers);
-  if (!may) {
+  const RegistryPosition own{static_cast<uint32_t>(context_.view()->restorations()), false,
+                             status.last_term, status.last_index};
+  auto judge = [this, own,
+                conf = status.raft.conf_state](const Answers<Result<RegistryPosition>>& positions) {
+    std::vector<std::pair<NodeId, RegistryPosition>> answers;
+    for (const auto& [node, position] : positions) {
+      if (position) answers.emplace_back(node, *position);
+    }
+    const Status may = judge_restore(
+        context_.self, own, {nodes_of(conf.voters), nodes_of(conf.voters_outgoing)}, answers);
+    if (may) return read_tail();
     MR_COVERAGE("meta: a new registry is refused");
-    return refuse(may);
-  }
-  read_tail();
+    refuse(may);
+  };
+  addresses_.ask_each(others, RegistryQuery{}, 4 * context_.timing.election_ns, std::move(judge));
 }
 
 /// The lost majority may have committed entries at the end of this log without telling this node.
@@ -302,7 +289,7 @@ void RegistryRestore::failed(const Status& status, void (RegistryRestore::*step)
   const bool passes = status.code() == StatusCode::kUnavailable ||
                       status.code() == StatusCode::kOverloaded ||
                       status.code() == StatusCode::kNoSpace;
-  if (!passes) return callbacks_.fatal(status);
+  if (!passes) return context_.listener.on_fatal(status);
   MR_COVERAGE("meta: a step of making group 0 again is repeated");
   context_.log(raft::LogLevel::kWarn,
                "group 0 cannot be created again yet; the node keeps trying: " + status.message());
@@ -354,7 +341,7 @@ void RegistryRestore::propose() {
   context_.propose(command, [this](const Outcome& outcome) {
     proposing_ = false;
     if (outcome && outcome->code != registry::RegistryCode::kOk && context_.view()->empty()) {
-      return callbacks_.fatal(outcome->status());
+      return context_.listener.on_fatal(outcome->status());
     }
     if (!context_.view()->empty()) return finish();
     context_.after(context_.timing.heartbeat_ns, [this] {

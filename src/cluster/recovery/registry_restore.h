@@ -2,7 +2,6 @@
 // Creates group 0 again on a surviving node after the majority of its voters was lost forever
 // (docs/adr/0017-a-lost-group-zero.md).
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -46,15 +45,10 @@ bool arm_force_new_registry(env::FileSystem& fs, const std::string& state_dir, b
 /// On the controller's executor. It can be used again after each restoration.
 class RegistryRestore {
  public:
-  struct Callbacks {
-    std::function<void(const Status&)> refused;  ///< Nothing was changed.
-    std::function<void(const Status&)> fatal;
-    std::function<void()> done;
-  };
-
   /// `new_cluster`: of a node that becomes a cluster of its own; it asks nobody. Else 0.
+  /// `restored` is called after each restoration. Refusals and failures go to the listener.
   RegistryRestore(NodeContext& context, const AddressPublisher& addresses, std::string state_dir,
-                  ClusterId new_cluster, Callbacks callbacks);
+                  ClusterId new_cluster, Task restored);
   ~RegistryRestore();
   /// Waits for a file that is being written. Needs the host's executor, so call it before that is
   /// gone. Blocks; not on the controller's executor.
@@ -75,11 +69,8 @@ class RegistryRestore {
   bool is_active() const { return is_active_; }
 
  private:
-  struct Inquiry;
-
   void look();
   void ask(const host::ReplicaStatus& status);
-  void judge(const Inquiry& inquiry);
   void begin_new_cluster(const host::ReplicaStatus& status);
   void read_tail();
   void refuse(const std::string& why);
@@ -95,7 +86,7 @@ class RegistryRestore {
   const AddressPublisher& addresses_;
   const std::string state_dir_;
   ClusterId new_cluster_;
-  const Callbacks callbacks_;
+  Task restored_;
   std::unique_ptr<env::Executor> thread_;  ///< Writes the file.
   std::optional<RestorePlan> plan_;
   std::vector<registry::RemainingReplica> survivors_;

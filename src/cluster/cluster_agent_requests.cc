@@ -1,14 +1,22 @@
-#include "cluster/request_server.h"
+// The agent passes the requests of other nodes to its parts, and encodes their answers.
 
 #include <utility>
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "cluster/cluster_agent.h"
 
 namespace multiraft::cluster {
 namespace {
 
 SharedBytes text_bytes(std::string_view text) { return SharedBytes::copy_of(text); }
+
+/// For a request whose answer is a status alone.
+Callback<void(Status)> with_status(JoinServer::Respond respond) {
+  return [respond = std::move(respond)](const Status& status) mutable {
+    respond(status.code(), text_bytes(status.message()));
+  };
+}
 
 /// True for a group that was deleted or a range that was merged away, which need no leader. A
 /// restored registry may have lost a group; of a range, its number tells when it was made.
@@ -22,22 +30,20 @@ bool has_ended(const registry::RegistryView& view, NodeId asking, GroupId group)
 
 }  // namespace
 
-void RequestServer::on_request(NodeId from, const wire::Request& request, Respond respond) {
+void Controller::ClusterAgent::on_request(NodeId from, const wire::Request& request,
+                                          Respond respond) {
   if (request.kind == wire::RequestKind::kJoin) {
-    join_server_.on_request(from, request.payload, std::move(respond));
-    return;
+    return join_server_.on_request(from, request.payload, std::move(respond));
   }
   const Result<AdminRequest> decoded = decode_admin_request(request.payload);
-  if (!decoded) {
-    respond(StatusCode::kInvalidArgument, text_bytes(decoded.status().message()));
-    return;
-  }
+  if (!decoded)
+    return respond(StatusCode::kInvalidArgument, text_bytes(decoded.status().message()));
   answer(from, *decoded, std::move(respond));
 }
 
 /// The other node may give up its replicas because of this answer. So it needs a leader that a
 /// quorum has just confirmed: a former one may already have been replaced.
-void RequestServer::answer_leader_query(NodeId from, GroupId group, Respond respond) {
+void Controller::ClusterAgent::answer_leader_query(NodeId from, GroupId group, Respond respond) {
   if (has_ended(*context_.view(), from, group)) {
     return context_.read_barrier(
         [this, from, group, respond = std::move(respond)](const Status& fresh) mutable {
@@ -53,7 +59,24 @@ void RequestServer::answer_leader_query(NodeId from, GroupId group, Respond resp
       });
 }
 
-void RequestServer::answer(NodeId from, const AdminRequest& request, Respond respond) {
+void Controller::ClusterAgent::answer_registry_query(Respond respond) {
+  auto report = [this,
+                 respond = std::move(respond)](const Result<host::ReplicaStatus>& status) mutable {
+    RegistryPosition position;
+    position.restorations = static_cast<uint32_t>(context_.view()->restorations());
+    if (status) {
+      position.leader_known = status->raft.soft_state.leader != raft::kNoReplica;
+      position.last_term = status->last_term;
+      position.last_index = status->last_index;
+    }
+    // Between an old group 0 and its successor: nobody else may create one now.
+    if (context_.view()->empty() && !context_.followed->empty()) position.leader_known = true;
+    respond(StatusCode::kOk, encode(position));
+  };
+  context_.replica_status(registry::kRegistryGroup, std::move(report));
+}
+
+void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, Respond respond) {
   if (!from && !std::holds_alternative<MembershipCheck>(request)) {
     // A removed node may ask about itself. All other requests of unknown nodes are refused.
     MR_COVERAGE("meta: request of an unknown node refused");
@@ -61,9 +84,9 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     return;
   }
   if (const auto* check = std::get_if<MembershipCheck>(&request)) {
-    respond(StatusCode::kOk, encode(removal_.testify(check->group, check->replica)));
+    respond(StatusCode::kOk, encode(departure_.testify(check->group, check->replica)));
   } else if (const auto* notice = std::get_if<RemovedNotice>(&request)) {
-    removal_.on_notice(notice->group, notice->replica);
+    departure_.on_notice(notice->group, notice->replica);
     respond(StatusCode::kOk, {});
   } else if (const auto* query = std::get_if<LeaderQuery>(&request)) {
     answer_leader_query(from, query->group, std::move(respond));
@@ -78,30 +101,13 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
   } else if (std::get_if<FlushHint>(&request)) {
     flush_hints_.flush([respond = std::move(respond)]() mutable { respond(StatusCode::kOk, {}); });
   } else if (const auto* merge = std::get_if<MergeReadyQuery>(&request)) {
-    merger_.get_ready(*merge, [respond = std::move(respond)](const Status& ready) mutable {
-      respond(ready.code(), text_bytes(ready.message()));
-    });
+    merger_.get_ready(*merge, with_status(std::move(respond)));
   } else if (const auto* order = std::get_if<RestoreOrder>(&request)) {
-    restore_(order->lost, [respond = std::move(respond)](const Status& restored) mutable {
-      respond(restored.code(), text_bytes(restored.message()));
-    });
+    restore_now()(order->lost, with_status(std::move(respond)));
   } else if (std::get_if<IdentityProbe>(&request)) {
     respond(StatusCode::kOk, encode(context_.uuid));
   } else if (std::get_if<RegistryQuery>(&request)) {
-    context_.replica_status(
-        registry::kRegistryGroup,
-        [this, respond = std::move(respond)](const Result<host::ReplicaStatus>& status) mutable {
-          RegistryPosition position;
-          position.restorations = static_cast<uint32_t>(context_.view()->restorations());
-          if (status) {
-            position.leader_known = status->raft.soft_state.leader != raft::kNoReplica;
-            position.last_term = status->last_term;
-            position.last_index = status->last_index;
-          }
-          // Between an old group 0 and its successor: nobody else may create one now.
-          if (context_.view()->empty() && !context_.followed->empty()) position.leader_known = true;
-          respond(StatusCode::kOk, encode(position));
-        });
+    answer_registry_query(std::move(respond));
   } else if (const auto* replicas = std::get_if<ReplicasQuery>(&request)) {
     report_replicas(context_, replicas->from,
                     [respond = std::move(respond)](const ReplicaReports& reports) mutable {
@@ -112,7 +118,7 @@ void RequestServer::answer(NodeId from, const AdminRequest& request, Respond res
     members.version = search_.registry_version();
     members.self = context_.self;
     members.nodes = addresses_.all();
-    members.nodes.push_back({context_.self, raft_address_, context_.uuid});
+    members.nodes.push_back({context_.self, options_.raft_address, context_.uuid});
     respond(StatusCode::kOk, encode(members));
   } else {
     placement_.serve(request,
