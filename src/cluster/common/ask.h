@@ -4,6 +4,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -75,6 +76,15 @@ void ask_node(NodeContext& context, NodeId node, const Query& query, int64_t tim
            context.guard_posted(std::move(done)));
 }
 
+/// Returns a function that calls `done` when it has been called `count` times, all on one thread.
+/// With a count of 0, `done` is called at once.
+inline std::function<void()> countdown(size_t count, Task done) {
+  if (count == 0) done();
+  return [state = std::make_shared<std::pair<size_t, Task>>(count, std::move(done))] {
+    if (--state->first == 0) state->second();
+  };
+}
+
 /// In the order in which they arrived.
 template <class Answer>
 using Answers = std::vector<std::pair<NodeId, Answer>>;
@@ -85,17 +95,13 @@ template <class Answer>
 void ask_all(const std::vector<NodeId>& nodes,
              absl::FunctionRef<void(NodeId, Callback<void(Answer)>)> ask_one,
              Callback<void(const Answers<Answer>&)> done) {
-  struct Round {
-    size_t open = 0;
-    Answers<Answer> answers;
-    decltype(done) finish;
-  };
-  if (nodes.empty()) return done({});
-  const auto round = std::make_shared<Round>(Round{nodes.size(), {}, std::move(done)});
+  const auto answers = std::make_shared<Answers<Answer>>();
+  const auto count_down =
+      countdown(nodes.size(), [answers, done = std::move(done)]() mutable { done(*answers); });
   for (const NodeId node : nodes) {
-    ask_one(node, [round, node](Answer answer) {
-      round->answers.emplace_back(node, std::move(answer));
-      if (--round->open == 0) round->finish(round->answers);
+    ask_one(node, [answers, count_down, node](Answer answer) {
+      answers->emplace_back(node, std::move(answer));
+      count_down();
     });
   }
 }

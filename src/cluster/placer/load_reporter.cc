@@ -3,23 +3,13 @@
 #include <memory>
 #include <utility>
 
+#include "cluster/common/ask.h"
 #include "cluster/members/leader_fitness.h"
 
 namespace multiraft::cluster {
 namespace {
 
 constexpr size_t kRangesMax = 1'000;
-
-/// A report that waits for the workers of its ranges.
-struct Report {
-  NodeLoad load;
-  size_t open = 1;
-  Callback<void(const NodeLoad&)> done;
-
-  void close_one() {
-    if (--open == 0) done(load);
-  }
-};
 
 uint64_t p99_us_between(const LatencyBuckets& before, const LatencyBuckets& after) {
   const uint64_t count = after.count() - before.count();
@@ -36,25 +26,24 @@ uint64_t p99_us_between(const LatencyBuckets& before, const LatencyBuckets& afte
 
 void LoadReporter::report(GroupId from, Callback<void(const NodeLoad&)> done) {
   measure_syncs();
-  auto report = std::make_shared<Report>();
-  report->load = describe_node();
-  report->done = std::move(done);
+  const auto load = std::make_shared<NodeLoad>(describe_node());
+  std::vector<GroupId> ranges;
   auto next = led_.lower_bound(from);
-  for (size_t count = 0; next != led_.end() && count < kRangesMax; ++count) {
-    const GroupId range = *next;
-    // Erased before the question, so that a late answer cannot undo on_leading().
-    next = led_.erase(next);
-    ++report->open;
-    context_.replica_status(range, [this, report](const Result<host::ReplicaStatus>& status) {
+  // Erased before the question, so that a late answer cannot undo on_leading().
+  for (; next != led_.end() && ranges.size() < kRangesMax; next = led_.erase(next))
+    ranges.push_back(*next);
+  if (next != led_.end()) load->next = *next;
+  const auto count_down =
+      countdown(ranges.size(), [load, done = std::move(done)]() mutable { done(*load); });
+  for (const GroupId range : ranges) {
+    context_.replica_status(range, [this, load, count_down](const auto& status) {
       if (status && status->raft.soft_state.role == raft::Role::kLeader) {
         led_.insert(status->group);
-        report->load.ranges.push_back(describe_range(*status));
+        load->ranges.push_back(describe_range(*status));
       }
-      report->close_one();
+      count_down();
     });
   }
-  if (next != led_.end()) report->load.next = *next;
-  report->close_one();
 }
 
 NodeLoad LoadReporter::describe_node() const {

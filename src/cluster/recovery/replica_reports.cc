@@ -1,6 +1,5 @@
 #include "cluster/recovery/replica_reports.h"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -14,92 +13,75 @@ namespace {
 
 constexpr size_t kPageMax = 2'000;
 
-/// A page that is being made: the borders of ranges come from the threads of their workers.
-struct Page {
-  ReplicaReports reports;
-  size_t open = 1;
-  Callback<void(ReplicaReports)> done;
-
-  void close_one() {
-    if (--open == 0) done(std::move(reports));
+/// The borders of ranges come from the threads of their workers.
+void add_borders(NodeContext& context, ReplicaReports reports,
+                 Callback<void(ReplicaReports)> done) {
+  const auto page = std::make_shared<ReplicaReports>(std::move(reports));
+  std::vector<ReplicaReport*> ranges;
+  for (ReplicaReport& report : page->replicas) {
+    if (is_range_group(report.group)) ranges.push_back(&report);
   }
-};
+  const auto count_down = countdown(
+      ranges.size(), [page, done = std::move(done)]() mutable { done(std::move(*page)); });
+  for (ReplicaReport* report : ranges) {
+    read_local_range(context, report->group, [report, count_down](const Result<LocalRange>& local) {
+      if (local) {
+        report->version = local->descriptor.version;
+        report->start = local->descriptor.start;
+        report->end = local->descriptor.end;
+      }
+      count_down();
+    });
+  }
+}
 
 /// The pages of all nodes.
-struct Collection : std::enable_shared_from_this<Collection> {
-  explicit Collection(NodeContext& node_context) : context(node_context) {}
-
-  void ask(NodeId node, GroupId from) {
-    const auto take = [self = shared_from_this(), node](const Result<ReplicaReports>& page) {
-      self->take(node, page);
-    };
-    if (node == context.self) {
-      return report_replicas(context, from, [take](ReplicaReports page) { take(std::move(page)); });
-    }
-    ask_node(context, node, ReplicasQuery{from}, 4 * context.timing.election_ns, take);
-  }
-  void take(NodeId node, const Result<ReplicaReports>& page) {
-    if (page) {
-      reports.insert(reports.end(), page->replicas.begin(), page->replicas.end());
-      if (page->more) return ask(node, GroupId(page->replicas.back().group.value + 1));
-      insert_id(answered, node);
-    }
-    if (--open == 0) done(std::move(answered), std::move(reports));
-  }
-
-  NodeContext& context;
-  size_t open = 0;
+struct Collection {
   std::vector<NodeId> answered;
   std::vector<ReplicaReport> reports;
-  Callback<void(std::vector<NodeId>, std::vector<ReplicaReport>)> done;
 };
+
+/// Calls `done` after the last page, or after a failure.
+void collect_pages(NodeContext& context, NodeId node, GroupId from, Collection& into, Task done) {
+  auto take = [&context, node, &into,
+               done = std::move(done)](const Result<ReplicaReports>& page) mutable {
+    if (!page) return done();
+    into.reports.insert(into.reports.end(), page->replicas.begin(), page->replicas.end());
+    if (page->more) {
+      const GroupId next(page->replicas.back().group.value + 1);
+      return collect_pages(context, node, next, into, std::move(done));
+    }
+    insert_id(into.answered, node);
+    done();
+  };
+  if (node == context.self) return report_replicas(context, from, std::move(take));
+  ask_node(context, node, ReplicasQuery{from}, 4 * context.timing.election_ns, std::move(take));
+}
 
 }  // namespace
 
 void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaReports)> done) {
-  auto page = std::make_shared<Page>();
-  page->done = std::move(done);
-  context.list_replicas([&context, from, page](const std::vector<host::ReplicaStatus>& all) {
-    std::vector<ReplicaReport>& reports = page->reports.replicas;
+  context.list_replicas([&context, from, done = std::move(done)](const auto& all) mutable {
+    ReplicaReports page;
     for (const host::ReplicaStatus& status : all) {
       if (status.group < from || status.group == registry::kRegistryGroup) continue;
-      page->reports.more = reports.size() == kPageMax;
-      if (page->reports.more) break;
+      page.more = page.replicas.size() == kPageMax;
+      if (page.more) break;
       const raft::ConfState& conf = status.raft.conf_state;
-      reports.push_back({status.group,
-                         status.raft.id,
-                         conf.voters,
-                         conf.voters_outgoing,
-                         conf.learners,
-                         status.last_term,
-                         status.last_index,
-                         0,
-                         {},
-                         {}});
+      page.replicas.push_back({status.group, status.raft.id, conf.voters, conf.voters_outgoing,
+                               conf.learners, status.last_term, status.last_index});
     }
-    for (size_t i = 0; i < reports.size(); ++i) {
-      if (!is_range_group(reports[i].group)) continue;
-      ++page->open;
-      read_local_range(context, reports[i].group, [page, i](const Result<LocalRange>& local) {
-        if (local) {
-          ReplicaReport& report = page->reports.replicas[i];
-          report.version = local->descriptor.version;
-          report.start = local->descriptor.start;
-          report.end = local->descriptor.end;
-        }
-        page->close_one();
-      });
-    }
-    page->close_one();
+    add_borders(context, std::move(page), std::move(done));
   });
 }
 
 void collect_reports(NodeContext& context, std::vector<NodeId> nodes,
                      Callback<void(std::vector<NodeId>, std::vector<ReplicaReport>)> done) {
-  auto collection = std::make_shared<Collection>(context);
-  collection->done = std::move(done);
-  collection->open = nodes.size();
-  for (const NodeId node : nodes) collection->ask(node, GroupId());
+  const auto all = std::make_shared<Collection>();
+  const auto count_down = countdown(nodes.size(), [all, done = std::move(done)]() mutable {
+    done(std::move(all->answered), std::move(all->reports));
+  });
+  for (const NodeId node : nodes) collect_pages(context, node, GroupId(), *all, count_down);
 }
 
 }  // namespace multiraft::cluster

@@ -22,8 +22,8 @@ struct ReplicaReport {
   LogIndex last_index;
   /// The borders of a range, as in the replica's state. Version 0: not known.
   uint64_t version = 0;
-  std::string start;
-  std::string end;
+  std::string start = {};
+  std::string end = {};
 
   static constexpr size_t kEncodedBytesMin = 60;
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
