@@ -66,9 +66,7 @@ Controller::ClusterAgent::ClusterAgent(
       registration_(context_, files_, options),
       departure_(
           context_, addresses_, [this](MembershipStatus verdict) { removed(verdict); },
-          [this](GroupId group, ReplicaId replica) {
-            replicas_.removed(group, replica, *context_.followed);
-          },
+          [this](GroupId group, ReplicaId replica) { replicas_.removed(group, replica); },
           [this] { follow_new_registry(); }),
       return_check_(context_, addresses_, replicas_, departure_, [this] { check_ready(); }),
       notices_(context_),
@@ -157,15 +155,11 @@ void Controller::ClusterAgent::warn_of_spent_flags() {
 }
 
 void Controller::ClusterAgent::boots_changed() {
-  if (posted_.boots.exchange(true)) return;
+  if (boots_posted_.exchange(true)) return;
   context_.post([this] {
-    posted_.boots.store(false);
+    boots_posted_.store(false);
     files_.save_boots();
   });
-}
-
-void Controller::ClusterAgent::on_state_rollback(const transport::StateRollback& rollback) {
-  context_.post([this, rollback] { rollback_guard_.on_claim(rollback); });
 }
 
 /// Processes what has happened before the agent started.
@@ -175,10 +169,7 @@ void Controller::ClusterAgent::resync() {
       if (status.group == registry::kRegistryGroup && !progress_.registry_state_known) {
         leadership(registry::kRegistryGroup, status.raft.soft_state);
       } else if (status.raft.soft_state.role == raft::Role::kLeader) {
-        keeper_.enqueue(status.group);
-        ranges_.on_leading(status.group);
-        placement_.on_leading(status.group);
-        if (is_range_group(status.group)) divider_.on_leading(status.group);
+        on_leading(status.group);
       }
     }
   });
@@ -264,21 +255,16 @@ void Controller::ClusterAgent::enter_registry(const JoinAnswer& answer) {
 }
 
 void Controller::ClusterAgent::registry_replica_created(const Status& status) {
-  if (!status) {
-    listener_.on_fatal(status);
-    return;
-  }
-  files_.change(
-      [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
-      [this] { progress_.following = false; });
+  if (!status) return listener_.on_fatal(status);
+  files_.set_phase(state_dir::NodePhase::kMember, [this] { progress_.following = false; });
 }
 
 // -- The registry.
 
 void Controller::ClusterAgent::applied() {
-  if (posted_.registry.exchange(true)) return;
+  if (registry_posted_.exchange(true)) return;
   context_.post([this] {
-    posted_.registry.store(false);
+    registry_posted_.store(false);
     registry_changed();
   });
 }
@@ -294,10 +280,10 @@ void Controller::ClusterAgent::registry_changed() {
   if (!registration_.check_version(*after)) return;
   if (&before->nodes() != &after->nodes()) addresses_.update(*after);
   registry::RegistryView::for_each_change(*before, *after, [&](GroupId group) {
-    replicas_.update(group, *after);
+    replicas_.update(group);
     if (group == registry::kRegistryGroup || replicas_.hosted(group)) keeper_.enqueue(group);
   });
-  replicas_.update_unlisted(*after);
+  replicas_.update_unlisted();
   replicas_.advance();
   ranges_.on_registry();
   placement_.on_registry();
@@ -315,18 +301,14 @@ void Controller::ClusterAgent::registry_changed() {
 }
 
 void Controller::ClusterAgent::address_heard(NodeId node, const env::Address& address) {
-  context_.post([this, node, address] {
-    if (!addresses_.others().contains(node)) return search_.ask_stranger(node, address);
-    addresses_.heard(node, address.to_string());
-  });
+  if (!addresses_.others().contains(node)) return search_.ask_stranger(node, address);
+  addresses_.heard(node, address.to_string());
 }
 
 /// An unknown node believes that this one is a member of its cluster.
 void Controller::ClusterAgent::unknown_caller(const transport::UnknownCaller& caller) {
-  context_.post([this, caller] {
-    if (caller.other_cluster) return called_by_other_cluster(caller.node, caller.remote_address);
-    search_.ask_about_stranger(caller.node);
-  });
+  if (caller.other_cluster) return called_by_other_cluster(caller.node, caller.remote_address);
+  search_.ask_about_stranger(caller.node);
 }
 
 /// A node that lost its disk, and was started again without -join, must not offer a second, empty
@@ -374,24 +356,18 @@ void Controller::ClusterAgent::check_ready() {
 
 void Controller::ClusterAgent::removed(MembershipStatus verdict) {
   if (verdict == MembershipStatus::kGivenUp) return_check_.check();
-  files_.change(
-      [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kRemoved; },
-      [this, verdict] {
-        operations_.on_removed();
-        changes_.on_removed();
-        if (verdict != MembershipStatus::kReplaced) {
-          listener_.on_removed();
-        } else {
-          MR_COVERAGE("meta: node learns that it was replaced");
-          listener_.on_replaced(
-              {StatusCode::kConflict,
-               "another machine has taken over node id " + to_string(context_.self) +
-                   " with -replace_lost_disk while this node was away. Its state directory is left "
-                   "as it is; if the wrong id was given there, that machine must leave the "
-                   "cluster, "
-                   "and this one can join again with an empty directory"});
-        }
-      });
+  files_.set_phase(state_dir::NodePhase::kRemoved, [this, verdict] {
+    operations_.on_removed();
+    changes_.on_removed();
+    if (verdict != MembershipStatus::kReplaced) return listener_.on_removed();
+    MR_COVERAGE("meta: node learns that it was replaced");
+    listener_.on_replaced(
+        {StatusCode::kConflict,
+         "another machine has taken over node id " + to_string(context_.self) +
+             " with -replace_lost_disk while this node was away. Its state directory is left "
+             "as it is; if the wrong id was given there, that machine must leave the "
+             "cluster, and this one can join again with an empty directory"});
+  });
 }
 
 // -- Events from the host.
@@ -410,17 +386,15 @@ void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& 
     registration_.raise_version();
     if (state.leader == raft::kNoReplica && !is_restoring()) search_.on_leader_lost();
   }
-  if (state.role == raft::Role::kLeader) {
-    keeper_.enqueue(group);
-    ranges_.on_leading(group);
-    placement_.on_leading(group);
-    if (is_range_group(group)) divider_.on_leading(group);
-  }
+  if (state.role == raft::Role::kLeader) on_leading(group);
   if (state.leader != raft::kNoReplica) operations_.on_leader(group);
 }
 
-void Controller::ClusterAgent::born(GroupId group, ReplicaId replica) {
-  replicas_.born(group, replica, *context_.followed);
+void Controller::ClusterAgent::on_leading(GroupId group) {
+  keeper_.enqueue(group);
+  ranges_.on_leading(group);
+  placement_.on_leading(group);
+  if (is_range_group(group)) divider_.on_leading(group);
 }
 
 void Controller::ClusterAgent::conf_state(GroupId group, const raft::ConfState& state) {

@@ -71,16 +71,17 @@ class Controller::ClusterAgent {
 
   void leadership(GroupId group, const raft::SoftState& state);
   void conf_state(GroupId group, const raft::ConfState& state);
-  void born(GroupId group, ReplicaId replica);
-  /// The next five may be called from any thread.
-  void applied();
-  void boots_changed();
-  void on_state_rollback(const transport::StateRollback& rollback);
+  void born(GroupId group, ReplicaId replica) { replicas_.born(group, replica); }
+  void rollback_claimed(const transport::StateRollback& claim) { rollback_guard_.on_claim(claim); }
   void address_heard(NodeId node, const env::Address& address);
   void unknown_caller(const transport::UnknownCaller& caller);
+  /// The next two may be called from any thread.
+  void applied();
+  void boots_changed();
 
  private:
   void resync();
+  void on_leading(GroupId group);
   void found_cluster();
   void join();
   std::vector<env::Address> join_targets() const;
@@ -148,12 +149,9 @@ class Controller::ClusterAgent {
     bool established = false;  ///< No other cluster has claimed it soon after the start.
   };
   Progress progress_;
-  /// Changes that other threads have reported and the controller's executor has not handled yet.
-  struct Posted {
-    std::atomic<bool> registry{false};
-    std::atomic<bool> boots{false};
-  };
-  Posted posted_;
+  // Changes that other threads have reported and the controller's executor has not handled yet.
+  std::atomic<bool> registry_posted_{false};
+  std::atomic<bool> boots_posted_{false};
 };
 
 }  // namespace multiraft::cluster

@@ -45,9 +45,7 @@ RestoreNow Controller::ClusterAgent::restore_now() {
 RegistryRestore& Controller::ClusterAgent::restore() {
   if (restore_) return *restore_;
   const auto restored = [this] {
-    files_.change(
-        [](state_dir::SavedIdentity& facts) { facts.phase = state_dir::NodePhase::kMember; },
-        [this] { registry_changed(); });
+    files_.set_phase(state_dir::NodePhase::kMember, [this] { registry_changed(); });
   };
   const bool separates = files_.facts().phase == state_dir::NodePhase::kSeparating;
   restore_ =

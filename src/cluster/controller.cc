@@ -205,15 +205,15 @@ void Controller::on_boots_changed() {
 }
 
 void Controller::on_state_rollback(const transport::StateRollback& rollback) {
-  if (ClusterAgent* work = live()) work->on_state_rollback(rollback);
+  post([rollback](ClusterAgent& agent) { agent.rollback_claimed(rollback); });
 }
 
 void Controller::on_address(NodeId node, const env::Address& address) {
-  if (ClusterAgent* work = live()) work->address_heard(node, address);
+  post([node, address](ClusterAgent& agent) { agent.address_heard(node, address); });
 }
 
 void Controller::on_unknown_caller(const transport::UnknownCaller& caller) {
-  if (ClusterAgent* work = live()) work->unknown_caller(caller);
+  post([caller](ClusterAgent& agent) { agent.unknown_caller(caller); });
 }
 
 void Controller::on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId) {

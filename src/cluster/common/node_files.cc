@@ -48,6 +48,16 @@ void NodeFiles::change(const std::function<void(state_dir::SavedIdentity&)>& cha
       [this, facts = facts_, done = std::move(done)]() mutable { done(identity_.save(facts)); });
 }
 
+void NodeFiles::set_phase(state_dir::NodePhase phase, Task durable) {
+  change([phase](state_dir::SavedIdentity& facts) { facts.phase = phase; }, std::move(durable));
+}
+
+void NodeFiles::raise_floor(uint32_t floor, Task raised) {
+  if (floor <= facts_.serial_floor) return raised();
+  change([floor](state_dir::SavedIdentity& facts) { facts.serial_floor = floor; },
+         std::move(raised));
+}
+
 void NodeFiles::save_addresses(state_dir::KnownNodes addresses, Task tried) {
   if (addresses.nodes == addresses_.nodes) {
     if (tried) tried();

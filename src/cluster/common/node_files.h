@@ -26,6 +26,9 @@ class NodeFiles {
   const state_dir::SavedIdentity& facts() const { return facts_; }
   /// Changes the facts at once, and calls `durable` when they would survive a crash. In order.
   void change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable);
+  void set_phase(state_dir::NodePhase phase, Task durable);
+  /// Calls `raised` at once if the serial floor is that high already, as after a restart.
+  void raise_floor(uint32_t floor, Task raised);
 
   /// Known addresses of other nodes, as loaded at start or passed to save_addresses().
   const state_dir::KnownNodes& addresses() const { return addresses_; }

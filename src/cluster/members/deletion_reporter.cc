@@ -30,12 +30,7 @@ void DeletionReporter::look() {
   busy_ = true;
   // A replica that was never created here must not be created later from an old copy of the
   // registry. Several such replicas could act for a new group with the same number.
-  if (floor <= files_.facts().serial_floor) return report(std::move(gone));
-  files_.change(
-      [floor](state_dir::SavedIdentity& facts) {
-        facts.serial_floor = std::max(facts.serial_floor, floor);
-      },
-      [this, gone = std::move(gone)]() mutable { report(std::move(gone)); });
+  files_.raise_floor(floor, [this, gone = std::move(gone)]() mutable { report(std::move(gone)); });
 }
 
 void DeletionReporter::report(std::vector<registry::RemainingReplica> gone) {

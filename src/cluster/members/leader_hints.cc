@@ -34,13 +34,9 @@ void LeaderHints::find(GroupId group, Callback<void(NodeId)> done) {
   const registry::GroupRecord* record = view->group(group);
   if (!record) return done(NodeId());
   Hint& hint = hints_[group];
-  if (!hint.waiting.empty()) {
-    hint.waiting.push_back(std::move(done));
-    return;
-  }
-  if (usable(hint, *record)) return done(hint.leader);
+  if (hint.waiting.empty() && usable(hint, *record)) return done(hint.leader);
   hint.waiting.push_back(std::move(done));
-  ask(group, *record);
+  if (hint.waiting.size() == 1) ask(group, *record);
 }
 
 void LeaderHints::ask(GroupId group, const registry::GroupRecord& record) {
@@ -88,10 +84,6 @@ void LeaderHints::answered(GroupId group, uint64_t round, NodeId leader) {
     hint.leader = {};
   }
   for (auto& done : std::exchange(hint.waiting, {})) done(hint.leader);
-  make_room();
-}
-
-void LeaderHints::make_room() {
   if (hints_.size() <= kHintsMax) return;
   std::erase_if(hints_, [](const auto& entry) { return entry.second.waiting.empty(); });
 }

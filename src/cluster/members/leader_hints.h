@@ -34,7 +34,6 @@ class LeaderHints {
   bool usable(const Hint& hint, const registry::GroupRecord& record);
   void ask(GroupId group, const registry::GroupRecord& record);
   void answered(GroupId group, uint64_t round, NodeId leader);
-  void make_room();
 
   NodeContext& context_;
   std::map<GroupId, Hint> hints_;

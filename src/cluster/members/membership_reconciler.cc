@@ -47,20 +47,9 @@ std::string text_of(GroupId group, const Step& step) {
   std::string text = "group " + to_string(group) + ": " + std::string(step_name(step.kind));
   if (step.changes.empty()) return text + text_of(step.replica);
   for (const raft::ConfChangeSingle& single : step.changes) {
-    switch (single.op) {
-      case raft::ConfChangeOp::kAddVoter:
-        text += ", promote";
-        break;
-      case raft::ConfChangeOp::kAddLearner:
-        text += ", demote";
-        break;
-      case raft::ConfChangeOp::kRemove:
-        text += ", remove";
-        break;
-      case raft::ConfChangeOp::kUpdate:
-        text += ", update";
-        break;
-    }
+    text += single.op == raft::ConfChangeOp::kAddVoter     ? ", promote"
+            : single.op == raft::ConfChangeOp::kAddLearner ? ", demote"
+                                                           : ", remove";
     text += text_of(single.replica);
   }
   return text;

@@ -1,8 +1,8 @@
 #include "cluster/members/plan.h"
 
 #include <algorithm>
+#include <iterator>
 
-#include "base/assert.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "host/succession.h"
@@ -253,29 +253,11 @@ class Planner {
 }  // namespace
 
 std::string_view step_name(StepKind kind) {
-  switch (kind) {
-    case StepKind::kNothing:
-      return "nothing";
-    case StepKind::kWait:
-      return "wait";
-    case StepKind::kConfirmRemoved:
-      return "confirm removal";
-    case StepKind::kSettle:
-      return "settle";
-    case StepKind::kAddLearner:
-      return "add learner";
-    case StepKind::kPromote:
-      return "promote";
-    case StepKind::kRemove:
-      return "remove";
-    case StepKind::kDemote:
-      return "demote";
-    case StepKind::kChangeVoters:
-      return "change voters";
-    case StepKind::kTransfer:
-      return "transfer leadership";
-  }
-  MR_UNREACHABLE("step kind");
+  static constexpr std::string_view kNames[] = {
+      "nothing", "wait",   "confirm removal", "settle",        "add learner",
+      "promote", "remove", "demote",          "change voters", "transfer leadership"};
+  static_assert(std::size(kNames) == static_cast<size_t>(StepKind::kTransfer) + 1);
+  return kNames[static_cast<size_t>(kind)];
 }
 
 Step next_step(std::span<const registry::MemberRecord> wanted, const GroupFacts& facts) {

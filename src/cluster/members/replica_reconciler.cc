@@ -35,9 +35,9 @@ void ReplicaReconciler::recovered(const std::vector<std::pair<GroupId, ReplicaId
   }
 }
 
-void ReplicaReconciler::update_unlisted(const registry::RegistryView& view) {
+void ReplicaReconciler::update_unlisted() {
   for (const GroupId group : std::exchange(unlisted_, {})) {
-    if (!view.group(group)) update(group, view);
+    if (!context_.followed->group(group)) update(group);
   }
 }
 
@@ -100,11 +100,11 @@ bool ReplicaReconciler::awaits_birth(Local& local, const registry::GroupRecord& 
   return context_.now() < *local.born_until;
 }
 
-void ReplicaReconciler::born(GroupId group, ReplicaId replica, const registry::RegistryView& view) {
+void ReplicaReconciler::born(GroupId group, ReplicaId replica) {
   Local& local = local_[group];
   local.hosted = replica;
   local.born_until.reset();
-  update(group, view);
+  update(group);
   advance();
   changed_();
 }
@@ -134,8 +134,9 @@ void ReplicaReconciler::set_wanted(GroupId group, Local& local, ReplicaId wanted
   local.wanted = wanted;
 }
 
-void ReplicaReconciler::update(GroupId group, const registry::RegistryView& view) {
+void ReplicaReconciler::update(GroupId group) {
   if (group == registry::kRegistryGroup) return;
+  const registry::RegistryView& view = *context_.followed;
   const registry::GroupRecord* record = view.group(group);
   const bool ours = record && std::any_of(record->members.begin(), record->members.end(),
                                           [&](const registry::MemberRecord& m) {
@@ -158,7 +159,7 @@ void ReplicaReconciler::update(GroupId group, const registry::RegistryView& view
   }
   set_wanted(group, local, wanted);
   if (local.hosted && !record) unlisted_.insert(group);
-  if (!local.doomed && is_removed(group, local, view)) {
+  if (!local.doomed && is_removed(group, local)) {
     if (!is_range_group(group)) {
       doom(group, local);
     } else if (!std::exchange(local.inspected, true)) {
@@ -168,8 +169,8 @@ void ReplicaReconciler::update(GroupId group, const registry::RegistryView& view
   if (!local.hosted && !local.wanted && !local.busy) local_.erase(group);
 }
 
-bool ReplicaReconciler::is_removed(GroupId group, const Local& local,
-                                   const registry::RegistryView& view) const {
+bool ReplicaReconciler::is_removed(GroupId group, const Local& local) const {
+  const registry::RegistryView& view = *context_.followed;
   // The claim of another node only counts if the registry here has at least assigned this serial
   // number. Then it also lists all older replicas that have to be created here.
   const bool is_reported =
@@ -227,7 +228,7 @@ void ReplicaReconciler::inspect_frozen(GroupId range, const kv::Freeze& frozen) 
 
 void ReplicaReconciler::inspected(GroupId range, bool may_go) {
   Local& local = local_.at(range);
-  if (may_go && is_removed(range, local, *context_.followed)) {
+  if (may_go && is_removed(range, local)) {
     local.inspected = false;
     doom(range, local);
     return advance();
@@ -236,16 +237,15 @@ void ReplicaReconciler::inspected(GroupId range, bool may_go) {
       local.unknown ? context_.timing.election_ns : context_.timing.heartbeat_ns;
   context_.after(pause_ns, [this, range] {
     local_.at(range).inspected = false;
-    update(range, *context_.followed);
+    update(range);
   });
 }
 
-void ReplicaReconciler::removed(GroupId group, ReplicaId replica,
-                                const registry::RegistryView& view) {
+void ReplicaReconciler::removed(GroupId group, ReplicaId replica) {
   const auto found = local_.find(group);
   if (found == local_.end() || found->second.hosted != replica) return;
   found->second.told_removed = replica;
-  update(group, view);
+  update(group);
   advance();
 }
 
@@ -303,7 +303,7 @@ void ReplicaReconciler::created(GroupId group, ReplicaId replica, const Status& 
   if (status) {
     local.hosted = replica;
     // The registry may have changed meanwhile.
-    update(group, *context_.followed);
+    update(group);
     advance();
     changed_();
     return;
@@ -339,15 +339,9 @@ void ReplicaReconciler::destroy_doomed() {
     floor = serial;
   }
   if (now.empty()) return;
-  auto destroy_all = [this, now] {
+  files_.raise_floor(floor, [this, now] {
     for (GroupId group : now) destroy(group);
-  };
-  if (floor <= files_.facts().serial_floor) {
-    destroy_all();  // The same as after a restart.
-    return;
-  }
-  files_.change([floor](state_dir::SavedIdentity& facts) { facts.serial_floor = floor; },
-                destroy_all);
+  });
 }
 
 void ReplicaReconciler::destroy(GroupId group) {
@@ -373,7 +367,7 @@ void ReplicaReconciler::destroy(GroupId group) {
     doomed_.erase(replica.serial());
     local.hosted = {};
     local.doomed = false;
-    update(group, *context_.followed);
+    update(group);
     advance();
     changed_();
   });

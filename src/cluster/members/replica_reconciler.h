@@ -16,7 +16,7 @@
 
 namespace multiraft::cluster {
 
-/// Creates and destroys this node's replicas of user groups.
+/// Creates and destroys this node's replicas of user groups, by NodeContext::followed.
 ///
 /// The serial floor: before a replica is destroyed, a durable limit is raised to its serial number,
 /// and replicas with numbers up to that limit are never created. So an old replica cannot come back
@@ -32,16 +32,16 @@ class ReplicaReconciler {
   /// The replicas in the log at the start.
   void recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas);
   /// The registry has changed this group.
-  void update(GroupId group, const registry::RegistryView& view);
+  void update(GroupId group);
   /// Call this with each change of the registry. A group can come and go between two states that
   /// this node sees, so no change names it: after a restart, or by a split and a merge.
-  void update_unlisted(const registry::RegistryView& view);
+  void update_unlisted();
   /// Call this after the updates of one change of the registry.
   void advance();
   /// A split has created a replica here.
-  void born(GroupId group, ReplicaId replica, const registry::RegistryView& view);
+  void born(GroupId group, ReplicaId replica);
   /// Another node says that the replica was removed from its group.
-  void removed(GroupId group, ReplicaId replica, const registry::RegistryView& view);
+  void removed(GroupId group, ReplicaId replica);
 
   /// This node's replica of the group; 0 if there is none.
   ReplicaId hosted(GroupId group) const;
@@ -79,7 +79,7 @@ class ReplicaReconciler {
   /// Replaces the replica of a recovered group by one that continues with its state.
   void take_over(GroupId group, Local& local);
   void created(GroupId group, ReplicaId replica, const Status& status);
-  bool is_removed(GroupId group, const Local& local, const registry::RegistryView& view) const;
+  bool is_removed(GroupId group, const Local& local) const;
   void doom(GroupId group, Local& local);
   /// A removed replica of a range stays while this node needs its rows.
   void inspect(GroupId range);

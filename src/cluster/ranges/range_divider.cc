@@ -168,7 +168,7 @@ void RangeDivider::next(GroupId range) {
     if (code == StatusCode::kNotLeader || code == StatusCode::kNotFound) {
       return refuse_orders(range, facts.status());
     }
-    look_again(range, context_.timing.heartbeat_ns);
+    look_again(range);
   });
 }
 
@@ -244,10 +244,8 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::GroupRecord* record = view->group(range);
   // It has not claimed its keys yet.
-  if (facts.descriptor.version == 0) return look_again(range, context_.timing.heartbeat_ns);
-  if (is_superseded(*view, range, facts.leader, facts.members)) {
-    return look_again(range, context_.timing.heartbeat_ns);
-  }
+  if (facts.descriptor.version == 0) return look_again(range);
+  if (is_superseded(*view, range, facts.leader, facts.members)) return look_again(range);
   if (const std::optional<MergeDuty> duty = merge_duty(*view, range, facts.descriptor)) {
     return merger_.step(*duty, facts,
                         [this, range](int64_t after_ns) { look_again(range, after_ns); });
@@ -257,14 +255,14 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   // Its parent's leader has yet to report it, or this node's registry is behind.
   if (!record || !record->range || record->is_reserved() ||
       facts.descriptor.version < record->range->version) {  // A recovery takes back a missed merge.
-    return look_again(range, context_.timing.heartbeat_ns);
+    return look_again(range);
   }
   // On a node that has just returned, the copy of the registry may not show a recovery yet.
   const auto unless_superseded = [&](Task act) {
     context_.read_barrier([this, range, facts, act = std::move(act)](const Status& fresh) mutable {
       if (fresh && !is_superseded(*context_.view(), range, facts.leader, facts.members))
         return act();
-      look_again(range, context_.timing.heartbeat_ns);
+      look_again(range);
     });
   };
   if (facts.descriptor.version > record->range->version) {
@@ -299,7 +297,7 @@ void RangeDivider::correct(GroupId range, const Facts& facts) {
     if (!fresh || is_joint(facts.members) ||
         is_superseded(*view, range, facts.leader, facts.members) ||
         merge_duty(*view, range, truth) || !is_index_wrong(*view, range, truth)) {
-      return look_again(range, context_.timing.heartbeat_ns);
+      return look_again(range);
     }
     const registry::KnownGroup known{range,         facts.members.voters, facts.members.learners,
                                      truth.version, truth.start,          truth.end};
@@ -321,7 +319,7 @@ void RangeDivider::cut_back(GroupId range, const Facts& facts) {
   const registry::RangeEntry* neighbour = view->ranges().find(end);
   if (!neighbour || view->group(neighbour->group)->takeover || is_joint(facts.members) ||
       has_two_on_one_node(facts.members)) {
-    return look_again(range, context_.timing.heartbeat_ns);
+    return look_again(range);
   }
   const registry::GroupRecord& other = *view->group(neighbour->group);
   std::vector<NodeId> nodes;
@@ -333,7 +331,7 @@ void RangeDivider::cut_back(GroupId range, const Facts& facts) {
       if (!fresh || is_superseded(*now, range, facts.leader, facts.members) ||
           !has_missed_split(*now, range, facts.descriptor) ||
           now->group(range)->range->end != end) {
-        return look_again(range, context_.timing.heartbeat_ns);
+        return look_again(range);
       }
       propose_cut(range, facts, end);
     });
@@ -345,7 +343,7 @@ void RangeDivider::propose_cut(GroupId range, const Facts& facts, const std::str
   context_.host.propose_admin(
       range, facts.term, kv::encode_split(cut), context_.executor,
       context_.guard_posted<host::WriteResult>([this, range](const host::WriteResult& result) {
-        if (!result.status) return look_again(range, context_.timing.heartbeat_ns);
+        if (!result.status) return look_again(range);
         if (result.result.code == static_cast<uint64_t>(kv::ResultCode::kApplied)) {
           context_.log(raft::LogLevel::kWarn,
                        "range " + to_string(range) +
@@ -358,7 +356,7 @@ void RangeDivider::propose_cut(GroupId range, const Facts& facts, const std::str
 void RangeDivider::drop(GroupId range, Term term) {
   MR_COVERAGE("cluster: a leader drops a reservation that was left");
   context_.propose(registry::DropReservation{range, term}, [this, range](const Outcome& outcome) {
-    if (!outcome) return look_again(range, context_.timing.heartbeat_ns);
+    if (!outcome) return look_again(range);
     next_later(range, 0);
   });
 }
@@ -388,14 +386,12 @@ void RangeDivider::reserve(GroupId range, const Facts& facts) {
   context_.propose(command, [this, range, facts](const Outcome& outcome) {
     using registry::RegistryCode;
     // It may come to be all the same, or this node's copy of the registry is behind.
-    if (!outcome || outcome->code == RegistryCode::kStaleDecision) {
-      return look_again(range, context_.timing.heartbeat_ns);
-    }
+    if (!outcome || outcome->code == RegistryCode::kStaleDecision) return look_again(range);
     if (outcome->code != RegistryCode::kOk) {
       return finish(range, Status(StatusCode::kUnavailable, outcome->text));
     }
     context_.read_barrier([this, range, facts](const Status& fresh) {
-      if (!fresh) return look_again(range, context_.timing.heartbeat_ns);
+      if (!fresh) return look_again(range);
       propose(range, facts);
     });
   });
@@ -407,7 +403,7 @@ void RangeDivider::propose(GroupId range, const Facts& facts) {
   const bool ours = record && record->range && record->range->offspring_term == facts.term;
   const registry::GroupRecord* reserved = ours ? view->group(record->range->offspring) : nullptr;
   if (!reserved || is_superseded(*view, range, facts.leader, facts.members)) {
-    return look_again(range, context_.timing.heartbeat_ns);
+    return look_again(range);
   }
   const std::string key = work_.at(range).orders.front().key;
   const kv::SplitRange order{facts.descriptor.version, key, offspring_of(*reserved)};

@@ -77,6 +77,7 @@ class RangeDivider {
   void next(GroupId range);
   void next_later(GroupId range, int64_t after_ns);
   void look_again(GroupId range, int64_t after_ns);
+  void look_again(GroupId range) { look_again(range, context_.timing.heartbeat_ns); }
   void expire_orders(Work& work);
   void refuse_orders(GroupId range, const Status& why);
   void finish(GroupId range, Status status);
