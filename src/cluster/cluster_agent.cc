@@ -29,20 +29,17 @@ bool forces_registry(env::Environment& env, const state_dir::NodeIdentity& ident
 
 }  // namespace
 
-Controller::ClusterAgent::ClusterAgent(
-    host::NodeHost& host, env::Environment& env, state_dir::NodeIdentity& identity,
-    const registry::RegistryEngine& registry, std::atomic<uint32_t>& serial_floor,
-    const RangeStatsTable& range_stats, PlacementBoard& placement_board,
-    const ControllerOptions& options, ControllerListener& listener)
-    : options_(options),
-      listener_(listener),
-      range_stats_(range_stats),
-      found_{host.recovered(), identity.state_dir(),
-             read_plan(env.file_system(), identity.state_dir()),
-             forces_registry(env, identity, options)},
-      context_(host, env, registry, identity.facts().node, identity.facts().uuid,
-               Timing{options.heartbeat_ns, options.election_ns}, listener),
-      files_(context_, identity, serial_floor),
+Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
+    : options_(owner.options_),
+      listener_(owner.listener_),
+      range_stats_(owner.range_stats_),
+      found_{host.recovered(), owner.identity_.state_dir(),
+             read_plan(owner.env_.file_system(), owner.identity_.state_dir()),
+             forces_registry(owner.env_, owner.identity_, options_)},
+      context_(host, owner.env_, owner.registry_, owner.identity_.facts().node,
+               owner.identity_.facts().uuid, Timing{options_.heartbeat_ns, options_.election_ns},
+               listener_),
+      files_(context_, owner.identity_, owner.serial_floor_),
       addresses_(context_, files_),
       replicas_(context_, files_,
                 [this] {
@@ -50,20 +47,20 @@ Controller::ClusterAgent::ClusterAgent(
                   check_ready();
                   deletions_.look();
                 }),
-      keeper_(context_, options.registry_voter_patience_ns),
-      ranges_(context_, options.has_keyspace),
-      flush_hints_(context_, options.flush_engine),
+      keeper_(context_, options_.registry_voter_patience_ns),
+      ranges_(context_, options_.has_keyspace),
+      flush_hints_(context_, options_.flush_engine),
       merger_(context_, flush_hints_, replicas_),
       divider_(context_, flush_hints_, merger_),
-      placement_(context_, options.placement, range_stats, placement_board, divider_),
+      placement_(context_, options_.placement, range_stats_, owner.placement_board_, divider_),
       deletions_(context_, files_, replicas_),
       drain_(context_),
       leader_hints_(context_),
-      operations_(context_, leader_hints_, options.operation_timeout_ns),
+      operations_(context_, leader_hints_, options_.operation_timeout_ns),
       changes_(context_, operations_),
-      search_(context_, files_, addresses_, options.join,
+      search_(context_, files_, addresses_, options_.join,
               [this](const std::string& why) { other_cluster(why); }),
-      registration_(context_, files_, options),
+      registration_(context_, files_, options_),
       departure_(
           context_, addresses_, [this](MembershipStatus verdict) { removed(verdict); },
           [this](GroupId group, ReplicaId replica) { replicas_.removed(group, replica); },
@@ -72,6 +69,7 @@ Controller::ClusterAgent::ClusterAgent(
       notices_(context_),
       join_server_(context_),
       rollback_guard_(context_, addresses_, files_.facts().boot_count) {
+  if (options_.cluster_clock) context_.cluster_clock = options_.cluster_clock;
   for (const auto& [group, replica] : found_.replicas) {
     if (group == registry::kRegistryGroup) context_.registry_replica = replica;
   }

@@ -37,10 +37,7 @@ namespace multiraft::cluster {
 
 class Controller::ClusterAgent {
  public:
-  ClusterAgent(host::NodeHost& host, env::Environment& env, state_dir::NodeIdentity& identity,
-               const registry::RegistryEngine& registry, std::atomic<uint32_t>& serial_floor,
-               const RangeStatsTable& range_stats, PlacementBoard& placement_board,
-               const ControllerOptions& options, ControllerListener& listener);
+  ClusterAgent(Controller& owner, host::NodeHost& host);
 
   /// Compares the identity that the last process saved with the contents of the logs.
   Status check_start() const;

@@ -23,9 +23,7 @@ Controller::~Controller() { MR_ASSERT_MSG(!live_.load(), "destroyed before it wa
 
 Status Controller::attach(host::NodeHost& host) {
   MR_ASSERT(!work_);
-  work_ = std::make_unique<ClusterAgent>(host, env_, identity_, registry_, serial_floor_,
-                                         range_stats_, placement_board_, options_, listener_);
-  if (options_.cluster_clock) work_->context().cluster_clock = options_.cluster_clock;
+  work_ = std::make_unique<ClusterAgent>(*this, host);
   if (Status status = work_->check_start(); !status) {
     work_->context().stop();
     work_->close_files();

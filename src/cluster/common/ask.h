@@ -17,37 +17,29 @@
 
 namespace multiraft::cluster {
 
-/// The decoder for the answer to each query. Those without one are answered by a status alone.
+// The decoder for the answer to each query. Those without one are answered by a status alone.
 template <class Query>
-inline constexpr auto kDecoder =
-    [](std::string_view) { return Result<std::monostate>(std::monostate()); };
-template <>
-inline constexpr auto kDecoder<MembershipCheck> = decode_verdict;
-template <>
-inline constexpr auto kDecoder<LeaderQuery> = decode_leader_known;
-template <>
-inline constexpr auto kDecoder<IdentityProbe> = decode_uuid;
-template <>
-inline constexpr auto kDecoder<MembersQuery> = decode_members;
-template <>
-inline constexpr auto kDecoder<LeaderHint> = decode_leader_hint;
-template <>
-inline constexpr auto kDecoder<RegistryQuery> = decode_registry_position;
-template <>
-inline constexpr auto kDecoder<ReplicasQuery> = decode_replica_reports;
-template <>
-inline constexpr auto kDecoder<RangeStatsQuery> = decode_range_stats;
-template <>
-inline constexpr auto kDecoder<LoadQuery> = decode_node_load;
+auto decoder_for(const Query&) {
+  return [](std::string_view) { return Result<std::monostate>(std::monostate()); };
+}
+inline auto decoder_for(const MembershipCheck&) { return decode_verdict; }
+inline auto decoder_for(const LeaderQuery&) { return decode_leader_known; }
+inline auto decoder_for(const IdentityProbe&) { return decode_uuid; }
+inline auto decoder_for(const MembersQuery&) { return decode_members; }
+inline auto decoder_for(const LeaderHint&) { return decode_leader_hint; }
+inline auto decoder_for(const RegistryQuery&) { return decode_registry_position; }
+inline auto decoder_for(const ReplicasQuery&) { return decode_replica_reports; }
+inline auto decoder_for(const RangeStatsQuery&) { return decode_range_stats; }
+inline auto decoder_for(const LoadQuery&) { return decode_node_load; }
 
 /// A Result: the decoded answer, the other node's refusal, or why it could not be asked.
 template <class Query>
-using AnswerTo = decltype(kDecoder<Query>(std::string_view()));
+using AnswerTo = decltype(decoder_for(Query())(std::string_view()));
 
 template <class Query>
 AnswerTo<Query> read_answer(const Result<SharedBytes>& bytes) {
   if (!bytes) return bytes.status();
-  return kDecoder<Query>(*bytes);
+  return decoder_for(Query())(*bytes);
 }
 template <class Query>
 AnswerTo<Query> read_answer(const Result<wire::Response>& response) {
@@ -55,7 +47,7 @@ AnswerTo<Query> read_answer(const Result<wire::Response>& response) {
   if (response->code != StatusCode::kOk) {
     return Status(response->code, std::string(response->payload.view()));
   }
-  return kDecoder<Query>(response->payload);
+  return decoder_for(Query())(response->payload);
 }
 
 /// Asks another member of the cluster. Any thread; `done` runs on `reply_on`.

@@ -107,28 +107,25 @@ void RangeMerger::ask_members(const kv::MergeStep& step, const RangeFacts& facts
   if (!members.learners.empty() || !members.voters_outgoing.empty()) {
     return done(Status(StatusCode::kUnavailable, "the members of the left range are changing"));
   }
-  const std::vector<NodeId> nodes = nodes_of(members.voters);
   const auto ask_one = [&](NodeId node, Callback<void(Status)> answer) {
-    ask(*std::ranges::find(members.voters, node, &ReplicaId::node), step, std::move(answer));
+    const ReplicaId member = *std::ranges::find(members.voters, node, &ReplicaId::node);
+    const MergeReadyQuery query{member, step.left, step.right, step.left_version,
+                                step.right_version};
+    if (node == context_.self) return get_ready(query, std::move(answer));
+    ask_node(context_, node, query, context_.timing.election_ns,
+             [answer = std::move(answer)](const auto& ready) mutable { answer(ready.status()); });
   };
-  ask_all<Status>(nodes, ask_one, [done = std::move(done)](const Answers<Status>& all) mutable {
-    // The last refusal is reported: a silent node says more than those that wait for it.
-    Status status;
-    for (const auto& [node, ready] : all) {
-      if (ready) continue;
-      status = {ready.code(), "node " + to_string(node) + " was not ready: " + ready.message()};
-    }
-    done(std::move(status));
-  });
-}
-
-void RangeMerger::ask(ReplicaId member, const kv::MergeStep& step, Callback<void(Status)> done) {
-  const MergeReadyQuery query{member, step.left, step.right, step.left_version, step.right_version};
-  if (member.node() == context_.self) return get_ready(query, std::move(done));
-  ask_node(context_, member.node(), query, context_.timing.election_ns,
-           [done = std::move(done)](const AnswerTo<MergeReadyQuery>& answer) mutable {
-             done(answer ? Status::ok() : answer.status());
-           });
+  ask_all<Status>(
+      nodes_of(members.voters), ask_one,
+      [done = std::move(done)](const Answers<Status>& all) mutable {
+        // The last refusal is reported: a silent node says more than those that wait for it.
+        Status status;
+        for (const auto& [node, ready] : all) {
+          if (ready) continue;
+          status = {ready.code(), "node " + to_string(node) + " was not ready: " + ready.message()};
+        }
+        done(std::move(status));
+      });
 }
 
 void RangeMerger::get_ready(const MergeReadyQuery& query, Callback<void(Status)> done) {

@@ -56,7 +56,6 @@ class RangeMerger {
   void freeze(const kv::MergeStep& step, const RangeFacts& facts, Again again);
   void decide(const kv::MergeStep& step, const RangeFacts& facts, Again again);
   void ask_members(const kv::MergeStep& step, const RangeFacts& facts, Callback<void(Status)> done);
-  void ask(ReplicaId member, const kv::MergeStep& step, Callback<void(Status)> done);
   void judge_states(const MergeReadyQuery& query, Callback<void(Status)> done);
   void propose(GroupId range, Term term, kv::CommandKind kind, const kv::MergeStep& step,
                Again again);

@@ -150,7 +150,7 @@ void RecoveryRun::check_nodes(const std::vector<NodeId>& live) {
              " is not in the cluster. If an earlier recovery has removed it, leave it out"},
         "no_such_node");
   }
-  recover_registry(context_, restore_, request_.lost, live_, request_.dry_run,
+  recover_registry(context_, restore_, request_, live_,
                    [self = shared_from_this()](const RegistryRecoveryResult& registry) {
                      if (!registry.status) return self->refuse(registry.status, registry.reason);
                      self->result_.plan.registry_survivor = registry.survivor;

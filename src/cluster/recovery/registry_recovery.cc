@@ -8,6 +8,7 @@
 
 #include "base/sorted_ids.h"
 #include "cluster/common/ask.h"
+#include "cluster/common/roll_call.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -19,14 +20,13 @@ constexpr int64_t kRestorationElections = 20;
 
 class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
  public:
-  RegistryRecovery(NodeContext& context, const RestoreNow& restore_here, std::vector<NodeId> lost,
-                   std::vector<NodeId> live, bool dry_run,
+  RegistryRecovery(NodeContext& context, const RestoreNow& restore_here,
+                   const RecoveryRequest& request, std::vector<NodeId> live,
                    Callback<void(RegistryRecoveryResult)> done)
       : context_(context),
         restore_here_(restore_here),
-        lost_(std::move(lost)),
+        request_(request),
         live_(std::move(live)),
-        dry_run_(dry_run),
         restorations_(context.view()->restorations()),
         done_(std::move(done)) {}
 
@@ -42,7 +42,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
   bool keeps_majority(const std::vector<ReplicaId>& voters) const {
     const auto view = context_.view();
     const auto left = std::count_if(voters.begin(), voters.end(), [&](ReplicaId voter) {
-      return !contains(lost_, voter.node()) && view->node(voter.node());
+      return !contains(request_.lost, voter.node()) && view->node(voter.node());
     });
     return voters.empty() || static_cast<size_t>(left) > voters.size() / 2;
   }
@@ -69,11 +69,9 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
 
   /// Every node has a copy of group 0, so all have to answer.
   void survey() {
-    std::vector<NodeId> others;
-    const auto view = context_.view();
-    for (const registry::NodeRecord& node : view->nodes()) {
-      if (node.id != context_.self && !contains(lost_, node.id)) others.push_back(node.id);
-    }
+    std::vector<NodeId> others = registered_nodes(*context_.view());
+    std::erase_if(others,
+                  [&](NodeId id) { return id == context_.self || contains(request_.lost, id); });
     using Position = Result<RegistryPosition>;
     const auto ask_one = [this](NodeId node, Callback<void(Position)> answer) {
       if (!contains(live_, node)) return answer(Status(StatusCode::kUnavailable, "silent"));
@@ -101,7 +99,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
       }
     }
     if (!silent.empty()) return done_({silence_of(silent), "node_is_silent"});
-    if (dry_run_) return done_({{}, {}, survivor});
+    if (request_.dry_run) return done_({{}, {}, survivor});
     order(survivor);
   }
 
@@ -111,13 +109,13 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
       self->fail("node " + to_string(survivor) + " has not created it again: " + status.message() +
                  ". Repeat this in a moment");
     };
-    if (survivor == context_.self) return restore_here_(lost_, restored);
+    if (survivor == context_.self) return restore_here_(request_.lost, restored);
     if (context_.view()->cluster_version() < registry::kGivingUpVersion) {
       return fail("node " + to_string(survivor) +
                   " has its newest copy. Send this request there, or restart that node with "
                   "-force_new_registry");
     }
-    ask_node(context_, survivor, RestoreOrder{lost_},
+    ask_node(context_, survivor, RestoreOrder{request_.lost},
              kRestorationElections * context_.timing.election_ns,
              [restored](const AnswerTo<RestoreOrder>& answer) { restored(answer.status()); });
   }
@@ -149,9 +147,8 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
 
   NodeContext& context_;
   const RestoreNow& restore_here_;
-  const std::vector<NodeId> lost_;
+  const RecoveryRequest& request_;
   const std::vector<NodeId> live_;
-  const bool dry_run_;
   const size_t restorations_;  ///< Before this recovery.
   Callback<void(RegistryRecoveryResult)> done_;
   RegistryPosition own_;
@@ -161,10 +158,10 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
 }  // namespace
 
 void recover_registry(NodeContext& context, const RestoreNow& restore_here,
-                      std::vector<NodeId> lost, std::vector<NodeId> live, bool dry_run,
+                      const RecoveryRequest& request, std::vector<NodeId> live,
                       Callback<void(RegistryRecoveryResult)> done) {
-  std::make_shared<RegistryRecovery>(context, restore_here, std::move(lost), std::move(live),
-                                     dry_run, std::move(done))
+  std::make_shared<RegistryRecovery>(context, restore_here, request, std::move(live),
+                                     std::move(done))
       ->start();
 }
 

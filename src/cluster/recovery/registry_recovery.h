@@ -16,10 +16,10 @@ struct RegistryRecoveryResult {
   NodeId survivor = {};          ///< 0: group 0 has a leader without this.
 };
 
-/// `lost` and `live` ascend. Unless it is a dry run, the view is up to date when `done` gets ok. On
-/// the controller's executor; `context` and `restore_here` must outlive it.
+/// `request.lost` and `live` ascend. Unless it is a dry run, the view is up to date when `done`
+/// gets ok. On the controller's executor; the references must be valid while `done` exists.
 void recover_registry(NodeContext& context, const RestoreNow& restore_here,
-                      std::vector<NodeId> lost, std::vector<NodeId> live, bool dry_run,
+                      const RecoveryRequest& request, std::vector<NodeId> live,
                       Callback<void(RegistryRecoveryResult)> done);
 
 /// "node 2", or "nodes 2, 3".
