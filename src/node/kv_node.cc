@@ -36,7 +36,7 @@ KvNode::KvNode(env::Environment& env, NodeListener& listener, KvNodeOptions opti
       options_(std::move(options)),
       comparer_(comparer_options()),
       watch_feed_(options_.watch_history),
-      ranges_(env, copy_tap_),
+      ranges_(env),
       stores_(etcd::Stores::create(env, options_.stores)),
       node_(env, listener) {
   context_.started = env.clock().now();

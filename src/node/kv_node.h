@@ -24,7 +24,7 @@
 #include "node/node.h"
 #include "service/node_service.h"
 #include "service/watch/watch_feed.h"
-#include "upkeep/copy_tap.h"
+#include "upkeep/feed_tap.h"
 #include "upkeep/range_upkeep.h"
 #include "upkeep/state_comparer.h"
 
@@ -89,7 +89,7 @@ class KvNode {
   Node& node() { return node_; }
   etcd::Stores& stores() const { return *stores_; }
   kv::KvListeners listeners() {
-    return {&ranges_.feed(), &comparer_, &transactions_.tables(), &stores_->machine()};
+    return {&feed_tap_, &comparer_, &transactions_.tables(), &stores_->machine()};
   }
   /// Call it after node().open(). `engine` must report to listeners(). Everything in `options` that
   /// concerns the engine is filled in here.
@@ -128,8 +128,8 @@ class KvNode {
   const env::EventHistory no_events_;
   upkeep::StateComparer comparer_;
   service::WatchFeed watch_feed_;
-  upkeep::CopyTap copy_tap_{comparer_, watch_feed_};
   upkeep::RangeUpkeep ranges_;
+  upkeep::FeedTap feed_tap_{ranges_.meter(), comparer_, watch_feed_};
   mutable keyspace::Transactions transactions_;
   const std::unique_ptr<etcd::Stores> stores_;
   std::unique_ptr<kv::KvEngine> engine_;  ///< After the objects it reports to.

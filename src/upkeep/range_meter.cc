@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/range_groups.h"
+
 namespace multiraft::upkeep {
 
 /// Reservoir sampling (Vitter's algorithm R).

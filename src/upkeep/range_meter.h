@@ -13,7 +13,6 @@
 
 #include "base/mutex.h"
 #include "base/prng.h"
-#include "base/range_groups.h"
 #include "kv/change_feed.h"
 #include "kv/command.h"
 #include "multiraft/types.h"
@@ -76,37 +75,6 @@ class RangeMeter {
   Shard& shard_of(GroupId range) const { return shards_[range.value % kShards]; }
 
   mutable std::array<Shard, kShards> shards_;
-};
-
-/// Counts the changes of ranges on their way from the engine to another feed.
-class MeteredFeed final : public kv::ChangeFeed {
- public:
-  /// Both must outlive this object. Only the changes that `next` wants are counted.
-  MeteredFeed(RangeMeter& meter, kv::ChangeFeed& next) : meter_(meter), next_(next) {}
-
-  bool wants(GroupId group) override { return next_.wants(group); }
-  void committed(GroupId group, kv::Revision after, kv::Revision through,
-                 std::span<const kv::Change> changes) override {
-    if (is_range_group(group)) meter_.count_writes(group, changes);
-    next_.committed(group, after, through, changes);
-  }
-  void replaced(GroupId group, kv::Revision at) override { next_.replaced(group, at); }
-  void divided(GroupId group, kv::Revision after, GroupId child,
-               const kv::RangeDescriptor& born) override {
-    next_.divided(group, after, child, born);
-  }
-  void absorbed(GroupId group, kv::Revision after, GroupId other, const kv::RangeDescriptor& frozen,
-                kv::Revision at) override {
-    next_.absorbed(group, after, other, frozen, at);
-  }
-  void closed(GroupId group) override {
-    if (is_range_group(group)) meter_.forget(group);
-    next_.closed(group);
-  }
-
- private:
-  RangeMeter& meter_;
-  kv::ChangeFeed& next_;
 };
 
 }  // namespace multiraft::upkeep

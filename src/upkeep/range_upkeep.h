@@ -1,6 +1,6 @@
 #pragma once
-// Connects the measuring and splitting of ranges (range_sizer.h) to the engine, the controller and
-// the event log.
+// Connects the measuring and splitting of ranges (range_sizer.h) to the controller and the event
+// log.
 
 #include <cstdint>
 #include <memory>
@@ -28,12 +28,10 @@ struct RangeMetrics {
 /// One per node. Must outlive the engine and the host.
 class RangeUpkeep {
  public:
-  /// Both must outlive this object.
-  RangeUpkeep(env::Environment& env, kv::ChangeFeed& next) : env_(env), feed_(meter_, next) {}
+  /// `env` must outlive this object.
+  explicit RangeUpkeep(env::Environment& env) : env_(env) {}
 
-  /// For the engine. Passes all changes on to `next`.
-  kv::ChangeFeed& feed() { return feed_; }
-  /// For the service, which counts its reads here and asks whether a range is full.
+  /// For the FeedTap, and for the service, which counts its reads and asks whether a range is full.
   RangeMeter& meter() { return meter_; }
   /// `options` gives the node, the limits, the intervals and `thread_busy_ns`; the rest is set
   /// here.
@@ -49,7 +47,6 @@ class RangeUpkeep {
 
   env::Environment& env_;
   RangeMeter meter_;
-  MeteredFeed feed_;
   host::NodeHost* host_ = nullptr;
   cluster::Controller* controller_ = nullptr;
   Counter splits_by_size_;
