@@ -1,6 +1,6 @@
 mr_module(upkeep
   PUBLIC feed_tap.h expiry_sweeper.h range_load.h range_meter.h range_sizer.h split_border.h split_policy.h
-         leader_balancer.h state_comparer.h range_upkeep.h key_span.h
+         leader_balancer.h state_comparer.h range_upkeep.h key_span.h doubted_groups.h
   SOURCES expiry_sweeper.cc range_load.cc range_meter.cc range_sizer.cc split_border.cc
           leader_balancer.cc split_policy.cc state_comparer.cc doubted_groups.cc verdict.cc
           range_upkeep.cc

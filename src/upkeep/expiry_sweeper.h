@@ -1,8 +1,13 @@
 #pragma once
 // Deletes keys that have expired.
 
-#include <memory>
+#include <absl/container/flat_hash_set.h>
 
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "base/lifetime.h"
 #include "env/clock.h"
 #include "env/executor.h"
 #include "host/node_host.h"
@@ -25,8 +30,19 @@ class ExpirySweeper {
   ExpirySweeper& operator=(const ExpirySweeper&) = delete;
 
  private:
-  class Work;
-  std::shared_ptr<Work> work_;
+  void look();
+  void sweep_next();
+  void remove(GroupId group, const std::vector<kv::ExpiredKey>& keys);
+  void done(GroupId group);
+
+  const NodeId node_;
+  host::NodeHost& host_;
+  kv::KvEngine& engine_;
+  const env::Clock& clock_;
+  env::Executor& executor_;
+  std::deque<GroupId> waiting_;
+  absl::flat_hash_set<GroupId> under_way_;
+  std::optional<Lifetime> lifetime_{std::in_place};  ///< Destroyed on the executor.
 };
 
 }  // namespace multiraft::upkeep
