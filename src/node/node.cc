@@ -13,33 +13,28 @@ namespace multiraft::node {
 /// listener.
 class Node::HostReports final : public host::HostListener {
  public:
-  HostReports(NodeListener& listener, cluster::Controller& controller, Gossip& gossip,
-              const ReportExchange& exchange, ElectionCounts& elections, KeyServer serve_keys,
-              ReplicaEvents events)
-      : listener_(listener),
-        controller_(controller),
-        gossip_(gossip),
-        exchange_(exchange),
-        elections_(elections),
-        serve_keys_(std::move(serve_keys)),
-        events_(std::move(events)) {}
+  HostReports(Node& node, NodeOptions& options)
+      : node_(node),
+        controller_(*node.controller_),
+        serve_keys_(std::move(options.serve_keys)),
+        events_(std::move(options.replica_events)) {}
 
   void on_leadership(GroupId group, const raft::SoftState& state, Term term) override {
-    if (state.role == raft::Role::kCandidate) ++elections_.campaigns;
-    if (state.leader != raft::kNoReplica) ++elections_.new_leaders;
-    listener_.on_leadership(group, state, term);
+    if (state.role == raft::Role::kCandidate) ++node_.elections_.campaigns;
+    if (state.leader != raft::kNoReplica) ++node_.elections_.new_leaders;
+    node_.listener_.on_leadership(group, state, term);
     controller_.on_leadership(group, state, term);
-    gossip_.on_leadership(group, state, term);
+    node_.gossip_->on_leadership(group, state, term);
     events_.on_leadership(group, state.leader, term);
   }
   void on_conf_state(GroupId group, const raft::ConfState& state) override {
-    listener_.on_conf_state(group, state);
+    node_.listener_.on_conf_state(group, state);
     controller_.on_conf_state(group, state);
   }
   void on_born(GroupId group, ReplicaId replica) override { controller_.on_born(group, replica); }
   void on_applied(GroupId group, LogIndex applied) override {
     controller_.on_applied(group, applied);
-    if (group == registry::kRegistryGroup) gossip_.on_registry_changed();
+    if (group == registry::kRegistryGroup) node_.gossip_->on_registry_changed();
     events_.on_applied(group);
   }
   void on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId to) override {
@@ -50,20 +45,20 @@ class Node::HostReports final : public host::HostListener {
     if (request.kind == wire::RequestKind::kKeys) {
       serve_keys(std::move(request.payload), std::move(respond));
     } else if (request.payload.view() == nodes::kSelfReportQuery) {
-      exchange_.on_request(from, std::move(respond));
+      node_.report_exchange_->on_request(from, std::move(respond));
     } else if (nodes::gossip::is_exchange(request.payload)) {
-      gossip_.on_request(std::move(request.payload), std::move(respond));
+      node_.gossip_->on_request(std::move(request.payload), std::move(respond));
     } else {
       controller_.on_request(from, std::move(request), std::move(respond));
     }
   }
   void on_node_down(NodeId down) override {
     controller_.on_node_down(down);
-    gossip_.on_node_down(down);
+    node_.gossip_->on_node_down(down);
   }
   void on_boots_changed() override { controller_.on_boots_changed(); }
   void on_state_rollback(const transport::StateRollback& rollback) override {
-    listener_.on_rollback_claimed(rollback);
+    node_.listener_.on_rollback_claimed(rollback);
     controller_.on_state_rollback(rollback);
   }
   void on_address(NodeId node, const env::Address& address) override {
@@ -73,9 +68,11 @@ class Node::HostReports final : public host::HostListener {
     controller_.on_unknown_caller(caller);
   }
   void on_disk_state(host::DiskState state, const std::string& text) override {
-    listener_.on_disk_state(state, text);
+    node_.listener_.on_disk_state(state, text);
   }
-  void log(raft::LogLevel level, std::string_view text) override { listener_.log(level, text); }
+  void log(raft::LogLevel level, std::string_view text) override {
+    node_.listener_.log(level, text);
+  }
   void on_fatal(const Status& status) override { controller_.on_fatal(status); }
 
  private:
@@ -90,11 +87,8 @@ class Node::HostReports final : public host::HostListener {
                 });
   }
 
-  NodeListener& listener_;
+  Node& node_;
   cluster::Controller& controller_;
-  Gossip& gossip_;
-  const ReportExchange& exchange_;
-  ElectionCounts& elections_;
   const KeyServer serve_keys_;
   const ReplicaEvents events_;
 };
@@ -123,14 +117,16 @@ Status Node::start(NodeOptions options) {
                   "it; after one start without it, it can be used again");
   }
   make_gossip(options);
-  start_controller(std::move(options.cluster));
+  // A node that has just joined did not know its cluster before.
+  options.cluster.before_ready = [this] { gossip_->start(*host_, registry_.view()->cluster()); };
+  options.cluster.cluster_clock = &cluster_clock_;
+  controller_ = std::make_unique<cluster::Controller>(*identity_, registry_, env_,
+                                                      std::move(options.cluster), listener_);
   report_exchange_ = std::make_unique<ReportExchange>(
       options.id, registry_, cluster_clock_, reports_,
       [this](raft::LogLevel level, const std::string& text) { listener_.log(level, text); },
       std::move(options.describe));
-  host_reports_ = std::make_unique<HostReports>(
-      listener_, *controller_, *gossip_, *report_exchange_, elections_,
-      std::move(options.serve_keys), std::move(options.replica_events));
+  host_reports_ = std::make_unique<HostReports>(*this, options);
   auto host = host::NodeHost::start(complete(options), env_, *host_reports_);
   if (!host) return host.status();
   host_ = std::move(*host);
@@ -155,14 +151,6 @@ void Node::make_gossip(NodeOptions& options) {
       [this](bool is_warning, const std::string& text) {
         listener_.log(is_warning ? raft::LogLevel::kWarn : raft::LogLevel::kInfo, text);
       });
-}
-
-void Node::start_controller(cluster::ControllerOptions options) {
-  // A node that has just joined did not know its cluster before.
-  options.before_ready = [this] { gossip_->start(*host_, registry_.view()->cluster()); };
-  options.cluster_clock = &cluster_clock_;
-  controller_ = std::make_unique<cluster::Controller>(*identity_, registry_, env_,
-                                                      std::move(options), listener_);
 }
 
 host::HostOptions Node::complete(NodeOptions& options) {

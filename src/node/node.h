@@ -114,7 +114,6 @@ class Node {
  private:
   class HostReports;
 
-  void start_controller(cluster::ControllerOptions options);
   void make_gossip(NodeOptions& options);
   host::HostOptions complete(NodeOptions& options);
 
