@@ -110,10 +110,9 @@ void Controller::ClusterAgent::start() {
   if (facts.phase == state_dir::NodePhase::kRemoved) {
     context_.log(raft::LogLevel::kInfo,
                  "this node was removed from its cluster: its state directory can be deleted");
-    listener_.on_removed();
-    return;
+    return listener_.on_removed();
   }
-  addresses_.start();
+  addresses_.learn(files_.addresses().nodes);
   replicas_.recovered(found_.replicas);
   warn_of_spent_flags();
   const bool separates = facts.phase == state_dir::NodePhase::kSeparating;
@@ -194,8 +193,7 @@ void Controller::ClusterAgent::found_cluster() {
 /// A node that gave up its replicas knows other nodes of its cluster, while -join may name one that
 /// no longer exists.
 std::vector<env::Address> Controller::ClusterAgent::join_targets() const {
-  std::vector<env::Address> targets;
-  for (const env::Address& address : options_.join) targets.push_back(address);
+  std::vector<env::Address> targets = options_.join;
   if (!files_.facts().cluster) return targets;
   for (const state_dir::NodeAddress& node : files_.addresses().nodes) {
     auto address = env::Address::parse(node.raft_address);
@@ -222,8 +220,7 @@ void Controller::ClusterAgent::join() {
 void Controller::ClusterAgent::accepted(const JoinAnswer& answer) {
   if (answer.registry_replica.serial() <= files_.facts().registry_floor) {
     MR_COVERAGE("meta: offer of a former group 0 declined");
-    context_.after(context_.timing.election_ns, [this] { join(); });
-    return;
+    return context_.after(context_.timing.election_ns, [this] { join(); });
   }
   context_.log(raft::LogLevel::kInfo, "joined cluster " + to_string(answer.cluster));
   // Save the floor before the first replica exists. If the process ends in between, the next one

@@ -12,8 +12,6 @@ constexpr int64_t kForgetAfterNs = 60 * env::kSecond;
 
 }  // namespace
 
-void AddressPublisher::start() { learn(files_.addresses().nodes); }
-
 void AddressPublisher::learn(const std::vector<state_dir::NodeAddress>& nodes) {
   for (const state_dir::NodeAddress& node : nodes) set(node.node, node.raft_address, node.uuid);
 }

@@ -18,7 +18,6 @@ class AddressPublisher {
  public:
   AddressPublisher(NodeContext& context, NodeFiles& files) : context_(context), files_(files) {}
 
-  void start();
   /// Adds what another node knows, according to its version of the registry. Never removes
   /// addresses.
   void learn(const std::vector<state_dir::NodeAddress>& nodes);

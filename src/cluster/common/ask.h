@@ -81,8 +81,8 @@ inline std::function<void()> countdown(size_t count, Task done) {
 template <class Answer>
 using Answers = std::vector<std::pair<NodeId, Answer>>;
 
-/// Calls `ask_one` for each node, and `done` when all have answered;
-/// at once if there is none. All callbacks must run on one thread.
+/// Calls `ask_one` for each node, and `done` when all have answered; at once if there is none. All
+/// callbacks must run on one thread.
 template <class Answer>
 void ask_all(const std::vector<NodeId>& nodes,
              absl::FunctionRef<void(NodeId, Callback<void(Answer)>)> ask_one,

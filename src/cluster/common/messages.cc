@@ -1,7 +1,5 @@
 #include "cluster/common/messages.h"
 
-#include <utility>
-
 #include "base/field_codec.h"
 
 namespace multiraft::cluster {

@@ -43,12 +43,12 @@ struct JoinAnswer {
   };
   Kind kind = Kind::kTryAgain;
   std::string text;
-  std::string leader_address;
+  std::string leader_address = {};
   // -- If accepted:
-  ClusterId cluster;
-  ReplicaId registry_replica;  ///< The node's replica of group 0.
+  ClusterId cluster = {};
+  ReplicaId registry_replica = {};  ///< The node's replica of group 0.
   uint32_t serial_floor = 0;
-  std::vector<state_dir::NodeAddress> nodes;
+  std::vector<state_dir::NodeAddress> nodes = {};
   friend bool operator==(const JoinAnswer&, const JoinAnswer&) = default;
 };
 

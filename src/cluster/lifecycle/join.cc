@@ -13,18 +13,10 @@ constexpr int64_t kCallTimeoutNs = 5 * env::kSecond;
 constexpr int kHopsMax = 3;
 constexpr size_t kInProgressMax = 64;
 
-JoinAnswer plain(JoinAnswer::Kind kind, std::string text) {
-  JoinAnswer answer;
-  answer.kind = kind;
-  answer.text = std::move(text);
-  return answer;
-}
 JoinAnswer try_again_later(std::string why) {
-  return plain(JoinAnswer::Kind::kTryAgain, std::move(why));
+  return {JoinAnswer::Kind::kTryAgain, std::move(why)};
 }
-JoinAnswer join_refusal(std::string why) {
-  return plain(JoinAnswer::Kind::kRefused, std::move(why));
-}
+JoinAnswer join_refusal(std::string why) { return {JoinAnswer::Kind::kRefused, std::move(why)}; }
 
 /// True if asking again cannot help. All other errors may pass.
 bool is_final(StatusCode code) {
@@ -132,9 +124,8 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
   if (!context_.leads_registry()) {
     const registry::NodeRecord* leader = view->node(context_.registry_state.leader.node());
     if (!leader) return answer(try_again_later("the leader of group 0 is not known yet"));
-    JoinAnswer redirect = plain(JoinAnswer::Kind::kAskLeader, "another node leads group 0");
-    redirect.leader_address = leader->raft_address;
-    return answer(redirect);
+    return answer(
+        {JoinAnswer::Kind::kAskLeader, "another node leads group 0", leader->raft_address});
   }
   const registry::NodeRecord* registered = view->node(request.node);
   if (registered && registered->uuid != request.uuid) {

@@ -1,7 +1,5 @@
 #include "cluster/lifecycle/return_check.h"
 
-#include <algorithm>
-
 #include "base/coverage.h"
 
 namespace multiraft::cluster {

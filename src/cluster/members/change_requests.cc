@@ -53,12 +53,13 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
   const RequestPtr request = admit(options.wait_ns, std::move(done));
   if (!request) return;
   request->command = std::move(command);
-  const uint64_t now_ms = context_.unix_ms();
+  const auto set_time = [this](auto& each) {
+    if constexpr (requires { each.now_ms; }) each.now_ms = context_.unix_ms();
+  };
+  std::visit(set_time, request->command);
   if (auto* change = std::get_if<registry::ChangeMembers>(&request->command)) {
-    change->now_ms = now_ms;
     if (!options.force) return judge_members(request, *change);
   } else if (auto* removal = std::get_if<registry::RemoveNode>(&request->command)) {
-    removal->now_ms = now_ms;
     call_roll(context_, registered_nodes(*context_.view()), Patience::kElection,
               [this, request, removal, force = options.force](const std::vector<NodeId>& answered) {
                 removal->successors = answered;
@@ -66,16 +67,6 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
                 judge_removal(request, *removal);
               });
     return;
-  } else if (auto* move = std::get_if<registry::PlaceReplicas>(&request->command)) {
-    move->now_ms = now_ms;
-  } else if (auto* merge = std::get_if<registry::MergeRanges>(&request->command)) {
-    merge->now_ms = now_ms;
-  } else if (auto* borders = std::get_if<registry::KeepBorders>(&request->command)) {
-    borders->now_ms = now_ms;
-  } else if (auto* deletion = std::get_if<registry::DeleteGroup>(&request->command)) {
-    deletion->now_ms = now_ms;
-  } else if (auto* drain = std::get_if<registry::DrainNode>(&request->command)) {
-    drain->now_ms = now_ms;
   }
   propose(request);
 }

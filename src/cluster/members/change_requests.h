@@ -33,9 +33,9 @@ struct ChangeResult {
   /// More detail than the status: "would_lose_quorum", "change_in_progress". Static text.
   std::string_view reason = {};
   /// 0: there was nothing to do. With "change_in_progress": the operation that prevents this one.
-  registry::OperationId operation;
+  registry::OperationId operation = {};
   registry::OperationState state = registry::OperationState::kDone;  ///< kRunning: it continues.
-  std::vector<NewGroupResult> groups;  ///< For CreateGroups, in the same order.
+  std::vector<NewGroupResult> groups = {};  ///< For CreateGroups, in the same order.
 };
 
 /// On the controller's executor. `done` must not call this object: it is meant to post the answer.

@@ -67,10 +67,7 @@ placement::Fit fit_after(const MoveReplica& move, const GroupRecord& range,
 }
 
 ChangeResult refusal(StatusCode code, std::string text, std::string_view reason = {}) {
-  ChangeResult result;
-  result.status = Status(code, std::move(text));
-  result.reason = reason;
-  return result;
+  return {Status(code, std::move(text)), reason};
 }
 
 }  // namespace
@@ -139,12 +136,9 @@ std::variant<registry::PlaceReplicas, ChangeResult> check_move(const registry::R
     return refusal(StatusCode::kNoSuchGroup, "there is no range " + to_string(move.group));
   }
   if (const auto* other = view.operations().of_group(OperationKind::kChangeMembers, move.group)) {
-    ChangeResult result =
-        refusal(StatusCode::kConflict,
-                "operation " + to_string(other->id) + " is changing the members of the range",
-                "change_in_progress");
-    result.operation = other->id;
-    return result;
+    const Status busy(StatusCode::kConflict, "operation " + to_string(other->id) +
+                                                 " is changing the members of the range");
+    return ChangeResult{busy, "change_in_progress", other->id};
   }
   const MemberRecord* member = range->member_on(move.from);
   if (!member) {

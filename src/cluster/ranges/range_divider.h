@@ -23,8 +23,6 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <deque>
-#include <memory>
-#include <optional>
 #include <string>
 
 #include "base/counter.h"

@@ -1,7 +1,6 @@
 #include "cluster/ranges/range_keeper.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 #include <vector>
 

@@ -13,7 +13,6 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include <memory>
 #include <string>
 
 #include "cluster/common/merge_meter.h"
