@@ -200,9 +200,9 @@ node::KvNodeOptions kv_node_options(const Options& options) {
   node::KvNodeOptions node;
   node.id = options.id;
   node.watch_history.bytes_per_node = options.keyspace->watch_history_bytes;
-  node.split_limits = {options.keyspace->range_bytes_max,
+  node.sizer.limits = {options.keyspace->range_bytes_max,
                        options.keyspace->range_ops_per_second_max};
-  node.thread_busy_ns = env::thread_busy_ns;
+  node.sizer.thread_busy_ns = env::thread_busy_ns;
   return node;
 }
 

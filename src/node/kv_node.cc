@@ -115,12 +115,8 @@ void KvNode::start_upkeep() {
         host, env_.clock(), options_.balance_interval_ns,
         [this](NodeId node) { return cluster::may_lead(*node_.controller().view(), node); });
   }
-  upkeep::RangeSizerOptions sizer;
+  upkeep::RangeSizerOptions sizer = options_.sizer;
   sizer.node = options_.id;
-  sizer.limits = options_.split_limits;
-  sizer.thread_busy_ns = options_.thread_busy_ns;
-  sizer.interval_ns = options_.measure_interval_ns;
-  sizer.idle_interval_ns = options_.measure_idle_interval_ns;
   ranges_.start(std::move(sizer), host, node_.controller());
   comparer_.start(host, env_.clock());
 }

@@ -50,11 +50,8 @@ struct ProcessFacts {
 struct KvNodeOptions {
   NodeId id;
   service::HistoryLimits watch_history;
-  upkeep::SplitLimits split_limits;
-  std::function<int64_t()> thread_busy_ns;  ///< See upkeep::RangeSizerOptions.
-  /// How often ranges are measured, with and without traffic.
-  int64_t measure_interval_ns = upkeep::RangeSizerOptions().interval_ns;
-  int64_t measure_idle_interval_ns = upkeep::RangeSizerOptions().idle_interval_ns;
+  /// The limits, the intervals and `thread_busy_ns`; the node sets the rest.
+  upkeep::RangeSizerOptions sizer;
   /// How often the leaders of explicit groups are balanced. 0: never.
   int64_t balance_interval_ns = 0;
   int64_t compare_interval_ns = upkeep::StateComparerOptions().interval_ns;

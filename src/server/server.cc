@@ -178,8 +178,8 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   node::KvNodeOptions options;
   options.id = options_.id;
   options.watch_history.bytes_per_node = memory_.watch_history_bytes;
-  options.split_limits = {options_.range_bytes_max, options_.split_ops_per_s};
-  options.thread_busy_ns = env::thread_busy_ns;
+  options.sizer.limits = {options_.range_bytes_max, options_.split_ops_per_s};
+  options.sizer.thread_busy_ns = env::thread_busy_ns;
   options.balance_interval_ns = options_.balance_leaders_s * env::kSecond;
   options.compare_interval_ns = options_.compare_interval_ns;
   options.held_bytes_max = memory_.http_bytes;

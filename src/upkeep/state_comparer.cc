@@ -174,7 +174,7 @@ void StateComparer::finish(Result<std::optional<uint64_t>> hash) {
   // Other errors pass, and say nothing about the state.
   if (hash || hash.status().code() == StatusCode::kCorruption) {
     const uint64_t reported = hash ? **hash : kDamagedState;
-    write(done.group, kv::encode_report({done.index, options_.node, reported}), [](auto) {});
+    write(done.group, kv::encode_report({done.index, options_.node, reported}), [](const auto&) {});
   }
   read_next();
   propose_next();

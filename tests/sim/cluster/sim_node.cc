@@ -71,10 +71,10 @@ void SimNode::post(Callback<void(service::Service&)> task) {
 node::KvNodeOptions SimNode::kv_node_options() const {
   node::KvNodeOptions options;
   options.id = settings_.id;
-  options.split_limits.bytes_max = settings_.range_bytes_max;
+  options.sizer.limits.bytes_max = settings_.range_bytes_max;
   options.router.patience_ns = settings_.request_timeout_ns;  // As in the server.
-  options.measure_interval_ns = 2 * settings_.election_ns;
-  options.measure_idle_interval_ns = 6 * settings_.election_ns;
+  options.sizer.interval_ns = 2 * settings_.election_ns;
+  options.sizer.idle_interval_ns = 6 * settings_.election_ns;
   options.balance_interval_ns = 10 * settings_.election_ns;
   options.stores.on_service = [this](GroupId, grpc::Service* service) {
     if (service == nullptr && watch_.store_ends) watch_.store_ends(settings_.id);
