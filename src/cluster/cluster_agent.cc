@@ -31,14 +31,13 @@ bool forces_registry(env::Environment& env, const state_dir::NodeIdentity& ident
 
 Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
     : options_(owner.options_),
-      listener_(owner.listener_),
       range_stats_(owner.range_stats_),
       found_{host.recovered(), owner.identity_.state_dir(),
              read_plan(owner.env_.file_system(), owner.identity_.state_dir()),
              forces_registry(owner.env_, owner.identity_, options_)},
       context_(host, owner.env_, owner.registry_, owner.identity_.facts().node,
                owner.identity_.facts().uuid, Timing{options_.heartbeat_ns, options_.election_ns},
-               listener_),
+               owner.listener_),
       files_(context_, owner.identity_, owner.serial_floor_),
       addresses_(context_, files_),
       replicas_(context_, files_,
@@ -110,7 +109,7 @@ void Controller::ClusterAgent::start() {
   if (facts.phase == state_dir::NodePhase::kRemoved) {
     context_.log(raft::LogLevel::kInfo,
                  "this node was removed from its cluster: its state directory can be deleted");
-    return listener_.on_removed();
+    return context_.listener.on_removed();
   }
   addresses_.learn(files_.addresses().nodes);
   replicas_.recovered(found_.replicas);
@@ -250,7 +249,7 @@ void Controller::ClusterAgent::enter_registry(const JoinAnswer& answer) {
 }
 
 void Controller::ClusterAgent::registry_replica_created(const Status& status) {
-  if (!status) return listener_.on_fatal(status);
+  if (!status) return context_.listener.on_fatal(status);
   files_.set_phase(state_dir::NodePhase::kMember, [this] { progress_.following = false; });
 }
 
@@ -328,7 +327,7 @@ void Controller::ClusterAgent::called_by_other_cluster(NodeId caller, const std:
 
 void Controller::ClusterAgent::other_cluster(const std::string& why) {
   if (std::exchange(progress_.other_cluster, true)) return;
-  auto report = [this, why] { listener_.on_other_cluster({StatusCode::kConflict, why}); };
+  auto report = [this, why] { context_.listener.on_other_cluster({StatusCode::kConflict, why}); };
   if (context_.registry_replica) return report();
   // No cluster was founded, so the next start may join one.
   files_.change(
@@ -346,7 +345,7 @@ void Controller::ClusterAgent::check_ready() {
   if (!self || self->uuid != context_.uuid || !replicas_.up_to_date()) return;
   progress_.ready = true;
   if (options_.before_ready) options_.before_ready();
-  listener_.on_ready();
+  context_.listener.on_ready();
 }
 
 void Controller::ClusterAgent::removed(MembershipStatus verdict) {
@@ -354,9 +353,9 @@ void Controller::ClusterAgent::removed(MembershipStatus verdict) {
   files_.set_phase(state_dir::NodePhase::kRemoved, [this, verdict] {
     operations_.on_removed();
     changes_.on_removed();
-    if (verdict != MembershipStatus::kReplaced) return listener_.on_removed();
+    if (verdict != MembershipStatus::kReplaced) return context_.listener.on_removed();
     MR_COVERAGE("meta: node learns that it was replaced");
-    listener_.on_replaced(
+    context_.listener.on_replaced(
         {StatusCode::kConflict,
          "another machine has taken over node id " + to_string(context_.self) +
              " with -replace_lost_disk while this node was away. Its state directory is left "

@@ -102,7 +102,6 @@ class Controller::ClusterAgent {
   void answer_registry_query(Respond respond);
 
   const ControllerOptions& options_;
-  ControllerListener& listener_;
   const RangeStatsTable& range_stats_;
   /// What was on the disk at the start.
   struct Found {

@@ -79,7 +79,7 @@ void Controller::ClusterAgent::follow_new_registry() {
     placement_.on_registry();
     context_.destroy_replica(registry::kRegistryGroup, former, [this](const Status& status) {
       if (status) return join();
-      listener_.on_fatal(status);
+      context_.listener.on_fatal(status);
     });
   });
 }

@@ -114,10 +114,7 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
                       respond(StatusCode::kOk, encode(reports));
                     });
   } else if (std::get_if<MembersQuery>(&request)) {
-    Members members;
-    members.version = search_.registry_version();
-    members.self = context_.self;
-    members.nodes = addresses_.all();
+    Members members{search_.registry_version(), context_.self, addresses_.all()};
     members.nodes.push_back({context_.self, options_.raft_address, context_.uuid});
     respond(StatusCode::kOk, encode(members));
   } else {

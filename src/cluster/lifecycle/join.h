@@ -24,6 +24,7 @@ class Joiner {
         accepted_(std::move(accepted)),
         backoff_(100 * env::kMillisecond, env::kSecond) {}
 
+  /// Call it once; further attempts follow by themselves.
   void attempt();
 
  private:

@@ -113,10 +113,6 @@ void ReturnCheck::judge(ReplicaId asked_about, const Answers<Result<MembershipSt
     MR_COVERAGE("meta: a node that returns after a recovery serves nothing");
     return ask_again_soon();
   }
-  catch_up(is_disputed);
-}
-
-void ReturnCheck::catch_up(bool is_disputed) {
   await_registry(round_, context_.now(), is_disputed);
   read_registry(round_);
 }

@@ -43,7 +43,6 @@ class ReturnCheck {
   void ask_silent_node();
   void ask_everybody();
   void judge(ReplicaId asked_about, const Answers<Result<MembershipStatus>>& answers);
-  void catch_up(bool is_disputed);
   void read_registry(uint64_t round);
   void await_registry(uint64_t round, env::MonotonicTime since, bool is_disputed);
   void ask_again_soon();

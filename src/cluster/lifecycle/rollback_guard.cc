@@ -9,7 +9,7 @@
 namespace multiraft::cluster {
 
 void RollbackGuard::on_claim(const transport::StateRollback& rollback) {
-  if (std::exchange(told_, true)) return;
+  if (!why_.is_ok()) return;
   why_ = Status(StatusCode::kStateRollback, rollback.text + " (this is start number " +
                                                 std::to_string(boot_count_) + "; node " +
                                                 to_string(rollback.teller) + " knows of number " +

@@ -39,13 +39,12 @@ class RollbackGuard {
   const AddressPublisher& addresses_;
   const uint64_t boot_count_;
   Backoff backoff_;
-  Status why_;
+  Status why_;  ///< Ok before the first claim.
   std::vector<GroupId> groups_;
   std::vector<NodeId> nodes_;
   size_t group_ = 0;
   size_t asked_ = 0;  ///< Nodes already asked about this group.
   size_t node_ = 0;   ///< Asked next: it knew the leader of the last group.
-  bool told_ = false;
   bool waiting_reported_ = false;
 };
 
