@@ -1,8 +1,8 @@
 #include "node/node.h"
 
+#include <future>
 #include <utility>
 
-#include "base/mutex.h"
 #include "cluster/common/node_files.h"
 #include "cluster/members/leader_fitness.h"
 #include "node/report_exchange.h"
@@ -182,19 +182,11 @@ host::HostOptions Node::complete(NodeOptions& options) {
 void Node::drain() {
   if (!started()) return;
   gossip_->set_draining();
-  struct Waiting {
-    Mutex mutex;
-    Condition changed;
-    bool drained MR_GUARDED_BY(mutex) = false;
-  };
-  auto waiting = std::make_shared<Waiting>();
-  host_->drain(kDrainNs, host_->executor(0), [waiting] {
-    MutexLock lock(waiting->mutex);
-    waiting->drained = true;
-    waiting->changed.notify_one();
-  });
-  MutexLock lock(waiting->mutex);
-  while (!waiting->drained) waiting->changed.wait(waiting->mutex);
+  std::promise<void> drained;
+  const std::future<void> end = drained.get_future();
+  host_->drain(kDrainNs, host_->executor(0),
+               [drained = std::move(drained)]() mutable { drained.set_value(); });
+  end.wait();
 }
 
 void Node::stop() {
