@@ -68,23 +68,23 @@ void Gossip::start(host::NodeHost& host, ClusterId cluster) {
                std::move(done));
     };
     agent_ = std::make_shared<Agent>(std::move(agent), env_, host.transport().nodes(), facts());
-    agent_->executor().post([this, running = agent_.get()] {
-      running_ = running;
-      refresh_facts();
-    });
+    agent_->executor().post([this] { refresh_facts(); });
   }
   on_registry_changed();
 }
 
 /// The agent is not destroyed: the host still delivers answers on the agent's executor.
 void Gossip::stop() {
-  std::shared_ptr<Agent> agent;
   {
     MutexLock lock(mutex_);
     stopped_ = true;
-    agent = agent_;
   }
-  if (agent) agent->stop();
+  if (Agent* running = agent()) running->stop();
+}
+
+Agent* Gossip::agent() const {
+  MutexLock lock(mutex_);
+  return agent_.get();
 }
 
 // -- Events of the node.
@@ -119,30 +119,22 @@ void Gossip::on_registry_changed() {
 }
 
 void Gossip::on_node_down(NodeId node) {
-  MutexLock lock(mutex_);
-  if (agent_) agent_->doubt(node);
+  if (Agent* running = agent()) running->doubt(node);
 }
 
 void Gossip::on_request(SharedBytes payload, Callback<void(StatusCode, SharedBytes)> respond) {
-  std::shared_ptr<Agent> agent;
-  {
-    MutexLock lock(mutex_);
-    agent = agent_;
-  }
-  if (agent) return agent->on_exchange(std::move(payload), std::move(respond));
+  if (Agent* running = agent()) return running->on_exchange(std::move(payload), std::move(respond));
   respond(StatusCode::kUnavailable, SharedBytes::copy_of("this node takes no part in gossip"));
 }
 
 void Gossip::set_draining() {
   draining_.store(true);
-  MutexLock lock(mutex_);
-  if (agent_) agent_->set_facts(facts());
+  if (Agent* running = agent()) running->set_facts(facts());
 }
 
 std::optional<nodes::gossip::AgentStats> Gossip::stats() const {
-  MutexLock lock(mutex_);
-  if (!agent_) return std::nullopt;
-  return agent_->stats();
+  if (const Agent* running = agent()) return running->stats();
+  return std::nullopt;
 }
 
 int64_t Gossip::registry_silence_ns() const {
@@ -177,7 +169,7 @@ void Gossip::follow_registry() {
         listed.push_back(
             {node.id, nodes::gossip::home_of(node.uuid), node.raft_address, node.api_address});
       }
-      running_->set_nodes(std::move(listed));
+      agent()->set_nodes(std::move(listed));
     }
     view_ = view;
   }
@@ -190,12 +182,12 @@ void Gossip::follow_registry() {
       won_.emplace_back(group, term);
     }
   }
-  if (!hints.empty()) running_->announce(std::move(hints));
+  if (!hints.empty()) agent()->announce(std::move(hints));
 }
 
 void Gossip::refresh_facts() {
-  running_->set_facts(facts());
-  running_->executor().run_at(env_.clock().now() + kFactsNs, [this] { refresh_facts(); });
+  agent()->set_facts(facts());
+  agent()->executor().run_at(env_.clock().now() + kFactsNs, [this] { refresh_facts(); });
 }
 
 nodes::NodeFacts Gossip::facts() const {

@@ -75,6 +75,9 @@ class Gossip {
   bool is_leaderless(GroupId group) const;
 
  private:
+  /// Null before start(); afterwards valid for as long as this object exists.
+  nodes::gossip::Agent* agent() const;
+
   // -- On the agent's thread.
   void follow_registry();
   void refresh_facts();
@@ -99,7 +102,6 @@ class Gossip {
   std::atomic<int64_t> registry_lost_ns_;
 
   // -- Used on the agent's thread only.
-  nodes::gossip::Agent* running_ = nullptr;
   host::NodeHost* host_ = nullptr;
   std::shared_ptr<const registry::RegistryView> view_;
 };
