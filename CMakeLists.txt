@@ -40,6 +40,7 @@ include(MultiraftLibrary) # multiraft::multiraft
 if(MULTIRAFT_INSTALL)
   include(MultiraftInstall)
 endif()
+link_libraries(mr_no_debug_info)
 if(MULTIRAFT_TESTS)
   add_subdirectory(tests)
 endif()

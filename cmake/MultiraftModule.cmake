@@ -89,7 +89,7 @@ function(mr_testing name)
   mr_unite(${name} ARG_SOURCES)
   add_library(${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
   target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR}/src)
-  target_link_libraries(${name} PUBLIC ${ARG_DEPS} PRIVATE mr_flags)
+  target_link_libraries(${name} PUBLIC ${ARG_DEPS} PRIVATE mr_flags mr_no_debug_info)
   target_precompile_headers(${name} REUSE_FROM mr_common_headers)
 endfunction()
 

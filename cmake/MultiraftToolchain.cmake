@@ -13,8 +13,10 @@ if(PROJECT_IS_TOP_LEVEL)
   find_program(MULTIRAFT_LLD ld.lld)
 endif()
 if(MULTIRAFT_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # Without these two settings ccache stores nothing that uses a precompiled header.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${MULTIRAFT_CCACHE})
+  # Without the two kinds of sloppiness ccache stores nothing that uses a precompiled header. In
+  # the depend mode it does not run the preprocessor a second time.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_DEPEND=1
+                                  ${MULTIRAFT_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${MULTIRAFT_CCACHE})
 endif()
 if(MULTIRAFT_LLD AND NOT CMAKE_LINKER_TYPE AND NOT CMAKE_EXE_LINKER_FLAGS MATCHES "-fuse-ld=")
@@ -35,6 +37,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   target_compile_options(mr_flags INTERFACE -Wthread-safety -Wno-sign-conversion
                                             "SHELL:-Xclang -fno-pch-timestamp")
 endif()
+
+# For code that does not ship. The preset `dev` has the debug information.
+add_library(mr_no_debug_info INTERFACE)
+target_compile_options(mr_no_debug_info INTERFACE $<$<CONFIG:Release>:-g0>)
 
 if(MULTIRAFT_ASAN OR MULTIRAFT_TSAN)
   set(MR_SANITIZED ON)

@@ -1,5 +1,4 @@
-add_library(mr_gossip_world STATIC world.cc)
-target_include_directories(mr_gossip_world PUBLIC ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(mr_gossip_world PUBLIC mr_nodes PRIVATE mr_flags)
+mr_testing(mr_gossip_world SOURCES world.cc DEPS mr_nodes)
+target_include_directories(mr_gossip_world PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 mr_test(gossip_test SOURCES gossip_test.cc DEPS mr_gossip_world)
 mr_binary(gossip_bench SOURCES gossip_bench.cc DEPS mr_gossip_world mr_env_posix)
