@@ -175,10 +175,6 @@ class NodeHostImpl final : public NodeHost {
 // -- Start and stop.
 
 Status NodeHostImpl::open() {
-  auto count =
-      fixed_worker_count(node_.env.file_system(), node_.options.state_dir, node_.options.workers);
-  if (!count) return count.status();
-  node_.options.workers = *count;
   for (uint32_t i = 0; i < node_.options.workers; ++i) {
     executors_.push_back(node_.env.start_executor("worker-" + std::to_string(i)));
   }
@@ -491,6 +487,10 @@ SharedParts::SharedParts(HostOptions given, env::Environment& environment, HostL
 
 Result<std::unique_ptr<NodeHost>> NodeHost::start(HostOptions options, env::Environment& env,
                                                   HostListener& listener) {
+  // Before any part is sized by it.
+  auto workers = fixed_worker_count(env.file_system(), options.state_dir, options.workers);
+  if (!workers) return workers.status();
+  options.workers = *workers;
   auto host = std::make_unique<NodeHostImpl>(std::move(options), env, listener);
   MR_RETURN_IF_ERROR(host->open());
   return std::unique_ptr<NodeHost>(std::move(host));

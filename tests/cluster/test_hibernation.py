@@ -91,3 +91,13 @@ def test_LeaderThatWasReplacedWhileItHibernated_ServesNothingStale(new_cluster):
         frozen.signal(signal.SIGCONT)
         answer = frozen.ask("GET", f"/v1/groups/1/kv/k?consistency={consistency}")
         assert answer.text() == consistency, answer
+
+
+def test_RestartWithOtherNumbersOfWorkers_GroupsStillHibernate(new_cluster):
+    """The state directory decides, as after a move to a machine with more or fewer cores."""
+    cluster = new_cluster(flags=["-workers=3"]).start(3)
+    for node, workers in zip(cluster, (1, 8, 8)):
+        node.stop()
+        node.start([f"-workers={workers}"])
+    cluster.wait_ready()
+    wait_all_hibernating(cluster)
