@@ -241,7 +241,8 @@ void NodeAdministration::list_operations(OperationId from, size_t limit,
                                          Callback<void(Reply<OperationPage>)> done) {
   refresh_registry([this, from, limit, done = std::move(done)]() mutable {
     OperationPage page;
-    for (const auto& operation : context_.controller->view()->operations().all()) {
+    const auto view = context_.controller->view();
+    for (const auto& operation : view->operations().all()) {
       if (operation->id < from) continue;
       page.more = page.operations.size() == limit;
       if (page.more) break;
@@ -258,7 +259,8 @@ void NodeAdministration::operation(OperationId id, int64_t wait_ns,
       [this, id, done = std::move(done)](const cluster::ChangeResult& result) mutable {
         OperationPage page;
         // Even if this fails, its failure is what the client wants to know.
-        for (const auto& known : context_.controller->view()->operations().all()) {
+        const auto view = context_.controller->view();
+        for (const auto& known : view->operations().all()) {
           if (known->id == id) page.operations.push_back(known);
         }
         if (!page.operations.empty()) return done({std::move(page)});
@@ -401,7 +403,8 @@ void NodeAdministration::rebuild_registry(const Caller& caller, bool dry_run,
 }
 
 Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
-  const auto record = context_.controller->view()->node(keeper);
+  const auto view = context_.controller->view();
+  const registry::NodeRecord* record = view->node(keeper);
   if (keeper == context_.node || !record) {
     return {StatusCode::kConflict,
             "that state of range " + to_string(group) + " is no longer kept: make a new cut"};

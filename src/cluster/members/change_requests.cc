@@ -72,7 +72,8 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
 }
 
 void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMembers& change) {
-  const registry::GroupRecord* group = context_.view()->group(change.group);
+  const auto view = context_.view();
+  const registry::GroupRecord* group = view->group(change.group);
   if (!group) return propose(request);  // The registry knows best.
   std::vector<NodeId> voters = voters_after(*group, change);
   call_roll(context_, voters, Patience::kElection,
@@ -193,7 +194,8 @@ void ChangeRequests::look_for_living(const RequestPtr& request) {
     if (!request->done) return;
     const GroupId group = std::get<registry::DeleteGroup>(request->command).group;
     std::vector<NodeId> nodes;
-    for (const registry::RemainingReplica& replica : context_.view()->remaining()) {
+    const auto view = context_.view();
+    for (const registry::RemainingReplica& replica : view->remaining()) {
       if (replica.group == group) nodes.push_back(replica.replica.node());
     }
     call_roll(context_, nodes, Patience::kHeartbeats,

@@ -76,7 +76,8 @@ void RegistryVoters::tick(uint64_t reign) {
   if (!leads_ || reign != reign_) return;
   context_.replica_status(
       registry::kRegistryGroup, [this](const Result<host::ReplicaStatus>& status) {
-        const registry::GroupRecord* registry = context_.view()->group(registry::kRegistryGroup);
+        const auto view = context_.view();
+        const registry::GroupRecord* registry = view->group(registry::kRegistryGroup);
         if (!leads_ || !status || !registry) return;
         if (choose(*registry, status->raft, {})) reconsider_();
       });
