@@ -247,8 +247,7 @@ std::string parse_member_body(std::string_view text, MemberBody& out) {
 std::string parse_leader_body(std::string_view text, NodeId& node) {
   node = NodeId();
   if (text.empty()) return {};
-  Field fields[] = {{.name = "id", .type = "a node id", .number = &node.value, .required = false},
-                    {.name = "", .type = "", .required = false}};
+  Field fields[] = {{.name = "id", .type = "a node id", .number = &node.value, .required = false}};
   return parse_object_with_id(text, fields);
 }
 

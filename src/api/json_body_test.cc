@@ -138,5 +138,10 @@ TEST(NewGroupBody_TooManyNodes, IsRefusedWithoutKeepingThem) {
   EXPECT_LE(body.nodes.size(), limits::kGroupMembersMax + 1);
 }
 
+TEST(LeaderBody_FieldWithAnEmptyName, IsUnknown) {
+  NodeId node;
+  EXPECT_EQ(parse_leader_body(R"({"":1})", node), R"(the field "" is not known)");
+}
+
 }  // namespace
 }  // namespace multiraft::api

@@ -24,11 +24,9 @@ class TransactionParser {
     for (const auto& field : document.get_object()) {
       if (field.key() == (is_batch ? "ops" : "then")) {
         each(field, [this](const json::object& o) { take_operation(o, out_.transaction.then); });
-      } else if (is_batch) {
-        unknown(field.key());
-      } else if (field.key() == "compare") {
+      } else if (!is_batch && field.key() == "compare") {
         each(field, [this](const json::object& o) { take_compare(o); });
-      } else if (field.key() == "else") {
+      } else if (!is_batch && field.key() == "else") {
         each(field,
              [this](const json::object& o) { take_operation(o, out_.transaction.otherwise); });
       } else {

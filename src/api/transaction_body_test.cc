@@ -81,5 +81,11 @@ TEST(TransactionBody, Mistakes_AreNamed) {
   }
 }
 
+TEST(BatchBody_UnknownFieldAfterTheOperations, BlamesTheBody) {
+  TransactionBody body;
+  EXPECT_EQ(parse_batch_body(R"({"ops":[{"get":{"key":"a"}}],"else":[]})", body),
+            R"(the body has the unknown field "else")");
+}
+
 }  // namespace
 }  // namespace multiraft::api
