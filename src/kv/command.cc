@@ -352,22 +352,39 @@ SharedBytes with_time(std::string_view command, WallTime time) {
 }
 
 bool grows(std::string_view payload) {
-  const CommandKind kind = kind_of(payload);
-  if (kind == CommandKind::kStore) return payload.size() > 4 && payload[4] != 0;
-  if (kind == CommandKind::kStep) {
-    // Whatever releases locks must be accepted, or a full range would stay locked.
-    const std::optional<Step> step = decode_step(payload);
-    return step && step->takes_locks() && puts_something(step->part);
+  switch (kind_of(payload)) {
+    case CommandKind::kPut:
+    case CommandKind::kLoad:
+      return true;
+    case CommandKind::kStore:
+      return payload.size() > 4 && payload[4] != 0;
+    case CommandKind::kStep: {
+      // Whatever releases locks must be accepted, or a full range would stay locked.
+      const std::optional<Step> step = decode_step(payload);
+      return step && step->takes_locks() && puts_something(step->part);
+    }
+    case CommandKind::kTransaction: {
+      CommandView command;
+      // It is asked before the leader appends the time.
+      const SharedBytes timed =
+          takes_time(payload) ? with_time(payload, WallTime(1)) : SharedBytes();
+      const ResultCode code = decode_command(timed.empty() ? payload : timed.view(), command);
+      return code == ResultCode::kApplied && puts_something(command.transaction);
+    }
+    case CommandKind::kDelete:
+    case CommandKind::kDeleteRange:
+    case CommandKind::kExpire:
+    case CommandKind::kCheckpoint:
+    case CommandKind::kReport:
+    case CommandKind::kClaim:
+    case CommandKind::kSplit:
+    case CommandKind::kFreeze:
+    case CommandKind::kAbsorb:
+    case CommandKind::kCancelMerge:
+    case CommandKind::kThaw:
+      break;
   }
-  if (kind == CommandKind::kTransaction) {
-    CommandView command;
-    // It is asked before the leader appends the time.
-    const SharedBytes timed = takes_time(payload) ? with_time(payload, WallTime(1)) : SharedBytes();
-    return decode_command(timed.empty() ? payload : timed.view(), command) ==
-               ResultCode::kApplied &&
-           puts_something(command.transaction);
-  }
-  return kind == CommandKind::kPut || kind == CommandKind::kLoad;
+  return false;
 }
 
 Status check_known(std::string_view payload) {

@@ -44,24 +44,44 @@ struct Wanted {
 /// Calls `want` for each key whose row the command needs.
 template <class Want>
 void for_each_key(const CommandView& command, const Want& want) {
-  const CommandKind kind = command.kind;
-  const WriteOptions& options = command.options;
-  const bool put_reads =
-      options.ttl_seconds > 0 || options.condition.kind != Condition::Kind::kNone;
-  if (kind == CommandKind::kDelete || (kind == CommandKind::kPut && put_reads)) {
-    want(command.key);
-  } else if (kind == CommandKind::kTransaction || kind == CommandKind::kStep) {
-    for (const Compare& compare : command.transaction.compares) want(compare.key);
-    for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
-      for (const Operation& operation : *branch) {
-        if (operation.kind != Operation::Kind::kPut || operation.ttl_seconds > 0)
-          want(operation.key);
+  switch (command.kind) {
+    case CommandKind::kPut:
+      if (command.options.ttl_seconds > 0 ||
+          command.options.condition.kind != Condition::Kind::kNone) {
+        want(command.key);
       }
-    }
-  } else if (kind == CommandKind::kExpire) {
-    for (const ExpiringKey& expiring : command.expiring) want(expiring.key);
-  } else if (kind == CommandKind::kLoad) {
-    for (const LoadedRow& row : command.load.rows) want(row.key);
+      return;
+    case CommandKind::kDelete:
+      want(command.key);
+      return;
+    case CommandKind::kTransaction:
+    case CommandKind::kStep:
+      for (const Compare& compare : command.transaction.compares) want(compare.key);
+      for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
+        for (const Operation& operation : *branch) {
+          if (operation.kind != Operation::Kind::kPut || operation.ttl_seconds > 0) {
+            want(operation.key);
+          }
+        }
+      }
+      return;
+    case CommandKind::kExpire:
+      for (const ExpiringKey& expiring : command.expiring) want(expiring.key);
+      return;
+    case CommandKind::kLoad:
+      for (const LoadedRow& row : command.load.rows) want(row.key);
+      return;
+    case CommandKind::kDeleteRange:
+    case CommandKind::kCheckpoint:
+    case CommandKind::kReport:
+    case CommandKind::kClaim:
+    case CommandKind::kSplit:
+    case CommandKind::kFreeze:
+    case CommandKind::kAbsorb:
+    case CommandKind::kCancelMerge:
+    case CommandKind::kThaw:
+    case CommandKind::kStore:
+      return;
   }
 }
 
