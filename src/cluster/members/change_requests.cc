@@ -95,12 +95,12 @@ void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNo
 
 void ChangeRequests::propose(const RequestPtr& request) {
   if (!request->done) return;  // Answered, as the node stops.
-  context_.after(kProposalNs, [this, request] {
+  unless_answered_in(kProposalNs, request, [this](const RequestPtr& late) {
     // After group 0 has answered, the request waits for an operation or for leaders of new groups.
-    if (!request->done || request->operation || !request->result.groups.empty()) return;
-    refuse(request, Status(StatusCode::kUnknownOutcome,
-                           "group 0 did not answer in time; GET /v1/operations shows whether the "
-                           "change has begun"));
+    if (late->operation || !late->result.groups.empty()) return;
+    refuse(late, Status(StatusCode::kUnknownOutcome,
+                        "group 0 did not answer in time; GET /v1/operations shows whether the "
+                        "change has begun"));
   });
   context_.propose(request->command, [this, request](const Outcome& outcome) {
     if (request->done) answered(request, outcome);
@@ -124,7 +124,7 @@ void ChangeRequests::answered(const RequestPtr& request, const Outcome& outcome)
   look(request, *context_.view());
   if (!request->done) return;
   const int64_t left_ns = std::max<int64_t>(request->deadline - context_.now(), 0);
-  context_.after(left_ns, [this, request] { finish(request); });
+  unless_answered_in(left_ns, request, [this](const RequestPtr& late) { finish(late); });
   if (std::holds_alternative<registry::DeleteGroup>(request->command)) look_for_living(request);
 }
 
@@ -225,6 +225,14 @@ void ChangeRequests::refuse(const RequestPtr& request, Status status, std::strin
   request->result.status = std::move(status);
   request->result.reason = reason;
   finish(request);
+}
+
+/// The timer must not keep the request, whose command can have megabytes, after its answer.
+void ChangeRequests::unless_answered_in(int64_t delay_ns, const RequestPtr& request,
+                                        Callback<void(const RequestPtr&)> then) {
+  context_.after(delay_ns, [weak = std::weak_ptr(request), then = std::move(then)]() mutable {
+    if (const RequestPtr late = weak.lock(); late && late->done) then(late);
+  });
 }
 
 void ChangeRequests::finish(const RequestPtr& request) {

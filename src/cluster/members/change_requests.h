@@ -72,6 +72,8 @@ class ChangeRequests {
   void judge_members(const RequestPtr& request, registry::ChangeMembers& change);
   void judge_removal(const RequestPtr& request, registry::RemoveNode& removal);
   void propose(const RequestPtr& request);
+  void unless_answered_in(int64_t delay_ns, const RequestPtr& request,
+                          Callback<void(const RequestPtr&)> then);
   void answered(const RequestPtr& request, const Outcome& outcome);
   void await_leaders(const RequestPtr& request, size_t next);
   void look(const RequestPtr& request, const registry::RegistryView& view);
