@@ -122,7 +122,10 @@ Page Session::get_page(std::string target, std::string_view field, std::string_v
   if (!answer) return {answer.exit};
   json::value page = answer.json();
   json::array* items = find_list(page, field);
-  if (items == nullptr) return {fail(Exit::kFailure, "the answer is not " + std::string(what))};
+  const json::value* next = find_field(page, "next_page_token");
+  if (items == nullptr || (next != nullptr && !next->is_string())) {
+    return {fail(Exit::kFailure, "the answer is not " + std::string(what))};
+  }
   const std::string token = client::percent_encode(text_in(page, "next_page_token"));
   return {Exit::kOk, std::move(*items), token.empty() ? "" : "&page_token=" + token};
 }
