@@ -33,7 +33,7 @@ void pass_signal_on(int signal) {
     const int64_t now_ms = boot_time_ms();
     if (now_ms >= deadline_ms) break;
     if (poll(&waiting, 1, kLookMs) <= 0) continue;
-    is_connected = read(pipe, &deadline_ms, sizeof deadline_ms) == sizeof deadline_ms;
+    is_connected = ::read(pipe, &deadline_ms, sizeof deadline_ms) == sizeof deadline_ms;
   }
   const int64_t end_ms = std::min(deadline_ms, boot_time_ms()) + grace_ms;
   if (boot_time_ms() < end_ms) kill(0, SIGTERM);
@@ -110,7 +110,7 @@ Guard::~Guard() {
 
 void Guard::set_deadline(int64_t deadline_ms) const {
   // If this fails, the guard has ended or keeps an earlier deadline.
-  [[maybe_unused]] const ssize_t written = write(pipe_, &deadline_ms, sizeof deadline_ms);
+  [[maybe_unused]] const ssize_t written = ::write(pipe_, &deadline_ms, sizeof deadline_ms);
 }
 
 int Guard::wait() const {

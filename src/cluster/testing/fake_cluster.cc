@@ -15,11 +15,11 @@ constexpr int64_t kBeatNs = 10 * env::kMillisecond;
 constexpr int64_t kElectionNs = 200 * env::kMillisecond;
 constexpr int64_t kVoterPatienceNs = 10 * env::kSecond;
 
-bool is_voter(const raft::ConfState& conf, ReplicaId id) {
+bool votes_in(const raft::ConfState& conf, ReplicaId id) {
   return contains(conf.voters, id) || contains(conf.voters_outgoing, id);
 }
 bool is_member(const raft::ConfState& conf, ReplicaId id) {
-  return is_voter(conf, id) || contains(conf.learners, id);
+  return votes_in(conf, id) || contains(conf.learners, id);
 }
 std::vector<uint64_t> nodes_of(const std::vector<ReplicaId>& ids) {
   std::vector<uint64_t> nodes;
@@ -233,7 +233,7 @@ bool FakeCluster::has_quorum(GroupId id, const FakeGroup& group) {
 
 void FakeCluster::keep_leader(GroupId id, FakeGroup& group) {
   if (group.leader) {
-    if (!reachable(group.leader, id) || !is_voter(group.conf, group.leader) ||
+    if (!reachable(group.leader, id) || !votes_in(group.conf, group.leader) ||
         !has_quorum(id, group)) {
       lose_leader(id, group);
     }
