@@ -18,7 +18,7 @@ constexpr int64_t kVoterPatienceNs = 10 * env::kSecond;
 bool votes_in(const raft::ConfState& conf, ReplicaId id) {
   return contains(conf.voters, id) || contains(conf.voters_outgoing, id);
 }
-bool is_member(const raft::ConfState& conf, ReplicaId id) {
+bool belongs_to(const raft::ConfState& conf, ReplicaId id) {
   return votes_in(conf, id) || contains(conf.learners, id);
 }
 std::vector<uint64_t> nodes_of(const std::vector<ReplicaId>& ids) {
@@ -283,7 +283,7 @@ void FakeCluster::announce(GroupId id, const FakeGroup& group) {
     const ReplicaId replica = stored->second.replica;
     raft::SoftState state;
     const bool hears = node.connected && (node.receives || replica == group.leader);
-    if (is_member(group.conf, replica) && hears) state.leader = group.leader;
+    if (belongs_to(group.conf, replica) && hears) state.leader = group.leader;
     if (state.leader == replica && replica) state.role = raft::Role::kLeader;
     post_to(node, 0, [&node = node, id, state, term = group.term] {
       node.controller->on_leadership(id, state, term);
@@ -296,7 +296,7 @@ void FakeCluster::deliver(GroupId id, FakeGroup& group) {
     const auto stored = node.log.find(id);
     if (stored == node.log.end() || !reachable(stored->second.replica, id)) continue;
     const bool follows = node.receives || stored->second.replica == group.leader;
-    if (follows && is_member(group.conf, stored->second.replica)) {
+    if (follows && belongs_to(group.conf, stored->second.replica)) {
       deliver_to(id, group, node, stored->second);
     }
   }
