@@ -185,14 +185,14 @@ def test_Log_OfLargeValues_StaysSmall(new_cluster):
     """64 KiB a value: a number of entries alone would keep 700 MiB."""
     cluster = new_cluster(flags=FLAGS + ["-workers=1"]).start(2)
     leader = cluster.leader()
-    put_large(leader, "steady", 200)
-    before = max(log_bytes_on_disk(node) for node in cluster)
-    put_large(leader, "steady", 400)
+    put_large(leader, "steady", 2000)  # Ten segments.
+
+    def is_small(node):
+        status = group_status(node)
+        kept = int(status["last_index"]) - int(status["first_index"]) + 1
+        # A write buffer of the engine lies in up to three segments, and two may be made in advance.
+        return kept < 400 and log_bytes_on_disk(node) <= 5 * 13 * 1024 * 1024
+
+    # The log is cut after the engine has flushed, which a busy disk delays.
     for node in cluster:
-        # What is on its way into a table file is kept, too: the write buffers of the engine.
-        assert log_bytes_on_disk(node) <= before + 3 * 9 * 1024 * 1024, (node.id, before)
-    status = group_status(leader)
-    kept = int(status["last_index"]) - int(status["first_index"]) + 1
-    print(f"{kept} entries kept, {before >> 20} MiB of files, then "
-          f"{[log_bytes_on_disk(node) >> 20 for node in cluster]}")
-    assert kept < 400
+        eventually(lambda node=node: is_small(node), f"the log of node {node.id} is cut")
