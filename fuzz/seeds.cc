@@ -30,6 +30,7 @@
 #include "kv/rocks/tombstone_spans.h"
 #include "kv/stored_value.h"
 #include "kv/txn/step.h"
+#include "kv/txn/txn_rows.h"
 #include "log/testing/simulated_log.h"
 #include "mvcc/command.h"
 #include "mvcc/rows.h"
@@ -228,6 +229,12 @@ void kv_state_seeds() {
   put("kv/corpus/table", "execution", execution);
   put("kv/corpus/table", "idempotency_row", kv::idempotency_row("key", "token"));
   put("kv/corpus/table", "outcome", answer.data.view());
+  const kv::Holder holder{{"h", kv::Revision(2)}, {NodeId(3), 4}, kv::WallTime(5)};
+  const kv::Effect written{kv::Effect::Kind::kPut, kv::WallTime(6), "v"};
+  const kv::Effect deleted{kv::Effect::Kind::kDelete, kv::WallTime(7)};
+  const kv::Decision decision{true, {{"a", "c", kv::Revision(6)}}};
+  put("kv/corpus/table", "lock", kv::encode_lock_row({holder, {written, deleted}}));
+  put("kv/corpus/table", "record", kv::encode_record_row({holder, decision}));
 
   kv::SnapshotEncoder encoder(position);
   std::string snapshot;

@@ -12,6 +12,7 @@
 #include "kv/rocks/rocks_keys.h"
 #include "kv/rocks/tombstone_spans.h"
 #include "kv/stored_value.h"
+#include "kv/txn/txn_rows.h"
 
 using namespace multiraft;
 
@@ -29,6 +30,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (const auto token = kv::token_of_row(bytes)) {
     MR_ASSERT(!token->empty() && bytes.ends_with(*token));
+  }
+  if (const auto lock = kv::decode_lock_row(bytes)) {
+    MR_ASSERT(kv::encode_lock_row(*lock) == bytes);
+  }
+  if (const auto record = kv::decode_record_row(bytes)) {
+    MR_ASSERT(kv::encode_record_row(*record) == bytes);
   }
   (void)kv::decode_expiry_row(bytes);
   if (const auto spans = kv::decode_tombstones(bytes)) {

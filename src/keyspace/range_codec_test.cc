@@ -64,6 +64,13 @@ TEST(RangeCodec, Replies_HaveTheDocumentedBytes) {
       SharedBytes::copy_of("v"), kv::Revision(7), kv::WallTime(8), 9, {}};
   EXPECT_EQ(hex_of(encode_reply(reply_with(read))),
             "00" + head + "0107000000000000000800000000000000090000000000000076");
+  const kv::ScanPage page{{{"b", SharedBytes::copy_of("v"), kv::Revision(7), kv::WallTime(8)}},
+                          1,
+                          kv::Revision(9),
+                          "c"};
+  EXPECT_EQ(hex_of(encode_reply(reply_with(service::ScanAnswer{page, nullptr}))),
+            "00" + head + "01000000000000000900000000000000010100000063" +
+                "0100000062070000000000000008000000000000000100000076");
   const service::Error error{StatusCode::kUnavailable, "x", {{NodeId(6), ":1"}}, {}, NodeId(6)};
   EXPECT_EQ(hex_of(encode_reply(reply_with(error))),
             "05" + head + "0000000001000000780600000000000000010000000600000000000000020000003a31");

@@ -41,4 +41,4 @@ mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc
   DEPS mr_kv_testing)
 
-mr_test(kv_txn_test SOURCES txn/steps_test.cc DEPS mr_kv_testing)
+mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc DEPS mr_kv_testing)

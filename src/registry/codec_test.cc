@@ -1,8 +1,10 @@
 #include "registry/codec.h"
 
+#include <absl/strings/escaping.h>
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
+#include "base/range_groups.h"
 #include "registry/command.h"
 #include "registry/testing/commands.h"
 
@@ -430,6 +432,41 @@ TEST(RegistrySnapshot, BytesOfOperations_AreTheDocumentedOnes) {
             "00000000"
             // Placement: not paused, no rules.
             "0000000000");
+}
+
+TEST(RegistrySnapshot, BytesOfVersion5WithARange_AreTheDocumentedOnes) {
+  const std::string documented =
+      "050000004d000000000000000300000003000000"
+      "02000000000000000000000000000000"
+      "000000000100000002000000"
+      // The node, which is draining and has a host for stores.
+      "01000000000000000100000000000000010000000000000001"
+      "0000000003000000613a3101000000620100000003000000"
+      "030100000068"
+      // Group 0.
+      "000000000000000001000000010000000100000005"
+      "0100000001000000010000000000"
+      // A range whose member differs, and which was not compared since the upgrade.
+      "000000000000004001000000020000000100000015"
+      "0100000002000000010000000109"
+      // Its version and borders, no reservation, and the time until which it is sticky.
+      "06000000000000000100000061010000006d"
+      "000000000000000000000000000000000700000000000000"
+      // No rests of groups, operations, pause, rules or users.
+      "0000000000000000000000000000000000";
+  auto view = RegistryReader::read(absl::HexStringToBytes(documented));
+  ASSERT_TRUE(view) << view.status().to_string();
+  EXPECT_TRUE(view->node(NodeId(1))->draining);
+  EXPECT_EQ(view->node(NodeId(1))->etcd_host, "h");
+  const GroupRecord* range = view->group(kFirstRangeGroup);
+  ASSERT_NE(range, nullptr);
+  EXPECT_TRUE(range->members.front().differs);
+  EXPECT_EQ(range->range,
+            (RangeRecord{.start = "a", .end = "m", .version = 6, .sticky_until_ms = 7}));
+  RegistryWriter writer(std::make_shared<const RegistryView>(std::move(*view)));
+  std::string bytes;
+  writer.next(1000, bytes);
+  EXPECT_EQ(hex(bytes), documented);
 }
 
 TEST(RegistrySnapshot, RestoredState_ComesBackEqual) {
