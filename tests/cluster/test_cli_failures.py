@@ -137,6 +137,12 @@ def test_FailedRead_IsNeverInDoubt(command):
         assert "may have been applied" not in done.stderr
 
 
+@pytest.mark.parametrize("token", [7, None, ["next"]])
+def test_Page_WhoseTokenIsNoText_DoesNotPassForTheLast(token):
+    done, _ = run("scan", answer(200, items=[], next_page_token=token))
+    assert done.returncode == FAILURE and "not a page of keys" in done.stderr, done
+
+
 def test_Switch_WithAValue_IsObeyedOrRefused():
     for value in ("false", "0", "no", "", "perhaps"):
         done, requests = run(f"group delete 7 --yes={value}")

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <malloc.h>
 
 #include "cluster/testing/fake_cluster.h"
 
@@ -78,6 +79,20 @@ TEST_F(ChangeRequestsTest, NewGroupWithoutALeader_IsAwaitedAsLongAsTheCallerWant
   ASSERT_EQ(result.groups.size(), 1u);
   EXPECT_FALSE(result.groups[0].has_leader);
   EXPECT_GE(cluster_.scheduler().clock().now() - asked, 30 * env::kSecond);
+}
+
+TEST_F(ChangeRequestsTest, AnsweredRequest_FreesItsCommandBeforeItsTimeIsOver) {
+  cluster_of(4);
+  const auto heap_bytes = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  constexpr size_t kLargeBytes = size_t{64} << 20;
+  const size_t before = heap_bytes();
+  ChangeMembers command = give(7, 4, Place::kLearner);
+  // Spare capacity moves with the command, and no copy or log entry has it.
+  command.members.reserve(kLargeBytes / sizeof(MemberPlace));
+  if (heap_bytes() < before + kLargeBytes / 2) GTEST_SKIP() << "another allocator is in use";
+  const ChangeResult result = cluster_.change(1, std::move(command), kPatient);
+  ASSERT_EQ(result.state, OperationState::kDone) << result.status.to_string();
+  EXPECT_LT(heap_bytes(), before + kLargeBytes / 2);
 }
 
 TEST_F(ChangeRequestsTest, DeletedGroup_IsGoneEverywhereAndItsNumberIsFree) {
