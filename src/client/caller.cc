@@ -87,6 +87,8 @@ void Caller::call(Request request, BodySink sink, Done done) {
   deadline_ = env_.clock().now() + times_.call_ns;
   is_repeatable_ = changes_nothing(request_) || is_applied_once(request_);
   doubt_.clear();
+  deferral_.reset();
+  endpoints_left_ = 0;
   backoff_.reset();
   begin_round();
 }
@@ -139,6 +141,7 @@ void Caller::ask(const env::Address& address) {
 }
 
 void Caller::send() {
+  sent_at_ = env_.clock().now();
   BodySink sink;
   if (sink_) sink = [this](std::string_view bytes) { return sink_(bytes); };
   connection_->exchange(request_, std::move(sink), {attempt_ns(), times_.silence_ns},
@@ -159,10 +162,7 @@ void Caller::on_answer(Result<Response> response) {
     return on_no_answer(describe_refusal(*response));
   }
   if (request_.retry && (is_read || is_not_applied(*response))) {
-    if (asks_for_later(status)) {
-      const int64_t pause = retry_after_ns(*response);
-      return ask_again_later(pause, std::move(response));
-    }
+    if (asks_for_later(status)) return on_deferral(std::move(*response));
     if (status == 421 || (is_read && status >= 500)) {
       refusal_ = std::move(*response);
       return ask_next(connected_to_, describe_refusal(*refusal_));
@@ -205,6 +205,8 @@ void Caller::ask_next(const env::Address& failed, std::string why) {
   prefer_next();
   if (time_left() <= 0 || ++asked_in_round_ >= endpoints_.size()) {
     if (refusal_) return finish(std::move(*refusal_));
+    // The deadline has cut off this attempt, and the one before it has named the cause.
+    if (deferral_ && doubt_.empty() && time_left() <= 0) return finish(std::move(*deferral_));
     return finish(std::move(none));
   }
   redirected_ = false;
@@ -212,7 +214,23 @@ void Caller::ask_next(const env::Address& failed, std::string why) {
   ask(endpoints_[preferred_]);
 }
 
-void Caller::prefer_next() { preferred_ = (preferred_ + 1) % endpoints_.size(); }
+void Caller::prefer_next() {
+  preferred_ = (preferred_ + 1) % endpoints_.size();
+  ++endpoints_left_;
+}
+
+/// A node waits seconds for a leader before it refuses. If the deadline cut off the next attempt of
+/// a write, "not applied" would become "unknown". Only an endpoint not asked yet is worth that
+/// risk.
+void Caller::on_deferral(Response response) {
+  const int64_t pause = retry_after_ns(response);
+  const bool may_be_cut_off = pause + (env_.clock().now() - sent_at_) >= time_left();
+  if (may_be_cut_off && !changes_nothing(request_) && endpoints_left_ + 1 >= endpoints_.size()) {
+    return finish(std::move(response));
+  }
+  deferral_ = response;
+  ask_again_later(pause, std::move(response));
+}
 
 /// Tries again after a pause, when there may be a leader. `otherwise`: the result at a timeout.
 void Caller::ask_again_later(int64_t pause_min_ns, Result<Response> otherwise) {

@@ -55,6 +55,7 @@ class Caller {
   void follow_redirect(Response response);
   void ask_next(const env::Address& failed, std::string why);
   void prefer_next();
+  void on_deferral(Response response);
   void ask_again_later(int64_t pause_min_ns, Result<Response> otherwise);
   void finish(Result<Response> result);
 
@@ -77,7 +78,10 @@ class Caller {
   env::MonotonicTime deadline_;
   bool is_repeatable_ = false;
   std::string doubt_;  ///< Not empty once an attempt of a write may have been applied: why.
-  std::optional<Response> refusal_;  ///< Of this round; the result if no endpoint does better.
+  std::optional<Response> refusal_;   ///< Of this round; the result if no endpoint does better.
+  std::optional<Response> deferral_;  ///< The last answer that has asked to try again later.
+  env::MonotonicTime sent_at_;        ///< Of the last attempt.
+  size_t endpoints_left_ = 0;         ///< Number of endpoints that were given up in this call.
   uint32_t redirects_ = 0;
   bool redirected_ = false;    ///< The server being asked is none of endpoints_.
   size_t asked_in_round_ = 0;  ///< Number of endpoints that have failed.

@@ -53,6 +53,7 @@ class ScriptedServer {
 
   std::vector<std::string> requests;
   size_t connections = 0;
+  int64_t delay_ns = 0;  ///< Before each answer.
 
  private:
   struct Peer {
@@ -71,8 +72,9 @@ class ScriptedServer {
       }
       Peer& from = streams_[id];
       from.received.append(from.buffer.data(), *n);
-      if (is_whole(from.received)) return reply(id);
-      read(id);
+      if (!is_whole(from.received)) return read(id);
+      if (delay_ns == 0) return reply(id);
+      executor_->run_at(env_.clock().now() + delay_ns, [this, id] { reply(id); });
     });
   }
 
@@ -249,6 +251,25 @@ TEST_F(CallerTest, NeverAppliedInTime_LastAnswerIsReturned) {
   ASSERT_TRUE(response);
   EXPECT_EQ(response->status, 503);
   EXPECT_EQ(problem_code(*response), "why");
+}
+
+TEST_F(CallerTest, SlowRefusalsUntilTheDeadline_NameTheirCause) {
+  serve("a", {problem(503)}).delay_ns = 6 * env::kSecond;
+  connect_to({"a"});
+  for (const Request& request : {put(), put_once(), get()}) {
+    const auto response = call(request);
+    ASSERT_TRUE(response) << response.status().to_string();
+    EXPECT_EQ(problem_code(*response), "why");
+  }
+}
+
+TEST_F(CallerTest, SlowRefusal_LeavesTheRestOfTheTimeToAnotherEndpoint) {
+  serve("a", {problem(503)}).delay_ns = 10 * env::kSecond;
+  serve("b", {answer(200)});
+  connect_to({"a", "b"});
+  const auto response = call(put());
+  ASSERT_TRUE(response) << response.status().to_string();
+  EXPECT_EQ(response->status, 200);
 }
 
 TEST_F(CallerTest, Redirect_IsFollowedWithMethodAndBody) {
