@@ -20,7 +20,9 @@ class TransactionParser {
   explicit TransactionParser(TransactionBody& out) : out_(out) {}
 
   std::string run(const json::value& document, bool is_batch) {
-    if (!document.is_object()) return "the body is not a JSON object";
+    const std::string form = is_batch ? R"(: send {"ops":[...]})"
+                                      : R"(: send {"compare":[...],"then":[...],"else":[...]})";
+    if (!document.is_object()) return "the body is not a JSON object" + form;
     for (const auto& field : document.get_object()) {
       if (field.key() == (is_batch ? "ops" : "then")) {
         each(field, [this](const json::object& o) { take_operation(o, out_.transaction.then); });
@@ -30,12 +32,11 @@ class TransactionParser {
         each(field,
              [this](const json::object& o) { take_operation(o, out_.transaction.otherwise); });
       } else {
-        where_.clear();
-        unknown(field.key());
+        return "the body has the unknown field " + quoted_name(field.key()) + form;
       }
       if (!wrong_.empty()) break;
     }
-    if (is_batch && !document.get_object().contains("ops")) fail("has no \"ops\"");
+    if (is_batch && !document.get_object().contains("ops")) fail("has no \"ops\"" + form);
     return std::move(wrong_);
   }
 

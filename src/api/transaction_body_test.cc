@@ -84,7 +84,7 @@ TEST(TransactionBody, Mistakes_AreNamed) {
 TEST(BatchBody_UnknownFieldAfterTheOperations, BlamesTheBody) {
   TransactionBody body;
   EXPECT_EQ(parse_batch_body(R"({"ops":[{"get":{"key":"a"}}],"else":[]})", body),
-            R"(the body has the unknown field "else")");
+            R"(the body has the unknown field "else": send {"ops":[...]})");
 }
 
 }  // namespace

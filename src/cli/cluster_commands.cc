@@ -17,6 +17,7 @@ const std::vector<Column> kNodeColumns = {
     {"API", "api_address"}, {"RAFT", "raft_address"},
     {"VERSION", "version"}, {"GROUPS", "groups"},
     {"LEADS", "leaders"},   {"FREE", "disk.free_bytes"},
+    {"RANGES", "ranges"},
 };
 
 Exit run_cluster_status(Session& session, const Arguments&) {

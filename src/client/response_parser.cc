@@ -73,7 +73,8 @@ Status ResponseParser::feed(std::string_view bytes) {
     const size_t used = impl_->put({unparsed_.data(), unparsed_.size()}, error);
     unparsed_.erase(0, used);
     if (error && error != http::error::need_more) {
-      return {StatusCode::kCorruption, "the answer is not valid HTTP: " + error.message()};
+      return {StatusCode::kCorruption, "the answer is not valid HTTP: " + error.message() +
+                                           " (is this the -api port of a node?)"};
     }
     if (impl_->is_done() && impl_->is_interim()) {
       impl_ = std::make_unique<Impl>(answers_head_, events_);

@@ -151,7 +151,8 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
   static service::Error too_large() {
     return {StatusCode::kTooLarge,
-            "the answers of the batch are too large: ask for fewer values at a time"};
+            "the answers of the batch, or those of one of its ranges, are too large: ask for fewer "
+            "values at a time"};
   }
 
   void fail(const Part& part, const service::Error& error) {

@@ -14,7 +14,8 @@ namespace multiraft::rest {
 namespace {
 
 constexpr std::string_view kUnknownPath =
-    "there is no such path; data is at /{group}/{key}, with a number for the group";
+    "there is no such path; data is at /v1/kv/{key}, and at /{group}/{key} with a number for the "
+    "group";
 constexpr std::string_view kUnknownV1Path =
     "there is no such path below /v1; groups and ranges are named by their numbers, and GET "
     "/openapi.json lists all paths";

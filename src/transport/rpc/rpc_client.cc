@@ -64,7 +64,10 @@ bool RpcClient::on_frame(const wire::FrameHeader& header, SharedBytes payload) {
   return false;
 }
 
-void RpcClient::on_end(const Status& status) { fail(status); }
+void RpcClient::on_end(const Status& status) {
+  if (status.code() != StatusCode::kCorruption) return fail(status);
+  fail({status.code(), status.message() + " (is this the -raft address of a node?)"});
+}
 
 void RpcClient::fail(const Status& why) {
   // If the request may have been sent, its outcome is unknown.
