@@ -17,12 +17,20 @@ constexpr size_t kWholeTextBytesMax = 6 * limits::kMiB;
 /// A multiple of three, so that base64 pads only the last slice.
 constexpr size_t kTextSliceBytes = 48 * limits::kKiB;
 
+bool has_space(MemoryBudget& budget, size_t bytes) {
+  if (!budget.take(bytes)) return false;
+  budget.give_back(bytes);
+  return true;
+}
+
 }  // namespace
 
 std::optional<http::BodyPiece> make_charged_text(const std::shared_ptr<MemoryBudget>& budget,
                                                  WriteText write) {
   TextWriter first;
+  first.budget_ = budget.get();
   write(first);
+  if (first.is_refused_) return std::nullopt;
   const size_t size = first.passed_bytes_ + first.text_.size();
   http::BodyPiece piece;
   if (size >= kChargedBytesMin) {
@@ -52,6 +60,9 @@ void TextWriter::append_bytes(std::string_view name, std::string_view bytes) {
     api::append_bytes(text_, name, bytes);
   } else if (!target_.empty()) {
     append_in_slices(name, bytes);
+  } else if (is_refused_ || !has_space(*budget_, passed_bytes_ + text_.size() + bytes.size())) {
+    // Measuring reads every byte. Hundreds of watches that wait for memory would stall the worker.
+    is_refused_ = true;
   } else if (const size_t size = api::bytes_text_size(name, bytes);
              is_whole() && text_.size() + size <= kWholeTextBytesMax) {
     text_.reserve(text_.size() + size + limits::kKiB);

@@ -43,6 +43,8 @@ class TextWriter {
   /// Empties `text_` into the target. Without one its bytes are only counted.
   void pass_on();
 
+  MemoryBudget* budget_ = nullptr;  ///< Set in the first pass.
+  bool is_refused_ = false;         ///< The budget has no space even for a part of the text.
   std::string text_;
   size_t passed_bytes_ = 0;
   SharedBytes target_;  ///< Empty in the first pass.
