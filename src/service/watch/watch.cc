@@ -132,13 +132,13 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
     return State::kLagging;
   }
   after_ = std::max(after_, end.applied);
-  if (closed) return State::kGone;
   if (after_ <= end.applied) batch.reached = after_;
-  if (std::exchange(progress_due_, false)) {
+  // The history of a replica that replaces this one may begin after the last sign of life.
+  if (std::exchange(progress_due_, false) || closed) {
     batch.progress = true;
     if (batch.reached) batch.through = after_;
   }
-  return State::kOpen;
+  return closed ? State::kGone : State::kOpen;
 }
 
 }  // namespace multiraft::service

@@ -172,7 +172,7 @@ TEST_F(WatchTest, ReplicaThatGoes_EndsWatches_AfterTheLastChange) {
   next(*all);
   write({{"a", "1"}});
   feed_.closed(kGroup);
-  EXPECT_THAT(next(*all), ElementsAre("1 a=1", "gone"));
+  EXPECT_THAT(next(*all), ElementsAre("1 a=1", "progress 1", "gone"));
 }
 
 TEST_F(WatchTest, WatchThatEndsWhileOthersAreWoken_IsNotCalled) {
