@@ -36,19 +36,15 @@ bool is_refusal(StatusCode code) {
 
 /// Counts the values that another node has sent. False if there is no memory for them.
 bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& answer) {
-  const auto take = [&](size_t bytes, std::shared_ptr<const MemoryCharge>& charge) {
+  const auto take = [&](std::shared_ptr<const MemoryCharge>& charge) {
+    const size_t bytes = value_bytes(answer);
     if (bytes < kChargedBytesMin) return true;
     charge = MemoryCharge::take(budget, bytes);
     return charge != nullptr;
   };
-  if (auto* read = std::get_if<service::ReadAnswer>(&answer)) {
-    return take(read->value ? read->value->size() : 0, read->charge);
-  }
+  if (auto* read = std::get_if<service::ReadAnswer>(&answer)) return take(read->charge);
   auto* scanned = std::get_if<service::ScanAnswer>(&answer);
-  if (scanned == nullptr) return true;
-  size_t bytes = 0;
-  for (const kv::KvItem& item : scanned->page.items) bytes += item.key.size() + item.value.size();
-  return take(bytes, scanned->charge);
+  return scanned == nullptr || take(scanned->charge);
 }
 
 /// Like RemoteRanges::execute(), on the connection that also carries Raft's messages. The other end

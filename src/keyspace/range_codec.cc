@@ -192,6 +192,18 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   return request;
 }
 
+size_t value_bytes(const RangeAnswer& answer) {
+  size_t bytes = 0;
+  if (const auto* read = std::get_if<service::ReadAnswer>(&answer)) {
+    if (read->value) bytes = read->value->size();
+  } else if (const auto* scanned = std::get_if<service::ScanAnswer>(&answer)) {
+    for (const kv::KvItem& item : scanned->page.items) bytes += item.key.size() + item.value.size();
+  } else if (const auto* written = std::get_if<service::WriteAnswer>(&answer)) {
+    for (const kv::OperationResult& result : written->outcome.results) bytes += result.value.size();
+  }
+  return bytes;
+}
+
 SharedBytes encode_reply(const RangeReply& reply) {
   std::string head;
   head.reserve(kUsualHeadBytes);

@@ -11,6 +11,8 @@ SharedBytes encode_request(const RangeRequest& request);
 /// kInvalidArgument unless it is a request that a client could have made.
 Result<RangeRequest> decode_request(const SharedBytes& bytes);
 
+/// The size of the users' data in an answer, which is most of a large reply.
+size_t value_bytes(const RangeAnswer& answer);
 SharedBytes encode_reply(const RangeReply& reply);
 /// `kind` is that of the request. Values share the buffer of `bytes`. kUnknownOutcome if the reply
 /// is malformed, since the request may have been executed.

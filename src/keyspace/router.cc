@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "keyspace/answer_pacer.h"
 #include "keyspace/range_caller.h"
 #include "keyspace/range_codec.h"
 #include "keyspace/txn/questions.h"
@@ -13,11 +14,20 @@
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
+namespace {
+
+Status no_room_for_answer() {
+  return {StatusCode::kUnknownOutcome,
+          "too many bytes of answers are waiting to be sent: try again after a moment"};
+}
+
+}  // namespace
 
 Router::Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
                std::shared_ptr<MemoryBudget> budget, const RouterOptions& options)
     : context_{service, peers, executor, clock, std::move(budget)},
       ranges_(std::make_unique<RangeCaller>(context_, options)),
+      pacer_(std::make_unique<AnswerPacer>(context_)),
       watches_(std::make_unique<Watches>(context_, options.random)) {}
 
 Router::~Router() = default;
@@ -49,18 +59,41 @@ void Router::start_sweeper(Task on_look) {
   sweeper_ = std::make_unique<Sweeper>(*ranges_, std::move(on_look));
 }
 
-void Router::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {
+void Router::serve(NodeId from, const SharedBytes& request,
+                   Callback<void(Result<SharedBytes>)> done) {
   if (request.view().starts_with(static_cast<char>(kPollOperation))) {
-    return watches_->serve(request, std::move(done));
+    return watches_->serve(from, request, std::move(done));
   }
   if (Transactions* shared = ranges_->options.transactions; shared && is_question(request)) {
     return done(answer_question(*shared, wall_time_of(clock()), request));
   }
   Result<RangeRequest> decoded = decode_request(request);
   if (!decoded) return done(decoded.status());
-  ranges_->call(
-      Caller{.forwarded = true}, std::move(*decoded), RangeCaller::Repeat::kNothing,
-      [done = std::move(done)](const RangeReply& reply) mutable { done(encode_reply(reply)); });
+  ranges_->call(Caller{.forwarded = true}, std::move(*decoded), RangeCaller::Repeat::kNothing,
+                [this, from, done = std::move(done)](RangeReply reply) mutable {
+                  answer(from, std::move(reply), std::move(done));
+                });
+}
+
+void Router::answer(NodeId to, RangeReply reply, Callback<void(Result<SharedBytes>)> done) {
+  const size_t bytes = reply.is_ok() ? value_bytes(reply.value()) : 0;
+  if (bytes < AnswerPacer::kPacedBytesMin) return done(encode_reply(reply));
+  // The values of reads and scans are counted already.
+  std::shared_ptr<const MemoryCharge> charge;
+  if (std::holds_alternative<service::WriteAnswer>(reply.value())) {
+    charge = MemoryCharge::take(budget(), bytes);
+    if (!charge) return done(no_room_for_answer());
+  }
+  pacer_->pace(to, bytes,
+               [reply = std::move(reply), charge, done = std::move(done)](bool may_send) mutable {
+                 if (!may_send) {
+                   done(no_room_for_answer());
+                   return SharedBytes();
+                 }
+                 SharedBytes encoded = encode_reply(reply);
+                 done(encoded);
+                 return encoded;
+               });
 }
 
 void Router::set_fallback(RemoteRanges* fallback) {
@@ -71,6 +104,7 @@ void Router::set_fallback(RemoteRanges* fallback) {
 void Router::stop() {
   if (sweeper_) sweeper_->stop();
   ranges_->stop();
+  pacer_->stop();
   watches_->stop();
 }
 

@@ -41,6 +41,7 @@ struct RangeCut;
 
 namespace multiraft::keyspace {
 
+class AnswerPacer;
 class RangeCaller;
 class Sweeper;
 class Transactions;
@@ -154,7 +155,7 @@ class Router {
   // -- For the node.
 
   /// Answers what the router of another node has sent with Peers::ask().
-  void serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
+  void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
   /// The way to other nodes below kKeysOnWireVersion. Without one such requests get kUnsupported.
   /// It must live until it is replaced; null is allowed.
   void set_fallback(RemoteRanges* fallback);
@@ -176,9 +177,11 @@ class Router {
 
  private:
   bool can_coordinate() const;
+  void answer(NodeId to, RangeReply reply, Callback<void(Result<SharedBytes>)> done);
 
   const RouterContext context_;
   const std::unique_ptr<RangeCaller> ranges_;
+  const std::unique_ptr<AnswerPacer> pacer_;
   const std::unique_ptr<Watches> watches_;
   std::unique_ptr<Sweeper> sweeper_;
 };

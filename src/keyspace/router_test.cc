@@ -14,6 +14,8 @@
 
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
+#include "keyspace/answer_pacer.h"
+#include "keyspace/range_codec.h"
 #include "rest/testing/fake_service.h"
 
 namespace multiraft::keyspace {
@@ -44,15 +46,16 @@ class RouterTest : public ::testing::Test {
     void ask(NodeId node, SharedBytes request, int64_t,
              Callback<void(Result<SharedBytes>)> done) override {
       test.asked_.push_back(node.value);
-      test.executor_->post([&to = test.node(node.value), request,
-                            done = std::move(done)]() mutable {
-        if (to.link == Link::kRefuses) return done(Status(StatusCode::kUnavailable, "refused"));
-        if (to.link == Link::kHangs) return;
-        to.router.serve(request, [&to, done = std::move(done)](Result<SharedBytes> reply) mutable {
-          if (to.link == Link::kWorks) return done(std::move(reply));
-          done(Status(StatusCode::kUnknownOutcome, "broke"));
-        });
-      });
+      test.executor_->post(
+          [&to = test.node(node.value), request, done = std::move(done)]() mutable {
+            if (to.link == Link::kRefuses) return done(Status(StatusCode::kUnavailable, "refused"));
+            if (to.link == Link::kHangs) return;
+            to.router.serve(NodeId(1), request,
+                            [&to, done = std::move(done)](Result<SharedBytes> reply) mutable {
+                              if (to.link == Link::kWorks) return done(std::move(reply));
+                              done(Status(StatusCode::kUnknownOutcome, "broke"));
+                            });
+          });
     }
 
     RouterTest& test;
@@ -346,6 +349,28 @@ TEST_F(RouterTest, Batch_HasOneLimitForAllItsValues) {
   EXPECT_EQ(count_of(answer, StatusCode::kTooLarge), 17U);
   EXPECT_LT(asked_.size(), keys.size());
   EXPECT_EQ(node(1).budget->used(), 3 * kValueBytes);
+}
+
+TEST_F(RouterTest, LargeAnswers_WaitForEarlierOnesToTheSameNode_UnlessItIsSilent) {
+  add_range(kRange, "", "", {2});
+  ASSERT_TRUE(put("k", std::string(AnswerPacer::kBytesPerNodeMax / 2, 'v')).is_ok());
+  std::map<uint64_t, std::vector<Result<SharedBytes>>> unsent;  // By node.
+  const auto read_from = [&](uint64_t id) {
+    node(2).router.serve(
+        NodeId(id), encode_request({.kind = RangeRequest::Kind::kRead, .key = "k"}),
+        [&unsent, id](Result<SharedBytes> reply) { unsent[id].push_back(std::move(reply)); });
+    env_.advance(100 * env::kMillisecond);
+  };
+  for (int i = 0; i < 5; ++i) read_from(3);
+  EXPECT_EQ(unsent[3].size(), 2U);
+  unsent[3].clear();
+  read_from(4);
+  EXPECT_EQ(unsent[3].size(), 2U);
+  EXPECT_EQ(unsent[4].size(), 1U);
+  silent_.insert(3);
+  env_.advance(100 * env::kMillisecond);
+  ASSERT_EQ(unsent[3].size(), 3U);
+  EXPECT_EQ(unsent[3].back().status().code(), StatusCode::kUnknownOutcome);
 }
 
 TEST_F(RouterTest, Split_IsAnsweredWhenTheIndexHereHasIt) {

@@ -117,7 +117,8 @@ class KvNode {
   void start_upkeep();
   void stop_upkeep();
   void start_services();
-  void serve_keys(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
+  void serve_keys(NodeId from, const SharedBytes& request,
+                  Callback<void(Result<SharedBytes>)> done);
   void destroy_host();
 
   env::Environment& env_;

@@ -8,7 +8,9 @@ import os
 import socket
 
 import pytest
+from events import Events
 from harness import STEADY, eventually
+from test_ranges import nodes_of, wait_range
 
 MEMORY_MIB = 512
 ZEROS = bytes(8 << 20)  # JSON spells each with six characters.
@@ -114,3 +116,28 @@ def test_ManyLargeUploadsAtOnce_AreWrittenOrRefused(node):
     with concurrent.futures.ThreadPoolExecutor(40) as pool:
         assert set(pool.map(upload, range(48))) <= {204, 429, 504}
     assert node.ask("PUT", "/v1/kv/last", value, again=(429, 504)).status == 204
+
+
+def test_LargestValue_ReachesManyWatchesThroughAnotherNode(new_cluster):
+    cluster = new_cluster(flags=[*STEADY, f"-memory_mb={MEMORY_MIB}"]).start(4)
+    members = nodes_of(wait_range(cluster))
+    assert cluster[1].ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    outside = next(each for each in cluster if each.id not in members)
+    count, size = 100, len(ZEROS)
+
+    def read(events):
+        for line in events.response:
+            assert not line.startswith(b"event: lagging")
+            if line.startswith(b'data: {"key"'):
+                return len(line)
+
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(count) as pool:
+        watches = [
+            stack.enter_context(Events(outside, "?key=k", group=None, timeout=120))
+            for _ in range(count)
+        ]
+        lengths = pool.map(read, watches)
+        assert cluster[members[0]].ask("PUT", "/v1/kv/k", b"x" * size).status == 204
+        assert all(length > size for length in lengths)
+    for each in cluster:
+        assert peak_mib(each) < 1.25 * MEMORY_MIB, each.id

@@ -60,7 +60,7 @@ class FaultyRanges {
     }
     void ask(NodeId, SharedBytes request, int64_t,
              Callback<void(Result<SharedBytes>)> done) override {
-      world_.coordinator.router.serve(request, std::move(done));
+      world_.coordinator.router.serve(id_, request, std::move(done));
     }
 
     // -- Not used by transactions.

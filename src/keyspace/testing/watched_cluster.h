@@ -63,6 +63,7 @@ class WatchedCluster {
       auto waiting = std::make_shared<decltype(done)>(std::move(done));
       const auto answer = [this, waiting](Result<SharedBytes> bytes) {
         if (bytes) longest_answer = std::max(longest_answer, bytes->size());
+        if (bytes && bytes->size() > limits::kMiB) ++large_answers;
         if (*waiting) std::exchange(*waiting, nullptr)(std::move(bytes));
       };
       cluster_.executor->run_at(cluster_.env.clock().now() + timeout_ns, [answer] {
@@ -71,10 +72,19 @@ class WatchedCluster {
       cluster_.executor->post([this, other, request = std::move(request), answer] {
         if (cluster_.frozen.contains(other.value)) return;
         cluster_[other.value].watches.serve(
-            request, [this, other, answer](Result<SharedBytes> bytes) {
+            NodeId(id_), request, [this, other, answer](Result<SharedBytes> bytes) {
               if (cluster_.frozen.contains(other.value)) return;
               if (cluster_.loses_answer()) bytes = Status(StatusCode::kUnknownOutcome, "lost");
-              cluster_.executor->post([answer, bytes = std::move(bytes)] { answer(bytes); });
+              const size_t size = bytes ? bytes->size() : 0;
+              cluster_.in_transit += size;
+              cluster_.in_transit_max = std::max(cluster_.in_transit_max, cluster_.in_transit);
+              Task arrive = [this, size, answer, bytes = std::move(bytes)] {
+                cluster_.in_transit -= size;
+                answer(bytes ? SharedBytes::copy_of(*bytes) : bytes);
+              };
+              const auto delay_ns = cluster_.ns_per_byte * static_cast<int64_t>(size);
+              if (delay_ns == 0) return cluster_.executor->post(std::move(arrive));
+              cluster_.executor->run_at(cluster_.env.clock().now() + delay_ns, std::move(arrive));
             });
       });
     }
@@ -119,6 +129,7 @@ class WatchedCluster {
     Watches watches{{*this, *this, *cluster_.executor, cluster_.env.clock(), budget}, id_ << 32U};
     size_t polls = 0;  ///< Sent by this node.
     size_t longest_answer = 0;
+    size_t large_answers = 0;  ///< Of more than 1 MiB.
   };
 
   /// Four nodes, and one range on the first three.
@@ -164,6 +175,11 @@ class WatchedCluster {
     ++left.keys.version;
     commit(left, kv::Revision(std::max(left.revision, right.revision).value + 1), {});
   }
+  /// Applies an entry that changes no key, as a change of members does.
+  void skip_revision(const std::string& key) {
+    Range& range = range_of(key);
+    commit(range, kv::Revision(range.revision.value + 1), {});
+  }
   /// The new replica has no history.
   void move(const std::string& key, uint64_t from, uint64_t to) {
     Range& range = range_of(key);
@@ -179,6 +195,9 @@ class WatchedCluster {
   uint32_t version = kKeysOnWireVersion;
   std::set<uint64_t> frozen;  ///< They answer nothing.
   std::set<uint64_t> silent;  ///< The others have noticed that.
+  int64_t ns_per_byte = 0;    ///< How long answers travel.
+  size_t in_transit = 0;      ///< Bytes of all answers that do.
+  size_t in_transit_max = 0;
   std::function<bool()> loses_answer = [] { return false; };
 
  private:

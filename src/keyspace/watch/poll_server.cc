@@ -8,11 +8,21 @@
 #include "keyspace/watch/poll_messages.h"
 
 namespace multiraft::keyspace {
+namespace {
+
+Status session_has_ended() {
+  return {StatusCode::kUnavailable, "the session of the watch has ended"};
+}
+
+}  // namespace
 
 class PollServer::Session {
  public:
-  Session(const WatchHub& hub, std::shared_ptr<const MemoryCharge> charge, Task expire)
+  Session(const WatchHub& hub, AnswerPacer& pacer, NodeId node,
+          std::shared_ptr<const MemoryCharge> charge, Task expire)
       : hub_(hub),
+        pacer_(pacer),
+        node_(node),
         charge_(std::move(charge)),
         expire_(std::move(expire)),
         parts_(hub, Caller{.forwarded = true}, [this] { look_soon(); }) {}
@@ -23,11 +33,12 @@ class PollServer::Session {
   bool is_next(const Poll& poll) const { return poll.sequence == sequence_ + 1; }
 
   void take(Poll poll, Done done) {
-    if (waiting_) answer({});
+    if (waiting_) answer(encode_news({}));
+    unconfirmed_ = {};
     sequence_ = poll.sequence;
     bytes_max_ = poll.bytes_max;
     waiting_ = std::move(done);
-    set_timer(kWaitNs, [this] { answer({}); });
+    set_timer(kWaitNs, [this] { answer(encode_news({})); });
     for (const PartId id : poll.removed) parts_.remove(id);
     for (PartRequest& part : poll.added) parts_.add(std::move(part));
     look_soon();
@@ -35,15 +46,12 @@ class PollServer::Session {
 
   /// The other node continues on members that may have restarted, and lack older history.
   void report_positions() {
-    if (!waiting_) return;
-    News news;
     parts_.report_positions();
-    parts_.next(bytes_max_, news);
-    if (!news.parts.empty()) std::exchange(waiting_, nullptr)(encode_news(news.parts));
+    look();
   }
 
   void end() {
-    if (waiting_) waiting_(Status(StatusCode::kUnavailable, "the session of the watch has ended"));
+    if (waiting_) waiting_(session_has_ended());
   }
 
  private:
@@ -52,45 +60,88 @@ class PollServer::Session {
     if (!waiting_ || std::exchange(will_look_, true)) return;
     hub_.executor.post(if_alive(lifetime_, [this] {
       will_look_ = false;
-      News news;
-      if (waiting_) parts_.next(bytes_max_, news);
-      if (!news.parts.empty()) answer(news);
+      look();
     }));
   }
 
-  void answer(const News& news) {
+  void look() {
+    if (!waiting_ || is_paced_) return;
+    if (news_.parts.empty()) parts_.next(bytes_max_, news_);
+    if (news_.parts.empty()) return;
+    size_t bytes = 0;
+    for (const PartNews& part : news_.parts) {
+      for (const kv::Change& change : part.changes)
+        bytes += change.key.size() + change.value.size();
+    }
+    is_paced_ = true;
+    pacer_.pace(node_, bytes, [this, watch = lifetime_.watch()](bool may_send) {
+      return watch.ended() ? SharedBytes() : send_news(may_send);
+    });
+  }
+
+  SharedBytes send_news(bool may_send) {
+    is_paced_ = false;
+    // The poll has been answered without them meanwhile. They are kept for the next one.
+    if (!waiting_) return {};
+    if (!may_send) {
+      answer(session_has_ended());
+      return {};
+    }
+    SharedBytes encoded = encode_news(std::exchange(news_, {}).parts);
+    answer(encoded);
+    if (encoded.size() >= AnswerPacer::kPacedBytesMin) {
+      unconfirmed_ = encoded;
+      set_timer(kReceiptNs, [this] {
+        unconfirmed_ = {};
+        expire_later();
+      });
+    }
+    return encoded;
+  }
+
+  void answer(Result<SharedBytes> result) {
+    expire_later();
+    std::exchange(waiting_, nullptr)(std::move(result));
+  }
+
+  void expire_later() {
     set_timer(kIdleNs, [this] { std::exchange(expire_, nullptr)(); });
-    std::exchange(waiting_, nullptr)(encode_news(news.parts));
   }
 
   void set_timer(int64_t ns, Task task) {
+    if (hub_.is_stopped) return;
     if (timer_ != 0) hub_.executor.cancel(timer_);
     timer_ = hub_.after(ns, if_alive(lifetime_, std::move(task)));
   }
 
   const WatchHub& hub_;
+  AnswerPacer& pacer_;
+  const NodeId node_;  ///< The one that polls.
   const std::shared_ptr<const MemoryCharge> charge_;
   Task expire_;  ///< Destroys the session.
   LocalParts parts_;
   uint64_t sequence_ = 0;
   size_t bytes_max_ = 0;
   Done waiting_;
+  News news_;                ///< Read from the parts, and not sent yet.
+  bool is_paced_ = false;    ///< They wait for the pacer.
+  SharedBytes unconfirmed_;  ///< The pacer counts the last answer while it is here.
   bool will_look_ = false;
   env::TimerId timer_ = 0;
   Lifetime lifetime_;
 };
 
-PollServer::PollServer(const WatchHub& hub) : hub_(hub) {}
+PollServer::PollServer(const WatchHub& hub) : hub_(hub), pacer_(hub) {}
 PollServer::~PollServer() = default;
 
-void PollServer::serve(const SharedBytes& request, Done done) {
+void PollServer::serve(NodeId from, const SharedBytes& request, Done done) {
   std::optional<Poll> poll = decode_poll(request.view());
   if (!poll) return done(Status(StatusCode::kInvalidArgument, "the poll of a watch is malformed"));
   const uint64_t id = poll->session;
   if (poll->sequence == 1 && !sessions_.contains(id) && !hub_.is_stopped) {
     auto charge = hub_.charge_part(0);
     if (!charge) return done(Status(StatusCode::kOverloaded, "there is no memory for a watch"));
-    sessions_[id] = std::make_unique<Session>(hub_, std::move(charge), [this, id] {
+    sessions_[id] = std::make_unique<Session>(hub_, pacer_, from, std::move(charge), [this, id] {
       MR_COVERAGE("watch: session expires");
       sessions_.erase(id);
     });
@@ -101,10 +152,11 @@ void PollServer::serve(const SharedBytes& request, Done done) {
       return found->second->take(std::move(*poll), std::move(done));
     sessions_.extract(found).mapped()->end();
   }
-  done(Status(StatusCode::kUnavailable, "the session of the watch has ended"));
+  done(session_has_ended());
 }
 
 void PollServer::stop() {
+  pacer_.stop();  // First, so that the last answers set no timer.
   for (const auto& [id, session] : std::exchange(sessions_, {})) {
     session->report_positions();
     session->end();

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "base/task.h"
+#include "keyspace/answer_pacer.h"
 #include "keyspace/watch/watch_hub.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
@@ -24,12 +25,15 @@ class PollServer {
   /// A session ends if no poll follows an answer within this time, in which the slowest client
   /// reads a megabyte.
   static constexpr int64_t kIdleNs = 120 * env::kSecond;
+  /// A large answer counts as on its way until the next poll, because a busy node reads answers
+  /// faster than it handles them. But at most for this time: the client may be slow.
+  static constexpr int64_t kReceiptNs = 250 * env::kMillisecond;
 
   explicit PollServer(const WatchHub& hub);
   ~PollServer();
 
   /// Every error ends the session.
-  void serve(const SharedBytes& request, Done done);
+  void serve(NodeId from, const SharedBytes& request, Done done);
   /// Ends all sessions.
   void stop();
 
@@ -37,6 +41,7 @@ class PollServer {
   class Session;
 
   const WatchHub& hub_;
+  AnswerPacer pacer_;  ///< Not the router's: reads must not wait behind the news of all watches.
   std::map<uint64_t, std::unique_ptr<Session>> sessions_;
 };
 

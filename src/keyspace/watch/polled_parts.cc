@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/coverage.h"
 #include "base/limits.h"
 #include "keyspace/watch/poll_messages.h"
 #include "keyspace/watch/poll_server.h"
@@ -16,11 +15,6 @@ constexpr int64_t kPollTimeoutNs = PollServer::kWaitNs + 10 * env::kSecond;
 constexpr uint32_t kPollBytes = 256 * limits::kKiB;
 /// Even with the longest borders a poll fits into a message.
 constexpr size_t kAddedPerPollMax = 1'024;
-
-struct HeldAnswer {
-  SharedBytes bytes;
-  std::shared_ptr<const MemoryCharge> charge;
-};
 
 }  // namespace
 
@@ -62,17 +56,10 @@ void PolledParts::poll(size_t bytes_max) {
 
 bool PolledParts::keep(uint64_t sequence, Result<SharedBytes> answer) {
   if (!answer) return false;
-  const auto held = std::make_shared<HeldAnswer>(HeldAnswer{std::move(*answer), nullptr});
-  if (held->bytes.size() >= kChargedBytesMin) {
-    held->charge = MemoryCharge::take(hub_.budget, held->bytes.size());
-    if (!held->charge) {
-      MR_COVERAGE("watch: no memory for the changes of another node");
-      return false;
-    }
-  }
-  std::optional<std::vector<PartNews>> parts = decode_news(held->bytes.view());
-  if (parts) answers_[sequence] = {std::move(*parts), {held}};
-  return parts.has_value();
+  std::optional<News> news = hub_.answers.hold(std::move(*answer), hub_.budget);
+  if (!news) return false;
+  answers_[sequence] = std::move(*news);
+  return true;
 }
 
 }  // namespace multiraft::keyspace

@@ -17,7 +17,7 @@ namespace multiraft::keyspace {
 /// its parts again at their positions.
 class PolledParts final : public PartSource {
  public:
-  PolledParts(const WatchHub& hub, NodeId node, uint64_t session, Task wake)
+  PolledParts(WatchHub& hub, NodeId node, uint64_t session, Task wake)
       : hub_(hub), node_(node), session_(session), wake_(std::move(wake)) {}
   ~PolledParts() override;
 
@@ -30,7 +30,7 @@ class PolledParts final : public PartSource {
   /// False if the answer cannot be used.
   bool keep(uint64_t sequence, Result<SharedBytes> answer);
 
-  const WatchHub& hub_;
+  WatchHub& hub_;
   const NodeId node_;
   const uint64_t session_;
   Task wake_;

@@ -73,8 +73,9 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
   hub_->opening[number] = std::move(watch);
 }
 
-void Watches::serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done) {
-  server_->serve(request, std::move(done));
+void Watches::serve(NodeId from, const SharedBytes& request,
+                    Callback<void(Result<SharedBytes>)> done) {
+  server_->serve(from, request, std::move(done));
 }
 
 bool Watches::uses_node_connections() const { return hub_->uses_node_connections(); }

@@ -86,7 +86,7 @@ class Watches {
   // -- For the node.
 
   /// Answers a poll that the watches of another node have sent with Peers::ask().
-  void serve(const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
+  void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
   /// True if other nodes are asked with Peers::ask().
   bool uses_node_connections() const;
   /// See Router::set_fallback().

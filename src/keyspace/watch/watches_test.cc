@@ -197,6 +197,66 @@ TEST_F(WatchesTest, SlowReader_CostsNoMemory_AndLosesNothing) {
   EXPECT_EQ(watcher.failure(), "none");
 }
 
+TEST_F(WatchesTest, LargeChangeForManyWatches_IsCopiedAFewAtATime) {
+  cluster_.ns_per_byte = 1;
+  for (int i = 0; i < 60; ++i) watch(4).batches_left = 0;
+  cluster_.put("k", std::string(2 * limits::kMiB, 'v'));
+  cluster_.put("l", "after");
+  wait(PollServer::kReceiptNs / 2);
+  EXPECT_EQ(cluster_.in_transit, 0U) << "the others wait for signs that the first have arrived";
+  EXPECT_EQ(cluster_[4].large_answers, 3 * AnswerPacer::kBytesPerNodeMax / (2 * limits::kMiB));
+  wait(2 * env::kSecond);
+  EXPECT_LE(cluster_.in_transit_max, 3 * (AnswerPacer::kBytesPerNodeMax + 2 * limits::kMiB));
+  EXPECT_LT(cluster_[4].budget->used(), 3 * limits::kMiB) << "the watches share one copy";
+  for (const auto& watcher : watchers_) {
+    watcher->batches_left = SIZE_MAX;
+    watcher->read();
+    wait();
+    EXPECT_THAT(watcher->values["k"], ElementsAre(SizeIs(2 * limits::kMiB)));
+    EXPECT_THAT(watcher->values["l"], ElementsAre("after"));
+    EXPECT_EQ(watcher->failure(), "none");
+    watcher->values.clear();
+  }
+}
+
+TEST_F(WatchesTest, FullBudget_StillTakesOneChangeForAllItsWatches) {
+  for (int i = 0; i < 5; ++i) watch(4).batches_left = 0;
+  const auto rest = MemoryCharge::take(cluster_[4].budget, 63 * limits::kMiB);
+  cluster_.put("k", std::string(2 * limits::kMiB, 'v'));
+  wait();
+  for (const auto& watcher : watchers_) {
+    watcher->batches_left = 1;
+    watcher->read();
+    EXPECT_THAT(watcher->values["k"], SizeIs(1));
+  }
+}
+
+TEST_F(WatchesTest, ChangeThatWaitsLongerThanAPoll_ArrivesOnce) {
+  for (int i = 0; i < 15; ++i) watch(4);
+  cluster_.ns_per_byte = 900;  // Each copy takes almost four seconds.
+  cluster_.put("k", std::string(4 * limits::kMiB, 'v'));
+  wait(2 * PollServer::kWaitNs);
+  for (const auto& watcher : watchers_) {
+    EXPECT_THAT(watcher->values["k"], SizeIs(1));
+    EXPECT_EQ(watcher->failure(), "none");
+  }
+}
+
+TEST_F(WatchesTest, QuietRangeWhoseMembersAllChange_KeepsItsWatch) {
+  for (const uint64_t old : {2U, 3U}) cluster_.move("k", old, 1);
+  Watcher& watcher = watch(4);
+  for (const uint64_t from : {1U, 2U, 3U}) {
+    cluster_.skip_revision("k");
+    wait();
+    cluster_.move("k", from, from + 1);
+    wait();
+  }
+  cluster_.put("k", "v");
+  wait();
+  EXPECT_EQ(watcher.failure(), "none");
+  EXPECT_THAT(watcher.values["k"], ElementsAre("v"));
+}
+
 TEST_F(WatchesTest, SilentNode_IsLeftAsSoonAsLivenessKnowsIt) {
   split_into(5);
   Watcher& watcher = watch(4);
