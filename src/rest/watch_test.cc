@@ -96,6 +96,7 @@ TEST_F(WatchStreamTest, Mistakes_AreRefused) {
   for (const char* query : {"?key=a&prefix=b", "?key=", "?from_index=x", "?from=1"}) {
     EXPECT_EQ(watch(query)->receive().status, 400) << query;
   }
+  EXPECT_EQ(watch("?key=" + std::string(limits::kKeyBytesMax + 1, 'k'))->receive().status, 400);
   EXPECT_EQ(watch("", "Last-Event-ID: x\r\n")->receive().status, 400);
   EXPECT_EQ(s_.request("GET", "/v1/groups/77/watch").status, 404);
   EXPECT_EQ(s_.request("HEAD", "/v1/groups/1/watch").header("content-type"),

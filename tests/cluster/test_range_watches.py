@@ -115,6 +115,30 @@ def test_Watch_GoesOnWhileAnyMemberIsFrozen(new_cluster):
                 frozen.signal(signal.SIGCONT)
 
 
+@pytest.mark.parametrize("query", ["?key=z", "?prefix="])
+def test_QuietWatch_GoesOnWhenTheOnlyReplicaMoves(new_cluster, query):
+    cluster, inside, outside = start(new_cluster)
+    split(cluster, inside, ["m"])
+    high = ranges_of(inside)[1]["id"]
+    rule = {"start": "m", "voters": 1}
+    assert inside.ask("PUT", "/v1/placement/rules/one", rule).status // 100 == 2
+    alone = [inside.id]
+    assert inside.ask("PUT", f"/v1/groups/{high}/members", alone).status == 200
+    for source, target in ((inside, outside), (outside, inside)):
+        with Events(inside, query, group=None) as events:
+            put(inside, "z", f"before {target.id}".encode())
+            assert keys_of(events.take()) == ["z"]
+            move = {"from": source.id, "to": target.id}
+            assert inside.ask("POST", f"/v1/ranges/{high}/move?force=true", move).status == 200
+            put(inside, "z", f"after {target.id}".encode())
+            change = next((event for event in events if event.kind == "put"), None)
+        if change is None:  # A watch of one range ends with its replica.
+            with Events(inside, query, group=None, last_event_id=events.last_id) as again:
+                assert again.status == 200
+                (change,) = again.take()
+        assert change.data["value"] == f"after {target.id}"
+
+
 def test_NewReplica_GetsTheHistoryFromOtherMembers(new_cluster):
     cluster, inside, outside = start(new_cluster)
     put(inside, "k", b"seen")
@@ -130,3 +154,15 @@ def test_NewReplica_GetsTheHistoryFromOtherMembers(new_cluster):
     for node in (inside, outside):
         with Events(node, "?key=k", group=None, last_event_id=seen) as events:
             assert events.take()[0].data["value"] == "missed"
+
+
+def test_HistoryOfSeveralRangesThatIsGone_GetsAdviceThatWorksForThem(new_cluster):
+    cluster = new_cluster(flags=STEADY).start(1)
+    wait_range(cluster)
+    node = cluster[1]
+    split(cluster, node, ["m"])
+    put(node, "a", b"v")
+    node.stop()
+    node.start().wait_ready()
+    answer = node.ask("GET", "/v1/watch", None, {"Last-Event-ID": "1"})
+    assert answer.status == 410 and "without Last-Event-ID" in answer.json()["detail"]

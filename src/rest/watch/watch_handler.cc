@@ -22,6 +22,9 @@ std::string take_watch(const api::Query& query, service::WatchRequest& request) 
   if (!wrong.empty()) return wrong;
   if (key && prefix) return "watch a \"key\" or a \"prefix\", not both";
   if (key && key->empty()) return "a key must have at least one byte";
+  if (key && key->size() > limits::kKeyBytesMax) {
+    return "a key may have at most " + std::to_string(limits::kKeyBytesMax) + " bytes";
+  }
   request.prefix = !key;
   request.key = (key ? key : prefix).value_or("");
   if (query.find("from_index") != nullptr) request.from = kv::Revision(from);
@@ -53,7 +56,15 @@ api::Problem position_too_long() {
 }
 
 api::Problem watch_problem(service::Error error, bool is_one_range) {
-  if (error.reason == keyspace::kCompacted) return api::history_compacted();
+  if (error.reason == keyspace::kCompacted) {
+    api::Problem problem = api::history_compacted();
+    if (!is_one_range) {
+      problem.detail =
+          "no member has the changes after this position any more: start a watch without "
+          "Last-Event-ID, and then read the keys again";
+    }
+    return problem;
+  }
   if (error.reason == keyspace::kTooManyRanges) {
     if (!is_one_range) return position_too_long();
     error = {StatusCode::kUnavailable,
@@ -113,8 +124,10 @@ void WatchHandler::keys(Call& call) {
   // The index of an answer of one range says nothing about the others.
   if (request.confirm || (request.from && spec.from.empty())) {
     return refuse_watch(
-        exchange, api::cross_range("\"from_index\" and \"confirm\" are for keys of one range: "
-                                   "continue a watch of several with Last-Event-ID"));
+        exchange,
+        api::cross_range(
+            "\"from_index\" and \"confirm\" are for keys of one range. For several, start the "
+            "watch without them and then read the keys; Last-Event-ID continues it"));
   }
   watch_anywhere(std::move(call.exchange), call.caller, std::move(spec));
 }
