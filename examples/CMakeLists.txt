@@ -1,7 +1,4 @@
-# The examples know the library only as it is installed:
-#
-#   cmake --install build/release --component library --prefix /tmp/multiraft
-#   cmake -S examples -B /tmp/examples -DCMAKE_PREFIX_PATH=/tmp/multiraft && cmake --build /tmp/examples
+# The examples know the library only as it is installed. docs/use/library.md has the commands.
 cmake_minimum_required(VERSION 3.25)
 project(multiraft_examples LANGUAGES CXX)
 
