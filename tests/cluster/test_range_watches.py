@@ -158,11 +158,10 @@ def test_NewReplica_GetsTheHistoryFromOtherMembers(new_cluster):
 
 def test_HistoryOfSeveralRangesThatIsGone_GetsAdviceThatWorksForThem(new_cluster):
     cluster = new_cluster(flags=STEADY).start(1)
-    wait_range(cluster)
     node = cluster[1]
-    split(cluster, node, ["m"])
     put(node, "a", b"v")
-    node.stop()
+    split(cluster, node, ["m"])
+    assert node.stop() == 0
     node.start().wait_ready()
     answer = node.ask("GET", "/v1/watch", None, {"Last-Event-ID": "1"})
     assert answer.status == 410 and "without Last-Event-ID" in answer.json()["detail"]
