@@ -134,7 +134,9 @@ def test_RangeOnOtherNodes_MovesFirst(new_cluster):
     send(node, "POST", f"/v1/ranges/{right['id']}/move", {"from": max(had), "to": spare})
 
     ctl(node, "range", "merge", str(ranges_of(node)[0]["id"]))
-    wait_layout(node, lambda layout: layout == {"": had}, "one range on the nodes of the left one")
+    # A node that has not heard of the merge yet would end its page at the old border.
+    for each in (node, cluster[max(had)]):
+        wait_layout(each, lambda layout: layout == {"": had}, "one range where the left one was")
     # This node got the right range by a snapshot, so it has the rows in two places.
     page = cluster[max(had)].ask("GET", "/v1/kv").json()
     assert [item["key"] for item in page["items"]] == ["a", "m", "z"]
