@@ -88,7 +88,7 @@ void Caller::call(Request request, BodySink sink, Done done) {
   is_repeatable_ = changes_nothing(request_) || is_applied_once(request_);
   doubt_.clear();
   deferral_.reset();
-  endpoints_left_ = 0;
+  endpoints_given_up_ = 0;
   backoff_.reset();
   begin_round();
 }
@@ -216,7 +216,7 @@ void Caller::ask_next(const env::Address& failed, std::string why) {
 
 void Caller::prefer_next() {
   preferred_ = (preferred_ + 1) % endpoints_.size();
-  ++endpoints_left_;
+  ++endpoints_given_up_;
 }
 
 /// A node waits seconds for a leader before it refuses. If the deadline cut off the next attempt of
@@ -225,7 +225,8 @@ void Caller::prefer_next() {
 void Caller::on_deferral(Response response) {
   const int64_t pause = retry_after_ns(response);
   const bool may_be_cut_off = pause + (env_.clock().now() - sent_at_) >= time_left();
-  if (may_be_cut_off && !changes_nothing(request_) && endpoints_left_ + 1 >= endpoints_.size()) {
+  if (may_be_cut_off && !changes_nothing(request_) &&
+      endpoints_given_up_ + 1 >= endpoints_.size()) {
     return finish(std::move(response));
   }
   deferral_ = response;

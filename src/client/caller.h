@@ -81,7 +81,7 @@ class Caller {
   std::optional<Response> refusal_;   ///< Of this round; the result if no endpoint does better.
   std::optional<Response> deferral_;  ///< The last answer that has asked to try again later.
   env::MonotonicTime sent_at_;        ///< Of the last attempt.
-  size_t endpoints_left_ = 0;         ///< Number of endpoints that were given up in this call.
+  size_t endpoints_given_up_ = 0;     ///< In all rounds of this call.
   uint32_t redirects_ = 0;
   bool redirected_ = false;    ///< The server being asked is none of endpoints_.
   size_t asked_in_round_ = 0;  ///< Number of endpoints that have failed.

@@ -38,7 +38,7 @@ std::string why_older(const wire::Hello& hello, const wire::BootRecord& known) {
   return {};
 }
 
-void BootTable::Entry::told(uint32_t worker, uint64_t sequence) {
+void BootTable::Entry::note_durable(uint32_t worker, uint64_t sequence) {
   if (worker >= durable.size()) return;
   std::atomic<uint64_t>& slot = durable[worker];
   uint64_t before = slot.load(std::memory_order_relaxed);
@@ -105,7 +105,7 @@ bool BootTable::learn_from(NodeId teller, const wire::BootRecord& boot) {
 
 bool BootTable::take(Entry& entry, const wire::BootRecord& boot) {
   for (size_t i = 0; i < boot.durable.size(); ++i) {
-    entry.told(static_cast<uint32_t>(i), boot.durable[i]);
+    entry.note_durable(static_cast<uint32_t>(i), boot.durable[i]);
   }
   if (boot.number <= entry.number) return false;
   entry.number = boot.number;

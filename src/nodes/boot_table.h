@@ -30,7 +30,7 @@ class BootTable {
   class Entry {
    public:
     /// The log of this worker of the node is durable up to `sequence`.
-    void told(uint32_t worker, uint64_t sequence);
+    void note_durable(uint32_t worker, uint64_t sequence);
 
    private:
     friend class BootTable;

@@ -31,7 +31,7 @@ class BootTableTest : public ::testing::Test {
  protected:
   BootTableTest() {
     EXPECT_TRUE(table.note(hello(5, 50, {10, 20})));
-    table.find(kNode, kState)->told(1, 25);
+    table.find(kNode, kState)->note_durable(1, 25);
   }
   BootTable table{kSelf};
 };
@@ -106,7 +106,7 @@ TEST_F(BootTableTest, NodeWithoutAStateDirectory_IsNeverOlder) {
 }
 
 TEST_F(BootTableTest, WorkerBeyondTheLimit_IsIgnored) {
-  table.find(kNode, kState)->told(wire::kWorkersMax, 1);
+  table.find(kNode, kState)->note_durable(wire::kWorkersMax, 1);
   EXPECT_EQ(table.all().front().durable, (std::vector<uint64_t>{10, 25}));
 }
 
@@ -149,9 +149,9 @@ TEST_F(BootTableTest, Changes_AreWhatIsNewSinceTheLastTime) {
   // Once more, in case the record was just being changed.
   table.changes({}, position);
   EXPECT_EQ(table.changes({}, position).size(), 0u);
-  table.find(kNode, kState)->told(1, 25);  // The same value as before.
+  table.find(kNode, kState)->note_durable(1, 25);  // The same value as before.
   EXPECT_EQ(table.changes({}, position).size(), 0u);
-  table.find(kNode, kState)->told(1, 26);
+  table.find(kNode, kState)->note_durable(1, 26);
   table.learn({NodeId(3), {3, 3}, 1, 1, {}});
   EXPECT_EQ(table.changes(kNode, position).size(), 1u);
   table.changes({}, position);

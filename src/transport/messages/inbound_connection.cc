@@ -102,7 +102,7 @@ bool InboundConnection::on_batch(SharedBytes payload) {
         receiver_.on_pulse(from_, records.pulse());
         break;
       case wire::BatchReader::Item::kDurable:
-        if (sender_boots_) sender_boots_->told(from_worker_, records.durable().sequence);
+        if (sender_boots_) sender_boots_->note_durable(from_worker_, records.durable().sequence);
         continue;
       case wire::BatchReader::Item::kMalformed:
       case wire::BatchReader::Item::kEnd:
