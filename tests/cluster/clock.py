@@ -1,7 +1,11 @@
 """A clock for upper bounds on time, which leaves out the pauses of the machine."""
 
+import os
 import threading
 import time
+
+# Sanitized servers are several times slower, so every deadline and timeout is multiplied by this.
+SLOWDOWN = 5 if "MULTIRAFT_SANITIZED" in os.environ else 1
 
 TICK_S = 0.02
 # A longer gap between two ticks means that the machine, not the server, was slow.
@@ -25,6 +29,7 @@ class RunningClock:
 
     def expect_within(self, what, since, bound_s):
         seconds = self.now() - since
+        bound_s *= SLOWDOWN
         print(f"\n{what}: {seconds:.2f} s", end="")
         assert seconds <= bound_s, f"{what}: {seconds:.2f} s instead of at most {bound_s} s"
 

@@ -6,8 +6,9 @@ import json
 import time
 
 import http_client
+from clock import SLOWDOWN
 
-SILENCE_S = 60
+SILENCE_S = 60 * SLOWDOWN
 
 
 @dataclasses.dataclass

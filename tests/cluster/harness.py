@@ -14,6 +14,7 @@ import time
 
 import http_client
 import scratch
+from clock import SLOWDOWN
 from security import Directory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -33,6 +34,7 @@ NOT_YET = (307, 503, 504)
 
 def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
     """Returns the first true value of condition(); fails after the deadline."""
+    deadline_s *= SLOWDOWN
     end = time.monotonic() + deadline_s
     while True:
         value = condition()
@@ -183,6 +185,7 @@ class Node:
         return self
 
     def wait_exit(self, deadline_s=PROGRESS_DEADLINE_S):
+        deadline_s *= SLOWDOWN
         try:
             return self.process.wait(deadline_s)
         except subprocess.TimeoutExpired:
@@ -236,7 +239,7 @@ class Node:
 
         After a 504 it may have been applied. Pass again=(503,) if applying it twice matters.
         """
-        end = time.monotonic() + PROGRESS_DEADLINE_S
+        end = time.monotonic() + PROGRESS_DEADLINE_S * SLOWDOWN
         while True:
             answer = self.request(method, path, body, headers, timeout)
             if answer.status not in again:
@@ -439,7 +442,7 @@ def run_to_exit(flags, env=None, deadline_s=PROGRESS_DEADLINE_S):
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
-        timeout=deadline_s,
+        timeout=deadline_s * SLOWDOWN,
         env=None if env is None else {**os.environ, **env},
         check=False,
     )
@@ -449,7 +452,7 @@ def run_to_exit(flags, env=None, deadline_s=PROGRESS_DEADLINE_S):
 def curl(*arguments):
     """curl as a person types it: (exit status of curl, HTTP status, body)."""
     done = subprocess.run(
-        ["curl", "-sS", "--max-time", "20", "-w", "\n%{http_code}", *arguments],
+        ["curl", "-sS", "--max-time", str(20 * SLOWDOWN), "-w", "\n%{http_code}", *arguments],
         capture_output=True,
         text=True,
         check=False,

@@ -11,10 +11,11 @@ import subprocess
 import tempfile
 from dataclasses import dataclass, field
 
+from clock import SLOWDOWN
 from harness import BIN, ROOT
 
 PATTERNS = ("README.md", "docs/start.md", "docs/security.md", "docs/use/*.md", "docs/operate/*.md")
-DEADLINE_S = 180
+DEADLINE_S = 180 * SLOWDOWN
 
 PART = re.compile(
     r"<!-- test: (?P<step>.*?) -->"

@@ -3,6 +3,8 @@
 import socket
 import struct
 
+from clock import SLOWDOWN
+
 HELLO, HELLO_REPLY, BATCH, LIVES = 1, 2, 3, 5
 MESSAGES, SNAPSHOT, CALL = 1, 2, 3
 JOIN, PROPOSE, ADMIN = 1, 2, 3
@@ -51,7 +53,7 @@ def removed_notice(group, replica):
 
 class RaftConnection:
     def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=20)
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=20 * SLOWDOWN)
 
     def __enter__(self):
         return self

@@ -12,6 +12,7 @@ import ssl
 import subprocess
 from typing import Any
 
+from clock import SLOWDOWN
 from harness import BIN, PORTS, eventually
 
 Json = dict[str, Any]
@@ -106,6 +107,7 @@ class Store:
 
     def connect(self, node_id: int, timeout: float = 20) -> http.client.HTTPConnection:
         host = etcd_host(node_id)
+        timeout *= SLOWDOWN
         if not self.tenant:
             return http.client.HTTPConnection(host, self.port, timeout=timeout)
         tls = ssl.create_default_context(cafile=self.cluster.security.ca_file)
@@ -146,7 +148,7 @@ class Store:
 
     def etcdctl_command(self, *words: object, nodes: list[int] | None = None) -> list[str]:
         command = ["etcdctl", "--endpoints", ",".join(self.urls(nodes))]
-        command += ["--dial-timeout=20s", "--command-timeout=20s"]
+        command += [f"--{kind}-timeout={20 * SLOWDOWN}s" for kind in ("dial", "command")]
         if self.tenant:
             command += [f"--cacert={self.cluster.security.ca_file}"]
             command += [f"--cert={self.tenant.certificate}", f"--key={self.tenant.key}"]
@@ -162,7 +164,7 @@ class Store:
             capture_output=True,
             text=True,
             env=without_proxy(),
-            timeout=60,
+            timeout=60 * SLOWDOWN,
             check=False,
         )
         assert done.returncode == status, done
