@@ -7,8 +7,10 @@
 
 #include <absl/base/thread_annotations.h>
 
+#include <chrono>
 #include <condition_variable>
 #include <mutex>
+#include <utility>
 
 #define MR_GUARDED_BY(mutex) ABSL_GUARDED_BY(mutex)
 #define MR_REQUIRES(mutex) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex)
@@ -46,7 +48,17 @@ class Condition {
     condition_.wait(lock);
     lock.release();
   }
+  /// Waits until `done()` is true or `timeout` has passed, and returns the last result of `done()`.
+  /// `done` runs with `mutex` held, which a lambda declares as `[&]() MR_REQUIRES(mutex) {...}`.
+  template <class Predicate>
+  bool wait_for(Mutex& mutex, std::chrono::nanoseconds timeout, Predicate done) MR_REQUIRES(mutex) {
+    std::unique_lock<std::mutex> lock(mutex.mutex_, std::adopt_lock);
+    const bool result = condition_.wait_for(lock, timeout, std::move(done));
+    lock.release();
+    return result;
+  }
   void notify_one() { condition_.notify_one(); }
+  void notify_all() { condition_.notify_all(); }
 
  private:
   std::condition_variable condition_;

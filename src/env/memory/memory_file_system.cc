@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutex.h"
+
 namespace multiraft::env {
 namespace {
 
@@ -15,8 +17,8 @@ Status missing(const std::string& action, const std::string& path) {
 }  // namespace
 
 struct MemoryFileSystem::Content {
-  std::mutex mutex;
-  std::string bytes;
+  Mutex mutex;
+  std::string bytes MR_GUARDED_BY(mutex);
 };
 
 class MemoryFileSystem::OpenFile final : public File {
@@ -25,12 +27,12 @@ class MemoryFileSystem::OpenFile final : public File {
       : path_(std::move(path)), content_(std::move(content)) {}
 
   Result<size_t> read_at(uint64_t offset, std::span<char> buffer) override {
-    const std::lock_guard lock(content_->mutex);
+    const MutexLock lock(content_->mutex);
     if (offset >= content_->bytes.size()) return size_t{0};
     return content_->bytes.copy(buffer.data(), buffer.size(), offset);
   }
   Status write_at(uint64_t offset, std::span<const std::string_view> parts) override {
-    const std::lock_guard lock(content_->mutex);
+    const MutexLock lock(content_->mutex);
     for (const std::string_view part : parts) {
       std::ranges::copy(part, room_at(offset, part.size()));
       offset += part.size();
@@ -38,17 +40,17 @@ class MemoryFileSystem::OpenFile final : public File {
     return Status::ok();
   }
   Status zero(uint64_t offset, uint64_t size) override {
-    const std::lock_guard lock(content_->mutex);
+    const MutexLock lock(content_->mutex);
     std::fill_n(room_at(offset, size), size, '\0');
     return Status::ok();
   }
   Status truncate(uint64_t size) override {
-    const std::lock_guard lock(content_->mutex);
+    const MutexLock lock(content_->mutex);
     content_->bytes.resize(size);
     return Status::ok();
   }
   Result<uint64_t> size() override {
-    const std::lock_guard lock(content_->mutex);
+    const MutexLock lock(content_->mutex);
     return uint64_t{content_->bytes.size()};
   }
   Status sync_data() override { return Status::ok(); }
@@ -57,7 +59,7 @@ class MemoryFileSystem::OpenFile final : public File {
   int descriptor() const override { return -1; }
 
  private:
-  char* room_at(uint64_t offset, uint64_t size) {
+  char* room_at(uint64_t offset, uint64_t size) MR_REQUIRES(content_->mutex) {
     std::string& bytes = content_->bytes;
     if (bytes.size() < offset + size) bytes.resize(offset + size);
     return bytes.data() + offset;
@@ -78,7 +80,7 @@ bool MemoryFileSystem::has_parent(const std::string& path) const {
 }
 
 Result<std::unique_ptr<File>> MemoryFileSystem::open(const std::string& path, OpenMode mode, bool) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   auto found = names_.find(path);
   if (found == names_.end()) {
     const bool creates = mode == OpenMode::kCreate || mode == OpenMode::kCreateNew;
@@ -91,7 +93,7 @@ Result<std::unique_ptr<File>> MemoryFileSystem::open(const std::string& path, Op
 }
 
 Status MemoryFileSystem::create_directories(const std::string& path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (size_t end = 0; end != std::string::npos;) {
     end = path.find('/', end + 1);
     if (names_.try_emplace(path.substr(0, end)).first->second) {
@@ -102,7 +104,7 @@ Status MemoryFileSystem::create_directories(const std::string& path) {
 }
 
 Result<std::vector<std::string>> MemoryFileSystem::list(const std::string& path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!is_directory(path)) return missing("list", path);
   const std::string prefix = path + "/";
   std::vector<std::string> names;
@@ -115,12 +117,12 @@ Result<std::vector<std::string>> MemoryFileSystem::list(const std::string& path)
 }
 
 Result<bool> MemoryFileSystem::exists(const std::string& path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return names_.contains(path);
 }
 
 Status MemoryFileSystem::rename(const std::string& from, const std::string& to) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (is_directory(from) || is_directory(to)) {
     return {StatusCode::kIoError, "rename " + from + " to " + to + " in memory: Is a directory"};
   }
@@ -132,7 +134,7 @@ Status MemoryFileSystem::rename(const std::string& from, const std::string& to) 
 }
 
 Status MemoryFileSystem::remove(const std::string& path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (is_directory(path)) {
     return {StatusCode::kIoError, "remove " + path + " in memory: Is a directory"};
   }
@@ -140,7 +142,7 @@ Status MemoryFileSystem::remove(const std::string& path) {
 }
 
 Status MemoryFileSystem::remove_all(const std::string& path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const std::string prefix = path + "/";
   std::erase_if(names_, [&](const auto& entry) {
     return entry.first == path || entry.first.starts_with(prefix);
@@ -149,7 +151,7 @@ Status MemoryFileSystem::remove_all(const std::string& path) {
 }
 
 Status MemoryFileSystem::sync_directory(const std::string& path) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return is_directory(path) ? Status::ok() : missing("sync", path);
 }
 

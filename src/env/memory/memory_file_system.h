@@ -4,9 +4,9 @@
 
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 
+#include "base/mutex.h"
 #include "env/file_system.h"
 
 namespace multiraft::env {
@@ -32,11 +32,12 @@ class MemoryFileSystem final : public FileSystem {
   struct Content;
   class OpenFile;
 
-  bool is_directory(const std::string& path) const;
-  bool has_parent(const std::string& path) const;
+  bool is_directory(const std::string& path) const MR_REQUIRES(mutex_);
+  bool has_parent(const std::string& path) const MR_REQUIRES(mutex_);
 
-  std::mutex mutex_;
-  std::map<std::string, std::shared_ptr<Content>> names_;  ///< Null for a directory.
+  Mutex mutex_;
+  std::map<std::string, std::shared_ptr<Content>> names_
+      MR_GUARDED_BY(mutex_);  ///< Null for a directory.
 };
 
 }  // namespace multiraft::env

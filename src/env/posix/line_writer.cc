@@ -9,13 +9,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <condition_variable>
-#include <mutex>
 #include <string_view>
 #include <thread>
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/mutex.h"
 #include "env/posix/unique_fd.h"
 
 namespace multiraft::env {
@@ -51,13 +50,13 @@ struct LineWriter::State {
 
   const Options options;
   const UniqueFd fd;
-  mutable std::mutex mutex;
-  std::condition_variable changed;
-  std::string queue;
-  uint64_t lost = 0;
-  uint64_t lost_reported = 0;
-  bool writing = false;
-  bool stopping = false;
+  mutable Mutex mutex;
+  Condition changed;
+  std::string queue MR_GUARDED_BY(mutex);
+  uint64_t lost MR_GUARDED_BY(mutex) = 0;
+  uint64_t lost_reported MR_GUARDED_BY(mutex) = 0;
+  bool writing MR_GUARDED_BY(mutex) = false;
+  bool stopping MR_GUARDED_BY(mutex) = false;
 };
 
 void LineWriter::State::run() {
@@ -66,12 +65,12 @@ void LineWriter::State::run() {
   sigfillset(&all);
   pthread_sigmask(SIG_BLOCK, &all, nullptr);
   std::string piece;
-  std::unique_lock lock(mutex);
+  mutex.lock();
   for (;;) {
     writing = false;
     changed.notify_all();
-    changed.wait(lock, [&] { return stopping || !queue.empty() || lost > lost_reported; });
-    if (stopping) return;
+    while (!stopping && queue.empty() && lost == lost_reported) changed.wait(mutex);
+    if (stopping) break;
     writing = true;
     if (queue.empty()) {
       const uint64_t count = lost - std::exchange(lost_reported, lost);
@@ -83,10 +82,11 @@ void LineWriter::State::run() {
       piece = queue.substr(0, end);
       queue.erase(0, end);
     }
-    lock.unlock();
+    mutex.unlock();
     write_all(fd.get(), piece);
-    lock.lock();
+    mutex.lock();
   }
+  mutex.unlock();
 }
 
 LineWriter::LineWriter(Options options) : state_(std::make_shared<State>(std::move(options))) {
@@ -96,13 +96,13 @@ LineWriter::LineWriter(Options options) : state_(std::make_shared<State>(std::mo
 }
 
 LineWriter::~LineWriter() {
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   state_->stopping = true;
   state_->changed.notify_all();
 }
 
 void LineWriter::write(std::string line) {
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   if (line.size() >
       state_->options.bytes_max - std::min(state_->queue.size(), state_->options.bytes_max)) {
     MR_COVERAGE("env: a line was dropped");
@@ -114,14 +114,15 @@ void LineWriter::write(std::string line) {
 }
 
 bool LineWriter::flush(int64_t timeout_ns) {
-  std::unique_lock lock(state_->mutex);
-  return state_->changed.wait_for(lock, std::chrono::nanoseconds(timeout_ns), [&] {
+  const MutexLock lock(state_->mutex);
+  const auto drained = [this]() MR_REQUIRES(state_->mutex) {
     return state_->queue.empty() && !state_->writing && state_->lost == state_->lost_reported;
-  });
+  };
+  return state_->changed.wait_for(state_->mutex, std::chrono::nanoseconds(timeout_ns), drained);
 }
 
 uint64_t LineWriter::lost() const {
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   return state_->lost;
 }
 

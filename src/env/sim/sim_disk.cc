@@ -247,6 +247,7 @@ std::shared_ptr<SimFileSystem::Disk> SimFileSystem::Disk::crash_image(CrashMode 
   const Images images = name_images(mode, tear, random);
   auto image = std::make_shared<Disk>();
   *image->root_ = std::move(*image_of(*root_, images, mode, tear, random));
+  const MutexLock lock(image->mutex);
   image->space_limit = space_limit;
   return image;
 }

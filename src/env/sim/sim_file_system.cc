@@ -36,7 +36,7 @@ class SimFile final : public File {
         direct_(direct) {}
 
   Result<size_t> read_at(uint64_t offset, std::span<char> buffer) override {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     const std::string what = at("read", path_, offset, buffer.size());
     if (Status status = disk_->begin_read(what); !status.is_ok()) return status;
     if (direct_ && !(aligned(offset) && aligned(buffer.size()) && aligned(buffer.data()))) {
@@ -46,7 +46,7 @@ class SimFile final : public File {
   }
 
   Status write_at(uint64_t offset, std::span<const std::string_view> parts) override {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     std::string bytes;
     bool parts_aligned = true;
     for (const std::string_view part : parts) {
@@ -62,7 +62,7 @@ class SimFile final : public File {
   }
 
   Status zero(uint64_t offset, uint64_t size) override {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     const std::string what = at("write", path_, offset, size);
     if (!writable_) return io_error(what, "Bad file descriptor");
     if (direct_ && !(aligned(offset) && aligned(size))) return io_error(what, "Invalid argument");
@@ -75,7 +75,7 @@ class SimFile final : public File {
   Status sync_all() override { return sync("fsync"); }
 
   Status truncate(uint64_t size) override {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     const std::string what = "truncate " + path_ + " to " + std::to_string(size) + " bytes";
     if (!writable_) return io_error(what, "Invalid argument");
     const Disk::Attempt attempt = disk_->begin(Disk::Kind::kChange, what);
@@ -88,7 +88,7 @@ class SimFile final : public File {
   }
 
   Result<uint64_t> size() override {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     if (Status status = disk_->begin_read("stat " + path_); !status.is_ok()) return status;
     return node_->content.current().size;
   }
@@ -99,7 +99,8 @@ class SimFile final : public File {
  private:
   /// Calls apply(operation, bytes) for as much of the change as faults and free space allow.
   template <class Apply>
-  Status change(const std::string& what, uint64_t offset, uint64_t size, Apply&& apply) {
+  Status change(const std::string& what, uint64_t offset, uint64_t size, Apply&& apply)
+      MR_REQUIRES(disk_->mutex) {
     const Disk::Attempt attempt = disk_->begin(Disk::Kind::kChange, what);
     if (attempt.number == 0) return attempt.status;
     uint64_t fitting = size;
@@ -115,7 +116,7 @@ class SimFile final : public File {
   }
 
   Status sync(const char* call) {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     const Disk::Attempt attempt = disk_->begin(Disk::Kind::kSync, std::string(call) + " " + path_);
     if (attempt.fault) node_->content.lose_unsynced();
     MR_RETURN_IF_ERROR(attempt.status);
@@ -135,7 +136,7 @@ class SimFileLock final : public FileLock {
   SimFileLock(std::shared_ptr<Disk> disk, std::string name)
       : disk_(std::move(disk)), name_(std::move(name)) {}
   ~SimFileLock() override {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     disk_->locks.erase(name_);
   }
 
@@ -144,9 +145,9 @@ class SimFileLock final : public FileLock {
   const std::string name_;
 };
 
-/// Finds the file at `path`, or creates it if `create` is set. The mutex must be held.
+/// Finds the file at `path`, or creates it if `create` is set.
 Result<SimNodeRef> find_or_create(Disk& disk, const std::string& path, bool create,
-                                  bool must_be_new) {
+                                  bool must_be_new) MR_REQUIRES(disk.mutex) {
   const std::string what = "open " + path;
   MR_RETURN_IF_ERROR(disk.begin_read(what));
   if (SimNodeRef node = disk.find(path)) {
@@ -189,7 +190,7 @@ SimFileSystem::~SimFileSystem() = default;
 
 Result<std::unique_ptr<File>> SimFileSystem::open(const std::string& path, OpenMode mode,
                                                   bool direct) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   const bool must_be_new = mode == OpenMode::kCreateNew;
   Result<SimNodeRef> node =
       find_or_create(*disk_, path, must_be_new || mode == OpenMode::kCreate, must_be_new);
@@ -199,7 +200,7 @@ Result<std::unique_ptr<File>> SimFileSystem::open(const std::string& path, OpenM
 }
 
 Status SimFileSystem::create_directories(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   const std::string what = "create directory " + path;
   const std::string normal = sim_normal_path(path) + "/";
   for (size_t slash = normal.find('/'); slash != std::string::npos;
@@ -219,7 +220,7 @@ Status SimFileSystem::create_directories(const std::string& path) {
 }
 
 Result<std::vector<std::string>> SimFileSystem::list(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   const std::string what = "list directory " + path;
   MR_RETURN_IF_ERROR(disk_->begin_read(what));
   const SimNodeRef node = disk_->find(path);
@@ -231,13 +232,13 @@ Result<std::vector<std::string>> SimFileSystem::list(const std::string& path) {
 }
 
 Result<bool> SimFileSystem::exists(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   MR_RETURN_IF_ERROR(disk_->begin_read("stat " + path));
   return disk_->find(path) != nullptr;
 }
 
 Status SimFileSystem::rename(const std::string& from, const std::string& to) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   const std::string what = "rename " + from + " to " + to;
   const SimNodeRef node = disk_->find(from);
   const Disk::Place place = disk_->locate(to);
@@ -254,7 +255,7 @@ Status SimFileSystem::rename(const std::string& from, const std::string& to) {
 }
 
 Status SimFileSystem::remove(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   const std::string what = "remove " + path;
   const SimNodeRef node = disk_->find(path);
   if (!node) return not_found(what);
@@ -266,7 +267,7 @@ Status SimFileSystem::remove(const std::string& path) {
 }
 
 Status SimFileSystem::remove_all(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   if (!disk_->find(path)) return Status::ok();
   const Disk::Place place = disk_->locate(path);
   if (place.name.empty()) return io_error("remove tree " + path, "Device or resource busy");
@@ -274,7 +275,7 @@ Status SimFileSystem::remove_all(const std::string& path) {
 }
 
 Status SimFileSystem::sync_directory(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   const std::string what = "fsync directory " + path;
   const SimNodeRef node = disk_->find(path);
   if (!node) return not_found(what);
@@ -286,7 +287,7 @@ Status SimFileSystem::sync_directory(const std::string& path) {
 }
 
 Result<std::unique_ptr<FileLock>> SimFileSystem::lock(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   Result<SimNodeRef> node = find_or_create(*disk_, path, true, false);
   if (!node) return node.status();
   std::string name = sim_normal_path(path);
@@ -297,7 +298,7 @@ Result<std::unique_ptr<FileLock>> SimFileSystem::lock(const std::string& path) {
 }
 
 Result<SpaceInfo> SimFileSystem::space(const std::string& path) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   MR_RETURN_IF_ERROR(disk_->begin_read("statvfs " + path));
   if (!disk_->find(path)) return not_found("statvfs " + path);
   constexpr uint64_t kUnlimited = uint64_t{1} << 50;
@@ -313,57 +314,57 @@ Result<SpaceInfo> SimFileSystem::space(const std::string& path) {
 }
 
 uint64_t SimFileSystem::operation_count() const {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   return disk_->operations;
 }
 
 void SimFileSystem::crash_after(uint64_t operations) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   disk_->crash_after = operations;
 }
 
 bool SimFileSystem::crashed() const {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   return disk_->crashed;
 }
 
 void SimFileSystem::on_crash(std::function<void()> notice) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   disk_->crash_notice = std::move(notice);
 }
 
 std::unique_ptr<SimFileSystem> SimFileSystem::crash_image(CrashMode mode, uint64_t seed) const {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   return std::unique_ptr<SimFileSystem>(new SimFileSystem(disk_->crash_image(mode, seed)));
 }
 
 void SimFileSystem::fail_operation(uint64_t nth, SimFault fault) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   disk_->faults[disk_->operations + nth] = fault;
 }
 
 void SimFileSystem::fail_sync(uint64_t nth) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   disk_->failing_syncs.insert(disk_->syncs + nth);
 }
 
 void SimFileSystem::fail_read(uint64_t nth) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   disk_->failing_reads.insert(disk_->reads + nth);
 }
 
 void SimFileSystem::set_space_limit(std::optional<uint64_t> bytes) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   disk_->space_limit = bytes;
 }
 
 void SimFileSystem::report_free_files(std::optional<uint64_t> files) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   disk_->free_files_reported = files;
 }
 
 uint64_t SimFileSystem::used_bytes() const {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   return disk_->used_bytes();
 }
 
@@ -371,7 +372,7 @@ Status SimFileSystem::flip_bit(const std::string& path, uint64_t offset, unsigne
   MR_ASSERT(bit < 8);
   char byte = 0;
   {
-    std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     const SimNodeRef node = disk_->find(path);
     if (!node || node->is_directory) return not_found("damage " + path);
     node->content.current().read(offset, std::span(&byte, 1));
@@ -381,7 +382,7 @@ Status SimFileSystem::flip_bit(const std::string& path, uint64_t offset, unsigne
 }
 
 Status SimFileSystem::overwrite(const std::string& path, uint64_t offset, std::string_view bytes) {
-  std::lock_guard lock(disk_->mutex);
+  const MutexLock lock(disk_->mutex);
   const SimNodeRef node = disk_->find(path);
   if (!node || node->is_directory) return not_found("damage " + path);
   const uint64_t size = node->content.current().size;
