@@ -14,8 +14,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto poll = keyspace::decode_poll(bytes)) {
     MR_ASSERT(keyspace::encode_poll(*poll).view() == bytes);
   }
-  if (const auto news = keyspace::decode_news(bytes)) {
-    MR_ASSERT(keyspace::encode_news(*news).view() == bytes);
+  if (const auto updates = keyspace::decode_updates(bytes)) {
+    MR_ASSERT(keyspace::encode_updates(*updates).view() == bytes);
   }
   return 0;
 }

@@ -74,7 +74,7 @@ Status not_found_in_time(GroupId group) {
 // -- The cluster.
 
 Restorer::Restorer(client::Client& client, env::Environment& env, Options options)
-    : impatient_client_(client),
+    : direct_client_(client),
       client_(client, env, kPatienceNs),
       env_(env),
       options_(std::move(options)) {}
@@ -217,7 +217,7 @@ Status Restorer::check() {
                                        " groups or ranges. To restore the rest, add --partial"};
   }
   // A user who has mistyped the endpoint should not have to wait.
-  const auto cluster = ask_cluster(options_.is_checked ? client_ : impatient_client_);
+  const auto cluster = ask_cluster(options_.is_checked ? client_ : direct_client_);
   if (!cluster) return cluster.status();
   if (*cluster == archive_.cluster && !is_part()) {
     return {StatusCode::kConflict,

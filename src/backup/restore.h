@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "backup/archive.h"
-#include "backup/patient_client.h"
 #include "backup/placer.h"
+#include "backup/retrying_client.h"
 #include "backup/save.h"
 #include "backup/state_reader.h"
 #include "env/env.h"
@@ -110,8 +110,8 @@ class Restorer {
   Status call(std::string target, std::string body, std::string method = "POST");
   uint64_t now_ms() const;
 
-  client::Client& impatient_client_;
-  PatientClient client_;
+  client::Client& direct_client_;
+  RetryingClient client_;
   env::Environment& env_;
   const Options options_;
   Archive archive_;

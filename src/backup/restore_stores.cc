@@ -121,7 +121,7 @@ Status Restorer::run(const StoreFile& file) {
   }
   floor_ = kv::revision_floor(summary.revision(), now_ms());
   // A user who has mistyped the endpoint should not have to wait.
-  MR_RETURN_IF_ERROR(ask_cluster(impatient_client_).status());
+  MR_RETURN_IF_ERROR(ask_cluster(direct_client_).status());
   const Result<bool> is_needed = needs_restoration(file.group);
   if (!is_needed || !*is_needed) return is_needed.status();
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "backup/answers.h"
-#include "backup/patient_client.h"
+#include "backup/retrying_client.h"
 #include "base/backoff.h"
 #include "base/limits.h"
 #include "client/problem.h"

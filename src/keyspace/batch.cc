@@ -184,7 +184,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
 void Router::batch(const Caller& caller, std::vector<kv::Operation> operations,
                    Callback<void(BatchAnswer)> done, IsAbandoned is_abandoned) {
-  if (auto refused = service::judge(caller, kFirstRangeGroup, operations)) {
+  if (auto refused = service::authorize(caller, kFirstRangeGroup, operations)) {
     return done({std::move(refused), {}, {}});
   }
   RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};

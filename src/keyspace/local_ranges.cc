@@ -12,12 +12,12 @@ namespace {
 /// has not if it was frozen for a merge, or had given the first key away, and the refusal is the
 /// same. Each of these changes raises its version. So it has if it now serves the first key, and
 /// after that still has the version that it had before the transaction was sent.
-class Recall : public std::enable_shared_from_this<Recall> {
+class IdempotencyLookup : public std::enable_shared_from_this<IdempotencyLookup> {
  public:
   using Reply = service::Reply<service::WriteAnswer>;
 
-  Recall(service::Service& service, const Caller& caller, const service::KeyRange& range,
-         const RangeRequest& request, Callback<void(Reply)> done)
+  IdempotencyLookup(service::Service& service, const Caller& caller, const service::KeyRange& range,
+                    const RangeRequest& request, Callback<void(Reply)> done)
       : service_(service),
         caller_(caller),
         range_(range),
@@ -27,7 +27,7 @@ class Recall : public std::enable_shared_from_this<Recall> {
   void start() {
     service_.write(caller_, range_.id, request_.command, [self = shared_from_this()](Reply reply) {
       if (!is_moved(reply)) return self->done_(std::move(reply));
-      self->probe({self->request_.key}, &Recall::first_key_probed);
+      self->probe({self->request_.key}, &IdempotencyLookup::first_key_probed);
     });
   }
 
@@ -37,7 +37,7 @@ class Recall : public std::enable_shared_from_this<Recall> {
   }
 
   /// A linearizable read that returns no values.
-  void probe(std::initializer_list<std::string_view> keys, void (Recall::*then)(Reply)) {
+  void probe(std::initializer_list<std::string_view> keys, void (IdempotencyLookup::*then)(Reply)) {
     kv::Transaction transaction;
     for (const std::string_view key : keys) {
       transaction.compares.push_back({kv::Compare::Kind::kExists, key});
@@ -50,7 +50,7 @@ class Recall : public std::enable_shared_from_this<Recall> {
   void first_key_probed(Reply reply) {
     if (!reply.is_ok()) return done_(std::move(reply));
     // With this refusal the directory learns the range's present version.
-    probe({request_.lowest_key, request_.highest_key}, &Recall::all_keys_probed);
+    probe({request_.lowest_key, request_.highest_key}, &IdempotencyLookup::all_keys_probed);
   }
 
   void all_keys_probed(Reply reply) {
@@ -123,10 +123,10 @@ service::ScanQuery span_up_to(const std::string& border, service::ScanQuery span
   return span;
 }
 
-void recall_transaction(service::Service& service, const Caller& caller,
-                        const service::KeyRange& range, const RangeRequest& request,
-                        Callback<void(service::Reply<service::WriteAnswer>)> done) {
-  std::make_shared<Recall>(service, caller, range, request, std::move(done))->start();
+void look_up_idempotency_key(service::Service& service, const Caller& caller,
+                             const service::KeyRange& range, const RangeRequest& request,
+                             Callback<void(service::Reply<service::WriteAnswer>)> done) {
+  std::make_shared<IdempotencyLookup>(service, caller, range, request, std::move(done))->start();
 }
 
 }  // namespace multiraft::keyspace

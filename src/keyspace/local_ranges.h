@@ -29,9 +29,9 @@ service::ScanQuery span_up_to(const std::string& border, service::ScanQuery span
 
 /// Calls `done` with the service's reply to a transaction that crosses the range, and has an
 /// idempotency key: the stored result, kCrossRange, or an error after which it may be repeated.
-void recall_transaction(service::Service& service, const Caller& caller,
-                        const service::KeyRange& range, const RangeRequest& request,
-                        Callback<void(service::Reply<service::WriteAnswer>)> done);
+void look_up_idempotency_key(service::Service& service, const Caller& caller,
+                             const service::KeyRange& range, const RangeRequest& request,
+                             Callback<void(service::Reply<service::WriteAnswer>)> done);
 
 /// Passes the request to the service. `done` takes a service::Reply of any RangeAnswer; as a
 /// template parameter it needs no allocation. The other arguments must live until it is called.
@@ -44,7 +44,7 @@ void execute_here(service::Service& service, const Caller& caller, const service
       return service.write(caller, range.id, request.command, std::move(done));
     case RangeRequest::Kind::kTransaction:
       if (crosses(range, request)) {
-        return recall_transaction(service, caller, range, request, std::move(done));
+        return look_up_idempotency_key(service, caller, range, request, std::move(done));
       }
       if (request.writes || !request.token.empty()) {
         return service.write(caller, range.id, request.command, std::move(done));

@@ -35,7 +35,7 @@ Router::~Router() = default;
 void Router::write(const Caller& caller, std::string key, SharedBytes command,
                    Done<service::WriteAnswer> done) {
   const auto keys = auth::Interval::key(auth::Role::kWriter, key);
-  if (auto refused = service::judge(caller, kFirstRangeGroup, keys)) return done({{*refused}});
+  if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   call_range(
       *ranges_, caller,
       {.kind = RangeRequest::Kind::kWrite, .key = std::move(key), .command = std::move(command)},
@@ -45,7 +45,7 @@ void Router::write(const Caller& caller, std::string key, SharedBytes command,
 void Router::read(const Caller& caller, std::string key, const service::ReadOptions& options,
                   Done<service::ReadAnswer> done) {
   const auto keys = auth::Interval::key(auth::Role::kReader, key);
-  if (auto refused = service::judge(caller, kFirstRangeGroup, keys)) return done({{*refused}});
+  if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   call_range(*ranges_, caller,
              {.kind = RangeRequest::Kind::kRead, .key = std::move(key), .options = options},
              std::move(done));

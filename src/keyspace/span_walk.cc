@@ -44,7 +44,7 @@ void Router::scan(const Caller& caller, service::ScanQuery query,
                   const service::ReadOptions& options, Done<service::ScanAnswer> done,
                   IsAbandoned is_abandoned) {
   const auth::Interval keys{auth::Role::kReader, query.start, query.end};
-  if (auto refused = service::judge(caller, kFirstRangeGroup, keys)) return done({{*refused}});
+  if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   if (query.count_only) query.reverse = false;
   auto on_reply = [counts = query.count_only, count = uint64_t{0},
                    last = Routed<service::ScanAnswer>(),
@@ -74,7 +74,7 @@ void Router::scan(const Caller& caller, service::ScanQuery query,
 void Router::erase(const Caller& caller, std::string start, std::string end, std::string token,
                    Done<EraseAnswer> done, IsAbandoned is_abandoned) {
   const auth::Interval keys{auth::Role::kWriter, start, end};
-  if (auto refused = service::judge(caller, kFirstRangeGroup, keys)) return done({{*refused}});
+  if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   auto on_reply = [all_replayed = true, done = std::move(done)](SpanWalk& walk,
                                                                 RangeReply reply) mutable {
     if (auto* error = std::get_if<service::Error>(&reply.result)) {

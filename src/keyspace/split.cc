@@ -86,7 +86,7 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
 
 void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
                    Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned) {
-  if (auto refused = service::judge(caller, auth::Role::kOperator)) return done({{*refused}});
+  if (auto refused = service::authorize(caller, auth::Role::kOperator)) return done({{*refused}});
   RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());

@@ -18,24 +18,26 @@ size_t bytes_max_of(Body body) {
   return body == Body::kJsonList ? 4 * limits::kMiB : kSmallBodyBytesMax;
 }
 
-/// What a client asks for in case that the keys are on another node.
-enum class Wish : uint8_t { kNone, kForward, kRedirect };
+/// What the client wants this node to do if the keys are on another node.
+enum class ForwardingMode : uint8_t { kNone, kForward, kRedirect };
 
 /// Removes "forward=1" or "redirect=1" where the route accepts it. Then the query of `path` points
 /// into `rest`, the target without it.
-Wish take_wish(std::string_view target, bool is_secure, RouteMatch& path, std::string& rest) {
-  if (path.query.empty()) return Wish::kNone;
+ForwardingMode take_forwarding_mode(std::string_view target, bool is_secure, RouteMatch& path,
+                                    std::string& rest) {
+  if (path.query.empty()) return ForwardingMode::kNone;
   const bool is_keyspace = path.family().subject == Subject::kKeyspace;
-  Wish wish = Wish::kForward;
+  ForwardingMode mode = ForwardingMode::kForward;
   if (is_keyspace || !take_parameter(target, "forward=1", rest)) {
     const bool forwards_unasked = is_keyspace || is_secure;
-    if (!forwards_unasked || !take_parameter(target, "redirect=1", rest)) return Wish::kNone;
-    wish = Wish::kRedirect;
+    if (!forwards_unasked || !take_parameter(target, "redirect=1", rest))
+      return ForwardingMode::kNone;
+    mode = ForwardingMode::kRedirect;
   }
   const size_t question = rest.find('?');
   path.query =
       std::string_view(rest).substr(question == std::string::npos ? rest.size() : question + 1);
-  return wish;
+  return mode;
 }
 
 /// What a request keeps of its head while it waits: the target, its keys, and the conditions.
@@ -67,17 +69,19 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
   // The 503 of a node that is not ready is an answer to the probe, not a failure.
   if (path.family().counted_as != RouteClass::kProbe) state.failures = &failures_;
   std::string target;
-  const Wish wish = take_wish(head.target, gate_.has_value(), path, target);
+  const ForwardingMode mode = take_forwarding_mode(head.target, gate_.has_value(), path, target);
   const bool is_keyspace = path.family().subject == Subject::kKeyspace;
-  state.caller.forwarded = is_keyspace && wish == Wish::kRedirect;
-  if (wish == Wish::kForward) exchange->target = target;
+  state.caller.forwarded = is_keyspace && mode == ForwardingMode::kRedirect;
+  if (mode == ForwardingMode::kForward) exchange->target = target;
   if (const auto problem = admit(*exchange, path, head)) return send_problem(*exchange, *problem);
-  if (!gate_) return dispatch(std::move(exchange), path, head, body, wish == Wish::kForward);
+  if (!gate_)
+    return dispatch(std::move(exchange), path, head, body, mode == ForwardingMode::kForward);
 
   gate_->pass(*exchange, head, body);
   // Clients drop their credentials when they follow a redirect to another node.
-  const bool forwards = wish == Wish::kForward ||
-                        (wish == Wish::kNone && path.has_group && head.forwarded_for.empty());
+  const bool forwards =
+      mode == ForwardingMode::kForward ||
+      (mode == ForwardingMode::kNone && path.has_group && head.forwarded_for.empty());
   // A node that forwards a request has replaced the key already.
   if (!state.caller.user || !state.forwarded_for.empty() ||
       !is_idempotency_key(head.idempotency_key.value_or(""))) {
@@ -164,7 +168,7 @@ void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head
   if (head != nullptr) {
     RouteMatch path = match_route(head->method, head->target);
     std::string target;
-    take_wish(head->target, gate_.has_value(), path, target);
+    take_forwarding_mode(head->target, gate_.has_value(), path, target);
     // If the request is wrong in other ways, report that instead.
     if (const auto problem = admit(exchange, path, *head)) return fill_problem(exchange, *problem);
     if (error == http::ProtocolError::kBodyTooLarge && path.route->takes == Body::kValue) {

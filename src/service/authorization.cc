@@ -23,7 +23,7 @@ void add_intervals(std::span<const kv::Operation> operations, std::vector<auth::
 
 }  // namespace
 
-Refusal judge(const Caller& caller, const auth::Demand& demand) {
+Refusal authorize(const Caller& caller, const auth::Demand& demand) {
   if (!is_restricted(caller)) return std::nullopt;
   const std::optional<auth::Role> missing = auth::missing_role(caller.user->grants, demand);
   if (!missing) return std::nullopt;
@@ -38,20 +38,22 @@ Refusal judge(const Caller& caller, const auth::Demand& demand) {
   return Error{StatusCode::kInvalidArgument, std::move(detail), {}, kForbidden};
 }
 
-Refusal judge(const Caller& caller, auth::Role role) { return judge(caller, auth::Demand{role}); }
-
-Refusal judge(const Caller& caller, GroupId group, const auth::Interval& keys) {
-  return judge(caller, auth::Demand{keys.role, group, {&keys, 1}});
+Refusal authorize(const Caller& caller, auth::Role role) {
+  return authorize(caller, auth::Demand{role});
 }
 
-Refusal judge(const Caller& caller, GroupId group, std::span<const kv::Operation> operations) {
+Refusal authorize(const Caller& caller, GroupId group, const auth::Interval& keys) {
+  return authorize(caller, auth::Demand{keys.role, group, {&keys, 1}});
+}
+
+Refusal authorize(const Caller& caller, GroupId group, std::span<const kv::Operation> operations) {
   if (!is_restricted(caller)) return std::nullopt;
   std::vector<auth::Interval> intervals;
   add_intervals(operations, intervals);
-  return judge(caller, auth::Demand{auth::Role::kReader, group, intervals});
+  return authorize(caller, auth::Demand{auth::Role::kReader, group, intervals});
 }
 
-Refusal judge(const Caller& caller, GroupId group, const kv::Transaction& transaction) {
+Refusal authorize(const Caller& caller, GroupId group, const kv::Transaction& transaction) {
   if (!is_restricted(caller)) return std::nullopt;
   std::vector<auth::Interval> intervals;
   for (const kv::Compare& compare : transaction.compares) {
@@ -59,10 +61,10 @@ Refusal judge(const Caller& caller, GroupId group, const kv::Transaction& transa
   }
   add_intervals(transaction.then, intervals);
   add_intervals(transaction.otherwise, intervals);
-  return judge(caller, auth::Demand{auth::Role::kReader, group, intervals});
+  return authorize(caller, auth::Demand{auth::Role::kReader, group, intervals});
 }
 
-Refusal judge_command(const Caller& caller, GroupId group, std::string_view command) {
+Refusal authorize_command(const Caller& caller, GroupId group, std::string_view command) {
   if (!is_restricted(caller)) return std::nullopt;
   // The decoder reads log entries, to which the leader has appended its time.
   SharedBytes entry;
@@ -73,14 +75,15 @@ Refusal judge_command(const Caller& caller, GroupId group, std::string_view comm
   kv::CommandView view;
   if (kv::decode_command(command, view) == kv::ResultCode::kApplied) {
     if (view.kind == kv::CommandKind::kPut || view.kind == kv::CommandKind::kDelete) {
-      return judge(caller, group, auth::Interval::key(auth::Role::kWriter, view.key));
+      return authorize(caller, group, auth::Interval::key(auth::Role::kWriter, view.key));
     }
     if (view.kind == kv::CommandKind::kDeleteRange) {
-      return judge(caller, group, auth::Interval{auth::Role::kWriter, view.key, view.end});
+      return authorize(caller, group, auth::Interval{auth::Role::kWriter, view.key, view.end});
     }
-    if (view.kind == kv::CommandKind::kTransaction) return judge(caller, group, view.transaction);
+    if (view.kind == kv::CommandKind::kTransaction)
+      return authorize(caller, group, view.transaction);
   }
-  return judge(caller, auth::Role::kAdmin);
+  return authorize(caller, auth::Role::kAdmin);
 }
 
 Caller authorized(Caller caller) {

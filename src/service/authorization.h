@@ -1,5 +1,5 @@
 #pragma once
-// Reduces requests to what they demand, and lets the authorizer judge that. The service and the
+// Reduces requests to what they demand, and lets the authorizer decide on it. The service and the
 // router call these functions before anything else, so a refusal says nothing about what exists.
 // Any thread.
 
@@ -18,17 +18,17 @@ namespace multiraft::service {
 /// An error with the reason kForbidden; nullopt if the caller may proceed.
 using Refusal = std::optional<Error>;
 
-Refusal judge(const Caller& caller, const auth::Demand& demand);
+Refusal authorize(const Caller& caller, const auth::Demand& demand);
 /// For a role that is not for keys.
-Refusal judge(const Caller& caller, auth::Role role);
+Refusal authorize(const Caller& caller, auth::Role role);
 
 // For the sharded keyspace, `group` is the number of any range, such as kFirstRangeGroup.
-Refusal judge(const Caller& caller, GroupId group, const auth::Interval& keys);
-Refusal judge(const Caller& caller, GroupId group, std::span<const kv::Operation> operations);
+Refusal authorize(const Caller& caller, GroupId group, const auth::Interval& keys);
+Refusal authorize(const Caller& caller, GroupId group, std::span<const kv::Operation> operations);
 /// Demands the comparisons and both branches.
-Refusal judge(const Caller& caller, GroupId group, const kv::Transaction& transaction);
+Refusal authorize(const Caller& caller, GroupId group, const kv::Transaction& transaction);
 /// Commands other than puts, deletes and transactions demand an admin.
-Refusal judge_command(const Caller& caller, GroupId group, std::string_view command);
+Refusal authorize_command(const Caller& caller, GroupId group, std::string_view command);
 
 /// The caller for the parts of a request that was allowed as a whole.
 Caller authorized(Caller caller);

@@ -147,12 +147,12 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
 
 void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
-  if (Refusal refused = judge(caller, role_for(change))) return done({*refused});
+  if (Refusal refused = authorize(caller, role_for(change))) return done({*refused});
   if (auto* creation = std::get_if<CreateGroups>(&change)) {
     auto create = [this, caller, options, done = std::move(done)](CreateGroups found) mutable {
       // Whoever chooses the port and the authority of a store can read its keys.
       if (has_forgotten_stores(found)) {
-        if (Refusal no = judge(caller, auth::Role::kAdmin)) return done({std::move(*no)});
+        if (Refusal no = authorize(caller, auth::Role::kAdmin)) return done({std::move(*no)});
       }
       start(std::move(found), options, [this, done = std::move(done)](auto result) mutable {
         if (!result.status) return done({to_error(result, {}, {})});
@@ -277,7 +277,7 @@ void NodeAdministration::explain_placement(GroupId range,
 
 void NodeAdministration::force_placement(const Caller& caller,
                                          Callback<void(Reply<PlacementStatus>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
   context_.controller->force_placement(executor_, replying_to(std::move(done)));
 }
 
@@ -294,7 +294,7 @@ uint64_t NodeAdministration::unix_ms() const {
 }
 
 void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Users>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   refresh_registry(
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->users()}); });
 }
@@ -366,7 +366,7 @@ void NodeAdministration::group_metrics(Callback<void(std::string)> done) {
 
 void NodeAdministration::take_snapshot(const Caller& caller, GroupId group,
                                        Callback<void(Reply<SnapshotAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
   context_.host->compact(
       group, kSnapshotTimeoutNs, executor_,
       [this, group, done = std::move(done)](const Result<LogIndex>& index) mutable {
@@ -377,7 +377,7 @@ void NodeAdministration::take_snapshot(const Caller& caller, GroupId group,
 
 void NodeAdministration::recover(const Caller& caller, RecoveryRequest request,
                                  Callback<void(Reply<RecoveryAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   context_.controller->recover_groups(
       std::move(request), executor_,
       [done = std::move(done)](cluster::RecoveryResult result) mutable {
@@ -392,7 +392,7 @@ void NodeAdministration::recover(const Caller& caller, RecoveryRequest request,
 
 void NodeAdministration::rebuild_registry(const Caller& caller, bool dry_run,
                                           Callback<void(Reply<RebuildAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   context_.controller->rebuild_registry(
       dry_run, executor_, [done = std::move(done)](cluster::RebuildResult result) mutable {
         if (!result.status) {
@@ -416,7 +416,7 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
 
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kAdmin)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   if (backups_.use_count() > kBackupsMax) {
     return done({Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
                                                     " backups already, as many as it may"}});

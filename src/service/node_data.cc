@@ -88,7 +88,7 @@ void NodeService::refuse_moved(GroupId range, const Position& position,
 
 void NodeService::write(const Caller& caller, GroupId group, SharedBytes command,
                         Callback<void(Reply<WriteAnswer>)> done) {
-  if (Refusal refused = judge_command(caller, group, command)) return done({*refused});
+  if (Refusal refused = authorize_command(caller, group, command)) return done({*refused});
   if (is_closed_store(*context_.controller, group, kv::is_load(command.view()))) {
     return done({is_a_store(group)});
   }
@@ -231,7 +231,7 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
 
 void NodeService::read(const Caller& caller, GroupId group, std::string key,
                        const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) {
-  if (Refusal refused = judge(caller, group, auth::Interval::key(auth::Role::kReader, key))) {
+  if (Refusal refused = authorize(caller, group, auth::Interval::key(auth::Role::kReader, key))) {
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
@@ -396,7 +396,7 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
 
 void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
                        const ReadOptions& options, Callback<void(Reply<ScanAnswer>)> done) {
-  if (Refusal refused = judge(caller, group, {auth::Role::kReader, query.start, query.end})) {
+  if (Refusal refused = authorize(caller, group, {auth::Role::kReader, query.start, query.end})) {
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
@@ -434,7 +434,7 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
 
 void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBytes command,
                                    Callback<void(Reply<WriteAnswer>)> done) {
-  if (Refusal refused = judge_command(caller, group, command)) return done({*refused});
+  if (Refusal refused = authorize_command(caller, group, command)) return done({*refused});
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
   if (is_range_group(group)) done = or_through_log(group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which

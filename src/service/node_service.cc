@@ -299,7 +299,7 @@ void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
 
 void NodeService::create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                                Callback<void(Reply<Done>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
   context_.controller->create_group(group, std::move(nodes), executor_,
                                     [done = std::move(done)](const Status& status) mutable {
                                       status ? done({Done{}}) : done({to_error(status)});
@@ -308,7 +308,7 @@ void NodeService::create_group(const Caller& caller, GroupId group, std::vector<
 
 void NodeService::split_range(const Caller& caller, GroupId range, std::string key,
                               Callback<void(Reply<Done>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
   context_.controller->split_range(
       range, std::move(key), executor_,
       [this, range, done = std::move(done)](Status status) mutable {
@@ -337,7 +337,7 @@ void NodeService::split_range(const Caller& caller, GroupId range, std::string k
 
 void NodeService::transfer_leadership(const Caller& caller, GroupId group, NodeId to,
                                       Callback<void(Reply<GroupInfo>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
   service::transfer_leadership(
       *context_.host, executor_, *context_.clock, context_.controller->view(), group, to,
       [this, group, done = std::move(done)](const TransferResult& result) mutable {
@@ -356,7 +356,7 @@ void NodeService::transfer_leadership(const Caller& caller, GroupId group, NodeI
 
 void NodeService::remove_member(const Caller& caller, GroupId group, NodeId node,
                                 Callback<void(Reply<Done>)> done) {
-  if (Refusal refused = judge(caller, auth::Role::kOperator)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
   if (context_.controller->view()->cluster_version() < 2) {
     // Some nodes do not support operations yet.
     return context_.controller->remove_member(

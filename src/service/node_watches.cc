@@ -70,7 +70,7 @@ std::vector<MemberAddress> NodeService::members_of(GroupId group) const {
 void NodeService::watch(const Caller& caller, GroupId group, WatchRequest request, Task wake,
                         WatchDone done) {
   if (Refusal refused =
-          judge(caller, group, {auth::Role::kReader, request.key, request.keys_end()})) {
+          authorize(caller, group, {auth::Role::kReader, request.key, request.keys_end()})) {
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});

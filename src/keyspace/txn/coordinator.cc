@@ -188,21 +188,21 @@ void coordinate(RangeCaller& ranges, SharedBytes command, Router::Done<service::
 
 /// A transaction that is too large never reaches its commit, which looks up the idempotency key.
 /// Yet it may have been applied when its values were smaller, and then its home has the answer.
-Router::Done<service::WriteAnswer> recall_if_too_large(RangeCaller& ranges, const Caller& caller,
-                                                       RangeRequest request,
-                                                       Router::Done<service::WriteAnswer> done) {
+Router::Done<service::WriteAnswer> look_up_if_too_large(RangeCaller& ranges, const Caller& caller,
+                                                        RangeRequest request,
+                                                        Router::Done<service::WriteAnswer> done) {
   return [&ranges, caller, request = std::move(request),
           done = std::move(done)](Routed<service::WriteAnswer> refusal) mutable {
     if (!refusal.is_ok() || refusal.value().outcome.code != kv::ResultCode::kTooLarge) {
       return done(std::move(refusal));
     }
-    call_range<service::WriteAnswer>(
-        ranges, caller, std::move(request),
-        [refusal = std::move(refusal),
-         done = std::move(done)](Routed<service::WriteAnswer> recalled) mutable {
-          const bool is_new = !recalled.is_ok() && recalled.error().reason == kCrossRange;
-          done(is_new ? std::move(refusal) : std::move(recalled));
-        });
+    call_range<service::WriteAnswer>(ranges, caller, std::move(request),
+                                     [refusal = std::move(refusal), done = std::move(done)](
+                                         Routed<service::WriteAnswer> stored) mutable {
+                                       const bool is_new =
+                                           !stored.is_ok() && stored.error().reason == kCrossRange;
+                                       done(is_new ? std::move(refusal) : std::move(stored));
+                                     });
   };
 }
 
@@ -210,7 +210,7 @@ Router::Done<service::WriteAnswer> recall_if_too_large(RangeCaller& ranges, cons
 
 void Router::transact(const Caller& caller, const kv::Transaction& transaction,
                       Done<service::WriteAnswer> done) {
-  if (auto refused = service::judge(caller, kFirstRangeGroup, transaction)) {
+  if (auto refused = service::authorize(caller, kFirstRangeGroup, transaction)) {
     return done({{*refused}});
   }
   SharedBytes command = kv::encode_transaction(transaction);
@@ -219,8 +219,9 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   if (!request.token.empty() && request.lowest_key != request.highest_key) {
     const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
     if (range && crosses(*range, request) && can_coordinate()) {
-      return coordinate(*ranges_, std::move(command),
-                        recall_if_too_large(*ranges_, caller, std::move(request), std::move(done)));
+      return coordinate(
+          *ranges_, std::move(command),
+          look_up_if_too_large(*ranges_, caller, std::move(request), std::move(done)));
     }
   }
   ranges_->call(

@@ -59,7 +59,7 @@ void Router::locks(const Caller& caller, GroupId range, NodeId node,
     for (LockReport::Held& held : report->oldest) {
       for (std::string* key : {&held.key, &held.home}) {
         const auto read = auth::Interval::key(auth::Role::kReader, *key);
-        if (service::judge(caller, kFirstRangeGroup, read)) key->clear();
+        if (service::authorize(caller, kFirstRangeGroup, read)) key->clear();
       }
     }
     done(std::move(report));

@@ -14,7 +14,8 @@
 namespace multiraft::keyspace {
 
 /// One per node, on the thread of one router. It acts for the ranges that this node leads. It never
-/// judges a transaction itself, but asks its home; so a wrong suspicion only costs an attempt.
+/// decides a transaction itself, but asks the home range to abort it. Suspecting a coordinator that
+/// is alive is therefore safe, and only costs that coordinator an attempt.
 class Sweeper {
  public:
   static constexpr int64_t kLookNs = 250 * env::kMillisecond;

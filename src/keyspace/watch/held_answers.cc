@@ -15,26 +15,26 @@ constexpr size_t kRecentAnswersMax = 16;
 
 }  // namespace
 
-std::optional<News> HeldAnswers::hold(SharedBytes answer,
-                                      const std::shared_ptr<MemoryBudget>& budget) {
-  std::optional<std::vector<PartNews>> parts = decode_news(answer.view());
+std::optional<WatchUpdates> HeldAnswers::hold(SharedBytes answer,
+                                              const std::shared_ptr<MemoryBudget>& budget) {
+  std::optional<std::vector<PartUpdate>> parts = decode_updates(answer.view());
   if (!parts) return std::nullopt;
   std::vector<kv::Change> changes;
   if (answer.size() >= kSharedAnswerBytesMin) {
-    for (const PartNews& part : *parts) {
+    for (const PartUpdate& part : *parts) {
       changes.insert(changes.end(), part.changes.begin(), part.changes.end());
     }
   }
   if (std::shared_ptr<const Held> equal = find_equal(changes)) {
     auto shared = equal->changes.begin();
-    for (PartNews& part : *parts) {
+    for (PartUpdate& part : *parts) {
       for (kv::Change& change : part.changes) {
         change.key = shared->key;
         change.value = shared->value;
         ++shared;
       }
     }
-    return News{std::move(*parts), {std::move(equal)}};
+    return WatchUpdates{std::move(*parts), {std::move(equal)}};
   }
   std::shared_ptr<const MemoryCharge> charge;
   if (answer.size() >= kChargedBytesMin) charge = MemoryCharge::take(budget, answer.size());
@@ -51,7 +51,7 @@ std::optional<News> HeldAnswers::hold(SharedBytes answer,
     if (recent_.size() == kRecentAnswersMax) recent_.pop_back();
     recent_.push_front(held);
   }
-  return News{std::move(*parts), {held}};
+  return WatchUpdates{std::move(*parts), {held}};
 }
 
 std::shared_ptr<const HeldAnswers::Held> HeldAnswers::find_equal(

@@ -18,8 +18,8 @@ namespace multiraft::keyspace {
 /// value would fill the budget. One per worker, used on its thread.
 class HeldAnswers {
  public:
-  /// The news in the answer to a poll. nullopt if it is malformed, or `budget` has no space for it.
-  std::optional<News> hold(SharedBytes answer, const std::shared_ptr<MemoryBudget>& budget);
+  /// Decodes the response to a poll. Returns nullopt if it is malformed or exceeds `budget`.
+  std::optional<WatchUpdates> hold(SharedBytes answer, const std::shared_ptr<MemoryBudget>& budget);
 
  private:
   struct Held {

@@ -17,7 +17,7 @@ void LocalParts::add(PartRequest part) {
   const PartId id = part.id;
   auto charge = hub_.charge_part(part.start.size() + part.end.size());
   if (!charge || parts_.contains(id)) {
-    verdicts_.push_back({id, PartNews::Kind::kRefused, {}, {}});
+    verdicts_.push_back({id, PartUpdate::Kind::kRefused, {}, {}});
     return wake_();
   }
   parts_[id].charge = std::move(charge);
@@ -43,10 +43,10 @@ void LocalParts::opened(PartId id, service::Reply<service::WatchAnswer> reply) {
   Part& part = found->second;
   if (reply.is_ok()) part.watch = std::move(std::get<service::WatchAnswer>(reply.result).watch);
   if (part.watch) {
-    verdicts_.push_back({id, PartNews::Kind::kOpened, part.watch->from(), {}});
+    verdicts_.push_back({id, PartUpdate::Kind::kOpened, part.watch->from(), {}});
     make_ready(id, part);
   } else {
-    const auto kind = reply.is_ok() ? PartNews::Kind::kNoHistory : PartNews::Kind::kRefused;
+    const auto kind = reply.is_ok() ? PartUpdate::Kind::kNoHistory : PartUpdate::Kind::kRefused;
     verdicts_.push_back({id, kind, {}, {}});
     parts_.erase(found);
   }
@@ -62,34 +62,35 @@ void LocalParts::report_positions() {
   for (auto& [id, part] : parts_) make_ready(id, part);
 }
 
-bool LocalParts::next(size_t bytes_max, News& news) {
-  news.parts = std::exchange(verdicts_, {});
-  bool is_worth_sending = std::exchange(must_report_, false) || !news.parts.empty();
-  bytes_max = std::min(bytes_max, kNewsBytesMax);
+bool LocalParts::next(size_t bytes_max, WatchUpdates& updates) {
+  updates.parts = std::exchange(verdicts_, {});
+  bool is_worth_sending = std::exchange(must_report_, false) || !updates.parts.empty();
+  bytes_max = std::min(bytes_max, kUpdatesBytesMax);
   size_t bytes = 0;
   for (size_t turns = ready_.size(); turns > 0 && bytes < bytes_max; --turns) {
     const auto found = parts_.find(ready_.front());
     ready_.pop_front();
     if (found == parts_.end()) continue;
     found->second.is_ready = false;
-    is_worth_sending |= read(found->first, found->second, bytes_max - bytes, bytes, news);
+    is_worth_sending |= read(found->first, found->second, bytes_max - bytes, bytes, updates);
   }
   // A write to other keys of a range moves its parts on, too. That is no reason for a message, but
-  // it goes along with other news: neighbours can be joined only at the same revision.
-  if (!is_worth_sending) news = {};
+  // it goes along with other updates: neighbours can be joined only at the same revision.
+  if (!is_worth_sending) updates = {};
   return true;
 }
 
-bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes, News& news) {
+bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes,
+                      WatchUpdates& updates) {
   service::Watch::Batch& batch = part.batch;
   if (batch.changes.empty()) part.state = part.watch->next(bytes_max, batch);
-  PartNews& out = news.parts.emplace_back();
+  PartUpdate& out = updates.parts.emplace_back();
   out.id = id;
-  for (; part.handed_out < batch.changes.size() && bytes < kNewsBytesMax; ++part.handed_out) {
+  for (; part.handed_out < batch.changes.size() && bytes < kUpdatesBytesMax; ++part.handed_out) {
     const kv::Change& change = out.changes.emplace_back(batch.changes[part.handed_out]);
     bytes += kChangeOverheadBytes + change.key.size() + change.value.size();
   }
-  news.owners.insert(news.owners.end(), batch.owners.begin(), batch.owners.end());
+  updates.owners.insert(updates.owners.end(), batch.owners.begin(), batch.owners.end());
   if (part.handed_out < batch.changes.size()) {
     MR_COVERAGE("watch: changes are handed out in pieces");
     out.through = kv::Revision(batch.changes[part.handed_out].revision.value - 1);
@@ -103,12 +104,12 @@ bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes, Ne
       std::max(done.through.value_or(kv::Revision()), done.reached.value_or(kv::Revision()));
   if (!done.changes.empty()) out.through = std::max(out.through, done.changes.back().revision);
   if (part.state != service::Watch::State::kOpen) {
-    out.kind = PartNews::Kind::kEnded;
+    out.kind = PartUpdate::Kind::kEnded;
     parts_.erase(id);
     return true;
   }
   if (done.reached) {
-    out.kind = PartNews::Kind::kCaughtUp;
+    out.kind = PartUpdate::Kind::kCaughtUp;
   } else if (!done.changes.empty()) {
     make_ready(id, part);
   }

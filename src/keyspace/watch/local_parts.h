@@ -15,7 +15,7 @@ namespace multiraft::keyspace {
 
 /// One call of next() takes no further change once it has this much, not even of the same log
 /// entry: the deletion of a prefix may have more changes than fit into a message.
-inline constexpr size_t kNewsBytesMax = limits::kMiB;
+inline constexpr size_t kUpdatesBytesMax = limits::kMiB;
 
 class LocalParts final : public PartSource {
  public:
@@ -25,7 +25,7 @@ class LocalParts final : public PartSource {
 
   void add(PartRequest part) override;
   void remove(PartId id) override { parts_.erase(id); }
-  bool next(size_t bytes_max, News& news) override;
+  bool next(size_t bytes_max, WatchUpdates& updates) override;
   void report_positions() override;
 
  private:
@@ -41,15 +41,15 @@ class LocalParts final : public PartSource {
 
   void opened(PartId id, service::Reply<service::WatchAnswer> reply);
   void make_ready(PartId id, Part& part);
-  /// Adds the part's news, and their size to `bytes`. False if they only say how far it is.
-  bool read(PartId id, Part& part, size_t bytes_max, size_t& bytes, News& news);
+  /// Adds the part's update, and its size to `bytes`. False if it only reports the position.
+  bool read(PartId id, Part& part, size_t bytes_max, size_t& bytes, WatchUpdates& updates);
 
   const WatchHub& hub_;
   const Caller caller_;
   Task wake_;
   std::map<PartId, Part> parts_;
   std::deque<PartId> ready_;  ///< Parts take turns, so that a busy one cannot starve the others.
-  std::vector<PartNews> verdicts_;  ///< Whether parts were opened.
+  std::vector<PartUpdate> verdicts_;  ///< Whether parts were opened.
   bool must_report_ = false;
   Lifetime lifetime_;
 };

@@ -243,11 +243,11 @@ void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
     Source& source = turn->second;
     bool works = node == hub_->service.node() || !hub_->peers.is_silent(node);
     while (works && source.attempts > 0 && !is_full()) {
-      News news;
-      works = source.parts->next(bytes_max - std::min(bytes, bytes_max), news);
-      if (news.parts.empty()) break;
-      for (const PartNews& part : news.parts) bytes += take(part, batch);
-      batch.owners.insert(batch.owners.end(), news.owners.begin(), news.owners.end());
+      WatchUpdates updates;
+      works = source.parts->next(bytes_max - std::min(bytes, bytes_max), updates);
+      if (updates.parts.empty()) break;
+      for (const PartUpdate& part : updates.parts) bytes += take(part, batch);
+      batch.owners.insert(batch.owners.end(), updates.owners.begin(), updates.owners.end());
     }
     if (!works) leave(node);
     if (source.attempts > 0) continue;
@@ -256,41 +256,41 @@ void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
   }
 }
 
-size_t MergedWatch::take(const PartNews& news, ChangeBatch& batch) {
-  const auto found = attempts_.find(news.id);
+size_t MergedWatch::take(const PartUpdate& update, ChangeBatch& batch) {
+  const auto found = attempts_.find(update.id);
   if (found == attempts_.end()) return 0;  // It was joined with its neighbour.
   const PartAt at = found->second;
   Part& part = at->second;
-  switch (news.kind) {
-    case PartNews::Kind::kOpened:
+  switch (update.kind) {
+    case PartUpdate::Kind::kOpened:
       part.is_open = true;
-      if (!part.position) part.position = news.through;
+      if (!part.position) part.position = update.through;
       if (!std::exchange(part.was_open, true)) --never_open_;
       return 0;
-    case PartNews::Kind::kNoHistory:
+    case PartUpdate::Kind::kNoHistory:
       ++part.without_history;
       [[fallthrough]];
-    case PartNews::Kind::kRefused:
+    case PartUpdate::Kind::kRefused:
       interrupted(at);
       return 0;
-    case PartNews::Kind::kChanges:
-    case PartNews::Kind::kCaughtUp:
-    case PartNews::Kind::kEnded:
+    case PartUpdate::Kind::kChanges:
+    case PartUpdate::Kind::kCaughtUp:
+    case PartUpdate::Kind::kEnded:
       break;
   }
   size_t bytes = 0;
-  for (const kv::Change& change : news.changes) bytes += change.key.size() + change.value.size();
-  batch.changes.insert(batch.changes.end(), news.changes.begin(), news.changes.end());
-  const bool advances = news.through > part.position;
-  if (advances) part.position = news.through;
+  for (const kv::Change& change : update.changes) bytes += change.key.size() + change.value.size();
+  batch.changes.insert(batch.changes.end(), update.changes.begin(), update.changes.end());
+  const bool advances = update.through > part.position;
+  if (advances) part.position = update.through;
   mid_entry_ -= part.is_mid_entry ? 1 : 0;
-  part.is_mid_entry = news.changes.empty() ? part.is_mid_entry && !advances
-                                           : news.changes.back().revision > part.position;
+  part.is_mid_entry = update.changes.empty() ? part.is_mid_entry && !advances
+                                             : update.changes.back().revision > part.position;
   mid_entry_ += part.is_mid_entry ? 1 : 0;
-  has_unreported_news_ = true;
-  if (advances || news.kind != PartNews::Kind::kEnded) part.retry.progress();
-  part.is_caught_up = news.kind == PartNews::Kind::kCaughtUp && news.through == part.position;
-  if (news.kind == PartNews::Kind::kEnded) {
+  has_unreported_updates_ = true;
+  if (advances || update.kind != PartUpdate::Kind::kEnded) part.retry.progress();
+  part.is_caught_up = update.kind == PartUpdate::Kind::kCaughtUp && update.through == part.position;
+  if (update.kind == PartUpdate::Kind::kEnded) {
     interrupted(at);
   } else if (part.is_caught_up) {
     join_with_next(at);
@@ -328,7 +328,7 @@ void MergedWatch::join_with_next(PartAt left) {
 }
 
 bool MergedWatch::is_progress_due() {
-  if (!has_unreported_news_ || mid_entry_ > 0) return false;
+  if (!has_unreported_updates_ || mid_entry_ > 0) return false;
   if (parts_.size() > kPartsReportedAtOnceMax && !error_) {
     const env::MonotonicTime now = hub_->clock.now();
     if (now < next_report_) {
@@ -341,7 +341,7 @@ bool MergedWatch::is_progress_due() {
     }
     next_report_ = now + kReportIntervalNs;
   }
-  has_unreported_news_ = false;
+  has_unreported_updates_ = false;
   return true;
 }
 

@@ -38,7 +38,7 @@ class MergedWatch final : public ChangeStream {
   uint64_t number() const { return number_; }
   const Caller& caller() const { return caller_; }
   bool is_of_keyspace() const { return !group_; }
-  /// A source may have news.
+  /// A source may have updates.
   void wake_soon();
   void stop();
 
@@ -86,7 +86,7 @@ class MergedWatch final : public ChangeStream {
   // -- Reading.
   void read_sources(size_t bytes_max, ChangeBatch& batch);
   /// Returns the size of the changes.
-  size_t take(const PartNews& news, ChangeBatch& batch);
+  size_t take(const PartUpdate& update, ChangeBatch& batch);
   void leave(NodeId node);
   void join_with_next(PartAt left);
   bool is_progress_due();
@@ -106,7 +106,7 @@ class MergedWatch final : public ChangeStream {
   NodeId last_read_;       ///< Sources take turns, so that a busy one cannot starve the others.
   size_t never_open_ = 0;  ///< Number of parts.
   size_t mid_entry_ = 0;   ///< Likewise.
-  bool has_unreported_news_ = true;
+  bool has_unreported_updates_ = true;
   env::MonotonicTime next_report_{INT64_MIN};
   bool will_report_ = false;
   bool will_wake_ = false;

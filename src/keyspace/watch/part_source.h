@@ -12,7 +12,7 @@
 
 namespace multiraft::keyspace {
 
-/// Names one attempt to watch a part, so that news of an earlier attempt can be recognized.
+/// Names one attempt to watch a part, so that updates of an earlier attempt can be recognized.
 using PartId = uint64_t;
 
 struct PartRequest {
@@ -24,10 +24,10 @@ struct PartRequest {
   std::optional<kv::Revision> from;  ///< nullopt: from now on.
 };
 
-struct PartNews {
+struct PartUpdate {
   static constexpr size_t kEncodedBytesMin = 21;
-  /// The numbers are sent between nodes. The first news of a part is one of the first three. After
-  /// kRefused, kNoHistory and kEnded the source has forgotten the part.
+  /// The numbers are sent between nodes. The first update of a part is one of the first three.
+  /// After kRefused, kNoHistory and kEnded the source has forgotten the part.
   enum class Kind : uint8_t {
     kOpened,     ///< The changes after `through` will follow.
     kRefused,    ///< The node cannot serve these keys now.
@@ -38,15 +38,15 @@ struct PartNews {
   };
   PartId id = 0;
   Kind kind = Kind::kChanges;
-  /// All changes up to here are in this news or earlier ones; 0 says nothing. If `changes` has a
+  /// All changes up to here are in this update or earlier ones; 0 says nothing. If `changes` has a
   /// later revision, the rest of that log entry follows.
   kv::Revision through;
   std::vector<kv::Change> changes;
 };
-constexpr PartNews::Kind last_of(PartNews::Kind) { return PartNews::Kind::kEnded; }
+constexpr PartUpdate::Kind last_of(PartUpdate::Kind) { return PartUpdate::Kind::kEnded; }
 
-struct News {
-  std::vector<PartNews> parts;
+struct WatchUpdates {
+  std::vector<PartUpdate> parts;
   std::vector<std::shared_ptr<const void>> owners;  ///< Memory that the changes point to.
 };
 
@@ -59,9 +59,9 @@ class PartSource {
   /// These two may take effect only with the following next(), so that they share one message.
   virtual void add(PartRequest part) = 0;
   virtual void remove(PartId id) = 0;
-  /// Fills empty news, and stops soon after `bytes_max`; with 0 it returns no changes. False: the
-  /// source is broken, and all of its parts have ended.
-  virtual bool next(size_t bytes_max, News& news) = 0;
+  /// Fills `updates`, which must be empty, and stops soon after `bytes_max`; with 0 it returns no
+  /// changes. False: the source is broken, and all of its parts have ended.
+  virtual bool next(size_t bytes_max, WatchUpdates& updates) = 0;
   /// Lets the following next() say how far each part is, if that needs no waiting.
   virtual void report_positions() {}
 };

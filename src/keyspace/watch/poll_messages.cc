@@ -35,7 +35,7 @@ void fields(Io& io, T& poll) {
   io.require(operation == kPollOperation);
 }
 
-template <class Io, MaybeConst<PartNews> T>
+template <class Io, MaybeConst<PartUpdate> T>
 void fields(Io& io, T& part) {
   auto count = static_cast<uint32_t>(part.changes.size());
   io(part.id, part.kind, part.through, count);
@@ -53,12 +53,12 @@ std::optional<Poll> decode_poll(std::string_view bytes) {
   return decode_fields(bytes, poll) ? std::optional(std::move(poll)) : std::nullopt;
 }
 
-SharedBytes encode_news(const std::vector<PartNews>& parts) {
+SharedBytes encode_updates(const std::vector<PartUpdate>& parts) {
   return SharedBytes::copy_of(encode_fields(parts));
 }
 
-std::optional<std::vector<PartNews>> decode_news(std::string_view bytes) {
-  std::vector<PartNews> parts;
+std::optional<std::vector<PartUpdate>> decode_updates(std::string_view bytes) {
+  std::vector<PartUpdate> parts;
   return decode_fields(bytes, parts) ? std::optional(std::move(parts)) : std::nullopt;
 }
 

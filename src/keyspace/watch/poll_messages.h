@@ -14,7 +14,7 @@ namespace multiraft::keyspace {
 /// The first byte of a request. Lower ones belong to the router.
 inline constexpr uint8_t kPollOperation = 16;
 
-/// Changes the parts of a session, and asks for their news.
+/// Changes the parts of a session, and asks for their updates.
 struct Poll {
   uint64_t session = 0;
   /// 1 begins the session, and each further poll has the next number. 0 ends it.
@@ -28,8 +28,8 @@ SharedBytes encode_poll(const Poll& poll);
 /// nullopt if it is malformed.
 std::optional<Poll> decode_poll(std::string_view bytes);
 
-SharedBytes encode_news(const std::vector<PartNews>& parts);
+SharedBytes encode_updates(const std::vector<PartUpdate>& parts);
 /// nullopt if it is malformed. The changes point into `bytes`.
-std::optional<std::vector<PartNews>> decode_news(std::string_view bytes);
+std::optional<std::vector<PartUpdate>> decode_updates(std::string_view bytes);
 
 }  // namespace multiraft::keyspace

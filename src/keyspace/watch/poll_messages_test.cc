@@ -41,10 +41,10 @@ TEST(PollMessages, Poll_HasTheDocumentedBytes_AndNoPrefixOfItDecodes) {
   EXPECT_FALSE(decode_poll(encode_poll({7, 2, 0, {}, {{4, GroupId(), "", "", {}}}}).view()));
 }
 
-TEST(PollMessages, News_HasTheDocumentedBytes_AndNoPrefixOfItDecodes) {
+TEST(PollMessages, Updates_HaveTheDocumentedBytes_AndNoPrefixOfItDecodes) {
   const kv::Change change{kv::Revision(6), "k", "v", false};
   const SharedBytes bytes =
-      encode_news({{4, PartNews::Kind::kCaughtUp, kv::Revision(8), {change}}});
+      encode_updates({{4, PartUpdate::Kind::kCaughtUp, kv::Revision(8), {change}}});
   EXPECT_EQ(poll_hex(bytes.view()),
             "01000000"
             "0400000000000000"
@@ -55,10 +55,10 @@ TEST(PollMessages, News_HasTheDocumentedBytes_AndNoPrefixOfItDecodes) {
             "00"
             "010000006b"
             "0100000076");
-  EXPECT_EQ(encode_news(decode_news(bytes.view()).value_or(std::vector<PartNews>())).view(),
+  EXPECT_EQ(encode_updates(decode_updates(bytes.view()).value_or(std::vector<PartUpdate>())).view(),
             bytes.view());
   for (size_t size = 0; size < bytes.size(); ++size) {
-    EXPECT_FALSE(decode_news(bytes.view().substr(0, size))) << size;
+    EXPECT_FALSE(decode_updates(bytes.view().substr(0, size))) << size;
   }
 }
 

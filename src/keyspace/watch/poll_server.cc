@@ -33,12 +33,12 @@ class PollServer::Session {
   bool is_next(const Poll& poll) const { return poll.sequence == sequence_ + 1; }
 
   void take(Poll poll, Done done) {
-    if (waiting_) answer(encode_news({}));
+    if (waiting_) answer(encode_updates({}));
     unconfirmed_ = {};
     sequence_ = poll.sequence;
     bytes_max_ = poll.bytes_max;
     waiting_ = std::move(done);
-    set_timer(kWaitNs, [this] { answer(encode_news({})); });
+    set_timer(kWaitNs, [this] { answer(encode_updates({})); });
     for (const PartId id : poll.removed) parts_.remove(id);
     for (PartRequest& part : poll.added) parts_.add(std::move(part));
     look_soon();
@@ -55,7 +55,7 @@ class PollServer::Session {
   }
 
  private:
-  /// Later, so that the news of all parts that this turn wakes share one answer.
+  /// Later, so that the updates of all parts that this turn wakes share one answer.
   void look_soon() {
     if (!waiting_ || std::exchange(will_look_, true)) return;
     hub_.executor.post(if_alive(lifetime_, [this] {
@@ -66,20 +66,20 @@ class PollServer::Session {
 
   void look() {
     if (!waiting_ || is_paced_) return;
-    if (news_.parts.empty()) parts_.next(bytes_max_, news_);
-    if (news_.parts.empty()) return;
+    if (updates_.parts.empty()) parts_.next(bytes_max_, updates_);
+    if (updates_.parts.empty()) return;
     size_t bytes = 0;
-    for (const PartNews& part : news_.parts) {
+    for (const PartUpdate& part : updates_.parts) {
       for (const kv::Change& change : part.changes)
         bytes += change.key.size() + change.value.size();
     }
     is_paced_ = true;
     pacer_.pace(node_, bytes, [this, watch = lifetime_.watch()](bool may_send) {
-      return watch.ended() ? SharedBytes() : send_news(may_send);
+      return watch.ended() ? SharedBytes() : send_updates(may_send);
     });
   }
 
-  SharedBytes send_news(bool may_send) {
+  SharedBytes send_updates(bool may_send) {
     is_paced_ = false;
     // The poll has been answered without them meanwhile. They are kept for the next one.
     if (!waiting_) return {};
@@ -87,7 +87,7 @@ class PollServer::Session {
       answer(session_has_ended());
       return {};
     }
-    SharedBytes encoded = encode_news(std::exchange(news_, {}).parts);
+    SharedBytes encoded = encode_updates(std::exchange(updates_, {}).parts);
     answer(encoded);
     if (encoded.size() >= AnswerPacer::kPacedBytesMin) {
       unconfirmed_ = encoded;
@@ -123,7 +123,7 @@ class PollServer::Session {
   uint64_t sequence_ = 0;
   size_t bytes_max_ = 0;
   Done waiting_;
-  News news_;                ///< Read from the parts, and not sent yet.
+  WatchUpdates updates_;     ///< Read from the parts, and not sent yet.
   bool is_paced_ = false;    ///< They wait for the pacer.
   SharedBytes unconfirmed_;  ///< The pacer counts the last answer while it is here.
   bool will_look_ = false;

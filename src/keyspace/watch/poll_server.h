@@ -14,13 +14,13 @@
 namespace multiraft::keyspace {
 
 /// A session remembers the parts of one watch of another node, so that a poll costs time only for
-/// those that have news. One per worker, used on its thread; all polls of a session arrive on the
-/// same connection, and so at the same worker.
+/// those that have updates. One per worker, used on its thread; all polls of a session arrive on
+/// the same connection, and so at the same worker.
 class PollServer {
  public:
   using Done = Callback<void(Result<SharedBytes>)>;
 
-  /// A poll without news is answered after this time.
+  /// A poll without updates is answered after this time.
   static constexpr int64_t kWaitNs = 10 * env::kSecond;
   /// A session ends if no poll follows an answer within this time, in which the slowest client
   /// reads a megabyte.
@@ -41,7 +41,7 @@ class PollServer {
   class Session;
 
   const WatchHub& hub_;
-  AnswerPacer pacer_;  ///< Not the router's: reads must not wait behind the news of all watches.
+  AnswerPacer pacer_;  ///< Not the router's: reads must not wait behind the updates of all watches.
   std::map<uint64_t, std::unique_ptr<Session>> sessions_;
 };
 

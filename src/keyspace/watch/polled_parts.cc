@@ -25,11 +25,11 @@ PolledParts::~PolledParts() {
                  [](const Result<SharedBytes>&) {});
 }
 
-bool PolledParts::next(size_t bytes_max, News& news) {
+bool PolledParts::next(size_t bytes_max, WatchUpdates& updates) {
   while (auto answer = answers_.extract(handed_out_ + 1)) {
     ++handed_out_;
-    news = std::move(answer.mapped());
-    if (!news.parts.empty()) return true;
+    updates = std::move(answer.mapped());
+    if (!updates.parts.empty()) return true;
   }
   if (is_broken_) return false;
   // The next poll is sent only now that the last answer was taken, which is the back-pressure. A
@@ -56,9 +56,9 @@ void PolledParts::poll(size_t bytes_max) {
 
 bool PolledParts::keep(uint64_t sequence, Result<SharedBytes> answer) {
   if (!answer) return false;
-  std::optional<News> news = hub_.answers.hold(std::move(*answer), hub_.budget);
-  if (!news) return false;
-  answers_[sequence] = std::move(*news);
+  std::optional<WatchUpdates> updates = hub_.answers.hold(std::move(*answer), hub_.budget);
+  if (!updates) return false;
+  answers_[sequence] = std::move(*updates);
   return true;
 }
 

@@ -23,7 +23,7 @@ class PolledParts final : public PartSource {
 
   void add(PartRequest part) override { added_.push_back(std::move(part)); }
   void remove(PartId id) override { removed_.push_back(id); }
-  bool next(size_t bytes_max, News& news) override;
+  bool next(size_t bytes_max, WatchUpdates& updates) override;
 
  private:
   void poll(size_t bytes_max);
@@ -36,10 +36,11 @@ class PolledParts final : public PartSource {
   Task wake_;
   std::deque<PartRequest> added_;  ///< Not sent yet, like `removed_`.
   std::vector<PartId> removed_;
-  uint64_t sent_ = 0;                 ///< Sequence number of the last poll.
-  uint64_t handed_out_ = 0;           ///< That of the last answer that next() has returned.
-  bool asks_for_changes_ = false;     ///< The last poll does.
-  std::map<uint64_t, News> answers_;  ///< By sequence number; a short one may overtake a long one.
+  uint64_t sent_ = 0;              ///< Sequence number of the last poll.
+  uint64_t handed_out_ = 0;        ///< That of the last answer that next() has returned.
+  bool asks_for_changes_ = false;  ///< The last poll does.
+  /// By sequence number, because a short response may overtake a long one.
+  std::map<uint64_t, WatchUpdates> answers_;
   bool is_broken_ = false;
   Lifetime lifetime_;
 };

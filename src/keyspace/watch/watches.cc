@@ -63,7 +63,7 @@ Watches::~Watches() {
 
 void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
   const auth::Interval keys{auth::Role::kReader, spec.start, spec.end};
-  if (auto refused = service::judge(caller, spec.group ? spec.group : kFirstRangeGroup, keys)) {
+  if (auto refused = service::authorize(caller, spec.group ? spec.group : kFirstRangeGroup, keys)) {
     return done({*refused});
   }
   auto watch = std::make_unique<MergedWatch>(hub_, service::authorized(caller), std::move(wake),

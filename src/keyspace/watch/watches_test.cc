@@ -162,7 +162,7 @@ TEST_F(WatchesTest, LargestChanges_ArriveWhole_InBoundedMessages) {
   EXPECT_TRUE(watcher.values["z"] == std::vector{largest});
   EXPECT_EQ(watcher.values.size(), removals.size() + 1);
   EXPECT_EQ(watcher.position.at(""), cluster_.range_of("").revision);
-  EXPECT_LE(cluster_[4].longest_answer, kNewsBytesMax + limits::kValueBytesMax + limits::kKiB);
+  EXPECT_LE(cluster_[4].longest_answer, kUpdatesBytesMax + limits::kValueBytesMax + limits::kKiB);
 }
 
 TEST_F(WatchesTest, NodeLostWithinAnEntry_EndsTheStream_BeforeThatEntry) {

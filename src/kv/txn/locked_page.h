@@ -10,8 +10,9 @@
 
 namespace multiraft::kv {
 
-/// A locked key may have a newer value than its row, and the keys behind it newer ones still. So it
-/// is only read as a page of its own, after its reader has waited for the lock that it found there.
+/// The transaction that holds a lock may have committed already, in which case the key's row is out
+/// of date, while the keys after it may show later writes. A page therefore ends before a locked
+/// key. That key is read as a page of its own, once the reader has waited for the lock.
 class PageBeforeLock {
  public:
   /// `locked` is the first such key in the direction of the request.

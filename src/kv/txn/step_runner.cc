@@ -11,9 +11,9 @@ namespace multiraft::kv {
 namespace {
 
 /// Finds out what the branches of a part would do and answer, without writing anything.
-class Rehearsal {
+class DryRun {
  public:
-  Rehearsal(RowStore& rows, const Step& step, Revision revision)
+  DryRun(RowStore& rows, const Step& step, Revision revision)
       : step_(step),
         reads_([&rows](std::string_view key) { return rows.find(Space::kData, key); },
                damaged_txn_row),
@@ -23,8 +23,8 @@ class Rehearsal {
     const Result<bool> succeeded = reads_.all_hold(step_.part.compares);
     if (!succeeded) return succeeded.status();
     outcome_.succeeded = *succeeded;
-    MR_RETURN_IF_ERROR(rehearse(step_.part.then, 0));
-    MR_RETURN_IF_ERROR(rehearse(step_.part.otherwise, 1));
+    MR_RETURN_IF_ERROR(run_branch(step_.part.then, 0));
+    MR_RETURN_IF_ERROR(run_branch(step_.part.otherwise, 1));
     if (!reads_.is_too_large()) return std::move(outcome_);
     return Outcome{.code = ResultCode::kTooLarge, .revision = outcome_.revision};
   }
@@ -32,7 +32,7 @@ class Rehearsal {
   std::array<Effect, 2> effects_on(std::string_view key) { return effects_[key]; }
 
  private:
-  Status rehearse(const std::vector<Operation>& operations, size_t branch) {
+  Status run_branch(const std::vector<Operation>& operations, size_t branch) {
     for (const Operation& operation : operations) {
       if (reads_.is_too_large()) break;
       Effect& effect = effects_[operation.key][branch];
@@ -134,12 +134,12 @@ Result<Outcome> StepRunner::lock() {
         held && first && held->holder.id == holder.id && held->revision == first->revision;
     if ((held || first) && !is_own) return answer(ResultCode::kLocked);
   }
-  Rehearsal rehearsal(rows_, step_, first ? first->revision : revision_);
-  Result<Outcome> outcome = rehearsal.run();
+  DryRun dry_run(rows_, step_, first ? first->revision : revision_);
+  Result<Outcome> outcome = dry_run.run();
   if (!outcome || outcome->code != ResultCode::kApplied || first) return outcome;
   TxnRows added;
   for (const std::string_view key : keys) {
-    const LockRow row{holder, rehearsal.effects_on(key)};
+    const LockRow row{holder, dry_run.effects_on(key)};
     rows_.put(Space::kTransactions, lock_row_key(key), ValueHead(revision_), encode_lock_row(row));
     added.locks.emplace(key, Lock{holder, revision_, row.changes()});
   }

@@ -69,7 +69,7 @@ Identity Gate::judge(const RouteMatch& path, const http::RequestHead& head,
   const std::optional<auth::Role> role = role_for(access);
   if (identity.problem || !role) return identity;
   const auth::Demand demand{*role, path.has_group ? path.group : kFirstRangeGroup};
-  if (service::Refusal refusal = service::judge(Caller{.user = identity.user}, demand)) {
+  if (service::Refusal refusal = service::authorize(Caller{.user = identity.user}, demand)) {
     identity.problem = api::forbidden(std::move(refusal->detail));
   }
   return identity;

@@ -38,16 +38,16 @@ class HttpRanges::Source final : public keyspace::PartSource {
   void remove(keyspace::PartId id) override { parts_.erase(id); }
 
   /// Each part returns what its stream holds, which is little unless it is a single event.
-  bool next(size_t bytes_max, keyspace::News& news) override {
+  bool next(size_t bytes_max, keyspace::WatchUpdates& updates) override {
     for (auto each = parts_.begin(); each != parts_.end();) {
-      const bool stays = report(each->first, each->second, bytes_max > 0, news);
+      const bool stays = report(each->first, each->second, bytes_max > 0, updates);
       each = stays ? std::next(each) : parts_.erase(each);
     }
     return true;
   }
 
  private:
-  using Kind = keyspace::PartNews::Kind;
+  using Kind = keyspace::PartUpdate::Kind;
   struct Events : ReadEvents {
     std::shared_ptr<const MemoryCharge> charge;
   };
@@ -75,25 +75,26 @@ class HttpRanges::Source final : public keyspace::PartSource {
   }
 
   /// False if the part is over.
-  bool report(keyspace::PartId id, Part& part, bool with_changes, keyspace::News& news) const {
+  bool report(keyspace::PartId id, Part& part, bool with_changes,
+              keyspace::WatchUpdates& updates) const {
     if (!part.has_ended && part.unreported->events == 0) read(part);
     Events& events = *part.unreported;
     if (!part.is_open && events.events == 0) {
       const Kind verdict = part.lacks_history ? Kind::kNoHistory : Kind::kRefused;
-      if (part.has_ended) news.parts.push_back({id, verdict, {}, {}});
+      if (part.has_ended) updates.parts.push_back({id, verdict, {}, {}});
       return !part.has_ended;
     }
     if (!std::exchange(part.is_open, true)) {
       const kv::Revision first = events.changes.empty()
                                      ? events.through
                                      : kv::Revision(events.changes.front().revision.value - 1);
-      news.parts.push_back({id, Kind::kOpened, first, {}});
+      updates.parts.push_back({id, Kind::kOpened, first, {}});
     }
     if (!with_changes || (events.events == 0 && !part.has_ended)) return true;
     // Never kCaughtUp: the events do not say whether they come from the range's own history.
-    news.parts.push_back({id, part.has_ended ? Kind::kEnded : Kind::kChanges, events.through,
-                          std::move(events.changes)});
-    news.owners.push_back(std::exchange(part.unreported, std::make_shared<Events>()));
+    updates.parts.push_back({id, part.has_ended ? Kind::kEnded : Kind::kChanges, events.through,
+                             std::move(events.changes)});
+    updates.owners.push_back(std::exchange(part.unreported, std::make_shared<Events>()));
     return !part.has_ended;
   }
 

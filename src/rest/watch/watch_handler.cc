@@ -104,7 +104,7 @@ void WatchHandler::keys(Call& call) {
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, kPositionRangesMax, {}};
   // Before the lookup below, whose result shows in the answer.
   const auth::Interval watched{auth::Role::kReader, spec.start, spec.end};
-  if (const service::Refusal refusal = service::judge(call.caller, kFirstRangeGroup, watched)) {
+  if (const service::Refusal refusal = service::authorize(call.caller, kFirstRangeGroup, watched)) {
     return refuse_watch(exchange, api::forbidden(refusal->detail));
   }
   if (!call.head.last_event_id.empty()) {

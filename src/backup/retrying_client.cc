@@ -1,4 +1,4 @@
-#include "backup/patient_client.h"
+#include "backup/retrying_client.h"
 
 #include <future>
 #include <memory>
@@ -26,7 +26,7 @@ void wait_for(env::Environment& env, int64_t duration_ns) {
   timer->stop();
 }
 
-Result<client::Response> PatientClient::call(client::Request request, client::BodySink sink) {
+Result<client::Response> RetryingClient::call(client::Request request, client::BodySink sink) {
   if (sink) return inner_.call(std::move(request), std::move(sink));
   const env::MonotonicTime deadline = env_.clock().now() + patience_ns_;
   Backoff pauses(50 * env::kMillisecond, 1 * env::kSecond);
