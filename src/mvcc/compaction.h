@@ -1,5 +1,6 @@
 #pragma once
-// Gives up old versions. A compaction only sets a number; the sweep then removes rows, in pieces.
+// Discards old versions. A compaction only records its revision. Sweep commands then remove the
+// obsolete rows in bounded steps.
 
 #include <cstdint>
 

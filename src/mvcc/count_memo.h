@@ -4,10 +4,10 @@
 
 #include <cstdint>
 #include <deque>
-#include <mutex>
 #include <optional>
 #include <string>
 
+#include "base/mutex.h"
 #include "etcd_api/validation.h"
 
 namespace multiraft::mvcc {
@@ -25,8 +25,8 @@ class CountMemo {
     int64_t revision;
     int64_t count;
   };
-  mutable std::mutex mutex_;
-  std::deque<Entry> entries_;
+  mutable Mutex mutex_;
+  std::deque<Entry> entries_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::mvcc

@@ -33,8 +33,8 @@ class Writer {
     const bool is_ours = out_.origin.asker != 0 && out_.origin.asker == out_.interest.asker;
     return is_ours ? &out_.answer.begin<Response>(0) : nullptr;
   }
-  /// Runs reads that other replicas leave out. So they must not refuse the command: if they fail,
-  /// only the answer is lost.
+  /// Runs reads that only the responding replica performs. They must not refuse the command,
+  /// because the other replicas apply it. If they are refused, only the response is lost.
   void read_for_answer(absl::FunctionRef<void()> read);
   void note(const Lease& lease) { out_.leases.push_back(lease); }
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/mutex.h"
-#include "etcd/port/port_commons.h"
+#include "etcd/port/shared_port_state.h"
 #include "etcd/port/store_port.h"
 
 namespace multiraft::etcd {
@@ -15,8 +15,8 @@ namespace {
 /// The ports of one worker's groups. Used on its thread.
 class WorkerPorts {
  public:
-  WorkerPorts(PortCommons& commons, env::Executor& executor)
-      : commons_(commons), executor_(executor) {}
+  WorkerPorts(SharedPortState& shared_state, env::Executor& executor)
+      : shared_state_(shared_state), executor_(executor) {}
 
   void set_stores(const std::map<GroupId, PortSettings>& stores) {
     if (is_stopped_) return;
@@ -33,7 +33,7 @@ class WorkerPorts {
         port->set_rate(settings.requests_per_s);
       } else {
         const auto service = services_.find(group);
-        port = std::make_unique<StorePort>(commons_, executor_, settings,
+        port = std::make_unique<StorePort>(shared_state_, executor_, settings,
                                            service == services_.end() ? nullptr : service->second);
       }
     }
@@ -53,7 +53,7 @@ class WorkerPorts {
   }
 
  private:
-  PortCommons& commons_;
+  SharedPortState& shared_state_;
   env::Executor& executor_;
   std::map<GroupId, grpc::Service*> services_;
   std::map<GroupId, std::unique_ptr<StorePort>> ports_;
@@ -62,9 +62,9 @@ class WorkerPorts {
 
 class NodePorts final : public Ports {
  public:
-  NodePorts(env::Environment& env, PortOptions options) : commons_(env, std::move(options)) {
-    if (commons_.mode != security::Mode::kOff) {
-      commons_.gate = commons_.options.security->start_tenant_gate("etcd");
+  NodePorts(env::Environment& env, PortOptions options) : shared_state_(env, std::move(options)) {
+    if (shared_state_.mode != security::Mode::kOff) {
+      shared_state_.gate = shared_state_.options.security->start_tenant_gate("etcd");
     }
   }
   ~NodePorts() override { NodePorts::stop(); }
@@ -76,7 +76,7 @@ class NodePorts final : public Ports {
     stores_ = std::move(stores);
     std::map<env::Executor*, std::map<GroupId, PortSettings>> of_worker;
     for (const PortSettings& store : stores_) {
-      env::Executor& executor = commons_.options.executor_of(store.group);
+      env::Executor& executor = shared_state_.options.executor_of(store.group);
       ports_of(executor);
       of_worker[&executor].emplace(store.group, store);
     }
@@ -92,7 +92,7 @@ class NodePorts final : public Ports {
       MutexLock lock(mutex_);
       if (is_stopped_) return;
       // Also while stopping: this worker's connections may still use the former service.
-      ports = &ports_of(commons_.options.executor_of(group));
+      ports = &ports_of(shared_state_.options.executor_of(group));
     }
     ports->set_service(group, service);
   }
@@ -107,17 +107,17 @@ class NodePorts final : public Ports {
     for (const auto& worker : workers) {
       worker.first->run_and_wait([ports = worker.second] { ports->stop(); });
     }
-    commons_.gate.reset();
-    commons_.json_thread->stop();
+    shared_state_.gate.reset();
+    shared_state_.json_thread->stop();
     MutexLock lock(mutex_);
     is_stopped_ = true;
   }
 
   std::vector<std::string> problems() const override {
     std::vector<std::string> problems;
-    MutexLock lock(commons_.mutex);
-    problems.reserve(commons_.problems.size());
-    for (const auto& [group, problem] : commons_.problems) problems.push_back(problem);
+    MutexLock lock(shared_state_.mutex);
+    problems.reserve(shared_state_.problems.size());
+    for (const auto& [group, problem] : shared_state_.problems) problems.push_back(problem);
     return problems;
   }
 
@@ -129,29 +129,29 @@ class NodePorts final : public Ports {
               (name.ends_with("_total") ? " counter\n" : " gauge\n") + full + " " +
               std::to_string(value) + "\n";
     };
-    add("connections", "Connections on the ports of stores", commons_.connections);
+    add("connections", "Connections on the ports of stores", shared_state_.connections);
     add("relayed_connections", "Those of them that are relayed to a member",
-        commons_.relayed_connections);
+        shared_state_.relayed_connections);
     add("connections_refused_total",
         "Connections that were closed because of a limit, or with no member to relay them to",
-        commons_.refused_connections);
+        shared_state_.refused_connections);
     add("calls_rate_limited_total", "Calls that were refused because of requests_per_s",
-        commons_.limited_calls);
+        shared_state_.limited_calls);
     add("port_memory_bytes", "Memory that is counted for connections, calls and their messages",
-        commons_.memory->used());
+        shared_state_.memory->used());
     add("port_memory_limit_bytes", "The limit for that memory; one store gets at most half",
-        commons_.memory->total());
+        shared_state_.memory->total());
     return text;
   }
 
  private:
   WorkerPorts& ports_of(env::Executor& executor) MR_REQUIRES(mutex_) {
     std::unique_ptr<WorkerPorts>& ports = workers_[&executor];
-    if (!ports) ports = std::make_unique<WorkerPorts>(commons_, executor);
+    if (!ports) ports = std::make_unique<WorkerPorts>(shared_state_, executor);
     return *ports;
   }
 
-  PortCommons commons_;
+  SharedPortState shared_state_;
   Mutex mutex_;
   std::vector<PortSettings> stores_ MR_GUARDED_BY(mutex_);
   std::map<env::Executor*, std::unique_ptr<WorkerPorts>> workers_ MR_GUARDED_BY(mutex_);

@@ -37,19 +37,19 @@ bool is_short_of(std::string_view bytes, std::string_view start) {
 
 }  // namespace
 
-StorePort::StorePort(PortCommons& commons, env::Executor& executor, PortSettings settings,
+StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, PortSettings settings,
                      grpc::Service* service)
-    : commons_(commons),
+    : shared_state_(shared_state),
       executor_(executor),
       settings_(std::move(settings)),
-      descriptors_(std::make_shared<grpc::Share>(commons.descriptors)),
-      memory_(std::make_shared<grpc::Share>(commons.memory)),
+      descriptors_(std::make_shared<grpc::Share>(shared_state.descriptors)),
+      memory_(std::make_shared<grpc::Share>(shared_state.memory)),
       service_(service),
-      rate_limit_(commons.env.clock(), commons.limited_calls),
+      rate_limit_(shared_state.env.clock(), shared_state.limited_calls),
       listener_descriptor_(descriptors_) {
   if (settings_.client_ca.empty()) {
-    if (commons_.mode == security::Mode::kStrict) closed_because_ = kNeedsAuthorityText;
-  } else if (commons_.mode == security::Mode::kOff) {
+    if (shared_state_.mode == security::Mode::kStrict) closed_because_ = kNeedsAuthorityText;
+  } else if (shared_state_.mode == security::Mode::kOff) {
     closed_because_ = kNeedsSecurityText;
   } else {
     tenant_ = security::TenantGate::make_tenant("etcd " + std::to_string(settings_.port),
@@ -59,8 +59,8 @@ StorePort::StorePort(PortCommons& commons, env::Executor& executor, PortSettings
   rate_limit_.set_service(service);
   rate_limit_.set_rate(settings_.requests_per_s);
   if (service == nullptr) {
-    wait_timer_ =
-        executor_.run_at(commons_.env.clock().now() + kReplicaWaitNs, [this] { end_waiting(); });
+    wait_timer_ = executor_.run_at(shared_state_.env.clock().now() + kReplicaWaitNs,
+                                   [this] { end_waiting(); });
   }
   listen();
 }
@@ -88,20 +88,20 @@ void StorePort::set_service(grpc::Service* service) {
   if (wait_timer_ == 0) return;
   // Not from within: the caller may not be ready for calls yet.
   executor_.cancel(wait_timer_);
-  wait_timer_ = executor_.run_at(commons_.env.clock().now(), [this] { end_waiting(); });
+  wait_timer_ = executor_.run_at(shared_state_.env.clock().now(), [this] { end_waiting(); });
 }
 
 // -- The listener.
 
 void StorePort::listen() {
-  const std::vector<uint16_t>& reserved = commons_.options.reserved_ports;
+  const std::vector<uint16_t>& reserved = shared_state_.options.reserved_ports;
   if (std::find(reserved.begin(), reserved.end(), settings_.port) != reserved.end()) {
     return report("this is the node's -raft or -api port; give the store or the node another one");
   }
   Status status(StatusCode::kUnavailable, "no file descriptor is left; raise the node's limit");
   if (listener_descriptor_.resize(1)) {
-    auto listener = commons_.env.network().listen(
-        executor_, {commons_.options.host, settings_.port},
+    auto listener = shared_state_.env.network().listen(
+        executor_, {shared_state_.options.host, settings_.port},
         [this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
     status = listener.status();
     if (listener) listener_ = std::move(*listener);
@@ -109,7 +109,7 @@ void StorePort::listen() {
   if (status) return report(std::string(closed_because_));
   report("cannot open the port, and tries again: " + status.message());
   listen_timer_ =
-      executor_.run_at(commons_.env.clock().now() + kListenAgainNs, [this] { listen(); });
+      executor_.run_at(shared_state_.env.clock().now() + kListenAgainNs, [this] { listen(); });
 }
 
 void StorePort::report(const std::string& problem) {
@@ -117,14 +117,15 @@ void StorePort::report(const std::string& problem) {
   const std::string group = std::to_string(settings_.group.value);
   const std::string port = std::to_string(settings_.port);
   if (!problem.empty()) {
-    commons_.env.event_log().warn("etcd store is not served",
-                                  {{"group", group}, {"port", port}, {"reason", problem}});
+    shared_state_.env.event_log().warn("etcd store is not served",
+                                       {{"group", group}, {"port", port}, {"reason", problem}});
   }
-  MutexLock lock(commons_.mutex);
+  MutexLock lock(shared_state_.mutex);
   if (problem.empty()) {
-    commons_.problems.erase(settings_.group);
+    shared_state_.problems.erase(settings_.group);
   } else {
-    commons_.problems[settings_.group] = "etcd store " + group + ", port " + port + ": " + problem;
+    shared_state_.problems[settings_.group] =
+        "etcd store " + group + ", port " + port + ": " + problem;
   }
 }
 
@@ -132,11 +133,11 @@ void StorePort::accept(std::unique_ptr<env::Stream> stream) {
   if (std::optional<Ticket> ticket = take_ticket()) {
     return arrive(std::move(*ticket), std::move(stream));
   }
-  commons_.refused_connections.fetch_add(1, std::memory_order_relaxed);
-  const env::MonotonicTime now = commons_.env.clock().now();
+  shared_state_.refused_connections.fetch_add(1, std::memory_order_relaxed);
+  const env::MonotonicTime now = shared_state_.env.clock().now();
   if (!warned_at_ || now - *warned_at_ >= kLimitWarningNs) {
     warned_at_ = now;
-    commons_.env.event_log().warn(
+    shared_state_.env.event_log().warn(
         "etcd store has too many connections; raise the node's memory or its limit for open files",
         {{"group", std::to_string(settings_.group.value)},
          {"connections", std::to_string(clients_.size())}});
@@ -163,8 +164,8 @@ std::optional<StorePort::Ticket> StorePort::take_ticket() {
 
 void StorePort::arrive(Ticket ticket, std::unique_ptr<env::Stream> stream) {
   const uint64_t id = ++last_id_;
-  const env::TimerId timer =
-      executor_.run_at(commons_.env.clock().now() + kArrivalNs, [this, id] { take_arrival(id); });
+  const env::TimerId timer = executor_.run_at(shared_state_.env.clock().now() + kArrivalNs,
+                                              [this, id] { take_arrival(id); });
   arrivals_.emplace(id, Arrival{std::move(ticket), std::move(stream), {}, false, false, timer});
   read_first(id);
 }
@@ -220,39 +221,41 @@ void StorePort::end_waiting() {
 }
 
 void StorePort::shake_hands(Arrival arrival) {
-  commons_.gate->accept(tenant_, executor_, std::move(arrival.stream), std::move(arrival.first),
-                        if_alive(lifetime_, [this, ticket = std::move(arrival.ticket)](
-                                                std::unique_ptr<env::Stream> stream) mutable {
-                          arrive(std::move(ticket), std::move(stream));
-                        }));
+  shared_state_.gate->accept(tenant_, executor_, std::move(arrival.stream),
+                             std::move(arrival.first),
+                             if_alive(lifetime_, [this, ticket = std::move(arrival.ticket)](
+                                                     std::unique_ptr<env::Stream> stream) mutable {
+                               arrive(std::move(ticket), std::move(stream));
+                             }));
 }
 
 // -- Connections.
 
 void StorePort::serve(Arrival arrival, bool is_admitted) {
   grpc::Service& service = is_admitted ? static_cast<grpc::Service&>(rate_limit_) : refusal_;
-  const grpc::CallContext context{executor_, commons_.env.clock(), service, memory_};
-  auto connection = arrival.first.starts_with(grpc::kPrefaceStart)
-                        ? grpc::make_connection(context, std::move(arrival.stream))
-                        : make_gateway_connection(context, is_admitted ? *service_ : refusal_,
-                                                  *commons_.json_thread, std::move(arrival.stream));
+  const grpc::CallContext context{executor_, shared_state_.env.clock(), service, memory_};
+  auto connection =
+      arrival.first.starts_with(grpc::kPrefaceStart)
+          ? grpc::make_connection(context, std::move(arrival.stream))
+          : make_gateway_connection(context, is_admitted ? *service_ : refusal_,
+                                    *shared_state_.json_thread, std::move(arrival.stream));
   add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first,
              is_admitted ? 0 : kArrivalNs);
 }
 
 void StorePort::relay(Arrival arrival) {
-  std::vector<std::string> hosts = commons_.options.relay_hosts(settings_.group);
+  std::vector<std::string> hosts = shared_state_.options.relay_hosts(settings_.group);
   if (hosts.empty() || !arrival.ticket.descriptors.resize(2)) {
-    commons_.refused_connections.fetch_add(1, std::memory_order_relaxed);
+    shared_state_.refused_connections.fetch_add(1, std::memory_order_relaxed);
     return;
   }
-  const auto first = static_cast<ptrdiff_t>(commons_.env.random_u64() % hosts.size());
+  const auto first = static_cast<ptrdiff_t>(shared_state_.env.random_u64() % hosts.size());
   std::rotate(hosts.begin(), hosts.begin() + first, hosts.end());
   const auto relay = std::make_shared<Relay>(
       settings_.group, std::move(arrival.stream), std::move(hosts),
       [this](const std::string& host, Relay::OnConnected done) { connect(host, std::move(done)); });
   ++relays_;
-  commons_.relayed_connections.fetch_add(1, std::memory_order_relaxed);
+  shared_state_.relayed_connections.fetch_add(1, std::memory_order_relaxed);
   add_client({std::move(arrival.ticket), relay, relay.get()}, arrival.first, 0);
   if (relay_timer_ == 0) watch_relays();
 }
@@ -260,16 +263,17 @@ void StorePort::relay(Arrival arrival) {
 /// TLS ends here, because the client expects a certificate for the host that it has asked for.
 void StorePort::connect(const std::string& host, Relay::OnConnected done) {
   const env::Address address{host, settings_.port};
-  if (tenant_) return commons_.gate->connect(executor_, address, kRelayConnectNs, std::move(done));
-  commons_.env.network().connect(executor_, address, kRelayConnectNs, std::move(done));
+  if (tenant_)
+    return shared_state_.gate->connect(executor_, address, kRelayConnectNs, std::move(done));
+  shared_state_.env.network().connect(executor_, address, kRelayConnectNs, std::move(done));
 }
 
 /// A member that is frozen or cut off does not close its connections.
 void StorePort::watch_relays() {
   relay_timer_ = 0;
   if (relays_ == 0) return;
-  relay_timer_ = executor_.run_at(commons_.env.clock().now() + kRelayCheckNs, [this] {
-    const std::vector<std::string> hosts = commons_.options.relay_hosts(settings_.group);
+  relay_timer_ = executor_.run_at(shared_state_.env.clock().now() + kRelayCheckNs, [this] {
+    const std::vector<std::string> hosts = shared_state_.options.relay_hosts(settings_.group);
     for (auto next = clients_.begin(); next != clients_.end();) {
       const Client& client = (next++)->second;
       if (client.relay == nullptr || client.relay->host().empty()) continue;
@@ -286,11 +290,11 @@ void StorePort::add_client(Client client, std::string_view first, int64_t lifeti
   const uint64_t id = ++last_id_;
   const std::shared_ptr<grpc::Connection> connection = client.connection;
   if (lifetime_ns != 0) {
-    client.timer = executor_.run_at(commons_.env.clock().now() + lifetime_ns,
+    client.timer = executor_.run_at(shared_state_.env.clock().now() + lifetime_ns,
                                     [this, id] { clients_.at(id).connection->close({}); });
   }
   clients_.emplace(id, std::move(client));
-  commons_.connections.fetch_add(1, std::memory_order_relaxed);
+  shared_state_.connections.fetch_add(1, std::memory_order_relaxed);
   connection->start(first, if_alive(lifetime_, [this, id] { remove_client(id); }));
 }
 
@@ -298,10 +302,10 @@ void StorePort::remove_client(uint64_t id) {
   const auto removed = clients_.extract(id);
   if (!removed) return;
   executor_.cancel(removed.mapped().timer);
-  commons_.connections.fetch_sub(1, std::memory_order_relaxed);
+  shared_state_.connections.fetch_sub(1, std::memory_order_relaxed);
   if (removed.mapped().relay == nullptr) return;
   --relays_;
-  commons_.relayed_connections.fetch_sub(1, std::memory_order_relaxed);
+  shared_state_.relayed_connections.fetch_sub(1, std::memory_order_relaxed);
 }
 
 void StorePort::close_clients() {

@@ -14,8 +14,8 @@
 
 #include "base/lifetime.h"
 #include "etcd/port/admission.h"
-#include "etcd/port/port_commons.h"
 #include "etcd/port/relay.h"
+#include "etcd/port/shared_port_state.h"
 #include "grpc/connection.h"
 
 namespace multiraft::etcd {
@@ -23,7 +23,7 @@ namespace multiraft::etcd {
 /// Belongs to the worker of its group.
 class StorePort {
  public:
-  StorePort(PortCommons& commons, env::Executor& executor, PortSettings settings,
+  StorePort(SharedPortState& shared_state, env::Executor& executor, PortSettings settings,
             grpc::Service* service);
   ~StorePort();
   StorePort(const StorePort&) = delete;
@@ -74,7 +74,7 @@ class StorePort {
   void end_waiting();
   void watch_relays();
 
-  PortCommons& commons_;
+  SharedPortState& shared_state_;
   env::Executor& executor_;
   PortSettings settings_;
   const std::shared_ptr<grpc::Share> descriptors_;

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 
+#include "base/assert.h"
 #include "base/counter.h"
 #include "base/memory_budget.h"
 #include "base/mutex.h"
@@ -21,18 +22,22 @@ struct Counters {
   Counter stores, watchers, watchers_behind, calls, calls_refused;
   Counter proposals, proposals_repeated, proposals_timed_out, events_sent, leases_expired;
 };
-inline void count_down(Counter& gauge) { gauge.set(gauge.value() - 1); }
+inline void count_down(Counter& gauge) {
+  MR_ASSERT(gauge.value() > 0);
+  gauge.set(gauge.value() - 1);
+}
 
 /// What the stores of all workers share. Thread-safe.
-struct Commons {
-  explicit Commons(size_t bytes_max)
+struct SharedStoreState {
+  explicit SharedStoreState(size_t bytes_max)
       : memory(bytes_max), answers(mvcc::AnswerMemory::of(bytes_max / 2 * 3)) {
     answers.answer_bytes_max = std::min(answers.answer_bytes_max, bytes_max / 4 * 3);
   }
 
   MemoryBudget memory;
-  /// In a server, as much as the port of one store has. One answer gets half of that, because the
-  /// port also pays for its connections. Never changes.
+  /// The budget for responses under construction. In a server it equals the memory limit of one
+  /// store's port. A single response may use half of it, because the port's limit must also cover
+  /// its connections. The limits never change after construction.
   mvcc::AnswerMemory answers;
   std::atomic<int64_t> leases{0};
   /// Each running Snapshot call holds a copy.
@@ -53,7 +58,7 @@ struct Context {
   host::NodeHost& host;
   const StoresNode& node;
   const StoresOptions& options;
-  std::shared_ptr<Commons> commons;
+  std::shared_ptr<SharedStoreState> shared_state;
   uint64_t asker = 0;  ///< See mvcc::Origin.
   uint64_t next_call = 1;
   Counters counters{};

@@ -26,7 +26,8 @@ inline Error to_error(const Status& status) {
     case StatusCode::kCorruption:
       return etcd_api::kDamaged;
     default:
-      return etcd_api::kTimedOut;  // It promises nothing, and clients try another member.
+      // A timeout leaves the outcome unknown, and makes clients try another member.
+      return etcd_api::kTimedOut;
   }
 }
 

@@ -14,7 +14,7 @@
 namespace multiraft::etcd {
 
 void finish(grpc::Call& call, Error error);
-/// The client prefers an error to a member that learns nothing.
+/// True if the client has asked that its call fail when this member has no leader.
 bool needs_leader(const grpc::Call& call);
 
 /// An answer that is ready to be sent.
@@ -65,7 +65,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   /// Lets a parked call begin, or fails it.
   void unpark(Error error);
   void on_cut_off();
-  /// The sweep has got further.
+  /// Called whenever the sweep of compacted versions has advanced.
   virtual void on_swept() {}
 
  protected:

@@ -56,7 +56,7 @@ class Compaction final : public UnaryHandler {
   }
 
   void on_swept() override {
-    if (!awaited_ || has_ended() || !store().standing().meta.swept(*awaited_)) return;
+    if (!awaited_ || has_ended() || !store().status().meta.swept(*awaited_)) return;
     etcdserverpb::CompactionResponse response;
     reply_with(response);
   }

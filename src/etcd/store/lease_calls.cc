@@ -60,7 +60,7 @@ void grant(Handler& handler, std::unique_ptr<etcdserverpb::LeaseGrantRequest> re
            Proposals::Done done) {
   if (const Error error = etcd_api::validate(*request)) return handler.fail(error);
   Context& context = handler.store().context();
-  if (context.commons->leases >= static_cast<int64_t>(context.options.leases_max)) {
+  if (context.shared_state->leases >= static_cast<int64_t>(context.options.leases_max)) {
     context.counters.calls_refused.add();
     return handler.fail(etcd_api::kTooManyLeases);
   }
@@ -88,7 +88,7 @@ void serve_time_to_live(Handler& handler, std::string_view message) {
         Store& store = handler.store();
         if (!answer.error) {
           auto& response = answer.as<etcdserverpb::LeaseTimeToLiveResponse>();
-          const auto left = store.standing().leases.seconds_left(id, store.context().now());
+          const auto left = store.status().leases.seconds_left(id, store.context().now());
           if (left) response.set_ttl(std::min(response.ttl(), *left));
         }
         handler.reply(Reply::of(answer, store.signature()));

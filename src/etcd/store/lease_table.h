@@ -24,10 +24,11 @@ class LeaseTable {
 
   /// A grant, a renewal or an end was applied.
   void note(const mvcc::Lease& lease, env::MonotonicTime now);
-  /// The leases are read from the state. What is noted meanwhile is at least as new, and stays.
+  /// These two calls enclose a read of all leases from the state. A lease that is passed to note()
+  /// in between keeps that newer information.
   void begin_load();
   void finish_load(std::span<const mvcc::Lease> leases, env::MonotonicTime now);
-  /// There is a new leader.
+  /// Extends the nearest deadlines. Call this when a new leader has been elected.
   void give_grace(env::MonotonicTime now);
 
   size_t size() const { return leases_.size(); }

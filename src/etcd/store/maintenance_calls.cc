@@ -20,7 +20,7 @@ constexpr Error kAlarmsAreDerived{
     "multiraft: NOSPACE follows from the bytes that a store uses: lower its quota_bytes instead"};
 
 void reply_status(Handler& handler, const raft::RaftStatus& raft) {
-  const mvcc::Meta& meta = handler.store().standing().meta;
+  const mvcc::Meta& meta = handler.store().status().meta;
   // Tools divide by the size.
   const auto bytes = static_cast<int64_t>(std::max<uint64_t>(meta.bytes_used, 1));
   etcdserverpb::StatusResponse response;
@@ -74,7 +74,7 @@ void serve_members(Handler& handler, std::string_view message) {
     member.set_name("node-" + to_string(node->id));
     member.add_peerurls("raft://" + node->raft_address);
     member.set_islearner(!record.voter);
-    std::string url = registry::store_url(*node, store.standing().record);
+    std::string url = registry::store_url(*node, store.status().record);
     if (!url.empty()) member.add_clienturls(std::move(url));
   }
   handler.reply_with(response);
@@ -88,7 +88,7 @@ void serve_alarm(Handler& handler, std::string_view message) {
     return handler.fail(kAlarmsAreDerived);
   }
   etcdserverpb::AlarmResponse response;
-  if (handler.store().standing().meta.no_space() && request.alarm() != etcdserverpb::CORRUPT) {
+  if (handler.store().status().meta.no_space() && request.alarm() != etcdserverpb::CORRUPT) {
     etcdserverpb::AlarmMember& alarm = *response.add_alarms();
     alarm.set_memberid(handler.store().signature().member_id);
     alarm.set_alarm(etcdserverpb::NOSPACE);
@@ -130,7 +130,7 @@ void serve_move_leader(Handler& handler, std::string_view message) {
   etcdserverpb::MoveLeaderRequest request;
   if (!handler.parse(message, request)) return;
   Store& store = handler.store();
-  if (!store.standing().leads) return handler.fail(etcd_api::kNotLeader);
+  if (!store.status().leads) return handler.fail(etcd_api::kNotLeader);
   if (request.targetid() == 0) return handler.fail(etcd_api::kBadTransferee);
   Context& context = store.context();
   service::transfer_leadership(

@@ -42,7 +42,7 @@ ServeCall serve_auth_status, serve_auth_disable, serve_user_get, serve_user_list
 
 /// Proposes a valid request, and replies with its answer.
 void write(Handler& handler, mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request);
-/// A method that only the state can judge.
+/// Serves a write whose request can be validated only when it is applied.
 template <class Request, mvcc::Kind kKind>
 void serve_write(Handler& handler, std::string_view message) {
   auto request = std::make_unique<Request>();

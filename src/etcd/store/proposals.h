@@ -1,10 +1,11 @@
 #pragma once
 // The commands that this node has proposed to one store and not applied yet.
 //
-// A command ends when this node applies it, so whoever gets an answer finds the write here. It
-// names the newest term that this node knew, and does nothing in an entry of a later one. So once
-// all entries of that term are applied without it, it is certainly lost, and is proposed again: a
-// change of the leader neither fails a write nor applies it twice.
+// A proposal completes when this node applies its command, so a client that has received the
+// response can read its write on this node. Each command carries the newest term that this node
+// knew, and has no effect in a log entry of a later term. Once all entries up to that term have
+// been applied without the command, it is certainly lost and is proposed again. A leader change
+// therefore does not have to fail a write, and cannot apply it twice.
 
 #include <cstdint>
 #include <map>
@@ -25,7 +26,7 @@ class Proposals {
   using Done = Callback<void(mvcc::Applied&)>;
   enum class Terms : uint8_t {
     kAny,
-    kThisOne,  ///< A leader's own decision, which its successor makes for itself.
+    kThisOne,  ///< A leader's own decision. It is not retried in a later term.
   };
 
   Proposals(Context& context, GroupId group);
@@ -34,7 +35,8 @@ class Proposals {
 
   void on_leadership(ReplicaId leader, Term term);
   void on_applied(mvcc::Applied& applied);
-  /// A snapshot may contain any of the commands.
+  /// An installed snapshot may or may not include each pending command, so all outcomes are
+  /// unknown.
   void on_replaced() { fail_all(etcd_api::kTimedOut); }
   /// Drops all commands without an answer, also later ones.
   void close();

@@ -51,11 +51,11 @@ class SnapshotStream final : public UnaryHandler {
     if (!parse(message, request)) return;
     Context& context = store().context();
     if (store().snapshots().use_count() > kSnapshotsPerStoreMax ||
-        context.commons->snapshots.use_count() > kSnapshotsPerNodeMax) {
+        context.shared_state->snapshots.use_count() > kSnapshotsPerNodeMax) {
       context.counters.calls_refused.add();
       return fail(etcd_api::kTooManyRequests);
     }
-    places_ = {store().snapshots(), context.commons->snapshots};
+    places_ = {store().snapshots(), context.shared_state->snapshots};
     // A store that has lost its majority can still be saved.
     context.host.read(store().group(),
                       store().leader() ? host::ReadMode::kLinearizable : host::ReadMode::kLocal,
@@ -73,7 +73,7 @@ class SnapshotStream final : public UnaryHandler {
     header.group = store().group();
     header.index = (*reader)->applied_index();
     header.term = (*reader)->applied_term();
-    header.store = store().standing().record;
+    header.store = store().status().record;
     std::string blob;
     writer_.header(header, blob);
     send_hashed(std::move(blob));

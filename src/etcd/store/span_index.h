@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/prng.h"
 
 namespace multiraft::etcd {
@@ -33,7 +34,7 @@ class SpanIndex {
     insert(root_, std::make_unique<Node>(
                       Node{span, span, serial, random_.next(), std::move(item), nullptr, nullptr}));
   }
-  /// Requires that it is here.
+  /// The span must have been inserted with this serial.
   void erase(Span span, uint64_t serial) { erase(root_, {span.start, serial}); }
 
   /// `visit` must not change the index.
@@ -103,6 +104,7 @@ class SpanIndex {
     tree->update();
   }
   static void erase(Link& tree, const Place& at) {
+    MR_ASSERT_MSG(tree != nullptr, "the span is not in the index");
     if (at == tree->place()) {
       tree = join(std::move(tree->left), std::move(tree->right));
       return;

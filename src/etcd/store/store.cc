@@ -16,19 +16,19 @@ Store::Store(Context& context, GroupId group, ReplicaId replica,
     : context_(context),
       group_(group),
       replica_(replica),
-      allowance_(context.commons, context.options.bytes_max / 4),
+      allowance_(context.shared_state, context.options.bytes_max / 4),
       proposals_(context, group),
       renewals_(context, proposals_),
       rows_(context, std::move(reader)),
       watchers_(context, rows_, allowance_),
-      duties_(context, proposals_, standing_),
+      leader_tasks_(context, proposals_, status_),
       load_timer_(context.executor, [this] { load(); }),
       contact_timer_(context.executor, [this] { end_calls_that_need_a_leader(); }),
       parking_timer_(context.executor, [this] { unpark(etcd_api::kNoLeader); }) {
   context_.counters.stores.add();
   set_record(record);
-  MutexLock lock(context_.commons->mutex);
-  context_.commons->gauges[group] = gauges_;
+  MutexLock lock(context_.shared_state->mutex);
+  context_.shared_state->gauges[group] = gauges_;
 }
 
 /// `visit` may end calls. Their handlers leave the list later, in on_end().
@@ -51,14 +51,14 @@ void Store::close() {
     handler.on_end();
   });
   watchers_.close();
-  duties_.close();
+  leader_tasks_.close();
   for (Timer* timer : {&load_timer_, &contact_timer_, &parking_timer_}) timer->stop();
   count_leases(0);
   count_down(context_.counters.stores);
-  MutexLock lock(context_.commons->mutex);
-  const auto own = context_.commons->gauges.find(group_);
-  if (own != context_.commons->gauges.end() && own->second == gauges_) {
-    context_.commons->gauges.erase(own);
+  MutexLock lock(context_.shared_state->mutex);
+  const auto own = context_.shared_state->gauges.find(group_);
+  if (own != context_.shared_state->gauges.end() && own->second == gauges_) {
+    context_.shared_state->gauges.erase(own);
   }
 }
 
@@ -75,7 +75,7 @@ std::shared_ptr<grpc::CallHandler> Store::start(std::shared_ptr<grpc::Call> call
     return nullptr;
   }
   std::shared_ptr<Handler> handler = start_method(shared_from_this(), std::move(call));
-  if (handler && !standing_.is_current()) {
+  if (handler && !status_.is_current()) {
     handler->park();
     has_parked_ = true;
     parking_timer_.run_by(context_.now() + context_.node.request_timeout_ns);
@@ -91,19 +91,19 @@ void Store::unpark(Error error) {
 
 void Store::fill(etcdserverpb::ResponseHeader& header) const {
   signature().sign(header);
-  header.set_revision(standing_.meta.revision);
+  header.set_revision(status_.meta.revision);
 }
 
 // -- The leader.
 
 void Store::on_leadership(ReplicaId leader, Term term) {
-  if (leader && (leader != leader_ || term != term_)) standing_.leases.give_grace(context_.now());
+  if (leader && (leader != leader_ || term != term_)) status_.leases.give_grace(context_.now());
   leader_ = leader;
   term_ = term;
-  standing_.leads = leader == replica_;
+  status_.leads = leader == replica_;
   proposals_.on_leadership(leader, term);
   look_at_contact();
-  duties_.look();
+  leader_tasks_.look();
 }
 
 void Store::set_stalled(bool is_stalled) {
@@ -128,7 +128,7 @@ void Store::end_calls_that_need_a_leader() {
 // -- The state.
 
 void Store::set_record(const registry::StoreRecord& record) {
-  standing_.record = record;
+  status_.record = record;
   watchers_.set_notification_interval(record.settings.progress_s * env::kSecond);
   after_change();
 }
@@ -141,8 +141,8 @@ void Store::on_replaced() {
 }
 
 void Store::load() {
-  standing_.is_loaded = false;
-  standing_.leases.begin_load();
+  status_.is_loaded = false;
+  status_.leases.begin_load();
   has_applied_since_load_ = false;
   rows_.read(
       RowReader::Effort::kSmall,
@@ -169,10 +169,10 @@ void Store::on_loaded(Result<Loaded> loaded) {
     }
     return load_timer_.run_by(context_.now() + (is_damaged ? 60 : 1) * context_.node.election_ns);
   }
-  if (!has_applied_since_load_) standing_.meta = loaded->meta;
-  standing_.leases.finish_load(loaded->leases, context_.now());
-  standing_.is_loaded = true;
-  watchers_.skip_to(standing_.meta.revision);
+  if (!has_applied_since_load_) status_.meta = loaded->meta;
+  status_.leases.finish_load(loaded->leases, context_.now());
+  status_.is_loaded = true;
+  watchers_.skip_to(status_.meta.revision);
   after_change();
 }
 
@@ -194,9 +194,9 @@ void Store::on_applied() {
   for (const mvcc::Applied& applied : commit) {
     has_jumped |=
         applied.kind == mvcc::Kind::kConfigure && applied.meta.revision != applied.revision_before;
-    for (const mvcc::Lease& lease : applied.leases) standing_.leases.note(lease, now);
+    for (const mvcc::Lease& lease : applied.leases) status_.leases.note(lease, now);
   }
-  standing_.meta = commit.back().meta;
+  status_.meta = commit.back().meta;
   has_applied_since_load_ = true;
   tell_watchers(commit);
   for (mvcc::Applied& applied : commit) proposals_.on_applied(applied);
@@ -223,22 +223,22 @@ void Store::tell_watchers(std::span<mvcc::Applied> commit) {
 }
 
 void Store::after_change() {
-  const mvcc::Meta& meta = standing_.meta;
+  const mvcc::Meta& meta = status_.meta;
   gauges_->revision.set(static_cast<uint64_t>(meta.revision));
   gauges_->compacted.set(static_cast<uint64_t>(meta.compacted));
   gauges_->bytes.set(meta.bytes_used);
-  gauges_->is_full.set(standing_.is_current() && meta.no_space() ? 1 : 0);
-  count_leases(standing_.leases.size());
-  if (has_parked_ && standing_.is_current()) unpark({});
+  gauges_->is_full.set(status_.is_current() && meta.no_space() ? 1 : 0);
+  count_leases(status_.leases.size());
+  if (has_parked_ && status_.is_current()) unpark({});
   if (std::exchange(released_, meta.released) != meta.released) {
     for_each_handler([](Handler& handler) { handler.on_swept(); });
   }
-  duties_.look();
+  leader_tasks_.look();
 }
 
 void Store::count_leases(size_t leases) {
   if (leases == leases_counted_) return;
-  context_.commons->leases +=
+  context_.shared_state->leases +=
       static_cast<int64_t>(leases) - static_cast<int64_t>(std::exchange(leases_counted_, leases));
 }
 

@@ -11,7 +11,7 @@
 #include "base/lifetime.h"
 #include "etcd/store/allowance.h"
 #include "etcd/store/context.h"
-#include "etcd/store/duties.h"
+#include "etcd/store/leader_tasks.h"
 #include "etcd/store/proposals.h"
 #include "etcd/store/renewals.h"
 #include "etcd/store/row_reader.h"
@@ -54,7 +54,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void on_replaced();
   void set_record(const registry::StoreRecord& record);
   void on_leadership(ReplicaId leader, Term term);
-  /// While the disk hangs, the replica learns as little as without a leader.
+  /// A replica whose disk is stalled applies nothing, so it is treated as having no leader.
   void set_stalled(bool is_stalled);
   kv::StoreInterest interest() const;
   /// Only keeps the effects, because the host must not be called during a commit.
@@ -71,22 +71,22 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   ReplicaId leader() const { return leader_; }
   bool is_closed() const { return lifetime_.ended(); }
   const Lifetime& lifetime() const { return lifetime_; }
-  const Standing& standing() const { return standing_; }
-  /// A takeover gives another cluster id, because it may take the term back. Patroni would take
-  /// every later answer of the same cluster for a stale one.
+  const StoreStatus& status() const { return status_; }
+  /// The cluster id changes with the epoch, because a takeover may lower the Raft term. Under the
+  /// same cluster id, Patroni would reject every response with the lower term as stale.
   Signature signature() const {
-    const uint64_t cluster_id = standing_.record.id + standing_.record.epoch * 0x9E3779B97F4A7C15;
+    const uint64_t cluster_id = status_.record.id + status_.record.epoch * 0x9E3779B97F4A7C15;
     return {cluster_id, context_.node.id.value, term_.value};
   }
   /// With the revision that this replica has applied.
   void fill(etcdserverpb::ResponseHeader& header) const;
-  /// For a read that may be stale. Its client may have the revision from another member, so this
-  /// one catches up before it calls that a future revision.
+  /// The mode for a serializable read. The client may have learned `revision` from another member,
+  /// so a replica that has not reached it catches up before it reports a future revision.
   host::ReadMode mode_to_read(int64_t revision) const {
-    return revision > standing_.meta.revision ? host::ReadMode::kLinearizable
-                                              : host::ReadMode::kLocal;
+    return revision > status_.meta.revision ? host::ReadMode::kLinearizable
+                                            : host::ReadMode::kLocal;
   }
-  const mvcc::AnswerMemory& answer_memory() const { return context_.commons->answers; }
+  const mvcc::AnswerMemory& answer_memory() const { return context_.shared_state->answers; }
   Allowance& allowance() { return allowance_; }
   Proposals& proposals() { return proposals_; }
   Renewals& renewals() { return renewals_; }
@@ -117,7 +117,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   Context& context_;
   const GroupId group_;
   const ReplicaId replica_;
-  Standing standing_;
+  StoreStatus status_;
   ReplicaId leader_;
   Term term_;
   bool is_stalled_ = false;
@@ -127,7 +127,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   std::vector<mvcc::Applied> committed_;
   mvcc::Position released_;  ///< As handlers last heard of it.
   size_t leases_counted_ = 0;
-  const std::shared_ptr<Commons::Gauges> gauges_ = std::make_shared<Commons::Gauges>();
+  const std::shared_ptr<SharedStoreState::Gauges> gauges_ =
+      std::make_shared<SharedStoreState::Gauges>();
   const std::shared_ptr<mvcc::CountMemo> counts_ = std::make_shared<mvcc::CountMemo>();
   const std::shared_ptr<const int> snapshots_ = std::make_shared<const int>();
 
@@ -138,7 +139,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   Renewals renewals_;
   RowReader rows_;
   Watchers watchers_;
-  Duties duties_;
+  LeaderTasks leader_tasks_;
   Timer load_timer_;
   Timer contact_timer_;
   Timer parking_timer_;

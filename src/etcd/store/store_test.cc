@@ -177,7 +177,7 @@ TEST_F(Settings, ANewEpoch_IsNotServedBeforeTheJump) {
       static_cast<uint64_t>(hosts_.machine(0).clock().wall_ns() / env::kMillisecond);
   ++record_.epoch;
   publish();
-  EXPECT_FALSE(at(1).standing().is_current());
+  EXPECT_FALSE(at(1).status().is_current());
   ASSERT_TRUE(until_current());
   EXPECT_GT(put(1, "k"), static_cast<int64_t>(kv::store_revision_by_clock(now_ms).value));
 }
@@ -189,12 +189,12 @@ TEST_F(Settings, History_IsCompactedAndSweptByAge_ButNotEarlier) {
   pass_s(50);
   const int64_t recent = put(0, "k");
   pass_s(49);
-  EXPECT_EQ(at(1).standing().meta.compacted, 0);
+  EXPECT_EQ(at(1).status().meta.compacted, 0);
   pass_s(12);
-  EXPECT_EQ(at(1).standing().meta.compacted, old);
+  EXPECT_EQ(at(1).status().meta.compacted, old);
   pass_s(50);
-  EXPECT_EQ(at(1).standing().meta.compacted, recent);
-  EXPECT_FALSE(at(1).standing().meta.needs_sweep());
+  EXPECT_EQ(at(1).status().meta.compacted, recent);
+  EXPECT_FALSE(at(1).status().meta.needs_sweep());
 }
 
 }  // namespace

@@ -18,8 +18,8 @@ class NodeStores final : public Stores, private mvcc::Machine {
   NodeStores(env::Environment& env, StoresOptions options)
       : env_(env),
         options_(std::move(options)),
-        commons_(std::make_shared<Commons>(options_.bytes_max)) {
-    set_answer_memory(commons_->answers);
+        shared_state_(std::make_shared<SharedStoreState>(options_.bytes_max)) {
+    set_answer_memory(shared_state_->answers);
   }
 
   kv::StoreMachine& machine() override { return *this; }
@@ -60,10 +60,10 @@ class NodeStores final : public Stores, private mvcc::Machine {
   StoresStats stats() const override;
 
   std::optional<StoreUsage> usage(GroupId group) const override {
-    MutexLock lock(commons_->mutex);
-    const auto found = commons_->gauges.find(group);
-    if (found == commons_->gauges.end()) return std::nullopt;
-    const Commons::Gauges& gauges = *found->second;
+    MutexLock lock(shared_state_->mutex);
+    const auto found = shared_state_->gauges.find(group);
+    if (found == shared_state_->gauges.end()) return std::nullopt;
+    const SharedStoreState::Gauges& gauges = *found->second;
     return StoreUsage{static_cast<int64_t>(gauges.revision.value()),
                       static_cast<int64_t>(gauges.compacted.value()), gauges.bytes.value(),
                       gauges.is_full.value() != 0};
@@ -71,8 +71,8 @@ class NodeStores final : public Stores, private mvcc::Machine {
 
   std::vector<GroupId> full() const override {
     std::vector<GroupId> groups;
-    MutexLock lock(commons_->mutex);
-    for (const auto& [group, gauges] : commons_->gauges) {
+    MutexLock lock(shared_state_->mutex);
+    for (const auto& [group, gauges] : shared_state_->gauges) {
       if (gauges->is_full.value() != 0) groups.push_back(group);
     }
     return groups;
@@ -83,7 +83,7 @@ class NodeStores final : public Stores, private mvcc::Machine {
     Worker(NodeStores& all, uint32_t number)
         : context{all.env_,        all.node_.host->executor(number),
                   *all.node_.host, all.node_,
-                  all.options_,    all.commons_},
+                  all.options_,    all.shared_state_},
           stores(number, context) {}
     Context context;
     WorkerStores stores;
@@ -137,7 +137,7 @@ class NodeStores final : public Stores, private mvcc::Machine {
 
   env::Environment& env_;
   const StoresOptions options_;
-  const std::shared_ptr<Commons> commons_;
+  const std::shared_ptr<SharedStoreState> shared_state_;
   StoresNode node_;
   std::vector<std::unique_ptr<Worker>> workers_;
   std::atomic<bool> is_started_{false};  ///< `workers_` may be read.
@@ -149,8 +149,8 @@ class NodeStores final : public Stores, private mvcc::Machine {
 StoresStats NodeStores::stats() const {
   StoresStats stats;
   if (!is_started_) return stats;
-  stats.leases = static_cast<uint64_t>(commons_->leases.load());
-  stats.bytes_held = commons_->memory.used();
+  stats.leases = static_cast<uint64_t>(shared_state_->leases.load());
+  stats.bytes_held = shared_state_->memory.used();
   for (const std::unique_ptr<Worker>& worker : workers_) {
     const Counters& counters = worker->context.counters;
     stats.stores += counters.stores.value();

@@ -72,7 +72,7 @@ class WatchStream final : public Handler, private WatchSink {
   /// A follower hears of a commit some milliseconds after the writer has. It catches up first, or a
   /// watcher "from now on" would often get that write. If it cannot, it is as stale as etcd may be.
   void begin(WatchTerms terms) {
-    if (terms.start_revision != 0 || store().standing().leads || !store().leader()) {
+    if (terms.start_revision != 0 || store().status().leads || !store().leader()) {
       return create(std::move(terms));
     }
     call().set_reading(false);

@@ -235,7 +235,7 @@ void Watchers::read_history() {
   rows_.read(
       RowReader::Effort::kSmall,
       [request, filters = std::move(filters),
-       memory = context_.commons->answers](kv::StoreRows& rows) {
+       memory = context_.shared_state->answers](kv::StoreRows& rows) {
         const auto wants = [&](std::string_view key, bool deletes) {
           return std::ranges::any_of(filters, [&](auto& each) { return each.wants(key, deletes); });
         };

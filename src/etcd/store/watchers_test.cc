@@ -95,7 +95,7 @@ TEST_F(Watches, EventsThatCameWithinASnapshot_AreDelivered) {
   isolate(2, false);
   pass_s(10);
   ASSERT_EQ(members_[2].snapshots, 1);
-  EXPECT_EQ(at(2).standing().leases.size(), 1U);
+  EXPECT_EQ(at(2).status().leases.size(), 1U);
   EXPECT_EQ(events_until_progress(client), written);
 }
 

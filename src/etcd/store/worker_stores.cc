@@ -52,7 +52,7 @@ void WorkerStores::follow_registry() {
       const registry::StoreRecord* const record = record_for(*view, group, slot.store->replica());
       if (record == nullptr) {
         close(*std::exchange(slot.store, nullptr));
-      } else if (*record != slot.store->standing().record) {
+      } else if (*record != slot.store->status().record) {
         slot.store->set_record(*record);
       }
     }

@@ -38,7 +38,7 @@ class WorkerStores {
   struct Slot {
     std::shared_ptr<Store> store;
     uint64_t attempt = 0;   ///< The attempt to open it that is under way; 0: none.
-    bool has_news = false;  ///< If that fails, the next one may not.
+    bool has_news = false;  ///< An event arrived during the attempt, so a failure is retried.
     std::optional<std::pair<ReplicaId, Term>> leadership;  ///< The last one reported.
   };
 

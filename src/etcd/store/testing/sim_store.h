@@ -90,7 +90,7 @@ class SimMember final : public mvcc::Machine, public host::testing::FailingListe
     cold_reads_.emplace(host.pool(), env.clock(), host.executor(0), 5 * env::kSecond);
     node_ = {NodeId(i + 1), &host, &*cold_reads_, {}, SimHosts::kElectionNs, 5 * env::kSecond};
     context.reset(new Context{env, host.executor(0), host, node_, options,
-                              std::make_shared<Commons>(options.bytes_max), i + 1});
+                              std::make_shared<SharedStoreState>(options.bytes_max), i + 1});
     host.inspect(SimHosts::kGroup, [&](const host::ReadPermit& permit) {
       store = std::make_shared<Store>(*context, SimHosts::kGroup, ReplicaId::make(node_.id, 1),
                                       record, kv::reader_of(*permit.state_machine));
@@ -140,9 +140,9 @@ class SimStoreTest : public ::testing::Test {
   }
   void TearDown() override {
     for (SimMember& member : members_) {
-      const std::shared_ptr<Commons> commons = member.context->commons;
+      const std::shared_ptr<SharedStoreState> shared_state = member.context->shared_state;
       member.close();
-      EXPECT_EQ(commons->memory.used(), 0U);
+      EXPECT_EQ(shared_state->memory.used(), 0U);
     }
   }
 
@@ -150,7 +150,7 @@ class SimStoreTest : public ::testing::Test {
   bool until_current() {
     return hosts_.until([&] {
       return std::ranges::all_of(members_,
-                                 [](auto& each) { return each.store->standing().is_current(); });
+                                 [](auto& each) { return each.store->status().is_current(); });
     });
   }
   void pass_s(double seconds) { hosts_.pass(static_cast<int64_t>(seconds * env::kSecond)); }

@@ -1,4 +1,4 @@
-#include "etcd/store/duties.h"
+#include "etcd/store/leader_tasks.h"
 
 #include <algorithm>
 #include <utility>
@@ -16,42 +16,42 @@ constexpr int64_t kTimerNsMax = 24 * 3600 * env::kSecond;
 
 }  // namespace
 
-Duties::Duties(Context& context, Proposals& proposals, const Standing& standing)
+LeaderTasks::LeaderTasks(Context& context, Proposals& proposals, const StoreStatus& status)
     : context_(context),
       proposals_(proposals),
-      standing_(standing),
+      status_(status),
       timer_(context.executor, [this] { look(); }) {}
 
-void Duties::look() {
-  if (!standing_.is_loaded) return;
+void LeaderTasks::look() {
+  if (!status_.is_loaded) return;
   take_sample();
-  if (!standing_.leads) return;
+  if (!status_.leads) return;
   configure();
-  if (!standing_.is_current()) return;
+  if (!status_.is_current()) return;
   expire();
   compact();
-  if (standing_.meta.needs_sweep() && may_begin(sweeping_, kAtOnce)) {
+  if (status_.meta.needs_sweep() && may_begin(sweeping_, kAtOnce)) {
     propose(sweeping_, &mvcc::encode_sweep);
   }
 }
 
-bool Duties::may_begin(const Duty& duty, env::MonotonicTime due) {
-  if (duty.is_running) return false;
+bool LeaderTasks::may_begin(const TaskState& task, env::MonotonicTime due) {
+  if (task.is_running) return false;
   const env::MonotonicTime now = context_.now();
-  due = std::max(due, duty.not_before);
+  due = std::max(due, task.not_before);
   if (due > now) timer_.run_by(std::min(due, now + kTimerNsMax));
   return due <= now;
 }
 
-void Duties::propose(Duty& duty, Proposals::Encode encode) {
-  duty.is_running = true;
+void LeaderTasks::propose(TaskState& task, Proposals::Encode encode) {
+  task.is_running = true;
   proposals_.propose(std::move(encode), Proposals::Terms::kThisOne,
-                     [this, &duty, before = standing_.meta](const mvcc::Applied& applied) {
-                       duty.is_running = false;
+                     [this, &task, before = status_.meta](const mvcc::Applied& applied) {
+                       task.is_running = false;
                        if (applied.answer.error || applied.meta == before) {
-                         duty.not_before = context_.now() + context_.node.election_ns / 4;
+                         task.not_before = context_.now() + context_.node.election_ns / 4;
                        }
-                       if (&duty == &expiring_) {
+                       if (&task == &expiring_) {
                          context_.counters.leases_expired.add(applied.leases.size());
                        }
                        // Not at once: later commands of the same commit may be unknown yet.
@@ -59,9 +59,9 @@ void Duties::propose(Duty& duty, Proposals::Encode encode) {
                      });
 }
 
-void Duties::configure() {
-  const registry::StoreRecord& record = standing_.record;
-  if (standing_.is_current() && standing_.meta.settings.version >= record.version) return;
+void LeaderTasks::configure() {
+  const registry::StoreRecord& record = status_.record;
+  if (status_.is_current() && status_.meta.settings.version >= record.version) return;
   if (!may_begin(configuring_, kAtOnce)) return;
   const mvcc::Settings settings{record.id, record.epoch, record.version,
                                 record.settings.quota_bytes};
@@ -74,18 +74,18 @@ void Duties::configure() {
   });
 }
 
-void Duties::expire() {
-  const std::optional<env::MonotonicTime> next = standing_.leases.next_deadline();
+void LeaderTasks::expire() {
+  const std::optional<env::MonotonicTime> next = status_.leases.next_deadline();
   if (!next || !may_begin(expiring_, *next)) return;
   MR_COVERAGE("store: leases expire");
-  propose(expiring_, [due = standing_.leases.due(context_.now(), mvcc::kLeasesAtOnce)](
+  propose(expiring_, [due = status_.leases.due(context_.now(), mvcc::kLeasesAtOnce)](
                          mvcc::Origin origin) { return mvcc::encode_expire(origin, due); });
 }
 
 /// Followers take samples too, so that a new leader need not begin again.
-void Duties::take_sample() {
-  const int64_t period_ns = standing_.record.settings.compact_after_s * env::kSecond;
-  const mvcc::Meta& meta = standing_.meta;
+void LeaderTasks::take_sample() {
+  const int64_t period_ns = status_.record.settings.compact_after_s * env::kSecond;
+  const mvcc::Meta& meta = status_.meta;
   if (period_ns == 0) return samples_.clear();
   const env::MonotonicTime now = context_.now();
   while (!samples_.empty() &&
@@ -99,8 +99,8 @@ void Duties::take_sample() {
   samples_.back() = {std::min(samples_.back().at, slot_end), meta.revision};
 }
 
-void Duties::compact() {
-  const int64_t period_ns = standing_.record.settings.compact_after_s * env::kSecond;
+void LeaderTasks::compact() {
+  const int64_t period_ns = status_.record.settings.compact_after_s * env::kSecond;
   if (samples_.empty() || !may_begin(compacting_, samples_.front().at + period_ns)) return;
   propose(compacting_, [revision = samples_.front().revision](mvcc::Origin origin) {
     etcdserverpb::CompactionRequest request;

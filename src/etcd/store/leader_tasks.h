@@ -1,6 +1,7 @@
 #pragma once
-// What the leader of a store proposes without being asked: its settings, the ends of leases, sweeps
-// and compactions by age. It holds no timer on the group, so an idle store hibernates.
+// The commands that a store's leader proposes without a client request: settings, lease expiry,
+// sweeps and compactions by age. The timer belongs to the executor and not to the Raft group, so an
+// idle store can hibernate.
 
 #include <cstdint>
 #include <list>
@@ -14,8 +15,8 @@
 
 namespace multiraft::etcd {
 
-/// What a store knows now.
-struct Standing {
+/// This replica's current view of its store. Store updates it, and everything else only reads it.
+struct StoreStatus {
   registry::StoreRecord record;
   mvcc::Meta meta;
   LeaseTable leases;
@@ -28,17 +29,17 @@ struct Standing {
   }
 };
 
-class Duties {
+class LeaderTasks {
  public:
-  Duties(Context& context, Proposals& proposals, const Standing& standing);
+  LeaderTasks(Context& context, Proposals& proposals, const StoreStatus& status);
 
-  /// To be called after every change of the standing. Cheap if there is nothing to do.
+  /// To be called after every change of the status. Cheap if there is nothing to do.
   void look();
   void close() { timer_.stop(); }
 
  private:
-  /// One command of its kind at a time, and a pause after one that has had no effect.
-  struct Duty {
+  /// Each task has at most one command in flight, and pauses after a command that had no effect.
+  struct TaskState {
     bool is_running = false;
     env::MonotonicTime not_before{INT64_MIN};
   };
@@ -48,8 +49,8 @@ class Duties {
     int64_t revision;
   };
 
-  bool may_begin(const Duty& duty, env::MonotonicTime due);
-  void propose(Duty& duty, Proposals::Encode encode);
+  bool may_begin(const TaskState& task, env::MonotonicTime due);
+  void propose(TaskState& task, Proposals::Encode encode);
   void configure();
   void expire();
   void take_sample();
@@ -57,8 +58,8 @@ class Duties {
 
   Context& context_;
   Proposals& proposals_;
-  const Standing& standing_;
-  Duty configuring_, expiring_, sweeping_, compacting_;
+  const StoreStatus& status_;
+  TaskState configuring_, expiring_, sweeping_, compacting_;
   std::list<Sample> samples_;
   Timer timer_;
 };

@@ -17,8 +17,8 @@
 
 namespace multiraft::etcd {
 
-struct PortCommons {
-  PortCommons(env::Environment& environment, PortOptions port_options)
+struct SharedPortState {
+  SharedPortState(env::Environment& environment, PortOptions port_options)
       : env(environment), options(std::move(port_options)) {}
 
   env::Environment& env;
