@@ -27,6 +27,7 @@ uint64_t level0_files(rocksdb::DB& db) {
 }
 
 void RocksListener::measure(rocksdb::DB& db) {
+  const MutexLock lock(measuring_);
   uint64_t pending = 0;
   db.GetIntProperty(rocksdb::DB::Properties::kEstimatePendingCompactionBytes, &pending);
   pressure_.update(level0_files(db), pending);

@@ -4,6 +4,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
 
+#include "base/mutex.h"
 #include "kv/rocks/flush_tracker.h"
 #include "kv/rocks/write_pressure.h"
 
@@ -26,6 +27,9 @@ class RocksListener final : public rocksdb::EventListener {
   void measure(rocksdb::DB& db);
 
   FlushTracker tracker_;
+  /// Held from a measurement until its result is stored. Otherwise a flush could overwrite the
+  /// result of a later compaction, and writes would be refused with no work left to correct that.
+  Mutex measuring_;
   WritePressure pressure_;
 };
 
