@@ -26,7 +26,7 @@ void TrafficHistory::sample() {
       failures += stats->failures(static_cast<size_t>(route));
     }
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Counts added{};
   for (size_t i = 0; i < added.size(); ++i) {
     added[i] = durations.count_through(i) - counts_[i];
@@ -58,7 +58,7 @@ uint64_t TrafficHistory::p99_us(const Counts& counts) {
 std::string TrafficHistory::text(NodeId node, size_t count) const {
   std::string out = "{\"node\":" + to_string(node) +
                     ",\"interval_s\":" + std::to_string(kIntervalSeconds) + ",\"samples\":[";
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (size_t i = samples_.size() - std::min(count, samples_.size()); i < samples_.size(); ++i) {
     const Sample& each = samples_[i];
     if (out.back() != '[') out += ',';

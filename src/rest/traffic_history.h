@@ -5,11 +5,11 @@
 #include <array>
 #include <cstdint>
 #include <deque>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "base/latency_buckets.h"
+#include "base/mutex.h"
 #include "http/access_stats.h"
 #include "multiraft/types.h"
 
@@ -41,10 +41,10 @@ class TrafficHistory {
   static uint64_t p99_us(const Counts& counts);
 
   const std::vector<const http::AccessStats*> stats_;
-  mutable std::mutex mutex_;  ///< Guards what follows.
-  Counts counts_{};           ///< Since the start, at the last sample.
-  uint64_t failures_ = 0;     ///< Likewise.
-  std::deque<Sample> samples_;
+  mutable Mutex mutex_;
+  Counts counts_ MR_GUARDED_BY(mutex_){};        ///< Since the start, at the last sample.
+  uint64_t failures_ MR_GUARDED_BY(mutex_) = 0;  ///< Likewise.
+  std::deque<Sample> samples_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::rest

@@ -2,14 +2,13 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 
+#include "base/mutex.h"
 #include "env/posix/posix_env.h"
 #include "env/posix/process.h"
 #include "server/logging.h"
@@ -52,16 +51,16 @@ class StartWatch {
 
   /// Sleeps; returns early with true if the start should end.
   bool pause(int64_t ns) {
-    std::unique_lock lock(mutex_);
-    asked_.wait_for(lock, std::chrono::nanoseconds(ns), [this] { return !signal_.empty(); });
-    return !signal_.empty();
+    const MutexLock lock(mutex_);
+    return asked_.wait_for(mutex_, std::chrono::nanoseconds(ns),
+                           [this]() MR_REQUIRES(mutex_) { return !signal_.empty(); });
   }
   /// The start is over. Returns the signal that came meanwhile, if any.
   std::string end() {
     ended_.store(true);
     stop_signal_.notify();
     thread_->stop();
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return signal_;
   }
 
@@ -74,7 +73,7 @@ class StartWatch {
     while (signal.empty() && !ended_.load()) signal = stop_signal_.wait();
     if (signal.empty()) return;
     {
-      std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       signal_ = signal;
     }
     asked_.notify_all();
@@ -89,9 +88,9 @@ class StartWatch {
 
   env::StopSignal& stop_signal_;
   std::atomic<bool> ended_{false};
-  std::mutex mutex_;
-  std::condition_variable asked_;
-  std::string signal_;
+  Mutex mutex_;
+  Condition asked_;
+  std::string signal_ MR_GUARDED_BY(mutex_);
   const std::unique_ptr<env::Executor> thread_;
 };
 

@@ -3,16 +3,15 @@
 
 #include <gtest/gtest.h>
 
-#include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/mutex.h"
 #include "base/testing/scratch.h"
 #include "env/posix/posix_env.h"
 #include "host/node_host.h"
@@ -29,22 +28,22 @@ template <class T>
 class Slot {
  public:
   void set(T value) {
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     value_ = std::move(value);
     changed_.notify_all();
   }
   T get() {
-    std::unique_lock lock(mutex_);
-    const bool came =
-        changed_.wait_for(lock, std::chrono::seconds(30), [&] { return value_.has_value(); });
+    const MutexLock lock(mutex_);
+    const bool came = changed_.wait_for(mutex_, std::chrono::seconds(30),
+                                        [&]() MR_REQUIRES(mutex_) { return value_.has_value(); });
     if (!came) std::abort();  // A callback that never comes is a bug; the stack tells where.
     return std::move(*value_);
   }
 
  private:
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::optional<T> value_;
+  Mutex mutex_;
+  Condition changed_;
+  std::optional<T> value_ MR_GUARDED_BY(mutex_);
 };
 
 /// Answers each request with its own payload.

@@ -5,8 +5,8 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 
+#include "base/mutex.h"
 #include "env/clock.h"
 #include "multiraft/state_machine.h"
 
@@ -21,7 +21,7 @@ class FlushPacer {
 
   /// True if this request should be passed on to the engine.
   bool take(const StateMachineEngine& engine, env::MonotonicTime now, bool disk_low) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto [asked, is_first] = asked_.try_emplace(&engine, now);
     if (!is_first && now - asked->second < (disk_low ? kIntervalLowNs : kIntervalNs)) return false;
     asked->second = now;
@@ -29,8 +29,8 @@ class FlushPacer {
   }
 
  private:
-  std::mutex mutex_;
-  std::map<const StateMachineEngine*, env::MonotonicTime> asked_;
+  Mutex mutex_;
+  std::map<const StateMachineEngine*, env::MonotonicTime> asked_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::host

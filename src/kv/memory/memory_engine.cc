@@ -4,11 +4,11 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <algorithm>
-#include <mutex>
 #include <utility>
 #include <vector>
 
 #include "base/assert.h"
+#include "base/mutex.h"
 #include "kv/answer_budget.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
@@ -29,22 +29,27 @@ struct FrozenRange {
   RowMaps rows;
 };
 
-/// Accesses the maps of a state. Its mutex must be held.
+/// Accesses the maps of a state. Its mutex must be held as long as this object is used.
 class MemoryRows final : public RowStore {
  public:
   MemoryRows(MemoryState& state, CheckpointSink* sink, const std::optional<FrozenRange>& neighbour)
-      : state_(state), sink_(sink), neighbour_(neighbour) {}
+      MR_REQUIRES(state.mutex)
+      : state_(state),
+        rows_(state.rows),
+        store_effects_(state.store_effects),
+        sink_(sink),
+        neighbour_(neighbour) {}
 
   Result<std::string_view> find(Space space, std::string_view key) override {
-    return state_.rows.find(space, key);
+    return rows_.find(space, key);
   }
   void put(Space space, std::string_view key, const ValueHead& head,
            std::string_view value) override {
-    if (space == Space::kData) state_.rows.drop_expiry(key);
-    state_.rows.put(space, key, head.view(), value);
+    if (space == Space::kData) rows_.drop_expiry(key);
+    rows_.put(space, key, head.view(), value);
     if (space == Space::kExpiry) state_.schedule.expect(state_.group, decode_expiry_row(key)->at);
     if (space != Space::kData || !state_.watched) return;
-    const CowMap::Entry* entry = state_.rows.of(space).find(key);
+    const CowMap::Entry* entry = rows_.of(space).find(key);
     state_.changes.push_back({decode_stored(head.view())->revision, entry->key, entry->value});
   }
   void report_at(Revision at) override {
@@ -52,18 +57,18 @@ class MemoryRows final : public RowStore {
   }
   TxnTable* transactions() override { return state_.locks.get(); }
   void erase(Space space, std::string_view key, Revision at) override {
-    const bool there = state_.rows.of(space).erase(key);
+    const bool there = rows_.of(space).erase(key);
     if (there && space == Space::kData) note_removed(SharedBytes::copy_of(key), at);
   }
   Status erase_range(std::string_view start, std::string_view end, Revision at) override {
-    CowMap& map = state_.rows.of(Space::kData);
+    CowMap& map = rows_.of(Space::kData);
     std::vector<SharedBytes> keys;
     for (auto it = map.lower_bound(start); !it.at_end() && (end.empty() || it->key.view() < end);
          it.advance()) {
       keys.push_back(it->key);
     }
     for (const SharedBytes& key : keys) {
-      state_.rows.drop_expiry(key.view());
+      rows_.drop_expiry(key.view());
       map.erase(key.view());
     }
     if (keys.size() > kRangeChangesMax) {
@@ -79,7 +84,7 @@ class MemoryRows final : public RowStore {
   }
   Result<RangeDescriptor> take_rows(const MergeStep& step) override {
     if (!neighbour_ || !is_frozen_for(step, neighbour_->descriptor)) return neighbour_missing(step);
-    state_.rows.append(neighbour_->rows);
+    rows_.append(neighbour_->rows);
     state_.locks->add(neighbour_->rows.transactions());
     return neighbour_->descriptor;
   }
@@ -87,16 +92,14 @@ class MemoryRows final : public RowStore {
     if (sink_ != nullptr) sink_->on_report(state_.group, report);
   }
   Status for_each(Space space, const std::function<Status(const Record&)>& take) override {
-    for (auto at = state_.rows.of(space).begin(); !at.at_end(); at.advance()) {
+    for (auto at = rows_.of(space).begin(); !at.at_end(); at.advance()) {
       MR_RETURN_IF_ERROR(take({space, at->key.view(), at->value.view()}));
     }
     return Status::ok();
   }
-  std::unique_ptr<StoreRows> store_rows() override {
-    return rows_of_store(state_.rows.of(Space::kData));
-  }
+  std::unique_ptr<StoreRows> store_rows() override { return rows_of_store(rows_.of(Space::kData)); }
   void report(std::unique_ptr<StoreEffect> effect) override {
-    state_.store_effects.push_back(std::move(effect));
+    store_effects_.push_back(std::move(effect));
   }
 
  private:
@@ -104,6 +107,8 @@ class MemoryRows final : public RowStore {
     if (state_.watched) state_.changes.push_back({at, std::move(key), {}});
   }
   MemoryState& state_;
+  RowMaps& rows_;
+  std::vector<std::unique_ptr<StoreEffect>>& store_effects_;
   CheckpointSink* const sink_;
   const std::optional<FrozenRange>& neighbour_;
 };
@@ -130,7 +135,15 @@ class MemoryWriter final : public SnapshotWriter {
 
   Status finish() override {
     MR_RETURN_IF_ERROR(decoder_.finish());
-    std::unique_lock lock(state_->mutex);
+    MR_RETURN_IF_ERROR(replace_state());
+    const bool is_store = decoder_.descriptor().kind == RangeDescriptor::Kind::kStore;
+    if (listeners_.stores != nullptr && is_store) listeners_.stores->replaced(state_->group);
+    return Status::ok();
+  }
+
+ private:
+  Status replace_state() {
+    const MutexLock lock(state_->mutex);
     if (state_->closed) return closed_status();
     std::swap(state_->rows, staged_);
     state_->position = decoder_.position();
@@ -145,13 +158,9 @@ class MemoryWriter final : public SnapshotWriter {
     }
     if (listeners_.changes) listeners_.changes->replaced(state_->group, state_->revision());
     state_->store_effects.clear();
-    lock.unlock();
-    const bool is_store = decoder_.descriptor().kind == RangeDescriptor::Kind::kStore;
-    if (listeners_.stores != nullptr && is_store) listeners_.stores->replaced(state_->group);
     return Status::ok();
   }
 
- private:
   std::shared_ptr<MemoryState> state_;
   const KvListeners listeners_;
   SnapshotDecoder decoder_;
@@ -165,7 +174,7 @@ class MemoryEngine final : public KvEngine {
 
   Result<std::unique_ptr<KvStateMachine>> open_kv(GroupId group) override;
   Status destroy(std::span<const GroupId> groups) override {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (const GroupId group : groups) {
       if (!open_groups_.contains(group)) continue;
       return {StatusCode::kConflict, "group " + to_string(group) + " is open"};
@@ -189,7 +198,7 @@ class MemoryEngine final : public KvEngine {
   std::optional<FrozenRange> frozen_range(const MergeStep& step);
   /// Keeps a state until open_kv() takes it.
   void add_offspring(std::shared_ptr<MemoryState> state) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     offspring_[state->group] = std::move(state);
   }
   ExpirySchedule& schedule() { return schedule_; }
@@ -197,13 +206,14 @@ class MemoryEngine final : public KvEngine {
  private:
   const KvListeners listeners_;
   ExpirySchedule schedule_;
-  std::mutex mutex_;
-  absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> open_groups_;
+  Mutex mutex_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> open_groups_ MR_GUARDED_BY(mutex_);
   /// States made by splits, until they are opened.
-  absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> offspring_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<MemoryState>> offspring_ MR_GUARDED_BY(mutex_);
   /// Watched groups and stores with uncommitted changes, by the thread that has applied them. A
   /// state may occur several times.
-  absl::flat_hash_map<const void*, std::vector<std::shared_ptr<MemoryState>>> changed_;
+  absl::flat_hash_map<const void*, std::vector<std::shared_ptr<MemoryState>>> changed_
+      MR_GUARDED_BY(mutex_);
 };
 
 class MemoryStateMachine final : public KvStateMachine {
@@ -212,7 +222,7 @@ class MemoryStateMachine final : public KvStateMachine {
       : engine_(engine), state_(std::move(state)) {}
   ~MemoryStateMachine() override {
     {
-      const std::lock_guard lock(state_->mutex);
+      const MutexLock lock(state_->mutex);
       state_->closed = true;
       state_->locks->close();
     }
@@ -226,25 +236,25 @@ class MemoryStateMachine final : public KvStateMachine {
   Prefetch prefetch(std::span<const Command> commands) override;
 
   LogIndex applied_index() const override {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->position.index;
   }
   Term applied_term() const override {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->position.term;
   }
   LogIndex durable_index() const override { return LogIndex(0); }
   bool in_memory() const override { return true; }
 
   Result<std::unique_ptr<SnapshotReader>> snapshot() override {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return make_snapshot_reader(state_->position, make_memory_cursor(state_->rows.freeze()));
   }
   Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
     return {std::make_unique<MemoryWriter>(state_, engine_.listeners(), index, term)};
   }
   Result<uint64_t> hash() override {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return hash_of(state_->position, make_memory_cursor(state_->rows.freeze()));
   }
   std::shared_ptr<const KvReader> reader() const override { return state_; }
@@ -271,10 +281,12 @@ bool MemoryStateMachine::find_neighbour(const Command& command) {
 }
 
 StateMachine::Prefetch MemoryStateMachine::prefetch_store(std::span<const Command> commands) {
-  std::unique_lock lock(state_->mutex);
-  if (std::exchange(restores_, state_->restores) != state_->restores) applier_.forget();
-  const bool is_store = state_->position.descriptor.kind == RangeDescriptor::Kind::kStore;
-  lock.unlock();
+  bool is_store = false;
+  {
+    const MutexLock lock(state_->mutex);
+    if (std::exchange(restores_, state_->restores) != state_->restores) applier_.forget();
+    is_store = state_->position.descriptor.kind == RangeDescriptor::Kind::kStore;
+  }
   return applier_.store().prefetch(commands, is_store ? state_ : nullptr);
 }
 
@@ -288,9 +300,9 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
   size_t covered = 0;
   AnswerBudget answers;
   CommandView view;
-  const std::lock_guard lock(state_->mutex);
-  const auto stored_bytes = [this](std::string_view key) {
-    return state_->rows.find(Space::kData, key).size();
+  const MutexLock lock(state_->mutex);
+  const auto stored_bytes = [maps = &state_->rows](std::string_view key) {
+    return maps->find(Space::kData, key).size();
   };
   while (covered < commands.size() && !answers.used_up() &&
          !is_merge_step(commands[covered].data) && !is_store_command(commands[covered].data)) {
@@ -309,7 +321,7 @@ Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex las
   engine_.will_change(state_, std::ranges::any_of(commands, is_for_store));
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<FrozenRange> neighbour = std::exchange(neighbour_, std::nullopt);
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   MR_ASSERT_MSG(last_index > state_->position.index, "applied twice");
   MR_ASSERT(commands.empty() || (commands.front().index > state_->position.index &&
                                  commands.back().index <= last_index));
@@ -350,7 +362,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
   auto child = std::make_shared<MemoryState>(split.child.group, engine_.schedule(),
                                              engine_.listeners().transactions);
   {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     MR_ASSERT_MSG(command.index > state_->position.index, "applied twice");
     RangeDescriptor& descriptor = state_->position.descriptor;
     const bool divides = fits(split, descriptor);
@@ -358,6 +370,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     state_->position.index = command.index;
     state_->position.term = command.term;
     if (!divides) return Status::ok();
+    const MutexLock child_lock(child->mutex);
     child->position = {kOffspringIndex, kOffspringTerm,
                        offspring_descriptor(descriptor, split, command.index)};
     const std::optional<FrozenRange> no_neighbour;
@@ -378,7 +391,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
 }
 
 Result<std::unique_ptr<KvStateMachine>> MemoryEngine::open_kv(GroupId group) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (open_groups_.contains(group)) {
     return Status(StatusCode::kConflict, "group " + to_string(group) + " is open already");
   }
@@ -386,6 +399,7 @@ Result<std::unique_ptr<KvStateMachine>> MemoryEngine::open_kv(GroupId group) {
   if (const auto born = offspring_.find(group); born != offspring_.end()) {
     state = std::move(born->second);
     offspring_.erase(born);
+    const MutexLock state_lock(state->mutex);
     state->locks->add(state->rows.transactions());
     // The first search will find out when the first key expires.
     if (state->rows.of(Space::kExpiry).size() > 0) schedule_.expect(group, WallTime(1));
@@ -399,43 +413,54 @@ Result<std::unique_ptr<KvStateMachine>> MemoryEngine::open_kv(GroupId group) {
 std::optional<FrozenRange> MemoryEngine::frozen_range(const MergeStep& step) {
   std::shared_ptr<MemoryState> state;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto found = open_groups_.find(step.right);
     if (found == open_groups_.end()) return std::nullopt;
     state = found->second;
   }
-  const std::lock_guard lock(state->mutex);
+  const MutexLock lock(state->mutex);
   if (!is_frozen_for(step, state->position.descriptor)) return std::nullopt;
   return FrozenRange{step.right, state->position.descriptor, state->rows.freeze()};
 }
 
 void MemoryEngine::will_change(const std::shared_ptr<MemoryState>& state, bool has_store_commands) {
   if (listeners_.changes != nullptr && !state->watched && listeners_.changes->wants(state->group)) {
+    const MutexLock lock(state->mutex);
     state->watched = true;
     state->changed_after = state->revision();
   } else if (!has_store_commands) {
     return;
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   changed_[this_thread()].push_back(state);
 }
 
 Status MemoryEngine::commit(uint32_t) {
   std::vector<std::shared_ptr<MemoryState>> changed;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const auto it = changed_.find(this_thread());
     if (it != changed_.end()) changed.swap(it->second);
   }
   for (const auto& state : changed) {
-    std::unique_lock lock(state->mutex);
-    const auto effects = std::exchange(state->store_effects, {});
-    lock.unlock();
-    if (!effects.empty() && !state->closed) listeners_.stores->committed(state->group, effects);
+    std::vector<std::unique_ptr<StoreEffect>> effects;
+    bool is_closed = false;
+    {
+      const MutexLock lock(state->mutex);
+      effects.swap(state->store_effects);
+      is_closed = state->closed;
+    }
+    if (!effects.empty() && !is_closed) listeners_.stores->committed(state->group, effects);
   }
   std::vector<Change> changes;
   for (const auto& state : changed) {
-    if (!std::exchange(state->watched, false) || state->closed) continue;
+    if (!std::exchange(state->watched, false)) continue;
+    Revision through;
+    {
+      const MutexLock lock(state->mutex);
+      if (state->closed) continue;
+      through = state->revision();
+    }
     changes.clear();
     for (const OwnedChange& change : state->changes) {
       Change& told = changes.emplace_back(Change{change.revision, change.key.view()});
@@ -445,7 +470,7 @@ Status MemoryEngine::commit(uint32_t) {
       told.value = stored.value;
       if (stored.revision != change.revision) told.written = stored.revision;
     }
-    listeners_.changes->committed(state->group, state->changed_after, state->revision(), changes);
+    listeners_.changes->committed(state->group, state->changed_after, through, changes);
     state->changes.clear();
   }
   return Status::ok();
@@ -455,7 +480,7 @@ void MemoryEngine::closed(GroupId group) {
   schedule_.forget(group);
   if (listeners_.changes != nullptr) listeners_.changes->closed(group);
   if (listeners_.stores != nullptr) listeners_.stores->closed(group);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   open_groups_.erase(group);
 }
 

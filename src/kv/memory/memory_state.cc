@@ -107,7 +107,7 @@ TxnRows RowMaps::transactions() const {
 }
 
 Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   if (closed) return closed_status();
   if (valid_key(key) && !position.descriptor.owns(key)) return not_owned_status(group);
   const CowMap::Entry* entry = rows.of(Space::kData).find(key);
@@ -118,7 +118,7 @@ Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) 
 }
 
 Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   if (closed) return closed_status();
   if (!position.descriptor.owns(whole.start, whole.end)) return not_owned_status(group);
   const PageBeforeLock part(whole,
@@ -153,17 +153,17 @@ Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
 }
 
 Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   if (closed) return closed_status();
   if (!owns_all(position.descriptor, transaction)) return not_owned_status(group);
   if (locks->changes_any(transaction, [] {}))
     return Outcome{.code = ResultCode::kLocked, .revision = revision()};
   return run_reads(transaction, revision(),
-                   [&](std::string_view key) { return rows.find(Space::kData, key); });
+                   [maps = &rows](std::string_view key) { return maps->find(Space::kData, key); });
 }
 
 Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_max) const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   if (closed) return closed_status();
   schedule.begin_check(group);
   WallTime first;
@@ -181,13 +181,13 @@ Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_m
 }
 
 Result<uint64_t> MemoryState::approximate_bytes() const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   if (closed) return closed_status();
   return rows.of(Space::kData).approximate_bytes();
 }
 
 Result<std::optional<std::string>> MemoryState::split_key() const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   if (closed) return closed_status();
   const CowMap::Entry* middle = rows.of(Space::kData).middle();
   if (middle == nullptr) return std::optional<std::string>();

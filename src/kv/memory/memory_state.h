@@ -3,11 +3,11 @@
 
 #include <array>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string_view>
 #include <vector>
 
+#include "base/mutex.h"
 #include "kv/applier.h"
 #include "kv/expiry_schedule.h"
 #include "kv/kv_engine.h"
@@ -62,7 +62,7 @@ class MemoryState final : public KvReader {
   }
 
   RangeDescriptor descriptor() const override {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     return position.descriptor;
   }
   Result<std::optional<KvValue>> get(std::string_view key, ReadTier) const override;
@@ -73,23 +73,23 @@ class MemoryState final : public KvReader {
   Result<std::optional<std::string>> split_key() const override;
   TxnTable* transactions() const override { return locks.get(); }
   Result<std::unique_ptr<StoreRows>> store_rows(ReadTier tier) const override;
-  Revision revision() const { return position.revision(); }
+  Revision revision() const MR_REQUIRES(mutex) { return position.revision(); }
 
   const GroupId group;
   ExpirySchedule& schedule;  ///< Belongs to the engine.
   const std::shared_ptr<TxnTable> locks;
-  mutable std::mutex mutex;
-  mutable RowMaps rows;  ///< Readers freeze them.
-  Position position;
-  bool closed = false;
-  uint64_t restores = 0;
+  mutable Mutex mutex;
+  mutable RowMaps rows MR_GUARDED_BY(mutex);  ///< Readers freeze them.
+  Position position MR_GUARDED_BY(mutex);
+  bool closed MR_GUARDED_BY(mutex) = false;
+  uint64_t restores MR_GUARDED_BY(mutex) = 0;
 
   /// For watchers: changes applied but not committed. Used on the worker's thread.
   bool watched = false;
   Revision changed_after;
   std::vector<OwnedChange> changes;
-  /// Of commands that are applied but not committed. Protected by `mutex`.
-  std::vector<std::unique_ptr<StoreEffect>> store_effects;
+  /// Of commands that are applied but not committed.
+  std::vector<std::unique_ptr<StoreEffect>> store_effects MR_GUARDED_BY(mutex);
 };
 
 /// The map must not change while they are used.

@@ -1,5 +1,6 @@
 // The rows of a store in the memory engine.
 
+#include <mutex>
 #include <utility>
 
 #include "kv/memory/memory_state.h"
@@ -38,7 +39,7 @@ class MapRows final : public StoreRows {
 /// For short reads, which are not worth a frozen copy. Fails once the state has moved on.
 class LiveRows final : public StoreRows {
  public:
-  explicit LiveRows(const MemoryState& state)
+  explicit LiveRows(const MemoryState& state) MR_REQUIRES(state.mutex)
       : state_(state), index_(state.position.index), rows_(state.rows.of(Space::kData)) {}
 
   Result<std::string_view> find(std::string_view key) override {
@@ -60,10 +61,12 @@ class LiveRows final : public StoreRows {
   }
 
  private:
-  std::unique_lock<std::mutex> lock_once() const {
-    return scans_ > 0 ? std::unique_lock<std::mutex>() : std::unique_lock(state_.mutex);
+  /// The visitor of a scan may read again, and the scan holds the mutex already.
+  std::unique_lock<Mutex> lock_once() const {
+    return scans_ > 0 ? std::unique_lock<Mutex>() : std::unique_lock(state_.mutex);
   }
-  Status check_unchanged() const {
+  /// Callers use lock_once(). The analysis cannot follow a lock that is taken conditionally.
+  Status check_unchanged() const ABSL_NO_THREAD_SAFETY_ANALYSIS {
     if (state_.position.index == index_) return Status::ok();
     return {StatusCode::kUnavailable, "the state has changed"};
   }
@@ -82,7 +85,7 @@ std::unique_ptr<StoreRows> rows_of_store(const CowMap& map) {
 }
 
 Result<std::unique_ptr<StoreRows>> MemoryState::store_rows(ReadTier tier) const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   if (closed) return closed_status();
   const bool is_store = position.descriptor.kind == RangeDescriptor::Kind::kStore;
   if (is_store && tier == ReadTier::kCached) return {std::make_unique<LiveRows>(*this)};

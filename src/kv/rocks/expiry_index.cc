@@ -176,7 +176,7 @@ Status ExpiryIndex::add_due(const StatePosition& extent, uint64_t now, size_t ke
     shared = tablet(extent.tablet);
     shared->times.own(start, end);
   }
-  const std::lock_guard reading(shared->reading);
+  const MutexLock reading(shared->reading);
   MR_RETURN_IF_ERROR(scan(extent.tablet, shared->times, now));
   const Search wanted{extent.tablet, shared->times, start, end, now};
   Rows rows;
@@ -296,7 +296,7 @@ Result<bool> ExpiryIndex::is_outdated(const std::string& key) {
 }
 
 Result<size_t> ExpiryIndex::remove_outdated(const Rows& rows) {
-  const std::lock_guard removing(removing_);
+  const MutexLock removing(removing_);
   {
     const MutexLock lock(mutex_);
     suspects_ = {rows.begin(), rows.end()};

@@ -12,7 +12,6 @@
 
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <shared_mutex>
 #include <string>
 #include <vector>
@@ -28,6 +27,9 @@ namespace multiraft::kv {
 /// One per database. Thread-safe.
 class ExpiryIndex {
  public:
+  /// It orders writes to the database and guards no data, so there is nothing to analyze.
+  using WriteGate = std::shared_mutex;
+
   explicit ExpiryIndex(rocksdb::DB& db) : db_(db) {}
 
   // These never wait for the disk.
@@ -41,7 +43,7 @@ class ExpiryIndex {
   /// Rows of this state may be outdated; scrub() will look.
   void doubt(const StatePosition& state);
   /// Must be held from before a batch with new rows of the index is written until committed().
-  std::shared_lock<std::shared_mutex> writing() { return std::shared_lock(write_gate_); }
+  std::shared_lock<WriteGate> writing() { return std::shared_lock(write_gate_); }
   void committed(const PendingRows& rows);
   /// The size of the outdated rows that were removed since the last call.
   uint64_t take_removed_bytes() { return removed_bytes_.exchange(0); }
@@ -62,8 +64,8 @@ class ExpiryIndex {
  private:
   struct Tablet {
     explicit Tablet(TimeSpanBudget& budget) : times(budget) {}
-    std::mutex reading;  ///< Held during a scan or a search.
-    TabletTimes times;   ///< Protected by the index's `mutex_`.
+    Mutex reading;      ///< Held during a scan or a search.
+    TabletTimes times;  ///< Protected by the index's `mutex_`.
   };
   using Rows = std::vector<std::string>;  ///< Keys of the database.
   struct Search;
@@ -87,8 +89,8 @@ class ExpiryIndex {
   /// A key can be written again with the time that it had before. Its row must then not be removed
   /// by a thread that has found it outdated a moment earlier. So commits take their rows out of
   /// `suspects_`, and none is in progress while the remaining ones are deleted.
-  std::shared_mutex write_gate_;
-  std::mutex removing_;  ///< Held by the one who uses `suspects_`.
+  WriteGate write_gate_;
+  Mutex removing_;  ///< Held by the one who uses `suspects_`.
 
   Mutex mutex_;
   absl::flat_hash_map<TabletId, std::shared_ptr<Tablet>> tablets_ MR_GUARDED_BY(mutex_);

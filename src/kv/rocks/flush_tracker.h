@@ -10,10 +10,10 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
-#include <mutex>
+
+#include "base/mutex.h"
 
 namespace multiraft::kv {
 
@@ -28,30 +28,30 @@ class FlushTracker {
   /// The memtable before this sequence number is sealed. Must be called before the first write to
   /// the next one.
   void sealed(uint64_t first_sequence) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     unflushed_.push_back({open_epoch(), first_sequence});
     open_epoch_.store(open_epoch() + 1, std::memory_order_release);
     advance();
   }
   /// The memtable that ends with this sequence number is durable, and so are all earlier ones.
   void flushed(uint64_t last_sequence) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (last_sequence > flushed_sequence_) flushed_sequence_ = last_sequence;
     advance();
   }
 
   /// Number of sealed memtables that wait for their flush.
   size_t sealed_count() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return unflushed_.size();
   }
   /// Waits until the sealed epochs up to `through` are durable. Use the epoch before the flush that
   /// was started: memtables that are sealed later are not part of it, and may never get there on a
   /// full disk.
   void wait_for(uint64_t through) {
-    std::unique_lock lock(mutex_);
+    const MutexLock lock(mutex_);
     const uint64_t epoch = std::min(through, open_epoch() - 1);
-    advanced_.wait(lock, [&] { return durable_epoch() >= epoch; });
+    while (durable_epoch() < epoch) advanced_.wait(mutex_);
   }
 
  private:
@@ -59,7 +59,7 @@ class FlushTracker {
     uint64_t epoch;
     uint64_t first_sequence;
   };
-  void advance() {
+  void advance() MR_REQUIRES(mutex_) {
     while (!unflushed_.empty() && unflushed_.front().first_sequence <= flushed_sequence_) {
       durable_epoch_.store(unflushed_.front().epoch, std::memory_order_release);
       unflushed_.pop_front();
@@ -67,12 +67,12 @@ class FlushTracker {
     advanced_.notify_all();
   }
 
-  mutable std::mutex mutex_;
-  std::condition_variable advanced_;
+  mutable Mutex mutex_;
+  multiraft::Condition advanced_;
   std::atomic<uint64_t> open_epoch_{1};
   std::atomic<uint64_t> durable_epoch_{0};
-  std::deque<Memtable> unflushed_;
-  uint64_t flushed_sequence_ = 0;
+  std::deque<Memtable> unflushed_ MR_GUARDED_BY(mutex_);
+  uint64_t flushed_sequence_ MR_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace multiraft::kv

@@ -70,7 +70,7 @@ void GarbageCollector::stepped_over(KeySpan span, uint64_t rows) {
 }
 
 void GarbageCollector::collect(bool urgent, std::atomic<bool>& cancelled) {
-  const std::lock_guard collecting(collecting_);
+  const MutexLock collecting(collecting_);
   ++calls_;
   ++calls_since_round_;
   const bool paused = !note_deletions();

@@ -8,7 +8,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <mutex>
 #include <vector>
 
 #include "base/mutex.h"
@@ -41,11 +40,11 @@ class GarbageCollector {
     uint64_t rows_stepped = 0;
   };
 
-  bool note_deletions();
-  void flush_deletions(bool urgent);
-  void describe_old_files(const std::atomic<bool>& cancelled);
-  bool compact_best(bool urgent, std::atomic<bool>& cancelled);
-  void clear_obstacle(std::atomic<bool>& cancelled);
+  bool note_deletions() MR_REQUIRES(collecting_);
+  void flush_deletions(bool urgent) MR_REQUIRES(collecting_);
+  void describe_old_files(const std::atomic<bool>& cancelled) MR_REQUIRES(collecting_);
+  bool compact_best(bool urgent, std::atomic<bool>& cancelled) MR_REQUIRES(collecting_);
+  void clear_obstacle(std::atomic<bool>& cancelled) MR_REQUIRES(collecting_);
   bool has_room(uint64_t output_bytes) const;
   bool compact(const KeySpan& span, std::atomic<bool>& cancelled);
 
@@ -56,15 +55,15 @@ class GarbageCollector {
   Mutex mutex_;
   std::vector<Obstacle> obstacles_ MR_GUARDED_BY(mutex_);
 
-  std::mutex collecting_;  ///< Protects the rest.
-  GarbageSurvey survey_;
-  uint64_t calls_ = 0;
-  uint64_t calls_since_round_ = 0;
-  uint64_t surveyed_version_ = 0;  ///< Changes with the set of files.
-  uint64_t unflushed_bytes_ = 0;   ///< Deleted up to the following epoch.
-  uint64_t deletion_epoch_ = 0;
-  uint64_t credit_bytes_;  ///< How many live bytes may be rewritten.
-  bool scrubbing_ = false;
+  Mutex collecting_;
+  GarbageSurvey survey_ MR_GUARDED_BY(collecting_);
+  uint64_t calls_ MR_GUARDED_BY(collecting_) = 0;
+  uint64_t calls_since_round_ MR_GUARDED_BY(collecting_) = 0;
+  uint64_t surveyed_version_ MR_GUARDED_BY(collecting_) = 0;  ///< Changes with the set of files.
+  uint64_t unflushed_bytes_ MR_GUARDED_BY(collecting_) = 0;  ///< Deleted up to the following epoch.
+  uint64_t deletion_epoch_ MR_GUARDED_BY(collecting_) = 0;
+  uint64_t credit_bytes_ MR_GUARDED_BY(collecting_);  ///< How many live bytes may be rewritten.
+  bool scrubbing_ MR_GUARDED_BY(collecting_) = false;
 };
 
 /// Counts the deleted rows that the iterators of the calling thread step over.

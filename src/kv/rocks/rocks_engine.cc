@@ -145,7 +145,7 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   Result<TxnRows> locks = read_txn_rows(*this, *position);
   if (!locks) return locks.status();
 
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (open_groups_.contains(group)) return open_conflict(group);
   if (erasing_.contains(group)) {
     return Status(StatusCode::kOverloaded,
@@ -155,7 +155,7 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   Durability durability(position->position.index);
   if (const auto it = closed_groups_.find(group); it != closed_groups_.end()) {
     const std::shared_ptr<RocksState> former = it->second;
-    const std::lock_guard former_lock(former->mutex);
+    const MutexLock former_lock(former->mutex);
     if (former->pending) return uncommitted(group);
     durability = former->durability;
     closed_groups_.erase(it);
@@ -175,7 +175,7 @@ void RocksEngine::closed(const std::shared_ptr<RocksState>& state) {
   schedule_.forget(state->group);
   if (listeners().changes != nullptr) listeners().changes->closed(state->group);
   if (listeners().stores != nullptr) listeners().stores->closed(state->group);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   open_groups_.erase(state->group);
   if (closed_groups_.size() >= closed_groups_swept_at_) {
     absl::erase_if(closed_groups_, [](auto& entry) {
@@ -188,18 +188,18 @@ void RocksEngine::closed(const std::shared_ptr<RocksState>& state) {
 }
 
 std::optional<StatePosition> RocksEngine::frozen_range(const MergeStep& step) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = open_groups_.find(step.right);
   if (found == open_groups_.end()) return std::nullopt;
   const RocksState& state = *found->second;
-  const std::lock_guard state_lock(state.mutex);
+  const MutexLock state_lock(state.mutex);
   const bool frozen = is_frozen_for(step, *state.committed_) &&
                       is_frozen_for(step, state.applied.position.descriptor);
   return frozen ? std::optional(state.applied) : std::nullopt;
 }
 
 std::shared_ptr<RocksState> RocksEngine::closed_state(GroupId group) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto former = closed_groups_.find(group);
   return former != closed_groups_.end() ? former->second : nullptr;
 }
@@ -209,11 +209,11 @@ Status RocksEngine::destroy(std::span<const GroupId> groups) {
   MR_RETURN_IF_ERROR(prepare_destroy(groups, present));
   if (present.empty()) return Status::ok();
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     erasing_.insert(present.begin(), present.end());
   }
   MR_RETURN_IF_ERROR(erase_groups(*this, present));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const GroupId group : present) {
     erasing_.erase(group);
     closed_groups_.erase(group);
@@ -225,13 +225,13 @@ Status RocksEngine::prepare_destroy(std::span<const GroupId> groups,
                                     std::vector<GroupId>& present) {
   for (const GroupId group : groups) {
     if (const auto former = closed_state(group)) {
-      const std::lock_guard wait_for_installation(former->install_mutex);
+      const MutexLock wait_for_installation(former->install_mutex);
     }
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (open_groups_.contains(group)) return open_conflict(group);
     const auto closed = closed_groups_.find(group);
     if (closed == closed_groups_.end()) continue;
-    const std::lock_guard state_lock(closed->second->mutex);
+    const MutexLock state_lock(closed->second->mutex);
     if (!closed->second->pending) continue;
     // The worker will still write them, which must not happen after the group was deleted.
     MR_COVERAGE("kv: removal waits for effects that are not committed");
@@ -250,7 +250,7 @@ Result<bool> RocksEngine::has_state(GroupId group) {
   if (!position) return position.status();
   if (position->tablet) return true;
   // Hidden until the tombstone is durable, because a crash could bring all of it back.
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return erasing_.contains(group);
 }
 
@@ -269,7 +269,7 @@ Result<std::vector<GroupId>> RocksEngine::groups() {
 }
 
 RocksBatch& RocksEngine::batch_of_thread() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   auto& batch = batches_[this_thread()];
   if (batch == nullptr) batch = std::make_unique<RocksBatch>();
   return *batch;
@@ -283,9 +283,9 @@ Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
   // Positions are written last, once per turn, in the same batch as the effects (trap 41).
   rocksdb::WriteBatch& writes = batch.rows.batch();
   writes.SetSavePoint();
-  for (const auto& state : batch.dirty) writes.Put(state->position_key, state->stored_position);
+  for (const auto& state : batch.dirty) writes.Put(state->position_key, state->pending_position());
   for (const auto& state : batch.dirty) state->begin_reshape();
-  std::shared_lock<std::shared_mutex> indexing;
+  std::shared_lock<ExpiryIndex::WriteGate> indexing;
   if (batch.has_expiry_rows) indexing = expiry_->writing();
   const rocksdb::Status written = db_->Write(unlogged(no_slowdown), &writes);
   if (indexing && written.ok()) expiry_->committed(batch.rows);
@@ -306,7 +306,7 @@ Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
 void RocksEngine::committed(RocksBatch& batch) {
   const uint64_t epoch = tracker().open_epoch();
   for (const auto& state : batch.dirty) {
-    const std::lock_guard lock(state->mutex);
+    const MutexLock lock(state->mutex);
     state->durability.written(epoch, state->applied.position.index,
                               std::exchange(state->pending_bytes, 0));
     state->locks->settle();
@@ -373,7 +373,7 @@ void RocksEngine::tell_stores(const RocksBatch& batch) {
 
 Status RocksEngine::settle(RocksState& state) {
   {
-    const std::lock_guard lock(state.mutex);
+    const MutexLock lock(state.mutex);
     if (!state.pending) return Status::ok();
   }
   RocksBatch& batch = batch_of_thread();

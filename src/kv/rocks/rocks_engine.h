@@ -12,13 +12,13 @@
 #include <atomic>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
 #include "kv/applier.h"
 #include "kv/durability.h"
 #include "kv/expiry_schedule.h"
@@ -81,15 +81,21 @@ class RocksState final : public KvReader {
   /// The size of the keys and values that were put and are not in table files yet.
   uint64_t unflushed_bytes() const;
   /// The group has committed up to this position.
-  void set_applied(const StatePosition& position);
+  void set_applied(const StatePosition& position) MR_REQUIRES(mutex);
   /// The descriptor in `applied` has changed. Readers get the new one with the commit, between
   /// begin_reshape() and end_reshape(). Both do nothing if there is no change. Worker's thread.
   void begin_reshape();
   void end_reshape(bool committed);
   /// The descriptor that readers see.
   std::shared_ptr<const RangeDescriptor> committed_descriptor() const {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     return committed_;
+  }
+  /// The encoded position for the commit of a pending batch. It needs no lock on the worker's
+  /// thread: only an installation writes it from another, and none begins while effects are
+  /// pending.
+  const std::string& pending_position() const ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return stored_position;
   }
   /// kConflict if the range does not own the key.
   Status check_owner(std::string_view key) const;
@@ -102,7 +108,7 @@ class RocksState final : public KvReader {
   /// Held during an installation. Closing the state machine does not wait for it, since a worker
   /// never waits for the disk, but destroying does. Opening it again is refused meanwhile, so that
   /// nothing is installed for a group that no longer exists.
-  std::mutex install_mutex;
+  Mutex install_mutex;
   std::atomic<bool> closed = false;
   std::atomic<bool> installing = false;
 
@@ -115,15 +121,15 @@ class RocksState final : public KvReader {
   std::atomic<bool> bounded = false;
 
   /// Protects the next fields against restores on other threads; otherwise the worker never waits.
-  mutable std::mutex mutex;
-  StatePosition applied;        ///< Including buffered effects.
-  std::string stored_position;  ///< The same, encoded.
-  Durability durability;
-  bool pending = false;  ///< A batch of the worker's thread has effects.
-  std::shared_ptr<const RangeDescriptor> committed_;
+  mutable Mutex mutex;
+  StatePosition applied MR_GUARDED_BY(mutex);        ///< Including buffered effects.
+  std::string stored_position MR_GUARDED_BY(mutex);  ///< The same, encoded.
+  Durability durability MR_GUARDED_BY(mutex);
+  bool pending MR_GUARDED_BY(mutex) = false;  ///< A batch of the worker's thread has effects.
+  std::shared_ptr<const RangeDescriptor> committed_ MR_GUARDED_BY(mutex);
 
   /// Rows of Space::kData that were read in advance for commands. Valid while the state is at this
-  /// index; applied commands remove the keys that they change. Protected by `mutex`.
+  /// index; applied commands remove the keys that they change.
   struct Hash {
     using is_transparent = void;
     size_t operator()(std::string_view v) const { return absl::HashOf(v); }
@@ -136,7 +142,7 @@ class RocksState final : public KvReader {
     std::optional<IdempotencyTable> executed;
     std::vector<ListedSpan> spans{};  ///< Only for the next apply().
   };
-  Prefetched prefetched;
+  Prefetched prefetched MR_GUARDED_BY(mutex);
 
   // About effects that are not committed. Worker's thread.
   bool reshaped = false;  ///< The descriptor has changed.
@@ -270,7 +276,7 @@ class RocksEngine final : public KvEngine {
   Result<bool> has_state(GroupId group);
   Status find_tablets();
   void committed(RocksBatch& batch);
-  void take_checkpoint(const RocksState& state);
+  void take_checkpoint(const RocksState& state) MR_REQUIRES(state.mutex);
   void tell_watchers(const RocksBatch& batch);
   void tell_stores(const RocksBatch& batch);
   /// kOverloaded if a worker's batch has effects of one of the groups; kConflict if one is open.
@@ -294,14 +300,15 @@ class RocksEngine final : public KvEngine {
   std::atomic<uint64_t> staged_files_{0};
   std::atomic<uint64_t> batches_refused_{0};
 
-  std::mutex mutex_;
-  absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> open_groups_;
+  Mutex mutex_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> open_groups_ MR_GUARDED_BY(mutex_);
   /// Closed before their last effects were durable, or even written.
-  absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> closed_groups_;
+  absl::flat_hash_map<GroupId, std::shared_ptr<RocksState>> closed_groups_ MR_GUARDED_BY(mutex_);
   /// Their tombstones (deletion marks) are written but perhaps not durable.
-  absl::flat_hash_set<GroupId> erasing_;
-  size_t closed_groups_swept_at_ = 1;  ///< Doubles, so that closing many groups is not quadratic.
-  absl::flat_hash_map<const void*, std::unique_ptr<RocksBatch>> batches_;
+  absl::flat_hash_set<GroupId> erasing_ MR_GUARDED_BY(mutex_);
+  /// Doubles, so that closing many groups is not quadratic.
+  size_t closed_groups_swept_at_ MR_GUARDED_BY(mutex_) = 1;
+  absl::flat_hash_map<const void*, std::unique_ptr<RocksBatch>> batches_ MR_GUARDED_BY(mutex_);
 };
 
 /// A cursor over the rows of a group at `snapshot`, which it releases. Without Space::kExpiry; see

@@ -106,7 +106,7 @@ void RocksState::end_reshape(bool done) {
   if (!reshaped) return;
   if (done) {
     reshaped = false;
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     committed_ = std::make_shared<const RangeDescriptor>(applied.position.descriptor);
     bounded = committed_->kind != RangeDescriptor::Kind::kExplicit;
     extent_count = 1 + applied.further.size();
@@ -120,7 +120,7 @@ Status RocksState::check_owner(std::string_view key) const {
 }
 
 bool RocksState::has_unflushed() {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   durability.advance(engine.tracker().durable_epoch());
   return pending || !durability.complete();
 }

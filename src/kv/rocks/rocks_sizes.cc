@@ -104,7 +104,7 @@ Result<uint64_t> RocksState::approximate_bytes() const {
 }
 
 uint64_t RocksState::unflushed_bytes() const {
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   return durability.bytes_after(engine.tracker().durable_epoch());
 }
 

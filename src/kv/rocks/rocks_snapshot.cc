@@ -178,7 +178,7 @@ class RocksWriter final : public SnapshotWriter {
 Status RocksWriter::finish() {
   MR_RETURN_IF_ERROR(decoder_.finish());
   RocksEngine& engine = state_->engine;
-  const std::lock_guard install(state_->install_mutex);
+  const MutexLock install(state_->install_mutex);
   state_->installing = true;
   const absl::Cleanup lower_flag = [this] { state_->installing = false; };
   if (state_->closed) return closed_status();
@@ -207,7 +207,7 @@ Status RocksWriter::finish() {
       (keeps_rows ? no_rows : replacement_)
           .install(state_->position_key, encode_position(position), erasure.spans(), in_memtable);
   if (installed) {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     state_->set_applied(position);
     state_->durability = Durability(position.position.index);
     state_->prefetched = {};

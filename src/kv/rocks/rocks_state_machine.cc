@@ -105,15 +105,15 @@ class RocksStateMachine final : public KvStateMachine {
   Prefetch prefetch(std::span<const Command> commands) override;
 
   LogIndex applied_index() const override {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->applied.position.index;
   }
   Term applied_term() const override {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->applied.position.term;
   }
   LogIndex durable_index() const override {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->durability.advance(engine_.tracker().durable_epoch());
   }
 
@@ -140,7 +140,7 @@ class RocksStateMachine final : public KvStateMachine {
 
  private:
   bool is_pending() const {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     return state_->pending;
   }
   void begin_pending(const RocksBatch& batch);
@@ -175,7 +175,7 @@ void RocksStateMachine::begin_pending(const RocksBatch& batch) {
 
 void RocksStateMachine::look_again() {
   applier_.forget();
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   layout_ = state_->applied;
 }
 
@@ -196,7 +196,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   bool pending = false;
   std::vector<ListedSpan> listed;
   {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     before = state_->applied.position.index;
     pending = state_->pending;
     RocksState::Prefetched prefetched = std::exchange(state_->prefetched, {});
@@ -245,7 +245,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
         neighbour->position.descriptor, descriptor_.revision_at(commands.front().index));
   }
 
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   state_->applied.position.index = last_index;
   state_->applied.position.term = last_term;
   const RangeDescriptor& before_it = state_->applied.position.descriptor;
@@ -279,7 +279,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
   const SplitRange& split = view.split;
   StatePosition child;
   {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     state_->prefetched = {};  // It was read for the whole range.
     child = state_->applied;
   }
@@ -387,7 +387,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   }
   const LogIndex at = applied_index();
   if (!wanted.needs_disk()) {
-    const std::lock_guard lock(state_->mutex);
+    const MutexLock lock(state_->mutex);
     state_->prefetched = {at, std::move(wanted.known), {}};
     return {nullptr, covered};
   }
@@ -408,7 +408,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
                                          [&](const Record& record) { return loader.add(record); });
       if (loaded) executed = loader.take();
     }
-    const std::lock_guard lock(state->mutex);
+    const MutexLock lock(state->mutex);
     state->prefetched = {at, std::move(wanted.known), std::move(executed), std::move(spans)};
   };
   return {std::move(reads), covered};

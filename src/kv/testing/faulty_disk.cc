@@ -4,14 +4,13 @@
 #include <rocksdb/file_system.h>
 #include <rocksdb/system_clock.h>
 
-#include <condition_variable>
 #include <filesystem>
 #include <map>
-#include <mutex>
 #include <set>
 #include <system_error>
 #include <thread>
 
+#include "base/mutex.h"
 #include "base/prng.h"
 
 namespace multiraft::kv::testing {
@@ -30,51 +29,52 @@ struct FaultyDisk::Impl {
     uint64_t synced = 0;
     uint64_t written = 0;
   };
+  using Files = std::map<std::string, Extent>;
 
-  mutable std::mutex mutex;
-  std::condition_variable released;
-  uint64_t changes = 0;
-  uint64_t power_until = ~uint64_t{0};
-  bool full = false;
-  int error = 0;
-  uint64_t free_bytes = ~uint64_t{0};
-  bool tables_held = false;
-  int waiting_for_tables = 0;
-  std::map<std::string, Extent> files;   ///< Files that were written.
-  std::set<std::string> never_happened;  ///< Created after the power loss.
+  mutable Mutex mutex;
+  multiraft::Condition released;
+  uint64_t changes MR_GUARDED_BY(mutex) = 0;
+  uint64_t power_until MR_GUARDED_BY(mutex) = ~uint64_t{0};
+  bool full MR_GUARDED_BY(mutex) = false;
+  int error MR_GUARDED_BY(mutex) = 0;
+  uint64_t free_bytes MR_GUARDED_BY(mutex) = ~uint64_t{0};
+  bool tables_held MR_GUARDED_BY(mutex) = false;
+  int waiting_for_tables MR_GUARDED_BY(mutex) = 0;
+  Files files MR_GUARDED_BY(mutex);                           ///< Files that were written.
+  std::set<std::string> never_happened MR_GUARDED_BY(mutex);  ///< Created after the power loss.
 
-  bool has_power() const { return changes < power_until; }
+  bool has_power() const MR_REQUIRES(mutex) { return changes < power_until; }
   IOStatus try_write(const std::string& path) const {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     if (full) return IOStatus::NoSpace("full");
     if (error == 0) return IOStatus::OK();
     return IOStatus::IOError("While writing to " + path, std::generic_category().message(error));
   }
-  /// Counts one change. If the power is still on, calls `record` with the lock held.
+  /// Counts one change. If the power is still on, calls `record(files)` with the lock held.
   template <class Record>
   bool change(Record&& record) {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     ++changes;
-    if (has_power()) record();
+    if (has_power()) record(files);
     return has_power();
   }
   void created(const std::string& path, const Extent& extent) {
-    if (!change([&] { files[path] = extent; })) {
-      const std::lock_guard lock(mutex);
+    if (!change([&](Files& all) { all[path] = extent; })) {
+      const MutexLock lock(mutex);
       never_happened.insert(path);
     }
   }
   Extent extent_of(const std::string& path) const {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     const auto it = files.find(path);
     return it == files.end() ? Extent{} : it->second;
   }
   void wait_for_tables(const std::string& path) {
-    std::unique_lock lock(mutex);
+    const MutexLock lock(mutex);
     if (!path.ends_with(".sst") || !tables_held) return;
     ++waiting_for_tables;
     released.notify_all();
-    released.wait(lock, [this] { return !tables_held; });
+    while (tables_held) released.wait(mutex);
     --waiting_for_tables;
   }
 };
@@ -89,7 +89,8 @@ class FaultyDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* dbg) override {
     IOStatus status = disk_->try_write(path_);
     if (status.ok()) status = FSWritableFileOwnerWrapper::Append(data, options, dbg);
-    if (status.ok()) disk_->change([&] { disk_->files[path_].written += data.size(); });
+    if (status.ok())
+      disk_->change([&](Impl::Files& files) { files[path_].written += data.size(); });
     return status;
   }
   IOStatus Append(const Slice& data, const IOOptions& options, const rocksdb::DataVerificationInfo&,
@@ -97,7 +98,7 @@ class FaultyDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
     return Append(data, options, dbg);
   }
   IOStatus Sync(const IOOptions&, IODebugContext*) override {
-    disk_->change([&] { disk_->files[path_].synced = disk_->files[path_].written; });
+    disk_->change([&](Impl::Files& files) { files[path_].synced = files[path_].written; });
     return IOStatus::OK();
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* dbg) override {
@@ -145,19 +146,19 @@ class FaultyDisk::System final : public rocksdb::FileSystemWrapper {
   }
   IOStatus GetFreeSpace(const std::string&, const IOOptions&, uint64_t* free_bytes,
                         IODebugContext*) override {
-    const std::lock_guard lock(disk_->mutex);
+    const MutexLock lock(disk_->mutex);
     *free_bytes = disk_->free_bytes;
     return IOStatus::OK();
   }
   IOStatus DeleteFile(const std::string& path, const IOOptions& options,
                       IODebugContext* dbg) override {
-    if (!disk_->change([&] { disk_->files.erase(path); })) return IOStatus::OK();
+    if (!disk_->change([&](Impl::Files& files) { files.erase(path); })) return IOStatus::OK();
     return FileSystemWrapper::DeleteFile(path, options, dbg);
   }
   IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
                       IODebugContext* dbg) override {
     const Impl::Extent extent = disk_->extent_of(from);
-    if (!disk_->change([&] { disk_->files[to] = extent; })) return IOStatus::OK();
+    if (!disk_->change([&](Impl::Files& files) { files[to] = extent; })) return IOStatus::OK();
     return FileSystemWrapper::RenameFile(from, to, options, dbg);
   }
   IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions& options,
@@ -206,27 +207,27 @@ FaultyDisk::~FaultyDisk() = default;
 rocksdb::Env* FaultyDisk::env() { return env_.get(); }
 
 uint64_t FaultyDisk::changes() const {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   return impl_->changes;
 }
 
 void FaultyDisk::lose_power_after(uint64_t changes) {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   impl_->power_until = impl_->changes + changes;
 }
 
 void FaultyDisk::lose_power() {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   impl_->power_until = 0;
 }
 
 bool FaultyDisk::power_lost() const {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   return !impl_->has_power();
 }
 
 void FaultyDisk::cut_unsynced(uint64_t keep_seed) {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   Prng random(keep_seed);
   std::error_code ignored;
   for (const std::string& path : impl_->never_happened) std::filesystem::remove(path, ignored);
@@ -239,22 +240,22 @@ void FaultyDisk::cut_unsynced(uint64_t keep_seed) {
 }
 
 void FaultyDisk::set_full(bool full) {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   impl_->full = full;
 }
 
 void FaultyDisk::set_error(int error) {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   impl_->error = error;
 }
 
 void FaultyDisk::set_free_bytes(uint64_t bytes) {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   impl_->free_bytes = bytes;
 }
 
 void FaultyDisk::hold_tables(bool held) {
-  const std::lock_guard lock(impl_->mutex);
+  const MutexLock lock(impl_->mutex);
   impl_->tables_held = held;
   impl_->released.notify_all();
 }
@@ -265,8 +266,8 @@ void FaultyDisk::hold_compactions(bool held) {
 }
 
 void FaultyDisk::wait_for_held_table() {
-  std::unique_lock lock(impl_->mutex);
-  impl_->released.wait(lock, [this] { return impl_->waiting_for_tables > 0; });
+  const MutexLock lock(impl_->mutex);
+  while (impl_->waiting_for_tables == 0) impl_->released.wait(impl_->mutex);
 }
 
 }  // namespace multiraft::kv::testing

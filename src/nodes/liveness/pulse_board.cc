@@ -9,12 +9,12 @@ constexpr uint64_t kMissedMax = 2;
 }  // namespace
 
 void PulseBoard::worker_is_well(uint32_t worker) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   missed_[worker] = 0;
 }
 
 std::optional<wire::Pulse> PulseBoard::next_pulse() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   bool all_well = true;
   for (uint64_t& missed : missed_) {
     if (++missed > kMissedMax) all_well = false;
@@ -24,19 +24,19 @@ std::optional<wire::Pulse> PulseBoard::next_pulse() {
 }
 
 void PulseBoard::begin_new_epoch() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ++epoch_;
 }
 
 void PulseBoard::received(NodeId from, const wire::Pulse& pulse) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   HeardPulses& heard = heard_[from];
   heard.epoch = pulse.epoch;
   ++heard.count;
 }
 
 std::map<NodeId, HeardPulses> PulseBoard::heard() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return heard_;
 }
 

@@ -4,10 +4,10 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <vector>
 
+#include "base/mutex.h"
 #include "multiraft/types.h"
 #include "wire/messages.h"
 
@@ -39,10 +39,11 @@ class PulseBoard {
   std::map<NodeId, HeardPulses> heard() const;
 
  private:
-  mutable std::mutex mutex_;
-  std::vector<uint64_t> missed_;  ///< For each worker, intervals since it was well.
-  uint64_t epoch_;
-  std::map<NodeId, HeardPulses> heard_;
+  mutable Mutex mutex_;
+  std::vector<uint64_t> missed_
+      MR_GUARDED_BY(mutex_);  ///< For each worker, intervals since it was well.
+  uint64_t epoch_ MR_GUARDED_BY(mutex_);
+  std::map<NodeId, HeardPulses> heard_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::nodes

@@ -3,14 +3,13 @@
 // conditions, and a deadline only ends a test that has failed.
 
 #include <atomic>
-#include <condition_variable>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <variant>
 #include <vector>
 
+#include "base/mutex.h"
 #include "env/env.h"
 #include "transport/transport.h"
 #include "wire/handshake.h"
@@ -23,25 +22,26 @@ class Watched {
  public:
   template <class F>
   void change(F&& f) {
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     f(state_);
     changed_.notify_all();
   }
   /// False after a long time: the test has failed.
   template <class Predicate>
   bool wait_for(Predicate&& predicate) {
-    std::unique_lock lock(mutex_);
-    return changed_.wait_for(lock, std::chrono::seconds(60), [&] { return predicate(state_); });
+    const MutexLock lock(mutex_);
+    return changed_.wait_for(mutex_, std::chrono::seconds(60),
+                             [&]() MR_REQUIRES(mutex_) { return predicate(state_); });
   }
   State get() {
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return state_;
   }
 
  private:
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  State state_{};
+  Mutex mutex_;
+  Condition changed_;
+  State state_ MR_GUARDED_BY(mutex_){};
 };
 
 /// What one worker received.
