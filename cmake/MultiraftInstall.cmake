@@ -65,9 +65,9 @@ set(generated ${PROJECT_BINARY_DIR}/package)
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/multiraft)
 configure_package_config_file(${PROJECT_SOURCE_DIR}/cmake/multiraft-config.cmake.in
   ${generated}/multiraft-config.cmake INSTALL_DESTINATION ${package} PATH_VARS CMAKE_INSTALL_LIBDIR)
-# Before 1.0 any version may change the interface.
+# The interface only grows, so a project that asks for an earlier release accepts this one.
 write_basic_package_version_file(${generated}/multiraft-config-version.cmake
-  COMPATIBILITY SameMinorVersion)
+  COMPATIBILITY SameMajorVersion)
 # An installation may be moved as a whole.
 file(RELATIVE_PATH MR_PREFIX_FROM_PKGCONFIG /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
 configure_file(${PROJECT_SOURCE_DIR}/cmake/multiraft.pc.in ${generated}/multiraft.pc @ONLY)

@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(multiraft_examples LANGUAGES CXX)
 
-find_package(multiraft REQUIRED)
+find_package(multiraft 0.2 REQUIRED)
 
 # Further ones, given by the test that builds them.
 set(MORE_EXAMPLES "" CACHE STRING "Sources besides those of this folder")

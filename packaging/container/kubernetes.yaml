@@ -36,7 +36,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: multiraft}
       containers:
         - name: multiraft
-          image: multiraft:0.2.0
+          image: multiraft:0.3.0-dev
           command: [/usr/share/multiraft/container/start-node]
           env:
             - name: CLUSTER_SIZE
@@ -148,7 +148,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: create-secret
-          image: multiraft:0.2.0
+          image: multiraft:0.3.0-dev
           command: [/usr/share/multiraft/container/create-secret, multiraft-security]
           resources:
             requests: {cpu: 50m, memory: 64Mi}

@@ -11,7 +11,7 @@ mr_module(cli
   PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings
                absl::time)
 target_link_libraries(mr_cli PRIVATE mr_commit)
-target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli)
 mr_test(cli_test

@@ -6,7 +6,7 @@ mr_module(inspect
   PRIVATE_DEPS mr_api Boost::headers Boost::json)
 
 mr_binary(multiraft-log SOURCES main.cc DEPS mr_inspect mr_env_posix mr_commit)
-target_compile_definitions(multiraft-log PRIVATE MULTIRAFT_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(multiraft-log PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 mr_test(inspect_test
   SOURCES inspect_test.cc
   DEPS mr_inspect mr_log_testing)

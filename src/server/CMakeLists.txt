@@ -7,7 +7,7 @@ mr_module(server
   PRIVATE_DEPS mr_etcd_port mr_api mr_backup mr_client mr_legacy mr_registry mr_state_dir absl::flags absl::flags_reflection spdlog::spdlog
                prometheus-cpp::core)
 target_link_libraries(mr_server PRIVATE mr_commit)
-target_compile_definitions(mr_server PRIVATE MULTIRAFT_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(mr_server PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
 mr_binary(multiraft SOURCES main.cc DEPS mr_server ${MR_ALLOCATOR})
 mr_test(server_test

@@ -169,7 +169,9 @@ def test_WrongSetting_IsRefusedAtOnce(tmp_path, changes, said):
 
 
 def test_Manifests_NameTheImageOfThisRelease():
-    version = re.search(r"project\(multiraft VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())
+    build = (ROOT / "CMakeLists.txt").read_text()
+    version = re.search(r"project\(multiraft VERSION (\S+)", build)[1]
+    suffix = re.search(r"set\(MR_VERSION \$\{PROJECT_VERSION\}(\S*)\)", build)[1]
     for name in ("Containerfile", "compose.yaml", "kubernetes.yaml"):
         tags = re.findall(r"multiraft:(\d\S*)", (CONTAINER / name).read_text())
-        assert set(tags) == {version[1]}, name
+        assert set(tags) == {version + suffix}, name

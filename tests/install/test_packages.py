@@ -73,6 +73,8 @@ def test_ManualPage_NamesEveryFlag(unpacked, program):
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_Program_NamesTheVersionOfThePackageAndItsCommit(unpacked, program):
     version = re.search("Version: (.*)", (unpacked / "programs/DEBIAN/control").read_text())[1]
+    assert "-" not in version, "dpkg would sort it after the release that it precedes"
+    version = version.replace("~", "-")
     asked = "version" if program == "multiraftctl" else "-version"
     commit = r"[0-9a-f]{12}(-modified)?" if (ROOT / ".git").exists() else r"\w+"
     for tree in ("programs/usr", "archive"):
