@@ -41,6 +41,7 @@ class WatchedCluster {
     }
     void watch(const Caller&, GroupId group, service::WatchRequest request, Task wake,
                Callback<void(service::Reply<service::WatchAnswer>)> done) override {
+      if (!opens_watches) return;
       const auto found = cluster_.ranges.find(group);
       if (found == cluster_.ranges.end() || !found->second.members.contains(id_)) {
         return done({service::Error{StatusCode::kWrongNode, "not here", {}}, {}});
@@ -127,7 +128,8 @@ class WatchedCluster {
     service::WatchFeed feed;
     const std::shared_ptr<MemoryBudget> budget = std::make_shared<MemoryBudget>(64 * limits::kMiB);
     Watches watches{{*this, *this, *cluster_.executor, cluster_.env.clock(), budget}, id_ << 32U};
-    size_t polls = 0;  ///< Sent by this node.
+    bool opens_watches = true;  ///< False: new watches stay pending.
+    size_t polls = 0;           ///< Sent by this node.
     size_t longest_answer = 0;
     size_t large_answers = 0;  ///< Of more than 1 MiB.
   };

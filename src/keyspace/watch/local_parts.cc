@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 
 namespace multiraft::keyspace {
@@ -70,18 +71,23 @@ bool LocalParts::next(size_t bytes_max, WatchUpdates& updates) {
   for (size_t turns = ready_.size(); turns > 0 && bytes < bytes_max; --turns) {
     const auto found = parts_.find(ready_.front());
     ready_.pop_front();
-    if (found == parts_.end()) continue;
+    // The part may have been removed since it was queued. Another node chooses the ids, so this one
+    // may even belong to a new part that is not open yet.
+    if (found == parts_.end() || !found->second.is_ready) continue;
     found->second.is_ready = false;
     is_worth_sending |= read(found->first, found->second, bytes_max - bytes, bytes, updates);
   }
-  // A write to other keys of a range moves its parts on, too. That is no reason for a message, but
-  // it goes along with other updates: neighbours can be joined only at the same revision.
+  // A write to other keys of a range also advances the positions of its parts. That alone is not
+  // worth a message, but it is sent with other updates, because neighbouring parts can be joined
+  // only at the same revision.
   if (!is_worth_sending) updates = {};
   return true;
 }
 
 bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes,
                       WatchUpdates& updates) {
+  MR_ASSERT(part.watch != nullptr);
+  MR_ASSERT(part.handed_out <= part.batch.changes.size());
   service::Watch::Batch& batch = part.batch;
   if (batch.changes.empty()) part.state = part.watch->next(bytes_max, batch);
   PartUpdate& out = updates.parts.emplace_back();
@@ -93,6 +99,8 @@ bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes,
   updates.owners.insert(updates.owners.end(), batch.owners.begin(), batch.owners.end());
   if (part.handed_out < batch.changes.size()) {
     MR_COVERAGE("watch: changes are handed out in pieces");
+    // The next change may belong to the same entry as the last one that was handed out, so only the
+    // revisions before it are known to be complete.
     out.through = kv::Revision(batch.changes[part.handed_out].revision.value - 1);
     part.is_ready = true;
     ready_.push_front(id);

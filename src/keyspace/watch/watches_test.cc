@@ -11,6 +11,7 @@
 #include "base/prng.h"
 #include "keyspace/testing/watched_cluster.h"
 #include "keyspace/watch/local_parts.h"
+#include "keyspace/watch/poll_messages.h"
 #include "keyspace/watch/poll_server.h"
 
 namespace multiraft::keyspace {
@@ -320,6 +321,21 @@ TEST_F(WatchesTest, RangeWithoutALiveMember_IsUnavailable) {
   Watcher& watcher = watch(4);
   wait(10 * env::kSecond);
   EXPECT_EQ(watcher.failure(), status_code_name(StatusCode::kUnavailable));
+}
+
+TEST_F(WatchesTest, PollThatReusesTheIdOfAPart_IsNotServedBeforeTheNewPartIsOpen) {
+  const auto responses = std::make_shared<size_t>(0);
+  const auto send = [&](const Poll& poll) {
+    cluster_[1].watches.serve(NodeId(4), encode_poll(poll),
+                              [responses](const Result<SharedBytes>&) { ++*responses; });
+    wait();
+  };
+  const PartRequest part{7, kFirstRangeGroup, "", "", std::nullopt};
+  send({1, 1, 0, {}, {part}});  // It asks for no changes, so the part stays queued.
+  EXPECT_EQ(*responses, 1U);
+  cluster_[1].opens_watches = false;
+  send({1, 2, 1'000, {part.id}, {part}});
+  EXPECT_EQ(*responses, 1U);
 }
 
 TEST_F(WatchesTest, OldCluster_GetsNoPolls) {
