@@ -2,12 +2,14 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 
 namespace multiraft::keyspace {
 namespace {
 
-/// The transport does not say when it has written an answer. This allows 4 GB per second and node.
+/// The transport does not report when it has written a response, so the pacer polls. This interval
+/// allows 4 GB per second to each node.
 constexpr int64_t kPaceLookNs = 2 * env::kMillisecond;
 
 }  // namespace
@@ -18,6 +20,7 @@ void AnswerPacer::pace(NodeId to, size_t bytes, Send send) {
     return;
   }
   Lane& lane = lanes_[to];
+  // A response does not overtake those that already wait for the same node.
   if (lane.waiting == 0 && has_room(lane)) {
     send_now(lane, std::move(send));
   } else if (lifetime_.ended()) {
@@ -54,6 +57,8 @@ void AnswerPacer::look() {
     const bool is_silent = context_.peers.is_silent(node);
     std::erase_if(each.sent, [this, &lane = each, is_silent](const SharedBytes& bytes) {
       if (!bytes.sole_owner() && !is_silent) return false;
+      MR_ASSERT(lane.bytes >= bytes.size());
+      MR_ASSERT(bytes_ >= lane.bytes);
       lane.bytes -= bytes.size();
       bytes_ -= bytes.size();
       return true;
@@ -66,6 +71,7 @@ void AnswerPacer::look() {
     if (!is_silent && !has_room(lane)) continue;
     Send send = std::move(at->send);
     waiting_.erase(at);
+    MR_ASSERT(lane.waiting > 0);
     --lane.waiting;
     if (is_silent) {
       send(false);

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/range_caller.h"
@@ -14,8 +15,8 @@
 namespace multiraft::keyspace {
 namespace {
 
-/// The size of an answer is known only when it is here, and each may have 12 MiB. So only this many
-/// parts with gets are under way at a time. The others all run at once.
+/// Limits the parts with gets that are in flight, because each response may have 12 MiB and its
+/// size is not known until it arrives. Parts without gets all run at once.
 constexpr size_t kReadingPartsMax = 8;
 
 class Batch : public std::enable_shared_from_this<Batch> {
@@ -67,7 +68,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
   }
 
   void run_queued() {
-    // An answer that comes during the call must not nest one call per part.
+    // A response may arrive during run(). The loop then continues, so the stack does not grow.
     if (std::exchange(is_starting_, true)) return;
     while (!queued_.empty() && reading_ < kReadingPartsMax) {
       Part part = std::move(queued_.front());
@@ -86,6 +87,8 @@ class Batch : public std::enable_shared_from_this<Batch> {
   }
 
   void run(Part part, bool reads) {
+    MR_ASSERT(!part.places.empty());
+    MR_ASSERT(reading_ <= kReadingPartsMax);
     if (scope_.has_ended()) {
       reading_ -= reads ? 1 : 0;
       return fail(part, abandoned_error());
@@ -99,6 +102,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
         repeat,
         [self = shared_from_this(), part = std::move(part), reads,
          writes = transaction.writes()](RangeReply reply) mutable {
+          MR_ASSERT(!reads || self->reading_ > 0);
           self->reading_ -= reads ? 1 : 0;
           if (reply.is_ok()) {
             self->take(part, writes, reply_as<service::WriteAnswer>(std::move(reply)));
@@ -111,8 +115,11 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
   void refused(Part part, const RangeReply& reply) {
     const std::string_view reason = reply.error().reason;
+    // Only these two refusals are retried. They guarantee that nothing of the part was applied, and
+    // dividing it again at the new boundaries can succeed.
     if (reason != service::kRangeMoved && reason != kCrossRange) return fail(part, reply.error());
-    // The index here stays behind for as long as group 0 has no leader.
+    // The index on this node is not updated while group 0 has no leader, so the boundaries in the
+    // response are used as well.
     borders_.insert({reply.range.start, reply.range.end});
     const auto missed = std::make_shared<Part>(std::move(part));
     Task again = [self = shared_from_this(), missed] { self->divide(*missed); };
@@ -161,6 +168,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
   }
 
   void close(const Part& part) {
+    MR_ASSERT_MSG(open_ >= part.places.size(), "an operation has two results");
     open_ -= part.places.size();
     if (open_ == 0) done_(std::move(answer_));
   }

@@ -5,13 +5,20 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
+
 namespace multiraft::keyspace {
 namespace {
 
-/// Finds out whether a range that has refused a transaction has looked its idempotency key up. It
-/// has not if it was frozen for a merge, or had given the first key away, and the refusal is the
-/// same. Each of these changes raises its version. So it has if it now serves the first key, and
-/// after that still has the version that it had before the transaction was sent.
+/// Sends a transaction that crosses ranges to the range of its first key, which returns the stored
+/// response if it knows the idempotency key.
+///
+/// A refusal is ambiguous. The range may have looked the key up and not found it. Or it has not
+/// looked, because it was frozen for a merge or no longer owned the first key. Two reads tell these
+/// cases apart: the first shows that the range serves the first key now, and the second fetches its
+/// current version. Freezing, thawing and changing boundaries all raise the version. If it is still
+/// the one from before the transaction was sent, the range was serving the first key all along, and
+/// so it has looked.
 class IdempotencyLookup : public std::enable_shared_from_this<IdempotencyLookup> {
  public:
   using Reply = service::Reply<service::WriteAnswer>;
@@ -49,7 +56,7 @@ class IdempotencyLookup : public std::enable_shared_from_this<IdempotencyLookup>
 
   void first_key_probed(Reply reply) {
     if (!reply.is_ok()) return done_(std::move(reply));
-    // With this refusal the directory learns the range's present version.
+    // The range refuses this read, and the refusal tells the directory the range's current version.
     probe({request_.lowest_key, request_.highest_key}, &IdempotencyLookup::all_keys_probed);
   }
 
@@ -126,6 +133,7 @@ service::ScanQuery span_up_to(const std::string& border, service::ScanQuery span
 void look_up_idempotency_key(service::Service& service, const Caller& caller,
                              const service::KeyRange& range, const RangeRequest& request,
                              Callback<void(service::Reply<service::WriteAnswer>)> done) {
+  MR_ASSERT(!request.token.empty());
   std::make_shared<IdempotencyLookup>(service, caller, range, request, std::move(done))->start();
 }
 

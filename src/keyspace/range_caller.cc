@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/member_choice.h"
@@ -98,10 +99,13 @@ void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat
 // -- On this node.
 
 void RangeCaller::begin_round(CallPtr call) {
+  MR_ASSERT_MSG(!call->in_doubt || is_idempotent(call->request), "a write could be applied twice");
   if (lifetime_.ended()) return fail(std::move(call), stopping_error());
   std::optional<service::KeyRange> range = find_range(service.ranges(), call->request);
   call->range = std::move(range).value_or(service::KeyRange());
   if (!call->range.id) return fail(std::move(call), no_owner_error());
+  // A transaction with an idempotency key still goes to the range, which may have applied it before
+  // a split and then has its response.
   if (crosses(call->range, call->request) && call->request.token.empty()) {
     return fail(std::move(call), cross_range_error());
   }
@@ -140,7 +144,8 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
     call->failure = std::move(reply);
     return end_round(std::move(call));
   }
-  // Other requests have waited for a leader already; a split does not.
+  // A request whose keys have moved was not applied, so it can be retried. Other refusals are
+  // retried only for splits, because the service has already waited for a leader for the rest.
   if (error.reason == service::kRangeMoved || (is_split && is_refusal(error.code))) {
     return refused(std::move(call), std::move(reply));
   }
@@ -150,6 +155,7 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
 // -- On other nodes.
 
 void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress>& members) {
+  MR_ASSERT_MSG(!call->caller.forwarded, "a request is forwarded twice");
   forwards.add();
   (void)call->retry.has_time(clock.now());
   call->members.clear();
@@ -161,7 +167,7 @@ void RangeCaller::ask_next(CallPtr call) {
   if (lifetime_.ended()) return fail(std::move(call), stopping_error());
   const std::optional<service::MemberAddress> member = call->members.next(peers);
   if (!member) return end_round(std::move(call));
-  // A step shows that all nodes are upgraded, even if the registry here is behind.
+  // Steps exist only once all nodes are upgraded, even if the registry here does not show it yet.
   const bool has_wire =
       call->request.kind == Kind::kStep || peers.cluster_version() >= kKeysOnWireVersion;
   if (!has_wire && fallback_ == nullptr) {
@@ -180,6 +186,8 @@ void RangeCaller::ask_next(CallPtr call) {
 }
 
 void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool has_wire) {
+  MR_ASSERT_MSG(!call->in_doubt || is_idempotent(call->request), "a write could be applied twice");
+  MR_ASSERT(has_wire || fallback_ != nullptr);
   Load& load = loads_[member.node];
   ++load.requests;
   load.bytes += call->request.command.size();
@@ -189,6 +197,7 @@ void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool 
   look_for_silence_later();
   auto done = if_alive(lifetime_, [this, id](Result<RangeReply> reply) {
     CallPtr answered = take_waiting(id);
+    // The call has stopped waiting for this node, and may have been retried elsewhere.
     if (!answered) return;
     if (reply) return answered_there(std::move(answered), std::move(*reply));
     lost(std::move(answered), reply.status());
@@ -208,6 +217,8 @@ RangeCaller::CallPtr RangeCaller::take_waiting(uint64_t id) {
   auto entry = waiting_.extract(id);
   if (entry.empty()) return nullptr;
   Load& load = loads_[entry.mapped()->asked];
+  MR_ASSERT(load.requests > 0);
+  MR_ASSERT(load.bytes >= entry.mapped()->request.command.size());
   --load.requests;
   load.bytes -= entry.mapped()->request.command.size();
   return std::move(entry.mapped());
@@ -235,8 +246,9 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
   if (error.code == StatusCode::kWrongNode) {
     MR_COVERAGE("forwarded request follows a redirect");
     call->members.add(error.members);
-    // The caller has not asked for a redirect. This is the end if a leader dies right after a split
-    // that the other members have not applied yet.
+    // The caller has not asked for a redirect, so it must not get one if no other member takes the
+    // request. That happens if a leader fails right after a split that its followers have not
+    // applied yet.
     reply.result = service::Error{StatusCode::kUnavailable,
                                   "no node that was asked has the range yet: try again"};
   }
@@ -250,11 +262,15 @@ void RangeCaller::lost(CallPtr call, const Status& why) {
   service::Error error{why.code(),
                        "the node that the request was passed on to: " + std::string(why.message())};
   if (why.code() == StatusCode::kUnknownOutcome) {
+    // The node may have applied the request, or may still do so. It is resent only if a second
+    // execution has no effect. The doubt is kept, because a later refusal says nothing about this
+    // attempt.
     call->in_doubt = call->in_doubt || changes_something(call->request);
     if (!is_idempotent(call->request)) return fail(std::move(call), std::move(error));
     error.code = StatusCode::kUnavailable;
   }
-  // Finding that a node is silent takes an election timeout, which may exceed the patience.
+  // Detecting that a node is unreachable takes an election timeout, which may be longer than the
+  // time for retries. The next member is tried in that case even if the time is up.
   const bool goes_on = error.code == StatusCode::kUnavailable &&
                        (peers.is_silent(call->asked) || call->retry.has_time(clock.now()));
   if (!goes_on) return fail(std::move(call), std::move(error));
@@ -287,7 +303,7 @@ void RangeCaller::leave_silent_nodes() {
 
 // -- Between rounds.
 
-/// The range has refused, so its other members would, too.
+/// The range itself has refused the request, so asking its other members would not help.
 void RangeCaller::refused(CallPtr call, RangeReply reply) {
   if (call->repeat != Repeat::kAll) return finish(std::move(call), std::move(reply));
   MR_COVERAGE("request is served again: its range has moved");
@@ -326,7 +342,11 @@ void RangeCaller::later(int64_t ns, Task task) {
   if (lifetime_.ended()) return task();
   const uint64_t id = next_id_++;
   paused_.emplace(id, std::move(task));
-  after(ns, if_alive(lifetime_, [this, id] { paused_.extract(id).mapped()(); }));
+  after(ns, if_alive(lifetime_, [this, id] {
+          auto paused = paused_.extract(id);
+          MR_ASSERT(!paused.empty());
+          paused.mapped()();
+        }));
 }
 
 void RangeCaller::stop() {
@@ -345,6 +365,7 @@ void RangeCaller::fail(CallPtr call, service::Error error) {
 }
 
 void RangeCaller::finish(CallPtr call, RangeReply reply) {
+  // Any other error would tell the client that nothing was applied.
   if (call->in_doubt && !reply.is_ok()) {
     reply.result =
         service::Error{StatusCode::kUnknownOutcome,

@@ -15,7 +15,10 @@
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
 #include "keyspace/answer_pacer.h"
+#include "keyspace/local_ranges.h"
+#include "keyspace/range_caller.h"
 #include "keyspace/range_codec.h"
+#include "keyspace/txn/transactions.h"
 #include "rest/testing/fake_service.h"
 
 namespace multiraft::keyspace {
@@ -32,7 +35,7 @@ const Caller kClient;
 class RouterTest : public ::testing::Test {
  protected:
   /// What becomes of the requests for a node.
-  enum class Link : uint8_t { kWorks, kRefuses, kHangs, kLosesAnswers };
+  enum class Link : uint8_t { kWorks, kRefuses, kHangs, kLosesAnswers, kReportsCrossRange };
 
   struct TestNode final : Peers {
     TestNode(RouterTest& the_test, const RouterOptions& options)
@@ -50,6 +53,9 @@ class RouterTest : public ::testing::Test {
           [&to = test.node(node.value), request, done = std::move(done)]() mutable {
             if (to.link == Link::kRefuses) return done(Status(StatusCode::kUnavailable, "refused"));
             if (to.link == Link::kHangs) return;
+            if (to.link == Link::kReportsCrossRange) {
+              return done(encode_reply(failed_reply(cross_range_error())));
+            }
             to.router.serve(NodeId(1), request,
                             [&to, done = std::move(done)](Result<SharedBytes> reply) mutable {
                               if (to.link == Link::kWorks) return done(std::move(reply));
@@ -148,6 +154,7 @@ class RouterTest : public ::testing::Test {
 
   env::SimEnvironment env_;
   const std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
+  Transactions transactions_;
   std::map<uint64_t, std::unique_ptr<TestNode>> nodes_;
   std::vector<service::KeyRange> index_;
   uint32_t cluster_version_ = kKeysOnWireVersion;
@@ -330,6 +337,13 @@ TEST_F(RouterTest, TransactionAcrossRanges_IsRefusedOnlyAfterItsKeyWasLookedUp) 
                         kv::encode_merge_step(kv::CommandKind::kFreeze,
                                               {GroupId(kRange), GroupId(kRange + 1), 1, 1}));
   EXPECT_EQ(transact(gateway(), transaction).error().reason, service::kRangeMoved);
+}
+
+TEST_F(RouterTest, TransactionWithoutKeys_IsNotCoordinated_WhateverAnotherNodeReports) {
+  start({.transactions = &transactions_});
+  add_range(kRange, "", "", {2});
+  node(2).link = Link::kReportsCrossRange;
+  EXPECT_EQ(code_of(transact(gateway(), {})), StatusCode::kConflict);
 }
 
 TEST_F(RouterTest, Batch_HasOneLimitForAllItsValues) {

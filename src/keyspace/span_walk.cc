@@ -51,7 +51,8 @@ void Router::scan(const Caller& caller, service::ScanQuery query,
                    done = std::move(done)](SpanWalk& walk, RangeReply reply) mutable {
     if (auto* error = std::get_if<service::Error>(&reply.result)) {
       if (error->code == StatusCode::kWrongNode && walk.has_advanced()) {
-        // A redirect would begin again at the first key. The empty page keeps the progress.
+        // A redirected client would start again at the first key. An empty page with a cursor keeps
+        // the progress instead. A count has no cursor, so it fails without a redirect.
         if (!counts) return done(std::move(last));
         error->members.clear();
       }
@@ -78,6 +79,7 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
   auto on_reply = [all_replayed = true, done = std::move(done)](SpanWalk& walk,
                                                                 RangeReply reply) mutable {
     if (auto* error = std::get_if<service::Error>(&reply.result)) {
+      // Earlier ranges have deleted their keys, so the error must not claim that nothing happened.
       if (walk.has_advanced()) {
         *error = {StatusCode::kUnknownOutcome,
                   "only some of the keys were removed: repeat the request to remove the rest (" +

@@ -29,7 +29,8 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
     if (next_ == keys_.size()) return await_index();
     if (scope_.has_ended()) return fail(abandoned_error());
     RangeRequest request{.kind = RangeRequest::Kind::kSplit, .key = keys_[next_++]};
-    // Repeated even if it was forwarded: it has to wait for the range that the last key has made.
+    // Even a forwarded split is retried here, because it may have to wait for the range that the
+    // previous key has created. That is safe: splitting at an existing boundary does nothing.
     scope_.ranges.call(scope_.caller, std::move(request), RangeCaller::Repeat::kAll,
                        [self = shared_from_this()](const RangeReply& reply) {
                          if (!reply.is_ok()) return self->fail(reply.error());

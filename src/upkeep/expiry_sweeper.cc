@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
 
@@ -59,6 +60,7 @@ void ExpirySweeper::look() {
 }
 
 void ExpirySweeper::sweep_next() {
+  MR_ASSERT(under_way_.size() <= kGroupsAtOnce);
   while (!waiting_.empty() && under_way_.size() < kGroupsAtOnce) {
     const GroupId group = waiting_.front();
     waiting_.pop_front();
@@ -79,9 +81,13 @@ void ExpirySweeper::remove(GroupId group, const std::vector<kv::ExpiredKey>& key
   expiring.reserve(keys.size());
   for (const kv::ExpiredKey& key : keys) expiring.push_back({key.at, key.key});
   const bool more = keys.size() == kKeysAtOnce;
+  // The keys were read without a lock, and this node may no longer lead. That is safe, because the
+  // state machine deletes a key only if it still has this expiry time, and that time has passed
+  // according to the log entry.
   host_.write(group, kv::encode_expire(expiring), executor_,
               if_alive(*lifetime_, [this, group, more](const host::WriteResult& result) {
-                // Keys that remain are found again.
+                // A full batch is followed by the next at once. After a failure, the next periodic
+                // check finds the remaining keys.
                 if (more && result.status) waiting_.push_front(group);
                 done(group);
               }));

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "cluster/members/leader_fitness.h"
@@ -31,6 +32,8 @@ std::map<std::vector<NodeId>, Groups> by_candidates(std::span<const host::Replic
 }
 
 Surplus surplus_of(std::vector<NodeId> nodes, const Groups& groups) {
+  MR_ASSERT(!nodes.empty());
+  MR_ASSERT(!groups.empty());
   // The order decides who gets the remainder. It differs from one set of groups to the next.
   std::ranges::sort(nodes, std::greater(), [&](NodeId node) {
     return host::succession_score(groups.front()->group, node);
@@ -108,7 +111,8 @@ void LeaderBalancer::run_round() {
   host_.list(executor_, if_alive(*lifetime_, listed));
 }
 
-/// A node that leads little may have given its groups away for a reason.
+/// A node that leads few groups may have given them away because it is unfit to lead, so it is
+/// asked first.
 void LeaderBalancer::hand_over_if_fit(NodeId node, std::vector<HandOver> moves) {
   auto answered = [this, moves = std::move(moves)](bool fit) {
     if (!fit) return;

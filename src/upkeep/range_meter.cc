@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/range_groups.h"
 
 namespace multiraft::upkeep {
@@ -13,6 +14,7 @@ void RangeMeter::Entry::sample(std::string_view key, Prng& random) {
   if (++keys_seen <= kSampledKeysMax) {
     traffic.keys.emplace_back(key);
   } else if (const uint64_t slot = random.below(keys_seen); slot < kSampledKeysMax) {
+    MR_ASSERT(slot < traffic.keys.size());
     traffic.keys[slot] = key;
   }
 }
@@ -65,6 +67,7 @@ void RangeMeter::see_transaction(GroupId range, const kv::Transaction& transacti
   if (++entry.spans_seen <= kSampledKeysMax) {
     spans.push_back({std::string(first), std::string(last)});
   } else if (const uint64_t slot = shard.random.below(entry.spans_seen); slot < kSampledKeysMax) {
+    MR_ASSERT(slot < spans.size());
     spans[slot] = {std::string(first), std::string(last)};
   }
 }

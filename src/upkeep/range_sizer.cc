@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/assert.h"
 #include "kv/kv_engine.h"
 #include "kv/reader_of.h"
 #include "upkeep/worker_use.h"
@@ -79,6 +80,8 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   }
 
   void begin_round() {
+    MR_ASSERT_MSG(visits_ == 0, "a range could be dropped during its visit");
+    MR_ASSERT(waiting_.empty());
     const env::MonotonicTime now = clock_.now();
     std::map<GroupId, Range> former = std::exchange(ranges_, {});
     for (const GroupId id : options_.ranges()) {
@@ -106,8 +109,9 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
       });
     }
   }
-  /// On the thread of the range's worker. A read would make a follower apply at once; but a leader
-  /// acts on what it finds, so it must pass the checks of a read (NodeHost::serve_until()).
+  /// Runs on the thread of the range's worker. A follower is only inspected, because a read would
+  /// make it apply its log at once. A leader acts on what it finds, so it must pass the checks of a
+  /// read (NodeHost::serve_until()).
   void inspected(GroupId id, bool active, const host::ReadPermit& permit) {
     if (!permit.status || permit.leader.node() != options_.node) return measure(id, active, permit);
     host_.read(id, host::ReadMode::kLocal,
@@ -116,6 +120,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
                });
   }
   void end_visit() {
+    MR_ASSERT(visits_ > 0);
     --visits_;
     visit_next();
   }
@@ -129,7 +134,8 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     host_.pool().post(
         env::BlockingPool::Lane::kUrgent, [this, self = shared_from_this(), id, leader,
                                            reader = kv::reader_of(*permit.state_machine)] {
-          // The version first: a size from before a split must not count for the new borders.
+          // The version is read first, so that a size from before a split is never attributed to
+          // the new boundaries.
           const uint64_t version = reader->descriptor().version;
           const Result<uint64_t> bytes = reader->approximate_bytes();
           post([this, id, reading = bytes ? Reading{leader, reader, version, *bytes} : Reading()] {
@@ -155,6 +161,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     host_.pool().post(
         env::BlockingPool::Lane::kUrgent, [this, self = shared_from_this(), id, reading] {
           post([this, id, reading, middle = border_by_size(*reading.reader, options_.entity_of)] {
+            // After a split or a merge during the search, the key is no longer the middle.
             if (reading.reader->descriptor().version != reading.version) return end_visit();
             ranges_.at(id).policy->set_middle(middle);
             lead(id);
@@ -164,6 +171,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
 
   void lead(GroupId id) {
     const std::shared_ptr<SplitPolicy> policy = ranges_.at(id).policy;
+    MR_ASSERT(policy != nullptr);
     if (policy->wants_samples()) {
       has_busy_range_ = true;
       policy->set_has_idle_worker(worker_use_.has_idle_worker() ||
@@ -180,6 +188,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
       ++splits_;
       options_.split(id, std::move(*order),
                      [self = shared_from_this(), policy](const Status& status) {
+                       MR_ASSERT(self->splits_ > 0);
                        --self->splits_;
                        policy->split_ended(status);
                      });

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "cluster/common/range_stats_query.h"
 #include "cluster/controller.h"
@@ -40,6 +41,7 @@ void RangeUpkeep::start(RangeSizerOptions options, host::NodeHost& host,
   };
   options.on_full = [this](GroupId range, const cluster::RangeStats& stats) {
     MR_COVERAGE("upkeep: a range is full");
+    MR_ASSERT(!stats.not_split.empty());
     env_.event_log().warn("range too large", {{"range", to_string(range)},
                                               {"size_bytes", std::to_string(stats.size_bytes)},
                                               {"not_split", stats.not_split.back()}});
@@ -80,6 +82,7 @@ void RangeUpkeep::split(GroupId range, SplitOrder order, Callback<void(Status)> 
 }
 
 RangeMetrics RangeUpkeep::metrics() const {
+  MR_ASSERT(controller_ != nullptr);
   RangeMetrics metrics;
   metrics.splits_by_size = splits_by_size_.value();
   metrics.splits_by_load = splits_by_load_.value();

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/assert.h"
 #include "kv/range_split.h"
 
 namespace multiraft::upkeep {
@@ -97,7 +98,7 @@ Result<std::string> border_by_load(KeySamples samples, const EntityLookup& entit
     std::sort(keys->begin(), keys->end());
   }
   const std::vector<std::string>& keys = samples.earlier;
-  // The first of equal keys wins, so the key before it is a different one.
+  // max_element() returns the first of equal keys, so the key before it is a different one.
   const auto best = std::max_element(keys.begin(), keys.end(), [&](const auto& a, const auto& b) {
     return smaller_side(keys, a) < smaller_side(keys, b);
   });
@@ -105,6 +106,7 @@ Result<std::string> border_by_load(KeySamples samples, const EntityLookup& entit
     return no_border(spans.empty() ? "most of its load is on one key or entity"
                                    : "most of its load is on keys that transactions use together");
   }
+  MR_ASSERT(best != keys.begin());  // A quarter of the keys are below it.
   std::string border = kv::shortest_border(*(best - 1), *best);
   if (span_cut_at(spans, border)) border = *best;
   if (!is_balanced(samples.later, border)) return no_border("its load moves from key to key");

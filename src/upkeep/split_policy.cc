@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace multiraft::upkeep {
 
 void SplitPolicy::measured(uint64_t size_bytes, Traffic traffic, int64_t duration_ns) {
@@ -19,7 +21,8 @@ void SplitPolicy::measured(uint64_t size_bytes, Traffic traffic, int64_t duratio
     divisible_ = false;
     if (!load_.is_busy()) failure_.clear();
   }
-  // A range without a border is never full: its clients would wait for a split that cannot come.
+  // A range that has no key to split at never counts as full, because its clients would wait for a
+  // split that cannot happen.
   const bool overgrown = divisible_ && limits_.is_too_large(size_bytes / kFullFactor);
   overgrown_ns_ = overgrown ? overgrown_ns_ + duration_ns : 0;
 }
@@ -62,6 +65,7 @@ std::optional<SplitOrder> SplitPolicy::start_split(const EntityLookup& entity_of
 }
 
 void SplitPolicy::split_ended(const Status& status) {
+  MR_ASSERT(splitting_);
   splitting_ = false;
   failure_ = status ? "" : "its last split failed: " + status.message();
   pause_ns_ = kRetryNs;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "kv/command.h"
 #include "registry/command.h"
 #include "upkeep/verdict.h"
@@ -14,12 +15,12 @@ namespace {
 constexpr size_t kStepBytes = 1 * limits::kMiB;
 /// States that may wait to be read: each one keeps old versions of keys in the engine.
 constexpr size_t kStatesWaitingMax = 8;
-/// After its start a process waits only this part of the interval for the first comparisons.
+/// The first comparisons after a start begin after the interval divided by this number.
 constexpr int64_t kFirstPart = 24;
 /// How often the registry is asked for groups in doubt.
 constexpr int64_t kDoubtsLookNs = env::kSecond;
-/// A dispute is reported when the members that would decide it are silent for the first time, or
-/// have not decided it after the second.
+/// A dispute is reported once the voters that could decide it have been unreachable for
+/// kArbiterSilenceNs, or have not decided it within kDisputePatienceNs.
 constexpr int64_t kArbiterSilenceNs = 3 * env::kSecond;
 constexpr int64_t kDisputePatienceNs = 60 * env::kSecond;
 
@@ -46,6 +47,8 @@ StateComparer::StateComparer(StateComparerOptions options)
     : options_(std::move(options)), doubted_(options_.node, options_.interval_ns) {}
 
 void StateComparer::start(host::NodeHost& host, const env::Clock& clock) {
+  MR_ASSERT_MSG(!running_, "started twice");
+  MR_ASSERT(options_.bytes_per_second > 0);
   host_ = &host;
   clock_ = &clock;
   executor_ = &host.executor(0);
@@ -78,7 +81,7 @@ void StateComparer::write(GroupId group, SharedBytes command,
   host_->write(group, std::move(command), *executor_, if_alive(lifetime_, std::move(done)));
 }
 
-/// Older programs hash other rows, and would see a difference in every group.
+/// Older versions hash different rows, so a mixed cluster would see a difference in every group.
 bool StateComparer::is_enabled() const {
   return !options_.registry ||
          options_.registry()->cluster_version() >= registry::kComparisonsVersion;
@@ -119,12 +122,15 @@ void StateComparer::propose_next() {
   const GroupId group = due_.front();
   due_.pop_front();
   proposing_ = true;
+  // The members are noted before the checkpoint is proposed. The registry acts on the result only
+  // if they are still the same, so a replica is never replaced for the hash of its predecessor.
   std::optional<registry::RecordComparison> result;
   if (const auto view = options_.registry ? options_.registry() : nullptr) {
     if (const registry::GroupRecord* known = view->group(group)) result = comparison_of(*known);
   }
   write(group, kv::encode_checkpoint(),
         [this, group, result = std::move(result)](const host::WriteResult& written) {
+          MR_ASSERT(proposing_);
           proposing_ = false;
           if (written.status && result) own_[group] = {written.index, *result};
           propose_next();
@@ -132,7 +138,10 @@ void StateComparer::propose_next() {
 }
 
 void StateComparer::take(GroupId group, LogIndex index, std::unique_ptr<kv::StateHash> state) {
+  // A replica that was just copied from another one would only repeat its hash, and could give a
+  // wrong state the majority. It does not vote until the registry knows that it is a copy.
   if (!is_enabled() || new_copies_.contains(group)) return;
+  MR_ASSERT(waiting_.size() <= kStatesWaitingMax);
   if (waiting_.size() == kStatesWaitingMax) {
     // This node asks for another checkpoint when it has time for it. Only once per round, because
     // that one may find other members busy in turn.
@@ -152,6 +161,8 @@ void StateComparer::read_next() {
 }
 
 void StateComparer::read_step() {
+  MR_ASSERT(reading_.has_value());
+  MR_ASSERT_MSG(reading_->hash != nullptr, "two steps of one hash at a time");
   auto step = [this, hash = std::move(reading_->hash)]() mutable {
     Result<std::optional<uint64_t>> result = hash->step(kStepBytes);
     post([this, hash = std::move(hash), result = std::move(result)]() mutable {
@@ -163,6 +174,7 @@ void StateComparer::read_step() {
 }
 
 void StateComparer::finish(Result<std::optional<uint64_t>> hash) {
+  MR_ASSERT(reading_.has_value());
   if (hash && !*hash) {
     const auto pause_ns =
         static_cast<int64_t>(kStepBytes * env::kSecond / options_.bytes_per_second);
@@ -171,7 +183,8 @@ void StateComparer::finish(Result<std::optional<uint64_t>> hash) {
   const State done = std::move(*reading_);
   reading_.reset();
   doubted_.was_read(done.group, clock_->now());
-  // Other errors pass, and say nothing about the state.
+  // Errors other than corruption are temporary and say nothing about the state, so they are not
+  // reported.
   if (hash || hash.status().code() == StatusCode::kCorruption) {
     const uint64_t reported = hash ? **hash : kDamagedState;
     write(done.group, kv::encode_report({done.index, options_.node, reported}), [](const auto&) {});
@@ -183,6 +196,7 @@ void StateComparer::finish(Result<std::optional<uint64_t>> hash) {
 void StateComparer::note(GroupId group, const kv::StateReport& report) {
   if (!is_enabled()) return;
   Comparison& comparison = comparisons_[group];
+  // Hashes are comparable only at the same checkpoint, and only the newest one is tracked.
   if (report.checkpoint < comparison.checkpoint) return;
   if (report.checkpoint > comparison.checkpoint) comparison = {report.checkpoint, {}};
   comparison.hashes[report.node] = report.hash;
@@ -245,6 +259,9 @@ void StateComparer::report_dispute(GroupId group, Comparison& comparison,
 }
 
 void StateComparer::record(GroupId group, const Comparison& comparison, const Verdict& verdict) {
+  MR_ASSERT(verdict.known());
+  // Only the process that proposed the checkpoint knows which replicas the reports come from.
+  // Reports that are applied again after a restart are therefore never recorded.
   const auto own = own_.find(group);
   if (own == own_.end() || own->second.checkpoint != comparison.checkpoint) return;
   registry::RecordComparison result = own->second.result;

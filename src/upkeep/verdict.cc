@@ -13,6 +13,8 @@ Verdict judge(const std::map<NodeId, uint64_t>& hashes, const raft::ConfState& c
   }
   std::optional<uint64_t> agreed;
   for (const auto& [hash, count] : votes) {
+    // The majority is counted among all voters, not among those that have reported, so later
+    // reports of other members cannot overturn it.
     if (hash != kDamagedState && 2 * count > conf.voters.size()) agreed = hash;
   }
   Verdict verdict;

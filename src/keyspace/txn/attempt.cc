@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "keyspace/txn/ending.h"
 #include "kv/range_descriptor.h"
 
 namespace multiraft::keyspace {
 namespace {
 
-/// Each answer may have 12 MiB, and its size is known only when it is here.
+/// Limits the lock steps in flight for a transaction with gets. Each response may have 12 MiB, and
+/// its size is not known until it arrives.
 constexpr size_t kReadingLocksMax = 8;
 
 bool has_gets(const kv::Transaction& transaction) {
@@ -18,13 +20,19 @@ bool has_gets(const kv::Transaction& transaction) {
          std::any_of(transaction.otherwise.begin(), transaction.otherwise.end(), is_get);
 }
 
+/// The router has encoded the command itself, and encoding checks the limits.
+const kv::Transaction& transaction_of(const ClientCommand& command) {
+  MR_ASSERT(command.view() != nullptr);
+  return command.view()->transaction;
+}
+
 }  // namespace
 
 Plan::Plan(SharedBytes encoded, env::MonotonicTime now)
     : asked(now),
       bytes(std::move(encoded)),
       command(bytes),
-      transaction(command.view()->transaction),
+      transaction(transaction_of(command)),
       keys(kv::keys_of(transaction)),
       home(kv::remembering_key(transaction)) {}
 
@@ -39,14 +47,21 @@ Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::
       otherwise_(plan_->transaction.otherwise.size()) {}
 
 void Attempt::start(Callback<void(End)> done) {
+  MR_ASSERT(running_ != nullptr);
+  MR_ASSERT_MSG(parts_.empty(), "an attempt is started twice");
   done_ = std::move(done);
   divide({0, plan_->keys.size()});
   const auto at_home = std::find_if(open_.begin(), open_.end(),
                                     [this](Piece piece) { return has(piece, plan_->home); });
+  MR_ASSERT_MSG(at_home != open_.end(), "no piece contains the home key");
   const bool is_home_lowest = at_home == open_.begin();
-  // Then both ways take the same steps, so it may as well wait.
+  // The other steps need the id that the begin step returns, so they always follow it. If the home
+  // is in the lowest piece and there is at most one other piece, the keys are therefore locked in
+  // ascending order anyway. The attempt can then wait for locks without risking a deadlock.
   if (is_home_lowest && open_.size() <= 2) in_order_ = true;
   if (!in_order_) under_way_max_ = has_gets(plan_->transaction) ? kReadingLocksMax : SIZE_MAX;
+  // The begin step normally locks the piece with the home key too. An ordered attempt must not lock
+  // that piece before lower ones, so in that case its begin step has no keys.
   Piece first;
   if (is_home_lowest || !in_order_) {
     first = *at_home;
@@ -56,6 +71,8 @@ void Attempt::start(Callback<void(End)> done) {
 }
 
 void Attempt::divide(Piece whole) {
+  MR_ASSERT(whole.first < whole.end);
+  MR_ASSERT(whole.end <= plan_->keys.size());
   std::vector<Piece> pieces;
   std::string end;  // Of the last piece's range.
   for (size_t i = whole.first; i < whole.end; ++i) {
@@ -68,6 +85,7 @@ void Attempt::divide(Piece whole) {
     }
     ++pieces.back().end;
   }
+  // A piece that is retried goes before the higher ones, which keeps the ascending order.
   open_.insert(open_.begin(), pieces.begin(), pieces.end());
 }
 
@@ -77,10 +95,12 @@ bool Attempt::has(Piece piece, std::string_view key) const {
 }
 
 kv::TxnPart Attempt::span_of(Piece piece) const {
+  MR_ASSERT(piece.first < piece.end);
   return {std::string(plan_->keys[piece.first]), kv::key_after(plan_->keys[piece.end - 1])};
 }
 
 void Attempt::send(Piece piece) {
+  MR_ASSERT_MSG(!in_order_ || under_way_ == 0, "an attempt that waits locks one piece at a time");
   kv::Step step{.kind = id_ ? kv::Step::Kind::kLock : kv::Step::Kind::kBegin,
                 .id = id_.value_or(kv::TxnId{std::string(plan_->home), {}}),
                 .coordinator = {ranges_.service.node(), *running_},
@@ -97,6 +117,7 @@ void Attempt::send(Piece piece) {
   ++under_way_;
   send_step(ranges_, step.key(), kv::encode_step(step),
             [self = shared_from_this(), piece](RangeReply reply) {
+              MR_ASSERT(self->under_way_ > 0);
               --self->under_way_;
               self->answered(piece, std::move(reply));
               self->send_open();
@@ -104,15 +125,19 @@ void Attempt::send(Piece piece) {
 }
 
 void Attempt::send_open() {
-  // An answer that comes during the call must not nest one call per piece.
+  // A response may arrive during send(). The loop then continues, so the stack does not grow.
   if (std::exchange(is_sending_, true)) return;
   while (end_ == End::kLocked && !open_.empty() && under_way_ < under_way_max_) {
+    MR_ASSERT_MSG(id_.has_value(), "a lock step before the begin step was applied");
     const Piece piece = open_.front();
     open_.pop_front();
     send(piece);
   }
   is_sending_ = false;
-  if (under_way_ == 0 && done_) std::exchange(done_, nullptr)(end_);
+  // Even after a failure the attempt waits for all responses, so that it knows where to unlock.
+  if (under_way_ > 0 || !done_) return;
+  MR_ASSERT_MSG(end_ != End::kLocked || open_.empty(), "some keys are not locked");
+  std::exchange(done_, nullptr)(end_);
 }
 
 void Attempt::answered(Piece piece, RangeReply reply) {
@@ -134,8 +159,12 @@ void Attempt::refused(Piece piece, const RangeReply& reply) {
   if (error.reason == service::kRangeMoved) {
     plan_->borders.insert({reply.range.start, reply.range.end});
   }
-  // A lock may be repeated. A begin would get another id, so it takes another attempt.
+  // Resending a lock step is safe, because the range recognizes the locks that it already holds for
+  // this transaction. Resending the begin step is not: the id is the revision of that entry, so a
+  // second copy would start a second transaction. In that case this attempt fails, and the sweeper
+  // aborts the record if there is one.
   Task again = [self = shared_from_this(), piece] {
+    MR_ASSERT(self->under_way_ > 0);
     --self->under_way_;
     self->divide(piece);
     self->send_open();
@@ -145,6 +174,7 @@ void Attempt::refused(Piece piece, const RangeReply& reply) {
     ++under_way_;
     return;
   }
+  // The step may have been applied despite the error, so the abort must cover its keys.
   if (id_) parts_.push_back(span_of(piece));
   if (end_ == End::kLocked) error_ = error;
   end_with(End::kError);
@@ -154,6 +184,7 @@ void Attempt::take(Piece piece, kv::Outcome outcome) {
   retry_.progress();
   parts_.push_back(span_of(piece));
   parts_.back().revision = outcome.revision;
+  // Each range evaluates the comparisons of its own keys, and all of them must hold.
   succeeded_ = succeeded_ && outcome.succeeded;
   size_t taken = 0;
   const auto spread = [&](const std::vector<kv::Operation>& branch, auto& results) {
@@ -178,6 +209,8 @@ void Attempt::end_with(End end) {
 }
 
 kv::Outcome Attempt::take_outcome() {
+  MR_ASSERT(end_ == End::kLocked);
+  MR_ASSERT(under_way_ == 0);
   kv::Outcome outcome;
   outcome.succeeded = succeeded_;
   outcome.results = std::move(succeeded_ ? then_ : otherwise_);

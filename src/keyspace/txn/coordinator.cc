@@ -1,8 +1,15 @@
 // Transactions. One whose keys are in several ranges takes a two-phase commit (README.md).
+//
+// A transaction is applied if and only if a commit step finds its record pending. The coordinator
+// may start a new attempt only while it knows that no earlier one can commit:
+// - Before it has sent a commit, no failure can apply anything, because nobody else sends one.
+// - If every copy of the commit was refused or found no record, the attempt was aborted.
+// - If a copy got no response, only the record can tell. Without it the outcome is unknown.
 
 #include <memory>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/txn/attempt.h"
@@ -22,15 +29,19 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
         retry_(ranges.options.patience_ns) {}
 
   void start() {
+    MR_ASSERT_MSG(!is_unsure_, "a new attempt after a commit with an unknown outcome");
+    MR_ASSERT_MSG(attempt_ == nullptr, "the previous attempt was not released");
     Transactions::Attempt running = shared_.start(ranges_.new_number());
     if (!running) {
       return fail({StatusCode::kOverloaded,
                    "this node coordinates too many transactions: try again after a moment"});
     }
-    // Only its steps hold the attempt meanwhile, because its callback holds this object.
+    // The attempt owns this object through its callback. To avoid a cycle, only its steps in flight
+    // own the attempt until the first phase ends.
     const auto attempt = std::make_shared<Attempt>(ranges_, plan_, std::move(running), in_order_);
     attempt->start([self = shared_from_this(), weak = std::weak_ptr(attempt)](Attempt::End end) {
       self->attempt_ = weak.lock();
+      MR_ASSERT(self->attempt_ != nullptr);
       self->locked(end);
     });
   }
@@ -44,13 +55,15 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (end == Attempt::End::kFenced) {
       return again({StatusCode::kUnavailable, "transactions pause for a backup: try again"});
     }
+    // The first attempt locks all ranges at once, and cannot wait because that could deadlock.
+    // Later attempts lock in ascending order and wait in the queues, so they do not starve.
     if (end == Attempt::End::kConflict && !std::exchange(in_order_, true)) {
       MR_COVERAGE("transaction meets a lock and starts again in order");
       ++shared_.repeated;
       return start();
     }
     if (end == Attempt::End::kConflict) return again(given_up());
-    // No commit was sent, so whatever became of the step, nothing is applied.
+    // The outcome of a step is unknown, but that of the transaction is not: no commit was sent.
     if (error.code == StatusCode::kUnknownOutcome) {
       return again(
           {StatusCode::kUnavailable, "a range of the transaction has not answered: try again"});
@@ -63,6 +76,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void decide() {
+    MR_ASSERT_MSG(attempt_->id().has_value(), "keys are locked without a transaction id");
     outcome_ = attempt_->take_outcome();
     const kv::Transaction& transaction = plan_->transaction;
     if (!transaction.writes() && transaction.token.empty()) return confirm_reads();
@@ -71,6 +85,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
                   .decision = {outcome_.succeeded, attempt_->parts()},
                   .token = transaction.token};
     SharedBytes answer;
+    // The home range stores the response with the idempotency key in the commit entry, so the
+    // transaction is never applied without being remembered.
     if (!step.token.empty()) {
       answer = kv::encode_outcome(outcome_, LogIndex()).data;
       step.fingerprint = kv::crc64(plan_->bytes);
@@ -85,7 +101,9 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     send_commit();
   }
 
-  /// If the record is still pending, no sweeper has dropped a lock: all keys were held together.
+  /// A transaction without writes has nothing to commit, but its reads are consistent only if all
+  /// keys were locked at the same time. A sweeper removes the record before it drops any lock, so
+  /// an abort that still finds the record proves this. Otherwise the reads are retried.
   void confirm_reads() {
     release([self = shared_from_this()](const RangeReply& reply) {
       if (reply.is_ok() && outcome_of(reply).code == kv::ResultCode::kApplied) {
@@ -96,6 +114,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void send_commit() {
+    MR_ASSERT(!commit_.view().empty());
     send_step(ranges_, plan_->home, commit_, [self = shared_from_this()](RangeReply reply) {
       reply.is_ok() ? self->commit_answered(std::move(reply)) : self->commit_failed(reply.error());
     });
@@ -103,13 +122,18 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   void commit_failed(const service::Error& error) {
     is_unsure_ = is_unsure_ || leaves_doubt(error);
+    // Resending the commit is safe: a range that has applied it returns the stored decision.
     if (ranges_.pause(commit_retry_, [self = shared_from_this()] { self->send_commit(); })) return;
+    // The abort cannot undo a commit. If one was applied, settle() completes the transaction.
     release(nullptr);
     fail(error);
   }
 
   void commit_answered(RangeReply reply) {
+    MR_ASSERT(attempt_ != nullptr);
+    MR_ASSERT(attempt_->id().has_value());
     const kv::Outcome& answer = outcome_of(reply);
+    // The home range knew the idempotency key, and has aborted this attempt instead of committing.
     if (answer.replayed || answer.code == kv::ResultCode::kOtherRequest) {
       release(nullptr);
       ++shared_.completed;
@@ -118,17 +142,25 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (std::optional<kv::Decision> decision = kv::decision_of(answer)) {
       MR_COVERAGE("transaction commits across ranges");
       const kv::TxnId id = *attempt_->id();
+      // The client need not wait for the other ranges. Their keys stay locked until they are
+      // finished, and linearizable reads wait for those locks. The callback keeps the attempt
+      // registered as running, so that sweepers leave it alone.
       complete(ranges_, id, std::move(*decision), [running = std::move(attempt_)] {});
       return succeed(reply);
     }
     release(nullptr);
-    // An earlier copy may have committed, and a sweeper may have completed and forgotten it.
+    // There is no record. If an earlier copy of the commit got no response, it may have been
+    // applied, and a sweeper may have completed and forgotten the transaction. A new attempt could
+    // then apply it twice.
     is_unsure_ ? fail(given_up()) : again(given_up());
   }
 
-  /// Ends the attempt in the background.
+  /// Aborts the attempt in the background. Without an id there is nothing to name in an abort, so a
+  /// record that the begin step may have left is up to the sweeper.
   void release(Callback<void(const RangeReply&)> found) {
+    MR_ASSERT(attempt_ != nullptr);
     std::shared_ptr<Attempt> attempt = std::move(attempt_);
+    MR_ASSERT_MSG(!found || attempt->id(), "the callback would never run");
     if (!attempt->id()) return;
     const kv::TxnId id = *attempt->id();
     std::vector<kv::TxnPart> locks = attempt->parts();
@@ -140,7 +172,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
             "the transaction took so long that other nodes have ended it"};
   }
 
-  /// `why` is the answer if there is no time for another attempt.
+  /// Starts a new attempt after a pause. The client gets `why` if there is no time for one.
   void again(service::Error why) {
     if (!ranges_.pause(retry_, [self = shared_from_this()] { self->start(); })) {
       return fail(std::move(why));
@@ -155,6 +187,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void refuse_size() {
+    MR_ASSERT_MSG(!is_unsure_, "a transaction that may have committed is refused");
     ++shared_.failed;
     kv::Outcome outcome;
     outcome.code = kv::ResultCode::kTooLarge;
@@ -186,8 +219,9 @@ void coordinate(RangeCaller& ranges, SharedBytes command, Router::Done<service::
   std::make_shared<Coordination>(ranges, std::move(command), std::move(done))->start();
 }
 
-/// A transaction that is too large never reaches its commit, which looks up the idempotency key.
-/// Yet it may have been applied when its values were smaller, and then its home has the answer.
+/// A transaction that is too large never reaches its commit, where the idempotency key is looked
+/// up. But it may be a retry of one that was applied when the values were smaller. The home range
+/// is therefore asked for a stored response before the refusal is returned.
 Router::Done<service::WriteAnswer> look_up_if_too_large(RangeCaller& ranges, const Caller& caller,
                                                         RangeRequest request,
                                                         Router::Done<service::WriteAnswer> done) {
@@ -215,8 +249,11 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   }
   SharedBytes command = kv::encode_transaction(transaction);
   RangeRequest request = transaction_request(transaction, command);
-  // The call would ask the range for the idempotency key first, which the commit does anyway.
-  if (!request.token.empty() && request.lowest_key != request.highest_key) {
+  // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
+  const bool has_several_keys = request.lowest_key != request.highest_key;
+  // Sending the request to its first range would only look up the idempotency key. The commit does
+  // that too, so a transaction that is known to cross ranges skips this round trip.
+  if (!request.token.empty() && has_several_keys) {
     const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
     if (range && crosses(*range, request) && can_coordinate()) {
       return coordinate(
@@ -224,14 +261,15 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
           look_up_if_too_large(*ranges_, caller, std::move(request), std::move(done)));
     }
   }
-  ranges_->call(
-      service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
-      [this, command = std::move(command), done = std::move(done)](RangeReply reply) mutable {
-        if (!reply.is_ok() && reply.error().reason == kCrossRange && can_coordinate()) {
-          return coordinate(*ranges_, std::move(command), std::move(done));
-        }
-        done(reply_as<service::WriteAnswer>(std::move(reply)));
-      });
+  ranges_->call(service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
+                [this, has_several_keys, command = std::move(command),
+                 done = std::move(done)](RangeReply reply) mutable {
+                  const bool is_cross_range = !reply.is_ok() && reply.error().reason == kCrossRange;
+                  if (is_cross_range && has_several_keys && can_coordinate()) {
+                    return coordinate(*ranges_, std::move(command), std::move(done));
+                  }
+                  done(reply_as<service::WriteAnswer>(std::move(reply)));
+                });
 }
 
 }  // namespace multiraft::keyspace

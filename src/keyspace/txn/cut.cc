@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/assert.h"
 #include "keyspace/txn/ending.h"
 #include "keyspace/txn/sweeper.h"
 
@@ -15,10 +16,12 @@ namespace {
 /// Steps under way, well below what may wait for one node.
 constexpr size_t kCutStepsMax = 2'048;
 
-/// One try: fences all ranges, waits until none has a lock, and lifts the fences.
+/// One attempt: fences all ranges, waits until none has a lock, and lifts the fences.
 ///
-/// If every fence has stood until it is lifted, then all of them stood when the last view was
-/// taken. At that moment no range had a lock, so every transaction was finished or had not begun.
+/// The view of a range is taken while it is fenced and has no locks, and no fence is lifted before
+/// all views are taken. If every fence has held until it is lifted, then no range had a lock when
+/// the last view was taken, and none has had one since its own view. A transaction holds all of its
+/// locks when it commits, so each one is either in all views or in none.
 class CutRound : public std::enable_shared_from_this<CutRound> {
  public:
   /// `retry` limits the rounds that follow if this one is spoiled.
@@ -40,6 +43,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
   };
 
   void ask_for(const std::string& key) {
+    MR_ASSERT_MSG(!is_lifting_, "a fence is set after others were lifted");
     if (!asked_.insert(key).second) return;
     open_.push_back({.kind = kv::Step::Kind::kCut,
                      .id = {key, {}},
@@ -51,6 +55,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
     while (!open_.empty() && under_way_ < kCutStepsMax) {
       const kv::Step step = std::move(open_.back());
       open_.pop_back();
+      // After a failure no more ranges are fenced, but the known fences are still lifted.
       if (error_ && !is_lifting_) continue;
       ++under_way_;
       send(step, std::make_shared<Retry>(Sweeper::kFenceNs));
@@ -67,6 +72,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
         return;
       }
       self->take(reply);
+      MR_ASSERT(self->under_way_ > 0);
       --self->under_way_;
       self->send_open();
     });
@@ -75,7 +81,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
   void take(const RangeReply& reply) {
     const std::string range = "group " + to_string(reply.range.id) + " cannot be saved: ";
     if (!reply.is_ok()) {
-      // The range has had all its time, so no other round follows.
+      // deliver_step() has retried until its deadline, so another round would not help.
       error_ = {StatusCode::kUnavailable, range + reply.error().detail};
       is_spoiled_ = false;
       return;
@@ -88,13 +94,16 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
     }
     std::optional<kv::RangeCut> cut = kv::cut_of(outcome);
     if (!cut) return spoil(range + "transactions keep its keys locked");
-    // The index here may lack the next range.
+    // The index on this node may be out of date, so the boundary that the range reports is used.
     if (!cut->end.empty()) ask_for(cut->end);
     const std::string start = cut->start;
     fenced_[start] = {std::move(*cut), outcome.revision};
   }
 
   void lift() {
+    MR_ASSERT(!is_lifting_);
+    MR_ASSERT_MSG(under_way_ == 0, "a fence is lifted before all views are taken");
+    MR_ASSERT(open_.empty());
     is_lifting_ = true;
     for (const auto& [start, each] : fenced_) {
       open_.push_back({.kind = kv::Step::Kind::kUncut, .id = {start, each.fence}});
@@ -103,6 +112,9 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
   }
 
   void finish() {
+    MR_ASSERT(open_.empty());
+    // The views must cover the keyspace without a gap. Splits and merges during the round can break
+    // this.
     std::vector<kv::RangeCut> cuts;
     std::optional<std::string> next = "";
     for (auto& [start, each] : fenced_) {

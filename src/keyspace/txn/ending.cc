@@ -3,11 +3,14 @@
 #include <memory>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace multiraft::keyspace {
 namespace {
 
-/// Nobody waits for a record to go. So all go at these moments, with one sync of the log, and
-/// a client's next transaction does not wait behind the sync for its last one.
+/// No client waits for a record to be removed. Forget steps are therefore sent together at
+/// multiples of this interval, where they share one sync of the log. Otherwise a client's next
+/// transaction would wait behind the sync that forgets its previous one.
 constexpr int64_t kForgetEveryNs = 50 * env::kMillisecond;
 
 struct Delivery {
@@ -27,7 +30,8 @@ void try_delivery(const std::shared_ptr<Delivery>& delivery) {
   });
 }
 
-/// Sends kFinish to all parts at once. Within a part it goes from range to range.
+/// Sends kFinish to all parts at once. A part whose range has split since is finished one range
+/// after the other. Any finish may be resent, because the first copy removes the locks it applies.
 class Finisher : public std::enable_shared_from_this<Finisher> {
  public:
   /// `done` learns whether every part has confirmed.
@@ -35,6 +39,8 @@ class Finisher : public std::enable_shared_from_this<Finisher> {
       : ranges_(ranges), id_(std::move(id)), succeeded_(succeeded), done_(std::move(done)) {}
 
   void start(std::vector<kv::TxnPart> parts) {
+    MR_ASSERT(open_ == 0);
+    // The extra count keeps `done_` from running before all parts are sent.
     open_ = parts.size() + 1;
     for (kv::TxnPart& part : parts) send(std::move(part), {}, Retry(ranges_.options.patience_ns));
     close(true);
@@ -74,6 +80,7 @@ class Finisher : public std::enable_shared_from_this<Finisher> {
   }
 
   void close(bool is_confirmed) {
+    MR_ASSERT(open_ > 0);
     all_confirmed_ = all_confirmed_ && is_confirmed;
     if (--open_ == 0) done_(all_confirmed_);
   }
@@ -107,7 +114,8 @@ bool leaves_doubt(const service::Error& error) {
 
 void complete(RangeCaller& ranges, kv::TxnId id, kv::Decision decision, Task done) {
   auto forget = [&ranges, id, done = std::move(done)](bool are_finished) mutable {
-    // Without the record, a lock that is left would count as aborted.
+    // The record must outlive every lock of the decision. Without it a sweeper would take a
+    // remaining lock for that of an aborted transaction, and drop a committed write.
     if (!are_finished) return done();
     ranges.later(kForgetEveryNs - ranges.clock.now().ns % kForgetEveryNs,
                  [&ranges, id, done = std::move(done)]() mutable {
@@ -126,14 +134,19 @@ void settle(RangeCaller& ranges, kv::TxnId id, std::vector<kv::TxnPart> locks,
                [&ranges, id = std::move(id), locks = std::move(locks), found = std::move(found),
                 done = std::move(done)](const RangeReply& reply) mutable {
                  if (found) found(reply);
+                 // Only the home range knows whether the transaction has committed. Without its
+                 // response the locks must stay, and a sweeper tries again later.
                  if (!reply.is_ok()) return done();
                  const kv::Outcome& outcome = outcome_of(reply);
                  if (std::optional<kv::Decision> decision = kv::decision_of(outcome)) {
                    return complete(ranges, std::move(id), std::move(*decision), std::move(done));
                  }
+                 // Locks are dropped only if the response clearly says that the record is gone. A
+                 // result that does not decode could be a decision.
                  const bool has_ended = outcome.code == kv::ResultCode::kEnded ||
                                         outcome.code == kv::ResultCode::kApplied;
                  if (!has_ended || !outcome.results.empty()) return done();
+                 // No lock has revision 0, so these finish steps write nothing.
                  for (kv::TxnPart& part : locks) part.revision = {};
                  std::make_shared<Finisher>(ranges, std::move(id), false,
                                             [done = std::move(done)](bool) mutable { done(); })

@@ -1,5 +1,6 @@
 #include "keyspace/txn/sweeper.h"
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "keyspace/txn/ending.h"
 #include "keyspace/txn/questions.h"
@@ -8,6 +9,7 @@ namespace multiraft::keyspace {
 
 Sweeper::Sweeper(RangeCaller& ranges, Task on_look)
     : ranges_(ranges), on_look_(std::move(on_look)) {
+  MR_ASSERT(ranges_.options.transactions != nullptr);
   look();
 }
 
@@ -20,7 +22,7 @@ Sweeper::Seen& Sweeper::note(GroupId range, const kv::TxnId& id) {
 void Sweeper::look() {
   ranges_.after(kLookNs, if_alive(lifetime_, [this] { look(); }));
   on_look_();
-  // Followers count the time too, so that a new leader need not begin again.
+  // Followers track the age of locks too, so that a new leader can act without waiting again.
   for (auto& entry : seen_) entry.second.is_present = false;
   for (const auto& table : ranges_.options.transactions->tables().busy()) {
     const kv::TxnRows rows = table->rows();
@@ -46,9 +48,11 @@ void Sweeper::look() {
 }
 
 void Sweeper::examine(const Name& name, const Seen& seen) {
+  MR_ASSERT(under_way_.size() <= kAtOnce);
   Task done = if_alive(lifetime_, [this, name] { under_way_.erase(name); });
   auto act = [this, id = name.second, seen,
               done = std::move(done)](const service::Reply<service::GroupInfo>& group) mutable {
+    // Leaving the work to the leader only avoids duplicates. It is safe for several nodes to sweep.
     if (!group.is_ok() || group.value().leader != ranges_.service.node()) return done();
     sweep(id, std::move(seen), std::move(done));
   };
@@ -56,6 +60,8 @@ void Sweeper::examine(const Name& name, const Seen& seen) {
 }
 
 void Sweeper::sweep(const kv::TxnId& id, Seen seen, Task done) {
+  // Lifting the fence of a backup that is only slow is safe: its own kUncut then fails, and it
+  // starts another round.
   if (seen.is_fence) {
     return deliver_step(ranges_, {.kind = kv::Step::Kind::kUncut, .id = id},
                         [done = std::move(done)](const RangeReply&) mutable { done(); });
@@ -68,6 +74,8 @@ void Sweeper::sweep(const kv::TxnId& id, Seen seen, Task done) {
     if (node != ranges_.service.node()) {
       ranges_.options.transactions->note_failure(node, ranges_.clock.now());
     }
+    // The coordinator may be alive and only unreachable. That is safe, because the log of the home
+    // range orders this abort and its commit, and settle() follows whichever came first.
     settle(ranges_, id, std::move(locks), nullptr, std::move(done));
   };
   if (ranges_.clock.now() - seen.since >= kOverdueNs) return end(false);

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 
 namespace multiraft::keyspace {
@@ -63,7 +64,7 @@ void MergedWatch::fail(service::Error error) {
   wake_soon();
 }
 
-/// Through the executor, so that neither the sources nor the reader are ever entered twice.
+/// Goes through the executor, so that neither the sources nor the reader are called reentrantly.
 void MergedWatch::wake_soon() {
   if (std::exchange(will_wake_, true)) return;
   hub_->executor.post(if_alive(lifetime_, [this] {
@@ -75,8 +76,12 @@ void MergedWatch::wake_soon() {
 void MergedWatch::answer_if_open() {
   ChangeBatch none;
   read_sources(0, none);
+  // The caller gets the stream only when every part has a position. A write that it makes
+  // afterwards has a later revision, and so cannot be missed.
   if (!error_ && never_open_ > 0) return;
-  std::unique_ptr<ChangeStream> self = std::move(hub_->opening.extract(number_).mapped());
+  auto opening = hub_->opening.extract(number_);
+  MR_ASSERT(!opening.empty());
+  std::unique_ptr<ChangeStream> self = std::move(opening.mapped());
   Watches::Done done = std::exchange(done_, nullptr);
   if (error_) return done({*error_});
   wake_soon();
@@ -94,7 +99,8 @@ MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string 
     fail({StatusCode::kOverloaded, "there is no memory to watch so many ranges"});
   }
   if (error_) return parts_.end();
-  const PartAt at = parts_.try_emplace(start).first;
+  const auto [at, is_new] = parts_.try_emplace(start);
+  MR_ASSERT_MSG(is_new, "two parts begin at the same key");
   at->second.end = std::move(end);
   at->second.position = position;
   at->second.was_open = was_open;
@@ -103,8 +109,10 @@ MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string 
   return at;
 }
 
-/// `at` stays valid, because only open parts are ever removed.
+/// `at` stays valid until the timer fires: only parts with an attempt are ever removed, and a part
+/// that waits for a timer has none.
 void MergedWatch::later(int64_t pause_ns, void (MergedWatch::*step)(PartAt), PartAt at) {
+  MR_ASSERT(at->second.attempt == 0);
   hub_->after(pause_ns, if_alive(lifetime_, [this, step, at] {
                 if (!error_) (this->*step)(at);
               }));
@@ -119,7 +127,8 @@ void MergedWatch::look_up(PartAt at) {
     if (!range) return pause(at);
     PartAt rest = parts_.end();
     if (!range->end.empty() && (part.end.empty() || range->end < part.end)) {
-      // Both halves of a split continue the revisions of the whole.
+      // Both halves of a split continue the revisions of the original range, so the position of the
+      // part is valid for both.
       rest = add_part(range->end, part.end, part.position, part.was_open);
       if (error_) return;
       part.end = range->end;
@@ -156,13 +165,15 @@ void MergedWatch::begin_round(PartAt at) {
 void MergedWatch::ask_next(PartAt at) {
   Part& part = at->second;
   if (const auto member = part.choice.next(hub_->peers)) return ask(at, *member);
-  // One member's word is not enough: a replica that has just moved there has no history yet.
+  // A replica that has just moved has no history yet, while other members may have it. So the
+  // history counts as gone only when all members have said so.
   if (part.without_history >= part.members) return fail(history_is_gone());
   pause(at);
 }
 
 void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
   Part& part = at->second;
+  MR_ASSERT_MSG(part.attempt == 0, "a part is watched twice");
   if (!sources_.contains(member.node)) {
     std::unique_ptr<PartSource> source = hub_->connect(*this, member);
     if (!source && part.without_history > 0) return fail(history_is_gone());
@@ -178,6 +189,8 @@ void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
   attempts_.emplace(part.attempt, at);
   Source& source = sources_.at(member.node);
   ++source.attempts;
+  // Revisions are the same on all members. Starting after the position therefore neither loses nor
+  // repeats a change, whichever member has served the part before.
   source.parts->add({part.attempt, part.range, at->first, part.end, part.position});
   wake_soon();
 }
@@ -193,8 +206,11 @@ void MergedWatch::pause(PartAt at) {
 }
 
 void MergedWatch::end_attempt(Part& part) {
-  attempts_.erase(std::exchange(part.attempt, 0));
-  --sources_.at(part.node).attempts;
+  const size_t ended = attempts_.erase(std::exchange(part.attempt, 0));
+  MR_ASSERT(ended == 1);
+  Source& source = sources_.at(part.node);
+  MR_ASSERT(source.attempts > 0);
+  --source.attempts;
   part.is_open = part.is_caught_up = false;
 }
 
@@ -203,7 +219,8 @@ void MergedWatch::interrupted(PartAt at) {
   const bool was_served = part.is_open;
   end_attempt(part);
   if (part.is_mid_entry) {
-    // Another member would send the entry from its beginning, but a stream repeats nothing.
+    // Another member would send the entry from its beginning, and a stream must not repeat a
+    // change. The stream ends, and the client resumes at the last position that it was given.
     MR_COVERAGE("watch: interrupted within an entry");
     return fail(watch_unavailable("a node was lost in the middle of a large change"));
   }
@@ -258,14 +275,19 @@ void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
 
 size_t MergedWatch::take(const PartUpdate& update, ChangeBatch& batch) {
   const auto found = attempts_.find(update.id);
-  if (found == attempts_.end()) return 0;  // It was joined with its neighbour.
+  // Updates of an attempt that has ended, for example by a join, can be dropped. They have not
+  // moved the position, so the next attempt gets the same changes.
+  if (found == attempts_.end()) return 0;
   const PartAt at = found->second;
   Part& part = at->second;
   switch (update.kind) {
     case PartUpdate::Kind::kOpened:
       part.is_open = true;
       if (!part.position) part.position = update.through;
-      if (!std::exchange(part.was_open, true)) --never_open_;
+      if (!std::exchange(part.was_open, true)) {
+        MR_ASSERT(never_open_ > 0);
+        --never_open_;
+      }
       return 0;
     case PartUpdate::Kind::kNoHistory:
       ++part.without_history;
@@ -281,8 +303,10 @@ size_t MergedWatch::take(const PartUpdate& update, ChangeBatch& batch) {
   size_t bytes = 0;
   for (const kv::Change& change : update.changes) bytes += change.key.size() + change.value.size();
   batch.changes.insert(batch.changes.end(), update.changes.begin(), update.changes.end());
+  // A member that lags may report an older revision, and the position must not move back.
   const bool advances = update.through > part.position;
   if (advances) part.position = update.through;
+  MR_ASSERT(!part.is_mid_entry || mid_entry_ > 0);
   mid_entry_ -= part.is_mid_entry ? 1 : 0;
   part.is_mid_entry = update.changes.empty() ? part.is_mid_entry && !advances
                                              : update.changes.back().revision > part.position;
@@ -308,12 +332,14 @@ void MergedWatch::leave(NodeId node) {
   for (const PartAt at : there) interrupted(at);
 }
 
-/// Equal positions alone do not allow it. Before a merge the two ranges count their revisions
-/// independently, and the earlier changes of the right one are not in the left one's history. Once
-/// both parts have caught up with the same range, that is behind them.
+/// Equal positions are not enough to join two parts. Before a merge the two ranges count their
+/// revisions independently, and the earlier changes of the right range are not in the history of
+/// the left one. Once both parts have caught up with the same range at the same revision, all of
+/// those changes have been delivered, and one position describes both.
 void MergedWatch::join_with_next(PartAt left) {
   const PartAt right = std::next(left);
   if (right == parts_.end()) return;
+  MR_ASSERT_MSG(left->second.end == right->first, "the parts have a gap or overlap");
   const bool are_level = left->second.is_caught_up && right->second.is_caught_up &&
                          left->second.position == right->second.position;
   if (!are_level || left->second.range != right->second.range) return;
@@ -328,6 +354,7 @@ void MergedWatch::join_with_next(PartAt left) {
 }
 
 bool MergedWatch::is_progress_due() {
+  // A position cannot describe half of an entry, so none is reported until the rest is delivered.
   if (!has_unreported_updates_ || mid_entry_ > 0) return false;
   if (parts_.size() > kPartsReportedAtOnceMax && !error_) {
     const env::MonotonicTime now = hub_->clock.now();

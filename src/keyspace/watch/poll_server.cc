@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "base/lifetime.h"
 #include "keyspace/watch/local_parts.h"
@@ -33,6 +34,7 @@ class PollServer::Session {
   bool is_next(const Poll& poll) const { return poll.sequence == sequence_ + 1; }
 
   void take(Poll poll, Done done) {
+    MR_ASSERT(is_next(poll));
     if (waiting_) answer(encode_updates({}));
     unconfirmed_ = {};
     sequence_ = poll.sequence;
@@ -44,7 +46,8 @@ class PollServer::Session {
     look_soon();
   }
 
-  /// The other node continues on members that may have restarted, and lack older history.
+  /// Sends the latest positions before this node stops. The other node continues on members that
+  /// may have restarted, and these lack the history from an older position.
   void report_positions() {
     parts_.report_positions();
     look();
@@ -55,7 +58,7 @@ class PollServer::Session {
   }
 
  private:
-  /// Later, so that the updates of all parts that this turn wakes share one answer.
+  /// Deferred, so that the updates of all parts that are woken in this turn share one response.
   void look_soon() {
     if (!waiting_ || std::exchange(will_look_, true)) return;
     hub_.executor.post(if_alive(lifetime_, [this] {
@@ -66,6 +69,7 @@ class PollServer::Session {
 
   void look() {
     if (!waiting_ || is_paced_) return;
+    // The parts do not return an update twice, so unsent ones must go out before more are read.
     if (updates_.parts.empty()) parts_.next(bytes_max_, updates_);
     if (updates_.parts.empty()) return;
     size_t bytes = 0;
@@ -80,8 +84,9 @@ class PollServer::Session {
   }
 
   SharedBytes send_updates(bool may_send) {
+    MR_ASSERT(is_paced_);
     is_paced_ = false;
-    // The poll has been answered without them meanwhile. They are kept for the next one.
+    // The poll has timed out while the updates waited for the pacer. They are kept for the next.
     if (!waiting_) return {};
     if (!may_send) {
       answer(session_has_ended());
@@ -100,6 +105,7 @@ class PollServer::Session {
   }
 
   void answer(Result<SharedBytes> result) {
+    MR_ASSERT_MSG(waiting_ != nullptr, "a poll gets two responses");
     expire_later();
     std::exchange(waiting_, nullptr)(std::move(result));
   }
@@ -147,7 +153,8 @@ void PollServer::serve(NodeId from, const SharedBytes& request, Done done) {
     });
   }
   if (const auto found = sessions_.find(id); found != sessions_.end()) {
-    // After a lost poll the two nodes would disagree about the parts.
+    // A poll only carries changes to the set of parts, so after a lost one the two nodes would
+    // disagree. The session ends, and the other node reopens its parts at their positions.
     if (found->second->is_next(*poll))
       return found->second->take(std::move(*poll), std::move(done));
     sessions_.extract(found).mapped()->end();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "keyspace/watch/poll_messages.h"
 #include "keyspace/watch/poll_server.h"
@@ -26,15 +27,18 @@ PolledParts::~PolledParts() {
 }
 
 bool PolledParts::next(size_t bytes_max, WatchUpdates& updates) {
+  // Responses are handed out in the order of their polls, which keeps the changes in order.
   while (auto answer = answers_.extract(handed_out_ + 1)) {
     ++handed_out_;
     updates = std::move(answer.mapped());
     if (!updates.parts.empty()) return true;
   }
   if (is_broken_) return false;
-  // The next poll is sent only now that the last answer was taken, which is the back-pressure. A
-  // second one makes the other node answer the first at once.
+  // The next poll is sent only after the last response was taken, which provides back-pressure. A
+  // second poll is sent only to change the request, and makes the other node respond to the first
+  // one at once.
   const uint64_t open = sent_ - handed_out_;
+  MR_ASSERT(open <= 2);
   const bool has_more_to_say =
       !added_.empty() || !removed_.empty() || (bytes_max > 0 && !asks_for_changes_);
   if (open == 0 || (open == 1 && has_more_to_say)) poll(bytes_max);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/field_codec.h"
 #include "kv/command_format.h"
 #include "kv/range_descriptor.h"
@@ -77,7 +78,9 @@ void attach_bytes(std::string_view bytes, Outcome& outcome) {
 
 std::string_view Step::key() const {
   if (kind == Kind::kLock) return remembering_key(part);
-  return kind == Kind::kFinish ? decision.parts.front().start : id.home;
+  if (kind != Kind::kFinish) return id.home;
+  MR_ASSERT(!decision.parts.empty());
+  return decision.parts.front().start;
 }
 
 SharedBytes encode_step(const Step& step) {

@@ -1,3 +1,6 @@
+// Every replica runs these steps in the order of the log, so an assertion here may only check what
+// this code has established itself. A step that is late, repeated or unexpected gets a result code.
+
 #include "kv/txn/step_runner.h"
 
 #include <algorithm>
@@ -10,7 +13,8 @@
 namespace multiraft::kv {
 namespace {
 
-/// Finds out what the branches of a part would do and answer, without writing anything.
+/// Computes the results and the effects of both branches of a part, without writing anything. Both
+/// are needed, because the comparisons in other ranges also decide which branch is taken.
 class DryRun {
  public:
   DryRun(RowStore& rows, const Step& step, Revision revision)
@@ -56,6 +60,7 @@ class DryRun {
         continue;
       }
       outcome_.results.push_back({.kind = operation.kind, .found = now.has_value()});
+      // Deleting a key that is not stored only cancels an earlier put of the same branch.
       effect = *before ? Effect{Effect::Kind::kDelete, (*before)->expires_at} : Effect();
     }
     return Status::ok();
@@ -70,6 +75,8 @@ class DryRun {
 }  // namespace
 
 bool owns_step(const RangeDescriptor& descriptor, const Step& step) {
+  // A finish needs its whole span. Otherwise a range that has split would confirm it while some of
+  // its locks are in the other half, and the record would be removed too early.
   if (step.kind == Step::Kind::kFinish) {
     const TxnPart& part = step.decision.parts.front();
     return descriptor.owns(part.start, part.end);
@@ -97,6 +104,7 @@ bool meets_lock(const TxnTable& table, CommandView& command) {
 }
 
 Result<Outcome> StepRunner::run() {
+  MR_ASSERT(descriptor_.kind == RangeDescriptor::Kind::kRange);
   switch (step_.kind) {
     case Step::Kind::kBegin:
     case Step::Kind::kLock:
@@ -121,12 +129,16 @@ Result<Outcome> StepRunner::run() {
 // -- Locks.
 
 Result<Outcome> StepRunner::lock() {
+  // A backup is waiting for this range to have no locks, so no new ones are granted.
   if (standing_fence()) return answer(ResultCode::kFenced);
   const bool begins = step_.kind == Step::Kind::kBegin;
+  // The revision of the begin entry becomes part of the id. The revisions of the home key only
+  // grow, so no id is used twice, and a record that was removed can never come back.
   const Holder holder{
       {step_.id.home, begins ? revision_ : step_.id.begun}, step_.coordinator, step_.time};
   const std::vector<std::string_view> keys = keys_of(step_.part);
-  // A repetition finds all of its keys locked by one earlier entry.
+  // A step locks all of its keys or none. A retry of a step that was applied therefore finds all
+  // keys locked for this transaction by one earlier entry. Any other lock is a conflict.
   const std::optional<Lock> first = keys.empty() ? std::nullopt : table_.lock_of(keys.front());
   for (const std::string_view key : keys) {
     const std::optional<Lock> held = table_.lock_of(key);
@@ -134,11 +146,16 @@ Result<Outcome> StepRunner::lock() {
         held && first && held->holder.id == holder.id && held->revision == first->revision;
     if ((held || first) && !is_own) return answer(ResultCode::kLocked);
   }
+  // A retry gets the same response as the original, including its revision: nothing can have
+  // changed the keys while they were locked. It writes nothing.
   DryRun dry_run(rows_, step_, first ? first->revision : revision_);
   Result<Outcome> outcome = dry_run.run();
   if (!outcome || outcome->code != ResultCode::kApplied || first) return outcome;
   TxnRows added;
   for (const std::string_view key : keys) {
+    // The lock stores the effects of both branches, so any node can finish the transaction without
+    // its coordinator. Keys that are only read are locked too, which keeps the comparisons and the
+    // results true until the commit.
     const LockRow row{holder, dry_run.effects_on(key)};
     rows_.put(Space::kTransactions, lock_row_key(key), ValueHead(revision_), encode_lock_row(row));
     added.locks.emplace(key, Lock{holder, revision_, row.changes()});
@@ -154,7 +171,9 @@ Result<Outcome> StepRunner::lock() {
 
 Status StepRunner::finish(const TxnPart& part, bool succeeded) {
   for (const auto& [key, revision] : table_.locks_of(step_.id, part.start, part.end)) {
-    // A lock of another revision comes from a late copy, and must not write a second time.
+    // The decision names the revision of the locks that the coordinator has seen. A lock with
+    // another revision comes from a late copy of the lock step, and its effect must not be written
+    // a second time. An abort passes revision 0, which no lock has.
     if (revision == part.revision) MR_RETURN_IF_ERROR(take_effect(key, succeeded));
     rows_.erase(Space::kTransactions, lock_row_key(key), revision_);
     table_.remove_lock(key);
@@ -172,6 +191,8 @@ Status StepRunner::take_effect(const std::string& key, bool succeeded) {
   rows_.count_erased(bytes.size());
   const Effect& effect = row->effects[succeeded ? 0 : 1];
   if (effect.kind == Effect::Kind::kPut) {
+    // The value gets the revision of its lock, because that is the revision that the client was
+    // told. Watchers may be past that revision, so they get the change at this entry.
     rows_.put(Space::kData, key, ValueHead(stored->revision, effect.expires_at), effect.value);
     rows_.report_at(revision_);
     if (effect.expires_at) {
@@ -212,16 +233,26 @@ Result<bool> StepRunner::is_pending() {
   return *record && !(*record)->decision;
 }
 
+/// The transaction takes effect at the entry that turns its record from pending to committed.
+///
+/// The coordinator sends this step only after all keys were locked. Locks are dropped without their
+/// effects only after the record is gone, so a pending record proves that all of them are still
+/// held. A commit and an abort are ordered by the log of the home range, and the first one wins.
 Result<Outcome> StepRunner::commit() {
   Outcome outcome = answer(ResultCode::kApplied);
   Result<std::optional<RecordRow>> found = find_record(outcome.revision);
   if (!found) return found.status();
+  // The transaction was aborted, or it was committed, finished and forgotten. In the first case its
+  // locks may be gone, and in the second it would be applied twice, so it must not commit.
   if (!*found) return answer(ResultCode::kEnded);
   RecordRow& record = **found;
+  // A retry finds the decision, changes nothing, and returns the revision of the first commit.
   if (!record.decision) {
     outcome.revision = revision_;
     record.decision = Decision{step_.decision.succeeded};
     for (const TxnPart& part : step_.decision.parts) {
+      // Parts in this range are finished in the same entry, which saves a step. The others are
+      // stored in the record, so that a sweeper can finish them if the coordinator fails.
       if (descriptor_.owns(part.start, part.end)) {
         MR_RETURN_IF_ERROR(finish(part, step_.decision.succeeded));
       } else {
@@ -240,10 +271,14 @@ Result<Outcome> StepRunner::abort() {
   Revision written;
   const Result<std::optional<RecordRow>> record = find_record(written);
   if (!record) return record.status();
+  // A commit is final. The sender gets the decision, and completes the transaction instead.
   if (*record && (*record)->decision) {
     attach(*(*record)->decision, outcome);
     return outcome;
   }
+  // The record is pending and is removed below, or it is gone already. Either way no commit can
+  // follow, and a committed transaction is forgotten only after all of its parts are finished. So
+  // no lock that is left has an effect to write.
   MR_RETURN_IF_ERROR(finish({descriptor_.start, descriptor_.end}, false));
   if (!*record) return answer(ResultCode::kEnded);
   remove_record();
@@ -253,6 +288,7 @@ Result<Outcome> StepRunner::abort() {
 Result<Outcome> StepRunner::forget() {
   const Result<bool> pending = is_pending();
   if (!pending) return pending.status();
+  // The sender has seen every part confirm its finish. Only an abort may remove a pending record.
   if (!*pending && table_.has_record(step_.id)) remove_record();
   return answer(ResultCode::kApplied);
 }
@@ -261,11 +297,14 @@ Result<Outcome> StepRunner::forget() {
 
 std::optional<Fence> StepRunner::standing_fence() const {
   const std::optional<Fence> fence = table_.fence_at(descriptor_.start);
+  // A split or a merge changes the version, which ends the fence without a write.
   return fence && fence->version == descriptor_.version ? fence : std::nullopt;
 }
 
 Outcome StepRunner::cut() {
   const std::string& start = descriptor_.start;
+  // The fence is set even if there are locks. It keeps new ones out while these are finished, so
+  // that a busy range cannot starve the backup. A retry keeps the fence and its revision.
   if (!standing_fence()) {
     if (table_.fence_at(start)) table_.remove_fence(start);
     rows_.put(Space::kTransactions, fence_row_key(start), ValueHead(revision_),
@@ -275,7 +314,9 @@ Outcome StepRunner::cut() {
     table_.add(std::move(added));
   }
   if (table_.first_lock(start, descriptor_.end)) return answer(ResultCode::kLocked);
-  Outcome outcome{.revision = standing_fence()->revision};
+  const std::optional<Fence> fence = standing_fence();
+  MR_ASSERT(fence.has_value());
+  Outcome outcome{.revision = fence->revision};
   attach(RangeCut{start, descriptor_.end}, outcome);
   return outcome;
 }
@@ -283,7 +324,10 @@ Outcome StepRunner::cut() {
 Outcome StepRunner::uncut() {
   const std::string& start = step_.id.home;
   const std::optional<Fence> fence = table_.fence_at(start);
+  // The revision identifies the fence, so a late copy of this step cannot lift a newer one.
   if (!fence || fence->revision != step_.id.begun) return answer(ResultCode::kEnded);
+  // The backup is consistent only if the fence has kept locks out until now. A fence that a split
+  // or a merge has ended is removed too, but the sender is told to start again.
   const bool has_stood = start == descriptor_.start && standing_fence();
   rows_.erase(Space::kTransactions, fence_row_key(start), revision_);
   table_.remove_fence(start);

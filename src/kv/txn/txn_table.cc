@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
+
 namespace multiraft::kv {
 namespace {
 
@@ -128,6 +130,10 @@ void TxnTable::add(TxnRows rows) {
     rows_.locks.merge(rows.locks);
     rows_.records.merge(rows.records);
     rows_.fences.merge(rows.fences);
+    // merge() leaves behind the entries whose keys exist already. There are none: a step checks the
+    // table before it adds to it, and the ranges of a merge have no key in common.
+    MR_ASSERT_MSG(rows.locks.empty(), "a key is locked twice");
+    MR_ASSERT_MSG(rows.fences.empty(), "a range has two fences at one key");
     if (!empty_.exchange(false) || all_ == nullptr) return;
   }
   const MutexLock lock(all_->mutex_);
@@ -137,6 +143,9 @@ void TxnTable::add(TxnRows rows) {
 void TxnTable::remove_lock(std::string_view key) {
   const MutexLock lock(mutex_);
   const auto found = rows_.locks.find(key);
+  MR_ASSERT(found != rows_.locks.end());
+  // Readers see the old value until the engine has committed this entry. They must keep waiting for
+  // the lock until then, so it stays in `visible_` until settle().
   if (found->second.changes) visible_.emplace(key, found->second.revision);
   rows_.locks.erase(found);
   has_released_ = true;
@@ -144,12 +153,15 @@ void TxnTable::remove_lock(std::string_view key) {
 
 void TxnTable::remove_record(const TxnId& id) {
   const MutexLock lock(mutex_);
-  rows_.records.erase(id);
+  const size_t removed = rows_.records.erase(id);
+  MR_ASSERT(removed == 1);
 }
 
 void TxnTable::remove_fence(std::string_view start) {
   const MutexLock lock(mutex_);
-  rows_.fences.erase(rows_.fences.find(start));
+  const auto found = rows_.fences.find(start);
+  MR_ASSERT(found != rows_.fences.end());
+  rows_.fences.erase(found);
 }
 
 void TxnTable::drop_from(std::string_view key) {
@@ -198,6 +210,7 @@ void TxnTable::settle() {
     empty_ = rows_.empty();
     if (std::exchange(has_released_, false)) woken.swap(waiting_);
   }
+  // The callbacks run without the mutex, so that they cannot deadlock with this table.
   for (Task& wake : woken) wake();
 }
 
