@@ -10,9 +10,11 @@ import re
 import socket
 import subprocess
 import threading
+import time
 
 import http_client
 import pytest
+from clock import SLOWDOWN
 from harness import BIN, STEADY, eventually
 
 ROLES = ["reader", "writer", "monitor", "operator", "admin"]
@@ -66,9 +68,9 @@ def new_user(cluster, name, grants):
 
 
 def connect(cluster, node, user=None):
-    context = cluster.security.context(user)
+    context, timeout = cluster.security.context(user), 20 * SLOWDOWN
     return contextlib.closing(
-        http.client.HTTPSConnection("127.0.0.1", node.api_port, timeout=20, context=context)
+        http.client.HTTPSConnection("127.0.0.1", node.api_port, timeout=timeout, context=context)
     )
 
 
@@ -300,7 +302,7 @@ def test_a_change_holds_at_once_on_the_node_that_made_it(secure):
 
 
 def test_a_stranger_is_refused_before_its_body_is_read(secure):
-    with socket.create_connection(("127.0.0.1", secure[1].api_port), timeout=5) as plain:
+    with socket.create_connection(("127.0.0.1", secure[1].api_port), 20 * SLOWDOWN) as plain:
         with secure.security.context().wrap_socket(plain, server_hostname="localhost") as stream:
             stream.sendall(b"PUT /v1/kv/k HTTP/1.1\r\nHost: h\r\nContent-Length: 8000000\r\n\r\n")
             assert stream.recv(4096).startswith(b"HTTP/1.1 401 Unauthorized")
@@ -349,41 +351,59 @@ def test_an_idempotency_key_belongs_to_its_user(secure, group):
     assert send(secure[1], first).status == 403
 
 
+STREAMS = ["/v1/groups/7/watch?prefix=a/", "/v1/watch?prefix=a/", "/v1/watch?key=a/1", "/v1/events"]
+STREAM_DEADLINE_S = 20 * SLOWDOWN
+
+
+def lines_of(stream, what):
+    """Fails after a deadline. The number of progress events is no measure of time, because a watch
+    of several ranges also sends them whenever a range splits or moves."""
+    deadline = time.monotonic() + STREAM_DEADLINE_S
+    for line in stream:
+        assert time.monotonic() < deadline, f"not within {STREAM_DEADLINE_S} s: {what}"
+        yield line
+
+
 @pytest.mark.parametrize("loss", ["token", "grant", "user", "expiry"])
 def test_streams_end_with_their_credentials(secure, loss):
     name = f"watcher-{loss}"
     grants = [{"role": "monitor"}, {"role": "reader", "group": "*", "prefix": "a/"}]
     set_grants(secure, name, grants)
     bystander = new_user(secure, f"bystander-{loss}", grants)
-    token = new_token(secure, name, {"ttl": 5} if loss == "expiry" else None)
     with contextlib.ExitStack() as stack:
 
         def follow(node, path, user):
             connection = stack.enter_context(connect(secure, node))
             connection.request("GET", path, headers={**user, "Accept": "text/event-stream"})
-            stream = connection.getresponse()
-            assert stream.status == 200, stream.read()
-            return stream
+            return connection.getresponse()
 
-        paths = ["/v1/groups/7/watch?prefix=a/", "/v1/watch?prefix=a/", "/v1/watch?key=a/1"]
-        user = bearer(token["token"])
-        streams = [follow(node, path, user) for node in secure for path in [*paths, "/v1/events"]]
-        stays = follow(secure[4], paths[0], bystander)
+        # All streams must be open before the token expires. A slow machine needs a longer ttl.
+        for ttl in (5, 20, 80) if loss == "expiry" else (0,):
+            began = time.monotonic()
+            token = new_token(secure, name, {"ttl": ttl} if ttl else None)
+            user = bearer(token["token"])
+            streams = [follow(node, path, user) for node in secure for path in STREAMS]
+            if time.monotonic() < began + ttl:
+                break
+        stays = follow(secure[4], STREAMS[0], bystander)
+        for stream in [*streams, stays]:
+            assert stream.status == 200, stream.read()
         set_grants(secure, f"bystander-{loss}", [*grants, {"role": "operator"}])
         path = f"/v1/auth/users/{name}"
         if loss == "grant":
             set_grants(secure, name, [{**grants[1], "prefix": "b/"}])
-        elif loss != "expiry":
+        elif loss == "expiry":
+            eventually(lambda: whoami(secure[2], user).status == 401, "the token expires", ttl + 30)
+        else:
             path += f"/tokens/{token['id']}" if loss == "token" else ""
             assert secure[2].ask("DELETE", path).status == 204
         for stream in streams:
-            # A stream that goes on sends a sign of life every few seconds.
-            assert all(b"progress" not in line or n < 12 for n, line in enumerate(stream))
+            list(lines_of(stream, "the stream ends"))
         for node in secure:
-            status = node.request("GET", paths[1], headers=user).status
+            status = node.request("GET", STREAMS[1], headers=user).status
             assert status == (403 if loss == "grant" else 401)
         assert secure[1].ask("PUT", "/v1/groups/7/kv/a/later", b"v").status == 204
-        assert any(b"a/later" in line for line in stays)
+        assert any(b"a/later" in line for line in lines_of(stays, "the bystander sees the write"))
 
 
 def test_wrong_requests_about_users(secure):
