@@ -269,6 +269,11 @@ class Node:
         assert answer.status == 200, answer
         return answer.json()
 
+    def remove_member(self, group, node_id):
+        """Retries only after a 503, because a second removal of the same member returns 404."""
+        answer = self.ask("DELETE", f"/{group}/mgmt/nodes/{node_id}", again=(503,))
+        assert answer.status == 200, answer
+
     def wait_nodes(self, ids):
         """Until it lists exactly these nodes. The list follows the registry and gossip."""
         eventually(
@@ -336,6 +341,11 @@ class Cluster:
         first = self.add(1)
         for node_id in range(2, count + 1):
             self.add(node_id, join=first)
+        return self.start_added()
+
+    def start_added(self):
+        """Like start(), for nodes that were added with the ids from 1 on."""
+        count = len(self.nodes)
         for node in self:
             node.start()
         self.wait_ready()
@@ -412,8 +422,12 @@ class Cluster:
         return eventually(find, f"group {group} has a leader")
 
     def followers(self, group=1):
-        leader = self.leader(group)
-        return [node for node in self if node is not leader and node.is_alive()]
+        return self.others(self.leader(group))
+
+    def others(self, node):
+        """The running nodes except this one. Unlike followers(), it does not look for the leader
+        again, which may have changed since the caller got it."""
+        return [other for other in self if other is not node and other.is_alive()]
 
     def kill_all(self):
         """kill -9 for all, without a pause in between."""

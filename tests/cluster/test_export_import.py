@@ -9,10 +9,13 @@ import hashlib
 import json
 import os
 import random
+import signal
 import subprocess
+import threading
 
 import pytest
-from harness import BIN, STEADY, eventually
+from harness import BIN, STEADY
+from tcp_proxy import TcpProxy
 
 KEYS = int(os.environ.get("MULTIRAFT_EXPORT_KEYS", 6000))
 ODD = ["", " ", "=1+1", "'=1", "''@x", "-5", "-x", "+1", "\t=1", " =1", "a;=1", "a\r\nb", "a\nb",
@@ -177,11 +180,21 @@ def test_an_export_continues_wherever_it_was_cut(ctl, tmp_path, name):
 def test_an_import_continues_after_it_was_killed(node, ctl, tmp_path):
     path, mark = tmp_path / "keys", tmp_path / "keys.imported"
     path.write_text("".join(rows(30000)))
-    with subprocess.Popen(command(node, "import", path)) as process:
-        eventually(lambda: mark.exists() and mark.read_text(), "some rows are imported")
-        process.kill()
-    assert "another group" in ctl("-g", "1", "import", path, "--continue", status=2)
-    result = json.loads(ctl("import", path, "--continue", "-o", "json"))
+
+    def passes(_):
+        """Kills the import when it sends its next request after it has recorded some rows."""
+        if mark.exists() and not is_killed.is_set():
+            is_killed.set()
+            process.kill()
+        return True
+
+    is_killed = threading.Event()
+    with TcpProxy(node.api_port, lambda: passes) as proxy:
+        words = ["--endpoints", proxy.address, "import", path]
+        process = subprocess.Popen([BIN / "multiraftctl", *words])
+        assert process.wait() == -signal.SIGKILL
+        assert "another group" in ctl("-g", "1", *words, "--continue", status=2)
+        result = json.loads(ctl(*words, "--continue", "-o", "json"))
     assert result["before"] > 0 and result["before"] + result["imported"] == 30000
     assert (int(ctl("scan", "--count")), mark.exists()) == (30000, False)
 

@@ -1,16 +1,19 @@
 """One `unsafe recover`, and what must be true afterwards: docs/operate/disaster-recovery.md."""
 
+import contextlib
 import json
 import os
 import shutil
 import signal
+import struct
 import subprocess
+import threading
 import urllib.parse
 
 from contents import bytes_field, bytes_of, etag_of, get_json, read_groups, read_items, read_ranges
 from events import Events
-import pytest
 from harness import BIN, NOT_YET, eventually
+from tcp_proxy import TcpProxy
 
 FLAGS = ("-log_segment_mb=13", "-election_ms=500", "-heartbeat_ms=50", "-workers=1")
 KEYS = ("/v1/kv/a", "/v1/kv/z", "/v1/groups/1/kv/k")
@@ -50,7 +53,10 @@ def is_settled(node, ids):
 
 
 def start_with_two_ranges(new_cluster):
-    cluster = new_cluster(flags=FLAGS).start(3)
+    return fill_two_ranges(new_cluster(flags=FLAGS).start(3))
+
+
+def fill_two_ranges(cluster):
     assert cluster[1].ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
     for path in KEYS:
         put(cluster[1], path, b"old")
@@ -389,54 +395,70 @@ def test_LongBinaryPrefix_HasASecondPage(cluster):
     assert node.ask("DELETE", f"/v1/groups/1/kv?prefix={quoted(prefix)}").status in (200, 204)
 
 
-def kill_during_merge(cluster, four):
-    """Two followers run in turns until the ranges are merged. Returns the one that stood still
-    then, killed: it has said that it is ready, and often lacks the absorb."""
-    left = read_ranges(four)[0].id
-    leaders = [get_json(cluster[1], f"/v1/groups/{group}")["leader"] for group in (left, 0)]
-    victim = next(cluster[n] for n in (1, 2, 3) if n not in leaders)
-    other = next(cluster[n] for n in (1, 2, 3) if n not in (victim.id, leaders[0]))
+class AbsorbBlocker:
+    """Filters for proxies in front of all Raft ports. The first node to which the absorb entry of a
+    merge is sent becomes the victim, and receives nothing more until `is_blocking` is cleared.
 
-    def take_turns():
-        other.signal(signal.SIGSTOP)
-        victim.signal(signal.SIGCONT)
-        for _ in range(5):
-            victim.is_listening()
-        victim.signal(signal.SIGSTOP)
-        other.signal(signal.SIGCONT)
-        four.request("POST", f"/v1/ranges/{left}/merge?wait=100ms")
-        return len(read_ranges(four)) == 1
+    The victim is a follower, and it has said that it is ready for the merge.
+    """
 
-    eventually(take_turns, "a merge")
-    victim.kill()
-    return victim
+    # The start of a "keeping absorb" of the first range (docs/formats/kv.md).
+    ABSORB = struct.pack("<BBHQ", 1, 23, 0, 2**62)
+
+    def __init__(self):
+        self.lock = threading.Lock()
+        self.victim = None
+        self.is_blocking = True
+
+    def new_filter(self, node):
+        recent = b""
+
+        def passes(piece):
+            nonlocal recent
+            recent = recent[-len(self.ABSORB):] + piece
+            with self.lock:
+                if self.victim is None and self.ABSORB in recent:
+                    self.victim = node
+                return not (self.is_blocking and self.victim is node)
+
+        return passes
 
 
 def test_SurvivorThatMissedAMerge_ServesAllKeys(new_cluster):
-    def has_missed_the_merge():
-        cluster = start_with_two_ranges(new_cluster)
+    cluster, blocker = new_cluster(flags=FLAGS), AbsorbBlocker()
+    with contextlib.ExitStack() as proxies:
+        for node_id in (1, 2, 3):
+            node = cluster.add(node_id, join=cluster.nodes.get(1))
+            proxy = TcpProxy(node.raft_port, lambda node=node: blocker.new_filter(node))
+            proxies.enter_context(proxy)
+            node.flags += [f"-advertise_raft={proxy.address}", f"-gossip=:{node.raft_port}"]
+        fill_two_ranges(cluster.start_added())
         assert cluster[1].ask("PUT", "/v1/placement", {"paused": True}).status == 200
         four = cluster.add(4, join=cluster[1]).start().wait_ready()
-        survivor = kill_during_merge(cluster, four)
+        left = eventually(lambda: read_ranges(four)[1:] and read_ranges(four)[0].id, "two ranges")
+
+        def is_absorbing():
+            four.request("POST", f"/v1/ranges/{left}/merge?wait=100ms", timeout=40)
+            return blocker.victim
+
+        survivor = eventually(is_absorbing, "the absorb entry is sent")
+        survivor.kill()
+        eventually(lambda: len(read_ranges(four)) == 1, "the merge")
         last_etag = put(four, "/v1/kv/z", b"lost")
         lost = [n for n in (1, 2, 3) if n != survivor.id]
         for node_id in lost:
             cluster[node_id].kill()
+        blocker.is_blocking = False
         eventually(survivor.start().is_listening, "the survivor")
         eventually(lambda: not has_registry_leader(four), "no leader")
 
         assert not recover(four, "--lost", ",".join(map(str, lost))).get("emptied")
         assert [value(four, path) for path in KEYS[:2]] == [b"old", b"old"]
-        has_missed = len(read_ranges(four)) == 2
+        assert len(read_ranges(four)) == 2, "the recovery has undone the merge"
         assert put(four, "/v1/kv/z", b"new") > last_etag
         assert four.ask("POST", "/v1/ranges/split", {"keys": ["c", "t"]}).status == 200
         ctl(four, "backup", "save", cluster.folder / "backup")
         cluster.kill_all()
-        target = new_cluster(flags=FLAGS).start(1)[1]
-        ctl(target, "backup", "restore", cluster.folder / "backup", "--yes")
-        assert [value(target, path) for path in KEYS[:2]] == [b"old", b"new"]
-        target.kill()
-        return has_missed
-
-    if not any(has_missed_the_merge() for _ in range(10)):
-        pytest.skip("every recovery was right, but the survivor always had the absorb entry")
+    target = new_cluster(flags=FLAGS).start(1)[1]
+    ctl(target, "backup", "restore", cluster.folder / "backup", "--yes")
+    assert [value(target, path) for path in KEYS[:2]] == [b"old", b"new"]

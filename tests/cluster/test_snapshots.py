@@ -2,49 +2,25 @@
 
 import contextlib
 import os
-import socket
 import threading
 
 import pytest
 
 from harness import STEADY, eventually
+from raft_wire import SNAPSHOT
+from tcp_proxy import TcpProxy
 
 VALUE_BYTES = 64 * 1024
 
 
-class CuttingProxy:
-    """Stands before a node's raft port. `cut_after` bytes into a snapshot stream, towards the node,
-    the connection breaks; so often as there are cuts left."""
+class SnapshotCutter:
+    """Filters for a proxy in front of a Raft port. They break `cuts` snapshot streams, each after
+    `cut_after` bytes."""
 
-    SNAPSHOT = 2  # The connection's kind: the first byte behind the first frame's header.
-
-    def __init__(self, target_port, cuts, cut_after):
-        self.target_port = target_port
+    def __init__(self, cuts, cut_after):
         self.cuts_left = cuts
         self.cut_after = cut_after
         self.lock = threading.Lock()
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            try:
-                client, _ = self.listener.accept()
-            except OSError:
-                return
-            threading.Thread(target=self.serve, args=(client,), daemon=True).start()
-
-    def serve(self, client):
-        try:
-            server = socket.create_connection(("127.0.0.1", self.target_port))
-        except OSError:
-            client.close()
-            return
-        threading.Thread(target=self.copy, args=(server, client, None), daemon=True).start()
-        first = client.recv(65536)
-        is_snapshot = len(first) > 20 and first[20] == self.SNAPSHOT
-        self.copy(client, server, self.cut_after if is_snapshot else None, first)
 
     def take_cut(self):
         with self.lock:
@@ -53,25 +29,19 @@ class CuttingProxy:
             self.cuts_left -= 1
             return True
 
-    def copy(self, source, target, limit, piece=b""):
-        passed = 0
-        try:
-            piece = piece or source.recv(65536)
-            while piece and (limit is None or passed < limit or not self.take_cut()):
-                target.sendall(piece)
-                passed += len(piece)
-                piece = source.recv(65536)
-        except OSError:
-            pass
-        for end in (source, target):
-            try:
-                end.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
-            end.close()
+    def new_filter(self):
+        head, passed = b"", 0
 
-    def close(self):
-        self.listener.close()
+        def passes(piece):
+            nonlocal head, passed
+            head += piece[: 21 - len(head)]
+            # The kind of a connection is the first byte after the header of its first frame.
+            if passed >= self.cut_after and head[20] == SNAPSHOT and self.take_cut():
+                return False
+            passed += len(piece)
+            return True
+
+        return passes
 
 
 def fill(node, count):
@@ -95,9 +65,9 @@ def test_NewMember_OverConnectionsThatBreak_CatchesUpBySnapshot(new_cluster, cut
     cluster.start(2)
     fill(cluster.leader(), 160)
     node = cluster.add(3, join=cluster[1])
-    proxy = CuttingProxy(node.raft_port, cuts, cut_after=1_500_000)
-    try:
-        node.flags.append(f"-advertise_raft=127.0.0.1:{proxy.port}")
+    cutter = SnapshotCutter(cuts, cut_after=1_500_000)
+    with TcpProxy(node.raft_port, cutter.new_filter) as proxy:
+        node.flags.append(f"-advertise_raft={proxy.address}")
         node.start().wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
         leader = cluster.leader()
@@ -109,13 +79,11 @@ def test_NewMember_OverConnectionsThatBreak_CatchesUpBySnapshot(new_cluster, cut
         sent = sum(n.metric("multiraft_snapshot_chunks_sent_total") for n in senders)
         installed = node.metric("multiraft_snapshots_installed_total")
         print(f"chunks sent {sent:.0f}, again {again:.0f}, resumed {resumed:.0f}")
-        assert proxy.cuts_left == 0
+        assert cutter.cuts_left == 0
         assert installed >= 1
         assert (resumed > 0) == (cuts > 0)
         assert again <= 4 * resumed
         eventually(lambda: not any(node.state_dir.glob("snap/*received*")), "no file is left")
-    finally:
-        proxy.close()
 
 
 def arriving(node):
