@@ -4,8 +4,9 @@ import os
 import threading
 import time
 
+SANITIZED = "MULTIRAFT_SANITIZED" in os.environ
 # Sanitized servers are several times slower, so every deadline and timeout is multiplied by this.
-SLOWDOWN = 5 if "MULTIRAFT_SANITIZED" in os.environ else 1
+SLOWDOWN = 5 if SANITIZED else 1
 
 TICK_S = 0.02
 # A longer gap between two ticks means that the machine, not the server, was slow.

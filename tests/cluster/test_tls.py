@@ -15,17 +15,20 @@ import ssl
 import stat
 import subprocess
 import threading
-import urllib.request
 
 import pytest
 
 import http_client
 from certificates import BOTH_USAGES, Pair
+from clock import SANITIZED
 from harness import BIN, PORTS, STEADY, curl, eventually, launch, run_to_exit
 from security import Directory
 
 EXPIRY = 'multiraft_tls_certificate_expiry_timestamp_seconds{certificate="node"}'
 REFUSED = "multiraft_tls_connections_refused_total"
+# scripts/deps only unpacks Prometheus, because its package would start a service on port 9090.
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+PROMETHEUS = shutil.which("prometheus") or shutil.which(CACHE / "multiraft/prometheus")
 
 
 @pytest.fixture(scope="module")
@@ -294,7 +297,7 @@ def test_HalfOpenHandshakes_CauseNoElection_AndLittleMemory(secure):
         eventually(lambda: leader.metric(REFUSED) > refused + 1000, "connections are dropped")
         assert leader.put(1, "key", "after").headers["Multiraft-Term"] == term
     print(f"peak memory: {before_mib} MiB, then {peak_mib()} MiB")
-    assert peak_mib() - before_mib < 64
+    assert peak_mib() - before_mib < 64 or SANITIZED  # Sanitizers need memory of their own.
     assert leader.log_path.read_text().count("TLS connection refused") < 100
 
 
@@ -349,7 +352,7 @@ def test_NodeJs_Fetches(secure):
     assert done.stdout == "value\n", done.stderr
 
 
-@pytest.mark.skipif(not shutil.which("prometheus"), reason="needs Prometheus")
+@pytest.mark.skipif(not PROMETHEUS, reason="needs Prometheus: run scripts/deps")
 def test_Prometheus_Scrapes(secure, tmp_path):
     job = {
         "job_name": "multiraft",
@@ -360,14 +363,15 @@ def test_Prometheus_Scrapes(secure, tmp_path):
         "static_configs": [{"targets": [f"127.0.0.1:{secure[1].api_port}"]}],
     }
     (tmp_path / "config.yml").write_text(json.dumps({"scrape_configs": [job]}))
-    address = f"127.0.0.1:{PORTS.take()}"
-    command = ["prometheus", f"--config.file={tmp_path}/config.yml"]
-    command += [f"--storage.tsdb.path={tmp_path}/data", f"--web.listen-address={address}"]
+    port = PORTS.take()
+    command = [PROMETHEUS, f"--config.file={tmp_path}/config.yml"]
+    command += [f"--storage.tsdb.path={tmp_path}/data", f"--web.listen-address=127.0.0.1:{port}"]
 
     def stored():
-        url = f"http://{address}/api/v1/query?query={http_client.quote(EXPIRY)}"
-        with contextlib.suppress(OSError), urllib.request.urlopen(url) as answer:
-            return json.load(answer)["data"]["result"]
+        with contextlib.suppress(OSError):
+            path = f"/api/v1/query?query={http_client.quote(EXPIRY)}"
+            response = http_client.request(port, "GET", path)
+            return response.status == 200 and response.json()["data"]["result"]
 
     with launch(command, tmp_path / "log") as prometheus:
         try:
