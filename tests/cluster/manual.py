@@ -97,6 +97,7 @@ def run(text: str) -> str:
         return ""
     with tempfile.TemporaryDirectory(prefix="multiraft-test-") as folder:
         script = [
+            f"manual_slowdown={SLOWDOWN}",
             shlex.join(["source", str(ROOT / "tests/cluster/manual.sh")]),
             shlex.join(["prepare", str(ROOT), str(BIN.resolve()), folder]),
             "start_cluster" if page.has_cluster else "",

@@ -4,6 +4,7 @@
 
 exec 3>&1 # For failures inside a command whose output goes to a file.
 manual_count=0
+manual_slowdown=${manual_slowdown:-1}
 manual_background=()
 
 # prepare CHECKOUT PROGRAMS FOLDER: FOLDER becomes a checkout in which everything is built already.
@@ -25,14 +26,14 @@ prepare() {
   printf '127.0.0.%s\n' '1 localhost' '11 a' '12 b' '13 c' '14 d' >"$manual_files/hosts"
   mount --bind "$manual_files/hosts" /etc/hosts
   # An error status fails a command. As a person would, curl tries again during an election.
-  printf '%s\n' silent show-error fail 'retry = 5' 'max-time = 40' 'noproxy = *' \
-    >"$manual_files/.curlrc"
+  printf '%s\n' silent show-error fail 'retry = 5' 'noproxy = *' \
+    "max-time = $((40 * manual_slowdown))" >"$manual_files/.curlrc"
   export PATH=$manual_files/bin:$2:$PATH CURL_HOME=$manual_files TMPDIR=$3/tmp
   export MULTIRAFT_WORKERS=1 MULTIRAFT_LOG_SEGMENT_MB=13
   set +e -o pipefail
 }
 
-multiraftctl() { timeout 40 multiraftctl "$@"; }
+multiraftctl() { timeout $((40 * manual_slowdown)) multiraftctl "$@"; }
 
 give_up() {
   echo "FAILED: $1" >&3
@@ -47,9 +48,10 @@ begin() {
 }
 
 eventually() {
-  local deadline=$((SECONDS + 30))
+  local seconds=$((30 * manual_slowdown))
+  local deadline=$((SECONDS + seconds))
   until eval "$1" >/dev/null 2>&1; do
-    ((SECONDS < deadline)) || give_up "not within 30 s: $1"
+    ((SECONDS < deadline)) || give_up "not within $seconds s: $1"
     sleep 0.2
   done
 }

@@ -119,7 +119,7 @@ def test_DamagedBackup_ChangesNothing_AndTheFlagMayStay(source, new_cluster, tmp
     node.stop()
     node.start([f"-restore={source.backup}"]).wait_ready()
     assert [node.ask("GET", f"/v1/kv/{key}").status for key in "an"] == [404, 200]
-    assert "-restore is ignored" in node.log_path.read_text()
+    node.wait_logged("-restore is ignored")
 
 
 def test_Restore_RepeatsCalls_SetsRulesFirst_AndNoETagComesTwice(source, new_cluster):

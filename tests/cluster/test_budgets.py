@@ -8,6 +8,7 @@ import os
 import socket
 
 import pytest
+from clock import SANITIZED
 from events import Events
 from harness import STEADY, eventually
 from test_ranges import nodes_of, wait_range
@@ -15,9 +16,7 @@ from test_ranges import nodes_of, wait_range
 MEMORY_MIB = 512
 ZEROS = bytes(8 << 20)  # JSON spells each with six characters.
 
-pytestmark = pytest.mark.skipif(
-    "MULTIRAFT_SANITIZED" in os.environ, reason="sanitizers need memory of their own"
-)
+pytestmark = pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
 
 
 def peak_mib(node):

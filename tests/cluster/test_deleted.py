@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import os
+import time
 
 from harness import STEADY, eventually
 from test_placement import send
@@ -38,10 +39,10 @@ def load(cluster, **options):
     return {each: table_bytes(each) for each in cluster}
 
 
-def wait_freed(before):
+def wait_freed(before, deadline_s=PATIENCE_S):
     for node, full in before.items():
         assert full > 1_000_000
-        eventually(lambda: table_bytes(node) < full / 4, f"node {node.id} frees it", PATIENCE_S)
+        eventually(lambda: table_bytes(node) < full / 4, f"node {node.id} frees it", deadline_s)
 
     def reported():
         return [each.get("size_bytes", full) for each in ranges_of(node)]
@@ -65,6 +66,11 @@ def test_PrefixWithLongTimesToLive_IsFreed_AlsoAfterAStopOrAKill(new_cluster):
 def test_ExpiredKeys_AreFreedOnLeadersAndFollowers(new_cluster):
     cluster = new_cluster(flags=STEADY).start(3)
     wait_range(cluster)
-    before = load(cluster, ttl=10)
-    wait_freed(before)
+    # The sizes only count if no key has expired yet. A slow machine needs a longer time to live.
+    for ttl in (10, 40, 160):
+        began = time.monotonic()
+        before = load(cluster, ttl=ttl)
+        if time.monotonic() - began < ttl:
+            break
+    wait_freed(before, ttl + PATIENCE_S)
     assert cluster[2].ask("GET", "/v1/kv?prefix=d/&count_only=true").json()["count"] == 0

@@ -169,7 +169,7 @@ def test_StateDirectory_OnAReadOnlyDisk_IsRefused():
             ["mount", "-t", "tmpfs", "-o", "ro,size=48m", "multiraft-test", folder], check=True
         )
         try:
-            status, said = run_to_exit([f"-state_dir={folder}/d", "-id", "1", "-raft", ":0"])
+            status, said = run_to_exit([f"-state_dir={folder}/d", "-id=1", "-raft=:0", "-api=:0"])
         finally:
             subprocess.run(["umount", folder], check=True)
     assert status == 3, said

@@ -8,11 +8,12 @@ import time
 
 import pytest
 
+from clock import SLOWDOWN
 from harness import eventually
 from stores import Store, b64, start_with_stores
 
 FLAGS = ("-election_ms=500", "-heartbeat_ms=50")
-TTL_S = 3
+TTL_S = 3 * SLOWDOWN
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,7 @@ import pytest
 
 import http_client
 import stores
-from harness import PORTS, eventually
+from harness import PORTS, STEADY, eventually
 from stores import Store, Tenant, b64, etcd_host
 
 DATA, HEADERS, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 4, 6, 7, 8
@@ -397,7 +397,7 @@ def test_Relay_LeavesAFrozenMember_AndEndsWhenTheReplicaComes(new_cluster):
 
 @pytest.fixture(scope="module")
 def secure_cluster(new_shared_cluster):
-    return stores.start_with_stores(new_shared_cluster(security="strict"), 2)
+    return stores.start_with_stores(new_shared_cluster(flags=STEADY, security="strict"), 2)
 
 
 def connect_tls(store, node_id, tenant, protocols=()):

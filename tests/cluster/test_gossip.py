@@ -257,8 +257,7 @@ def test_RemovedNode_IsNeverNamedAgain(five):
     eventually(lambda: five[4].get(23, "key").status == 307, "node 4 knows group 23")
     groups = next(n for n in five[1].request("GET", "/v1/nodes").json()["nodes"] if n["id"] == 5)
     for group in groups["groups"]:
-        answer = five[1].request("DELETE", f"/{group}/mgmt/nodes/5", timeout=30)
-        assert answer.status == 200, answer
+        five[1].remove_member(group, 5)
 
     def is_forgotten():
         for _ in range(20):

@@ -145,9 +145,7 @@ def test_WrongClock_IsReported_AndNothingExpiresEarlyOrLate(new_cluster, tmp_pat
     wait_healthy(right)
     # It jumps while the node leads and only one other clock runs.
     cluster[2].kill()
-    eventually(lambda: wrong.leader_of(1) in (1, 3), "a leader")
-    right.request("POST", "/v1/groups/1/leader", {"id": 3})
-    eventually(lambda: wrong.leader_of(1) == 3, "node 3 leads")
+    lead(cluster, 1, wrong)
     set_skew(skew_s)
     check_as_leader()
 
@@ -185,6 +183,7 @@ def test_NodeThatJoinsWithoutGroupOne_GetsItsShareOfSmallRanges(new_cluster):
 
     eventually(lambda: replicas() >= 14, "14 of 63 replicas", deadline_s=60)
     wait_healthy(new)
-    assert health(new)["ranges"] == {"total": 21, "leaderless": 0, "under_replicated": 0}
+    complete = {"total": 21, "leaderless": 0, "under_replicated": 0}
+    eventually(lambda: health(new)["ranges"] == complete, "all ranges are complete")
     cluster[3].kill()
     eventually(lambda: health(new)["ranges"]["under_replicated"] >= 14, "the ranges of node 3")

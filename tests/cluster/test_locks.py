@@ -65,7 +65,9 @@ def test_a_waiter_gives_up_or_follows(cluster, ctl):
 
 
 def test_signals_reach_the_command(cluster, ctl):
-    holder = ctl(cluster, "lock", "l3", "--", "sh", "-c", 'trap "exit 9" INT; echo; sleep 60')
+    # The shell runs its trap only between commands, and a sleep that is starting misses the signal.
+    script = 'trap "exit 9" INT; echo; while :; do sleep 0.1; done'
+    holder = ctl(cluster, "lock", "l3", "--", "sh", "-c", script)
     holder.stdout.readline()
     holder.send_signal(signal.SIGINT)
     assert finish(holder)[0] == 9
@@ -118,7 +120,8 @@ def test_two_commands_never_run_together(new_cluster, ctl, tmp_path):
         leader.start().wait_ready()
 
     def freeze_majority(pid):
-        frozen = [cluster.leader(), cluster.followers()[0]]
+        leader = cluster.leader()
+        frozen = [leader, cluster.others(leader)[0]]
         for node in frozen:
             node.signal(signal.SIGSTOP)
         eventually(lambda: not is_running(pid), "the holder gives up")

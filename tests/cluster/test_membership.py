@@ -92,8 +92,8 @@ def test_Member_RemovedWhileItLeads_LeavesAndTheGroupGoesOn(new_cluster):
     cluster = new_cluster().start(3)
     leader = cluster.leader()
     cluster[1].write(1, "before", "v")
-    other = cluster.followers()[0]
-    assert other.request("DELETE", f"/1/mgmt/nodes/{leader.id}", timeout=30).status == 200
+    other = cluster.others(leader)[0]
+    other.remove_member(1, leader.id)
     assert leader.wait_exit() == 0
     rest = [node for node in cluster if node is not leader]
     eventually(lambda: rest[0].put(1, "after", "v").status == 204, "writes after the removal")
@@ -108,12 +108,12 @@ def test_Member_RemovedFromOneOfTwoGroups_KeepsTheOther(new_cluster):
     assert make_group(cluster[1], 2, [1, 2, 3]).status == 200
     cluster[1].write(1, "k", "one")
     cluster[1].write(2, "k", "two")
-    assert cluster[2].request("DELETE", "/1/mgmt/nodes/3", timeout=30).status == 200
+    cluster[2].remove_member(1, 3)
     three = cluster[3]
     eventually(lambda: three.get(1, "k").status == 307, "node 3 is out of group 1")
     assert three.read(2, "k").text() == "two\n"
     assert three.is_alive()
-    assert cluster[1].request("DELETE", "/2/mgmt/nodes/3", timeout=30).status == 200
+    cluster[1].remove_member(2, 3)
     assert three.wait_exit() == 0
 
 
@@ -121,7 +121,7 @@ def test_Member_RemovedAndBackEmpty_IsANewMember(new_cluster):
     # Under its old identity it would vote with promises that it has forgotten (trap 27).
     cluster = new_cluster().start(3)
     cluster[1].write(1, "k", "v")
-    assert cluster[1].request("DELETE", "/1/mgmt/nodes/3", timeout=30).status == 200
+    cluster[1].remove_member(1, 3)
     assert cluster[3].wait_exit() == 0
     again = cluster.add(3, join=cluster[2])
     again.state_dir = cluster.folder / "3-again"
@@ -140,12 +140,7 @@ def test_Group_GrownFromOneToFive_ShrunkToOne_KeepsItsData(new_cluster):
     cluster.wait_voters(1, [1, 2, 3, 4, 5])
     assert cluster[5].read(1, "k").text() == "v\n"
     for node_id in range(1, 5):
-        path = f"/1/mgmt/nodes/{node_id}"
-        answer = eventually(
-            lambda p=path: (a := cluster[5].request("DELETE", p, timeout=30)).status != 503 and a,
-            f"removal of node {node_id} is decided",
-        )
-        assert answer.status == 200, answer
+        cluster[5].remove_member(1, node_id)
         assert cluster[node_id].wait_exit() == 0
     assert cluster[5].read(1, "k").text() == "v\n"
     cluster[5].write(1, "k", "w")

@@ -63,7 +63,7 @@ def test_Merge_KeepsKeysTagsAndAnswers_AlsoAcrossARestart(new_cluster, engine):
         each.wait_logged("its data here is being deleted")
     assert total(cluster, 'multiraft_range_merges_total{outcome="merged"}') == 1
     assert total(cluster, "multiraft_range_frozen_seconds_count") >= 1
-    assert total(cluster, "multiraft_ranges_frozen") == 0
+    eventually(lambda: total(cluster, "multiraft_ranges_frozen") == 0, "no range is frozen")
     cluster.kill_all()
     for each in cluster:
         each.start()

@@ -49,7 +49,7 @@ def test_NodeRemovedFromItsLastGroup_MayBeSwitchedOffAtOnce(new_cluster):
         lambda: registry_members(cluster[1]) == [(n, "voter") for n in (1, 2, 3)],
         "group 0 has three voters",
     )
-    assert cluster[1].request("DELETE", "/1/mgmt/nodes/3", timeout=30).status == 200
+    cluster[1].remove_member(1, 3)
     assert 3 not in [member for member, _ in registry_members(cluster[1])]
     cluster[3].kill()
     answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 2, "IDs": [1, 2]})
@@ -61,8 +61,7 @@ def test_NodeThatWillNotComeBack_IsRemovedWhileItIsDead(new_cluster):
     groups_on_all(cluster, 2)
     cluster[3].kill()
     for group in (1, 2):
-        answer = cluster[1].request("DELETE", f"/{group}/mgmt/nodes/3", timeout=30)
-        assert answer.status == 200, answer
+        cluster[1].remove_member(group, 3)
     cluster[1].wait_nodes([1, 2])
     answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 3, "IDs": [1, 2]})
     assert answer.status == 200, answer
@@ -84,7 +83,7 @@ def test_NodeMoves_RegistersItsNewAddressesByItself(new_cluster):
 
 def add_member(cluster, group, node_id):
     path = f"/v1/groups/{group}/members"
-    return cluster[1].request("POST", path, {"id": node_id, "type": "voter"}, timeout=30)
+    return cluster[1].ask("POST", path, {"id": node_id, "type": "voter"}, again=(503,))
 
 
 def test_NodeRemovedAndStartedAgain_GetsItsFurtherGroupsByRequest(new_cluster):
@@ -92,8 +91,7 @@ def test_NodeRemovedAndStartedAgain_GetsItsFurtherGroupsByRequest(new_cluster):
     groups_on_all(cluster, 2)
     lose_disk(cluster[3])
     for group in (1, 2):
-        answer = cluster[1].request("DELETE", f"/{group}/mgmt/nodes/3", timeout=30)
-        assert answer.status == 200, answer
+        cluster[1].remove_member(group, 3)
     cluster[3].start().wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
     answer = add_member(cluster, 2, 3)
@@ -115,12 +113,6 @@ def test_RemovalThatWaits_IsShownAndCancelled(new_cluster):
     cluster.wait_voters(1, [1, 2, 3])
     assert not [m for m in cluster[1].members(1) if m.get("leaving")]
     assert cluster[2].is_alive()
-
-
-def remove_member(cluster, group, node_id, through=1):
-    path = f"/{group}/mgmt/nodes/{node_id}"
-    answer = cluster[through].request("DELETE", path, timeout=30)
-    assert answer.status == 200, answer
 
 
 def test_Backup_OfAllDirectories_PutBackTogether_IsTheClusterOfThen(new_cluster, tmp_path):
@@ -172,7 +164,7 @@ def test_GroupMovesAway_FirstAFurtherMember_ThenOneLess(new_cluster):
     assert answer.status == 200, answer
     cluster[1].write(2, "k", "v")
     assert add_member(cluster, 2, 4).status == 200
-    remove_member(cluster, 2, 1)
+    cluster[1].remove_member(2, 1)
     cluster.wait_voters(2, [2, 3, 4])
     # It keeps its other groups, and sends whoever asks for this one to its members.
     assert cluster[1].is_alive()
@@ -187,8 +179,8 @@ def test_LearnerAddedThroughItsOwnNode_IsAnsweredWithTheMembers(new_cluster):
     answer = cluster[1].ask("PUT", "/mgmt/groups", {"GroupID": 10, "IDs": [1]})
     assert answer.status == 200, answer
     # Its replica may not have got the configuration of the group yet.
-    answer = cluster[2].request(
-        "POST", "/v1/groups/10/members", {"id": 2, "type": "learner"}, timeout=30
+    answer = cluster[2].ask(
+        "POST", "/v1/groups/10/members", {"id": 2, "type": "learner"}, again=(503,)
     )
     assert answer.status == 200, answer
     assert [(m["id"], m["type"]) for m in answer.json()["members"]] == [
@@ -209,7 +201,7 @@ def test_IdThatWasTakenOver_TheRightNodeComesBackEmpty(new_cluster):
         wrong.start(["-replace_lost_disk"]).wait_ready()
         eventually(lambda: wrong.get(1, "k").status == 200, "the other machine has the group")
         assert right.start().wait_exit() == 3
-        remove_member(cluster, 1, 3)
+        cluster[1].remove_member(1, 3)
         assert wrong.wait_exit() == 0
         shutil.rmtree(right.state_dir)
         right.start().wait_ready()
@@ -234,6 +226,7 @@ def test_ReplacedNode_IsNotReadyBeforeItHasMostOfItsGroups_AndSendsReadersElsewh
 
     eventually(lambda: follows_to_the_value(12), "the last group is read through the new node")
     for group in range(1, 13):
+        cluster[1].read(group, "k")  # Waits for an election if node 3 was the leader.
         assert follows_to_the_value(group)
     cluster[3].wait_ready()
     for group in range(1, 13):

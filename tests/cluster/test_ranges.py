@@ -124,7 +124,7 @@ def test_NodeThatLeaves_IsReplaced(new_cluster):
     assert cluster[1].ask("PUT", "/v1/kv/k", b"v").status == 204
     gone = nodes_of(found)[-1]
     through = next(node for node in cluster if node.id != gone)
-    assert through.request("DELETE", f"/1/mgmt/nodes/{gone}", timeout=30).status == 200
+    through.remove_member(1, gone)
     assert cluster[gone].wait_exit() == 0
     rest = [node for node in cluster if node.id != gone]
     eventually(

@@ -16,6 +16,14 @@ def health(node):
     return node.ask("GET", "/v1/health").json()
 
 
+def wait_degraded(node, reason):
+    def is_degraded():
+        shown = health(node)
+        return shown["status"] == "degraded" and any(reason in text for text in shown["reasons"])
+
+    eventually(is_degraded, f"health reports {reason!r}")
+
+
 def own_copy(node, path):
     """None while the node has no replica that can answer."""
     not_forwarded = "&redirect=1" if path.startswith("/v1/kv") else ""
@@ -58,7 +66,7 @@ def test_Minority_IsNamedAndReplaced_AsFollowerAndThenAsLeader(new_cluster, kind
         for node in cluster:
             if node is not victim:
                 eventually(lambda node=node: node.metric(DIFFERENT) > before[node], "the count")
-                assert re.search(line, node.log_path.read_text())
+                eventually(lambda node=node: re.search(line, node.log_path.read_text()), line)
         wait_repaired(cluster, path, value)
         cluster.wait_voters(group, [1, 2, 3])
 
@@ -76,8 +84,7 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
     damage_memory(cluster[3], other.encode())
     for node in cluster:
         eventually(lambda node=node: node.metric(DIFFERING) == 1, "the gauge")
-    eventually(lambda: health(cluster[2])["status"] == "degraded", "health")
-    assert any("member set NODE" in reason for reason in health(cluster[2])["reasons"])
+    wait_degraded(cluster[2], "member set NODE")
     assert own_copy(cluster[1], path) == "?" + value[1:]
 
     members = f"/v1/groups/{group}/members"
@@ -96,7 +103,7 @@ def test_TwoThatDifferWhileTheThirdIsDown_RaiseTheAlarm_AndItsReturnRepairsThem(
     away.kill()
     damage_memory(victim, value.encode())
     eventually(lambda: victim.metric(DIFFERING) == 1, "the gauge")
-    assert any("differed at their last comparison" in text for text in health(victim)["reasons"])
+    wait_degraded(victim, "differed at their last comparison")
     away.start().wait_ready()
     wait_repaired(cluster, path, value)
 
@@ -107,7 +114,7 @@ def test_VoterThatDiesAfterTheVerdict_HoldsNothingUp(new_cluster, way_out):
     cluster = new_cluster(flags=flags).start(3)
     group, path, value = store(cluster, "range")
     right = cluster.leader(group)
-    lost, victim = cluster.followers(group)
+    lost, victim = cluster.others(right)
 
     def index():
         return int(right.ask("GET", path + "?consistency=local").headers["multiraft-index"])
@@ -154,7 +161,7 @@ def test_CopyOfAWrongLeader_DoesNotOutvoteTheRightReplica(new_cluster):
     cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
     group, path, value = store(cluster, "group")
     leader = cluster.leader()
-    right, away = cluster.followers()
+    right, away = cluster.others(leader)
     away.stop()
     # More than the leader sends ahead, so that nothing later can reach the node from the log.
     for _ in range(600):

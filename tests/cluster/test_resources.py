@@ -8,8 +8,10 @@ import socket
 import subprocess
 import threading
 
+import http_client
 import pytest
-from harness import BIN, PORTS, eventually
+from clock import SANITIZED, SLOWDOWN
+from harness import BIN, PORTS, STEADY, eventually
 
 LIMIT = 256
 
@@ -23,7 +25,7 @@ def start(tmp_path, *flags, **options):
 
 
 def request(api, method, path, body=None):
-    connection = http.client.HTTPConnection("127.0.0.1", api, timeout=10)
+    connection = http_client.connect("127.0.0.1", api, timeout=10)
     try:
         connection.request(method, path, body)
         return connection.getresponse().status
@@ -46,7 +48,7 @@ def test_IdleConnections_NeverTakeTheDescriptorsOfTheLog(tmp_path):
     idle = []
     try:
         eventually(lambda: request(api, "GET", "/readyz") == 200, "readiness")
-        writer = http.client.HTTPConnection("127.0.0.1", api, timeout=10)
+        writer = http_client.connect("127.0.0.1", api, timeout=10)
         writer.request("GET", "/1/none")
         writer.getresponse().read()
         idle = [socket.create_connection(("127.0.0.1", api)) for _ in range(LIMIT + 50)]
@@ -79,7 +81,7 @@ def test_StandardErrorThatNobodyReads_HoldsNothingUp(tmp_path):
         eventually(lambda: request(api, "GET", "/readyz") == 200, "readiness")
         assert request(api, "PUT", "/v1/groups/1/kv/key", "value") == 204
         process.terminate()
-        assert process.wait(10) == 0
+        assert process.wait(10 * SLOWDOWN) == 0
     finally:
         end(process)
         os.close(reading)
@@ -102,7 +104,7 @@ def test_PipelinesOfLargeReads_LeaveTheNodeResponsive_WithinItsMemory(tmp_path):
             assert request(api, "GET", "/1/none") in (404, 429)
         with open(f"/proc/{process.pid}/statm") as statm:
             resident = int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-        assert resident < 1 << 30
+        assert resident < 1 << 30 or SANITIZED  # Sanitizers need memory of their own.
     finally:
         for connection in sockets:
             connection.close()
@@ -117,7 +119,7 @@ def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     connections, body = [], os.urandom(8 << 20)
     try:
         for i in range(60):
-            connection = http.client.HTTPConnection("127.0.0.1", cluster[1].api_port, timeout=30)
+            connection = http_client.connect("127.0.0.1", cluster[1].api_port, timeout=30)
             connection.request("PUT", f"/v1/groups/1/kv/k{i}", body)
             connections.append(connection)
         answers = {connection.getresponse().status for connection in connections}
@@ -131,7 +133,7 @@ def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
 
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_LargestValues_BetweenSmallWrites_AreNotTakenForAnOverload(new_cluster, through):
-    cluster = new_cluster().start(3)
+    cluster = new_cluster(flags=STEADY).start(3)
     leader = eventually(lambda: cluster[1].ask("GET", "/v1/groups/1").json()["leader"], "a leader")
     node = cluster[leader if through == "leader" else leader % 3 + 1]
     refusals = []
@@ -173,7 +175,7 @@ def test_SmallMemory_RefusesWaitingWritesEarlier(new_cluster):
         eventually(lambda: 429 in list(pool.map(put, range(6))), "a write is refused")
 
 
-@pytest.mark.skipif("MULTIRAFT_SANITIZED" in os.environ, reason="sanitizers map terabytes")
+@pytest.mark.skipif(SANITIZED, reason="sanitizers map terabytes")
 def test_NoThreadCanBeStarted_IsSaid_WithTheStatusForTryingAgain(tmp_path):
     def leave_no_room_for_stacks():
         resource.setrlimit(resource.RLIMIT_STACK, (2 << 30, 2 << 30))

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 from harness import STEADY, eventually
-from test_ranges import nodes_of, put, ranges_of, wait_range
+from test_ranges import borders_of, nodes_of, put, ranges_of, wait_range
 
 MIB = 1 << 20
 
@@ -16,8 +16,14 @@ def outside_of(cluster):
 
 
 def split(node, *keys):
-    answer = node.request("POST", "/v1/ranges/split", {"keys": list(keys)}, timeout=60)
+    answer = node.ask("POST", "/v1/ranges/split", {"keys": list(keys)}, timeout=60)
     assert answer.status == 200, answer
+
+
+def wait_border(nodes, key):
+    """Only the node that was asked for a split knows of it at once."""
+    for node in nodes:
+        eventually(lambda: key in borders_of(node), f"node {node.id} knows the boundary {key}")
 
 
 @pytest.fixture(scope="module")
@@ -40,6 +46,7 @@ def test_LargestValue_AndAllHeaders_AreTheSameThroughEveryNode(four):
 
 def test_Scan_GetsPastEmptyRanges(four):
     split(four[1], *(f"q/{number:02}" for number in range(12)))
+    wait_border(four, "q/11")
     assert put(four[1], "q/11/last", b"v").status == 204
     for node in four:
         page = node.request("GET", "/v1/kv?prefix=q/&limit=1").json()
@@ -52,10 +59,11 @@ def test_RepeatedRemoval_GetsAFinalAnswer(four):
         return node.request("DELETE", "/v1/kv?prefix=x/", headers={"Idempotency-Key": "clean"})
 
     split(four[0], "x/m")
-    eventually(lambda: ranges_of(four[1])[-1]["start"] == "x/m", "the border is known")
+    wait_border(four, "x/m")
     assert remove(four[1]).status == 204
     assert [remove(node).headers["Idempotency-Replayed"] for node in four] == ["true"] * 2
     split(four[1], "x/t")
+    wait_border(four, "x/t")
     assert [remove(node).status for node in four] == [422] * 2
 
 

@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+from clock import SLOWDOWN
 from harness import eventually
 from load import Load
 from test_snapshots import arriving, caught_up
@@ -88,7 +89,7 @@ def kill_in_the_middle(node, after_bytes):
         sizes[:] = arriving(node)
         return (sizes and sum(sizes) >= after_bytes) or (node.is_ready() and installs(node))
 
-    end = time.monotonic() + 30
+    end = time.monotonic() + 30 * SLOWDOWN
     while not half_or_done():
         assert time.monotonic() < end, "a snapshot arrives"
     node.kill()
@@ -109,7 +110,7 @@ def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
 ):
     cluster = new_cluster(flags=FLAGS + [f"-engine={engine}"]).start(3)
     leader = cluster.leader()
-    lagging, other = cluster.followers()
+    lagging, other = cluster.others(leader)
     term = group_status(leader)["term"]
     values = put_large(leader, "first", 40)
     with Load([leader, other], clients=4) as load:
@@ -156,7 +157,7 @@ class KillWhileSaving(threading.Thread):
 def test_StateInMemory_KilledWhileItIsSaved_IsThereAfterwards(new_cluster):
     cluster = new_cluster(flags=FLAGS + ["-engine=memory"]).start(3)
     leader = cluster.leader()
-    victim = cluster.followers()[0]
+    victim = cluster.others(leader)[0]
     values = put_large(leader, "first", 60)
     in_the_middle = 0
     for round_number in range(3):
@@ -166,7 +167,7 @@ def test_StateInMemory_KilledWhileItIsSaved_IsThereAfterwards(new_cluster):
             if killer.killed.is_set():
                 break
             values |= put_large(leader, f"round-{round_number}-{part}", 8)
-        assert killer.killed.wait(120), "the state is saved"
+        assert killer.killed.wait(120 * SLOWDOWN), "the state is saved"
         in_the_middle += saving_state(victim)
         victim.start().wait_ready()
     print(f"killed {in_the_middle} of 3 times in the middle of a file")

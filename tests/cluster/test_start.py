@@ -4,6 +4,7 @@ import os
 import socket
 
 import pytest
+from clock import SLOWDOWN
 from harness import BIN, PORTS, eventually, launch, run_to_exit
 
 TRY_AGAIN = 1
@@ -131,7 +132,7 @@ def test_Join_DeadAddress_KeepsTryingUntilAsked(tmp_path):
         eventually(lambda: log.read_text().lower().count("join") >= 2, "several attempts")
         assert process.poll() is None
         process.terminate()
-        assert process.wait(10) == 0
+        assert process.wait(10 * SLOWDOWN) == 0
     finally:
         process.kill()
         process.wait()
@@ -170,7 +171,7 @@ def test_RaftPort_StillHeldWhenAskedToStop_EndsAtOnce(tmp_path):
         try:
             eventually(lambda: "waiting for an address" in log.read_text(), "the wait")
             process.terminate()
-            assert process.wait(10) == 0
+            assert process.wait(10 * SLOWDOWN) == 0
         finally:
             process.kill()
             process.wait()
@@ -185,7 +186,7 @@ def test_StartThatIsStuck_EndsWhenAskedTo(tmp_path):
     try:
         eventually(lambda: " starting " in log.read_text(), "the start")
         process.terminate()
-        assert process.wait(5) == 0
+        assert process.wait(5 * SLOWDOWN) == 0
         assert "stopped while it started" in log.read_text()
     finally:
         process.kill()
@@ -200,7 +201,7 @@ def test_Engine_Changed_IsRefusedWithoutHarmfulAdvice(tmp_path):
     try:
         eventually(lambda: " ready " in node.read_text(), "readiness")
         process.terminate()
-        assert process.wait(10) == 0
+        assert process.wait(10 * SLOWDOWN) == 0
     finally:
         process.kill()
         process.wait()

@@ -161,10 +161,11 @@ def test_Bank_KeepsItsTotal_UnderFaultsAndInBackups(new_cluster, tmp_path):
         merge = f"/v1/ranges/{ranges_of(member)[1]['id']}/merge"
         eventually(lambda: member.request("POST", merge).status == 200, "a merge")
         bank.wait_transfers(10)
+        kinds = ("audit", "page", "put")
+        eventually(lambda: bank.failure or all(map(bank.counts.get, kinds)), f"each of {kinds}")
         bank.close()
     finally:
         bank.stop()
-    assert all(bank.counts[kind] for kind in ("audit", "page", "put")), bank.counts
     restored = new_cluster(flags=STEADY).start(1)[1]
     ctl(restored, "backup", "restore", tmp_path / "b", "--yes")
     assert not has_transactions(restored)
@@ -204,6 +205,8 @@ def test_FrozenCoordinator_LosesItsLocks(nodes):
         return sum(node.metric("multiraft_transactions_swept_total") for node in nodes[1:])
 
     def locks_when_frozen():
+        """Nothing if no lock was swept: steps that were already sent may have released them all."""
+        before = swept()
         sent = [pool.submit(outside.request, "POST", "/v1/txn", body) for _ in range(4)]
         concurrent.futures.wait(sent, return_when=concurrent.futures.FIRST_COMPLETED)
         outside.signal(signal.SIGSTOP)
@@ -214,12 +217,11 @@ def test_FrozenCoordinator_LosesItsLocks(nodes):
         finally:
             outside.signal(signal.SIGCONT)
         concurrent.futures.wait(sent)
-        return [lock for each in shown for lock in each.get("locks", {}).get("oldest", [])]
+        locks = [lock for each in shown for lock in each.get("locks", {}).get("oldest", [])]
+        return swept() > before and locks
 
     body = puts("d", "m", "z")
     ids = [range_["id"] for range_ in ranges_of(member)]
-    before = swept()
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        locks = eventually(locks_when_frozen, "a freeze while keys are locked")
+        locks = eventually(locks_when_frozen, "the locks of a frozen coordinator are swept")
     assert {(lock["home"], lock["coordinator"]) for lock in locks} == {("d", outside.id)}
-    assert swept() > before

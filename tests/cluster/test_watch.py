@@ -1,7 +1,6 @@
 """Watches on three nodes: every change, once and in order, also across broken connections."""
 
 import base64
-import itertools
 import threading
 import uuid
 
@@ -94,7 +93,7 @@ def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(stored_cluster):
         assert node.ask("POST", "/v1/groups/1/txn", {"then": puts}).status == 200
     with Events(node, "?key=m0/0") as events:
         assert node.ask("DELETE", f"{KEYS}?prefix=m").status == 204
-        assert "lagging" in (event.kind for event in itertools.islice(events, 3))
+        assert events.take()[0].kind == "lagging"
     with Events(node, f"?key=m0/0&from_index={index_of(node)}") as events:
         put(node, "m0/0", "again")
         assert values_of(events.take()) == ["again"]
