@@ -16,11 +16,12 @@ struct Swept {
   Version version;  ///< Without its views.
   std::string deleted_key;
 
-  /// Of a deletion: its row in the history, and that of its key.
+  /// For a deletion, the combined size of its history row and its key's row.
   size_t bytes() const { return version.head.history_bytes + key_row_bytes(deleted_key); }
 };
 
-/// A deletion that a later change has replaced is left to that one, like any other version.
+/// Removes a deletion and the row of its key. If the key has been written again, the newer version
+/// still points to the deletion, which is then removed when the sweep reaches that version.
 void bury(Writer& writer, const Swept& swept) {
   const Head newest = writer.state().newest(swept.deleted_key);
   if (newest.position != swept.version.head.position) return;
@@ -31,12 +32,15 @@ void bury(Writer& writer, const Swept& swept) {
 
 int64_t revision_after_jump(int64_t revision, int64_t by_clock) {
   if (by_clock > revision) return by_clock;
-  // The clock is behind. It still makes two restorations of one backup differ.
+  // The clock is behind the store, so we jump by a fixed distance. Adding part of the clock makes
+  // two restores of the same backup start at different revisions.
   return revision + kRevisionJump + by_clock % kRevisionJump;
 }
 
 }  // namespace
 
+// Only the compacted revision changes here. From this log entry on, every replica refuses reads
+// below it, so no reader can notice how far the sweep has got.
 void run_compact(Writer& writer, const etcdserverpb::CompactionRequest& request) {
   Meta& meta = writer.meta();
   if (request.revision() <= meta.compacted) writer.state().refuse(etcd_api::kCompacted);
@@ -45,9 +49,15 @@ void run_compact(Writer& writer, const etcdserverpb::CompactionRequest& request)
   writer.answer<etcdserverpb::CompactionResponse>();
 }
 
-// A watch may begin at the compacted revision, so deletions at it stay until the next compaction.
-// That is why there are two cursors. Between them deletions do not count for the quota: a store
-// that they fill could never make the next revision, and so never be compacted again.
+// The sweep visits the changes up to the compacted revision, and removes the version that each of
+// them replaced. That is safe because a read at or after the compacted revision stops at the
+// replacing change at the latest. The sweep is a command in the log because it changes bytes_used,
+// which decides whether later puts are refused and must therefore be equal on all replicas.
+//
+// A watch may begin at the compacted revision, so deletions at that revision stay until the next
+// compaction. That is why there are two cursors, `released` and `buried`. Deletions between them do
+// not count against the quota. Otherwise a store that they fill could not create another revision,
+// and so could never be compacted again.
 void run_sweep(Writer& writer) {
   State& state = writer.state();
   Meta& meta = writer.meta();
@@ -74,6 +84,7 @@ void run_sweep(Writer& writer) {
   state.scan(history_key(meta.buried < at_compacted ? meta.buried : meta.released),
              history_key(end), take);
 
+  // Rows must not be written during a scan, so the changes were collected first.
   for (const Swept& swept : found) {
     const Version& version = swept.version;
     const bool is_new = version.head.position >= meta.released;
@@ -81,6 +92,8 @@ void run_sweep(Writer& writer) {
       writer.set_row(history_key(version.before), {}, version.before_bytes);
     }
     if (version.head.exists()) continue;
+    // An earlier sweep has already deducted this deletion from the quota. We add it back because
+    // the next step deducts it again.
     if (!is_new) meta.bytes_used += swept.bytes();
     if (version.head.position < at_compacted) {
       bury(writer, swept);
@@ -97,9 +110,14 @@ void run_configure(Writer& writer, const Settings& settings, int64_t first_revis
   Meta& meta = writer.meta();
   if (meta.revision == 0) {
     meta.revision = first_revision;
-    // Clients of the etcd that this store replaces must not take its history for empty.
+    // A client of the etcd cluster that this store replaces may resume a watch at an earlier
+    // revision. It must be told that this history is gone, rather than find no events in it.
     if (first_revision > 1) meta.compacted = first_revision;
   } else if (settings.id != meta.settings.id || settings.epoch > meta.settings.epoch) {
+    // The state was restored or taken over, so it may lack writes that clients have seen. The jump
+    // keeps their revisions from being reused, and the compaction makes watchers list again instead
+    // of resuming in a different history. The new id and epoch are stored by the same command, so a
+    // duplicate of it does not jump a second time.
     meta.revision = revision_after_jump(meta.revision, by_clock);
     meta.compacted = meta.revision;
   } else if (settings.version <= meta.settings.version) {

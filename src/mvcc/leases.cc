@@ -11,12 +11,15 @@ constexpr uint64_t kLeasesMax = 100'000;
 /// A command ends no further lease once it has changed this much.
 constexpr size_t kExpiredBytesMax = size_t{4} << 20;
 
+/// Gives the lease a new renewal number. The counter belongs to the whole store, so the number also
+/// differs from all numbers of an earlier lease with the same id.
 void start_again(Writer& writer, LeaseRow row, bool existed) {
   row.lease.renewals = ++writer.meta().renewals;
   writer.set_fixed_row(lease_key(row.lease.id), encode_lease(row), existed);
   writer.note(row.lease);
 }
 
+/// Deletes the lease and all of its keys in one revision, so no reader sees only some of them gone.
 void end_lease(Writer& writer, const LeaseRow& row) {
   const int64_t id = row.lease.id;
   writer.set_row(lease_key(id), {}, lease_key(id).size() + encode_lease(row).size());
@@ -28,6 +31,7 @@ void end_lease(Writer& writer, const LeaseRow& row) {
   });
   for (const std::string& key : keys) {
     const Head head = writer.state().newest(key);
+    // The index of attached keys disagrees with the key itself only if rows are damaged.
     if (!head.exists() || head.lease != id) writer.state().refuse(etcd_api::kDamaged);
     writer.erase(key, head);
   }
@@ -58,6 +62,8 @@ void run_revoke(Writer& writer, const etcdserverpb::LeaseRevokeRequest& request)
   writer.answer<etcdserverpb::LeaseRevokeResponse>();
 }
 
+// Every id gets exactly one entry in Applied::leases, also if its lease no longer exists, because
+// the proposer matches the entries to its keep-alive requests by position.
 void run_renew(Writer& writer, std::span<const Lease> leases) {
   for (const Lease& lease : leases) {
     const std::optional<LeaseRow> row = writer.state().lease(lease.id);
@@ -65,6 +71,9 @@ void run_renew(Writer& writer, std::span<const Lease> leases) {
   }
 }
 
+// The leader decided on this expiry before the command entered the log, and a renewal may have been
+// committed in between. The client may already have the response to that renewal, so the lease ends
+// only if its renewal number is still the one that the leader saw.
 void run_expire(Writer& writer, std::span<const Lease> leases) {
   for (const Lease& lease : leases) {
     if (writer.changed_bytes() > kExpiredBytesMax) return;

@@ -16,6 +16,8 @@ namespace {
 
 template <class Request>
 void run_call(Writer& writer, std::string_view body, void (*run)(Writer&, const Request&)) {
+  // The proposer has validated the request already, but every replica validates it again. A bad
+  // command must be refused in the same way everywhere, instead of stopping all replicas.
   Request request;
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
     return writer.state().refuse(etcd_api::kMalformed);
@@ -50,6 +52,8 @@ void run_settings(Writer& writer, std::string_view body) {
 }
 
 void dispatch(Writer& writer, const CommandView& command) {
+  // Until the first configure command there is no revision to count from. "No leader" tells the
+  // client that nothing was applied and that it may retry.
   if (writer.meta().revision == 0 && command.kind != Kind::kConfigure) {
     return writer.state().refuse(etcd_api::kNoLeader);
   }

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 #include <vector>
+#include "base/assert.h"
 
 namespace multiraft::mvcc {
 namespace {
@@ -49,11 +50,13 @@ void run_range(State& state, const RangeRequest& request, int64_t now, CountMemo
                etcdserverpb::RangeResponse& response) {
   const auto span = etcd_api::KeySpan::of(request);
   const int64_t revision = request.revision() > 0 ? request.revision() : now;
+  MR_ASSERT(revision <= now);
   const size_t limit = request.limit() > 0 ? static_cast<size_t>(request.limit())
                                            : std::numeric_limits<size_t>::max();
   const bool descends = request.sort_order() == RangeRequest::DESCEND;
   const bool is_sorted = request.sort_target() == RangeRequest::KEY && !descends;
   if (span.is_single()) counts = nullptr;
+  // The keys at a completed revision never change, so a remembered count cannot become stale.
   const std::optional<int64_t> known = counts ? counts->find(span, revision) : std::nullopt;
 
   std::vector<Match> matches;
@@ -77,6 +80,9 @@ void run_range(State& state, const RangeRequest& request, int64_t now, CountMemo
   response.set_count(known.value_or(count));
   if (counts && !known) counts->add(span, revision, count);
   if (counts && response.more()) {
+    // A client that pages through a list asks next for the keys after the last one returned, at the
+    // same revision, so we remember that count as well.
+    MR_ASSERT(!matches.empty());
     counts->add({matches.back().key + '\0', span.range_end}, revision,
                 response.count() - count_through_last);
   }

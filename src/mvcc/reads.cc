@@ -54,6 +54,8 @@ void for_each_change(State& state, int64_t first, int64_t last,
              });
 }
 
+/// Hashes the keys whose version at `revision` is compacted, and then all later changes. The sweep
+/// removes neither, so replicas agree however far each of them has swept.
 uint32_t hash_through(State& state, int64_t revision) {
   uint32_t hash = 0;
   std::string bytes;
@@ -169,6 +171,8 @@ Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request,
   const auto take = [&](const Version& version) {
     const int64_t revision = version.head.position.revision;
     const bool is_full = changes >= request.changes_max || bytes >= request.bytes_max;
+    // A page ends only between revisions. A watcher's position is a revision, so it could not
+    // resume in the middle of one.
     if (is_full && changes > 0 && revision != last) {
       history.next = revision;
       return false;
@@ -180,6 +184,8 @@ Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request,
     state.count_answer(memory_of_event(version.head.history_bytes));
     mvccpb::Event& event = history.events.emplace_back();
     describe(version, event);
+    // The sweep may already have removed the version that a change at the compacted revision
+    // replaced. We always omit it, so that the event does not depend on the sweep's progress.
     if (!request.previous || version.before.revision == 0 || revision <= state.meta.compacted) {
       return true;
     }
@@ -194,6 +200,9 @@ Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request,
     for_each_change(state, from, state.meta.revision, take);
   }
   if (state.error() == etcd_api::kAnswerTooLarge || state.error() == etcd_api::kNoAnswerMemory) {
+    // Memory ran out within the revision `last`. We drop its events and return the complete
+    // revisions before it. If there are none, a shortage on the node is worth a retry, whereas a
+    // revision that exceeds the limit of one response will never fit.
     const etcd_api::Error error = state.take_error();
     if (last == first && error == etcd_api::kNoAnswerMemory) {
       return Status(StatusCode::kOverloaded, std::string(error.text));

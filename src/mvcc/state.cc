@@ -1,6 +1,7 @@
 #include "mvcc/state.h"
 
 #include <algorithm>
+#include "base/assert.h"
 
 namespace multiraft::mvcc {
 namespace {
@@ -16,6 +17,7 @@ State::State(kv::StoreRows& rows, const AnswerMemory* memory) : rows_(rows), mem
 }
 
 void State::count_answer(size_t bytes) {
+  MR_ASSERT(memory_ != nullptr);
   answer_bytes_ += bytes;
   if (answer_bytes_ <= charged_bytes_ || !ok()) return;
   if (answer_bytes_ > memory_->answer_bytes_max) return refuse(etcd_api::kAnswerTooLarge);
@@ -77,6 +79,9 @@ std::optional<LeaseRow> State::lease(int64_t id) {
   return row.empty() ? std::nullopt : intact(decode_lease(id, row));
 }
 
+// The walk ends because decode_version() accepts only a predecessor at an earlier position. It
+// needs no row that the sweep has removed: callers read at or after the compacted revision, and the
+// predecessor of a later change is still there.
 Head State::head_at(Head head, int64_t revision) {
   for (Position at = head.position; at.revision > 0;) {
     const std::optional<Version> version = version_at(at);
@@ -91,6 +96,8 @@ uint64_t State::for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey 
   uint64_t rows = 0;
   const auto take = [&](std::string_view key, Head head) {
     ++rows;
+    // A deleted key keeps its row until its deletion is compacted, so the rows include every key
+    // that existed at a readable revision.
     if (head.position.revision > revision) head = head_at(head, revision);
     return !head.exists() || visit(key, head);
   };
@@ -110,7 +117,7 @@ uint64_t State::for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey 
 
 void State::for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit) {
   const std::string prefix = attached_key(lease, {});
-  // As unsigned numbers, -1 is the last id.
+  // Ids are sorted as unsigned numbers, so the rows of lease -1 end where the table ends.
   const auto next = static_cast<int64_t>(static_cast<uint64_t>(lease) + 1);
   scan(prefix, next == 0 ? table_end(Table::kAttached) : attached_key(next, {}),
        [&](std::string_view key, std::string_view) {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "mvcc/range.h"
 
 namespace multiraft::mvcc {
@@ -23,9 +24,10 @@ using etcdserverpb::ResponseOp;
 using etcdserverpb::TxnRequest;
 using etcdserverpb::TxnResponse;
 
-/// For the compares and deletions of one request, which every replica executes.
+/// Limits the compares and deletions of one request. Every replica executes them and counts the
+/// same rows, so all replicas refuse the same requests.
 constexpr uint64_t kRowsLookedAtMax = 20'000'000;
-/// A value that is compared counts as one row for so many bytes.
+/// Comparing a value counts as one row for each multiple of this size.
 constexpr uint64_t kComparedBytesPerRow = 256;
 
 /// Executes one request. Responses are null where this node does not answer.
@@ -98,9 +100,12 @@ bool Operations::holds(const Compare& compare) {
                                 any = true;
                                 return all = holds(compare, head);
                               }));
+  // As in etcd, a missing key compares like one whose fields are zero, but it has no value.
   return any ? all : compare.target() != Compare::VALUE && holds(compare, Head());
 }
 
+// As in etcd, all compares, including nested ones, see the state before the transaction. We
+// therefore choose every branch before the first write, and perform() replays those choices.
 void Operations::decide(const TxnRequest& txn) {
   const bool succeeds = std::all_of(txn.compare().begin(), txn.compare().end(),
                                     [&](const Compare& compare) { return holds(compare); });
@@ -122,10 +127,12 @@ void Operations::answer_with(const Head& old, mvccpb::KeyValue& out) {
 }
 
 void Operations::put(const PutRequest& request, PutResponse* response) {
+  MR_ASSERT(writer_ != nullptr);
   const Head old = state_.newest(request.key());
   if (response != nullptr && request.prev_kv() && old.exists()) {
     writer_->read_for_answer([&] { answer_with(old, *response->mutable_prev_kv()); });
   }
+  // The old value is copied because its view is valid only until the next read of a row.
   const std::string kept(request.ignore_value() ? state_.value_of(old) : "");
   writer_->put(request.key(), old, request.ignore_value() ? kept : request.value(),
                request.ignore_lease() ? old.lease : request.lease());
@@ -133,6 +140,8 @@ void Operations::put(const PutRequest& request, PutResponse* response) {
 }
 
 void Operations::delete_range(const DeleteRangeRequest& request, DeleteRangeResponse* response) {
+  MR_ASSERT(writer_ != nullptr);
+  // Rows must not be written during a scan, so the keys are collected first.
   std::vector<std::pair<std::string, Head>> found;
   size_t bytes = 0;
   const auto take = [&](std::string_view key, const Head& head) {
@@ -166,12 +175,15 @@ void Operations::perform(const RequestOp& operation, ResponseOp* response) {
   } else if (response != nullptr) {
     etcdserverpb::RangeResponse& ranged = *response->mutable_response_range();
     ranged.mutable_header()->set_revision(now());
+    // The range sees the earlier writes of this transaction. It must not use the count memo,
+    // because later operations may still change the same revision.
     const auto read = [&] { run_range(state_, operation.request_range(), now(), nullptr, ranged); };
     writer_ != nullptr ? writer_->read_for_answer(read) : read();
   }
 }
 
 void Operations::perform(const TxnRequest& txn, TxnResponse* response) {
+  MR_ASSERT(performed_ < decisions_.size());
   const bool succeeds = decisions_[performed_++];
   for (const RequestOp& operation : succeeds ? txn.success() : txn.failure()) {
     if (!state_.ok()) return;

@@ -3,16 +3,18 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/progress.h"
 
 namespace multiraft::mvcc {
 namespace {
 
-/// With kChangedKeysMax, this lets every lease end within the limits of one command.
+/// Together with kChangedKeysMax, this ensures that one command can delete all keys of a lease.
+/// Otherwise a lease could grow so large that it could never be revoked or expire.
 constexpr size_t kLeaseKeyBytesMax = size_t{64} << 20;
 /// Beyond this, watchers read the events from the history.
 constexpr size_t kEventBytesMax = size_t{16} << 20;
-/// No row is empty.
+/// The value has no meaning, but an empty value would remove the row.
 constexpr std::string_view kAttachedRow = "\1";
 
 }  // namespace
@@ -22,7 +24,12 @@ Writer::Writer(kv::StoreRows& rows, const AnswerMemory& memory, Applied& out)
 
 void Writer::read_for_answer(absl::FunctionRef<void()> read) {
   if (!state_.ok() || answer_lost_) return;
+  // Only the responding replica gets here, and its read may exceed a memory limit of this node or
+  // find a damaged row that no other replica reads. The others apply the command regardless, so
+  // this replica must change nothing here and must discard the refusal.
+  const size_t changed_bytes_before = changed_bytes_;
   read();
+  MR_ASSERT(changed_bytes_ == changed_bytes_before);
   answer_lost_ = static_cast<bool>(state_.take_error());
 }
 
@@ -33,7 +40,11 @@ void Writer::put(std::string_view key, const Head& old, std::string_view value, 
   write({.head = head, .key = key, .value = value}, old);
 }
 
-void Writer::erase(std::string_view key, const Head& old) { write({.key = key}, old); }
+void Writer::erase(std::string_view key, const Head& old) {
+  if (!state_.ok()) return;
+  MR_ASSERT(old.exists());
+  write({.key = key}, old);
+}
 
 void Writer::write(Version version, const Head& old) {
   if (changes_ == kChangedKeysMax || changed_bytes_ > kChangedBytesMax) {
@@ -41,6 +52,9 @@ void Writer::write(Version version, const Head& old) {
   }
   if (!state_.ok()) return;
   Progress::note();
+  // All changes of a request share the next revision and are numbered in order, so the history is
+  // sorted in the order in which watchers must receive it. Each version points to the one that it
+  // replaces, and reads at an old revision follow that chain.
   Head& head = version.head;
   head.position = {meta().revision + 1, changes_++};
   version.before = old.position;
@@ -63,7 +77,8 @@ void Writer::set_attached(int64_t lease, std::string_view key, bool attached) {
   const size_t bytes = row_key.size() + kAttachedRow.size();
   set_row(std::move(row_key), std::string(attached ? kAttachedRow : ""), attached ? 0 : bytes);
   std::optional<LeaseRow> row = state_.lease(lease);
-  if (!row) return;  // It is being revoked.
+  // When a lease ends, its row is removed before its keys, so there is no count left to update.
+  if (!row) return;
   row->keys = attached ? row->keys + 1 : row->keys - 1;
   row->key_bytes = attached ? row->key_bytes + key.size() : row->key_bytes - key.size();
   if (attached && (row->keys > kChangedKeysMax || row->key_bytes > kLeaseKeyBytesMax)) {
@@ -82,18 +97,23 @@ void Writer::add_event(const Version& version, const Head& old) {
       describe(*before, *event.mutable_prev_kv());
     }
   }
+  // Whether events are collected depends on this node's watchers, so a failure here must not refuse
+  // the command. Instead we drop all of its events, and the watchers read them from the history.
   if (!state_.take_error() && event_bytes_ <= kEventBytesMax) return;
   out_.interest.events = false;
   out_.events = {};
   event_bytes_ = 0;
 }
 
+// A command that changes no key does not consume a revision, as in etcd.
 void Writer::end_revision() {
   meta().revision = now();
   changes_ = 0;
 }
 
 void Writer::set_row(std::string key, std::string row, size_t old_bytes) {
+  // The sizes come from stored rows, which a damaged backup can make inconsistent. The subtraction
+  // therefore stops at zero and is not asserted.
   uint64_t& used = meta().bytes_used;
   used -= std::min<uint64_t>(used, old_bytes);
   if (!row.empty()) used += key.size() + row.size();
@@ -108,9 +128,12 @@ void Writer::set_fixed_row(std::string key, std::string row, bool existed) {
 }
 
 Status Writer::finish() {
+  // An engine error is local to this replica, so it must not become the result of the command.
   MR_RETURN_IF_ERROR(state_.status());
   out_.revision_before = before_.revision;
   if (state_.error()) {
+    // Changes are only buffered until now. Dropping them makes a refused command atomic, however
+    // far it had got, which is why the steps of a command may continue after a refusal.
     out_.answer = {state_.error()};
     out_.meta = before_;
     out_.rows.clear();
@@ -120,6 +143,11 @@ Status Writer::finish() {
     return Status::ok();
   }
   end_revision();
+  // No command or row can violate these conditions: decode_meta() and run_compact() reject a
+  // compaction beyond the revision, and a jump always moves forward.
+  MR_ASSERT(meta().revision >= before_.revision);
+  MR_ASSERT(meta().compacted >= before_.compacted);
+  MR_ASSERT(meta().compacted <= meta().revision);
   out_.meta = meta();
   if (meta() != before_) out_.rows.insert_or_assign(row_key(Table::kMeta), encode_meta(meta()));
   out_.answer.charges = state_.take_charges();

@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "etcd/store/methods.h"
 #include "etcd_api/election.pb.h"
 #include "etcd_api/lock.pb.h"
@@ -25,7 +26,8 @@ std::string key_of(const std::string& name, int64_t lease) {
   return absl::StrCat(name, lease < 0 ? "/-" : "/", absl::Hex(lease < 0 ? -bits : bits));
 }
 
-/// Puts its key, and then waits for the end of the one before it, until there is none.
+/// Puts its key, and then waits until no contender's key has a lower create revision. Each
+/// contender watches only its predecessor and its own key, so a release wakes a single waiter.
 class Contender : public UnaryHandler, private WatchSink {
  public:
   using UnaryHandler::UnaryHandler;
@@ -47,8 +49,9 @@ class Contender : public UnaryHandler, private WatchSink {
   virtual void on_won(const std::string& name, const mvccpb::KeyValue& own) = 0;
 
  private:
-  /// A key that exists keeps its place. It is put all the same, so that an earlier call which gives
-  /// up late cannot remove it any more.
+  /// If the key exists, for example because the client retries, it keeps its create revision and
+  /// thus its place in the queue. We put it anyway to change its mod revision, so that a delayed
+  /// withdraw() of the earlier call cannot delete it.
   void claim() {
     auto txn = std::make_unique<etcdserverpb::TxnRequest>();
     etcdserverpb::PutRequest& put = *txn->add_success()->mutable_request_put();
@@ -61,13 +64,19 @@ class Contender : public UnaryHandler, private WatchSink {
     if (const Error error = etcd_api::validate(*txn)) return fail(error);
     propose(mvcc::Kind::kTxn, std::move(txn), [this](const mvcc::Applied& applied) {
       if (applied.answer.error) return fail(applied.answer.error);
+      MR_ASSERT(!own_.has_value());
       own_ = applied.answer.as<etcdserverpb::TxnResponse>().responses(1).response_range().kvs(0);
+      // If the call ended while the claim was in flight, release() had no key to withdraw yet.
       has_ended() ? withdraw() : look();
     });
   }
 
-  /// This replica has applied the claim, and so has every key that was created before.
+  /// A local read is enough. This replica has applied the claim, and therefore the creation of
+  /// every earlier key. A stale state can only show a predecessor that is already gone, which
+  /// delays us, because a key that is created again gets a later revision than ours. The same read
+  /// checks that our own key has not been deleted, for example by the expiry of its lease.
   void look() {
+    MR_ASSERT(own_.has_value());
     stop_watching();
     etcdserverpb::TxnRequest txn;
     etcdserverpb::Compare& exists = *txn.add_compare();
@@ -87,11 +96,17 @@ class Contender : public UnaryHandler, private WatchSink {
   }
 
   void on_seen(const mvcc::Answer& answer) {
+    MR_ASSERT(own_.has_value());
+    MR_ASSERT(watchers_.empty());
     if (answer.error) return fail(answer.error);
     const auto& txn = answer.as<etcdserverpb::TxnResponse>();
     if (!txn.succeeded()) return fail(kSessionExpired);
     const etcdserverpb::RangeResponse& before = txn.responses(0).response_range();
+    // Clearing `own_` keeps release() from withdrawing the key, which now belongs to the client.
     if (before.kvs().empty()) return on_won(name_, *std::exchange(own_, std::nullopt));
+    // The watches start right after the revision that was read, so no deletion is missed. A
+    // deletion only leads to another look(), because the predecessor may have been a waiter that
+    // gave up.
     for (const std::string* key : {&before.kvs(0).key(), &own_->key()}) {
       WatchTerms terms;
       terms.filter = WatchFilter::of(*key, {});
@@ -109,12 +124,14 @@ class Contender : public UnaryHandler, private WatchSink {
 
   void release() override {
     stop_watching();
-    // Calls that end outside the worker end with their node.
+    // A call ends outside the worker only when the node shuts down, and then nothing can be
+    // proposed.
     if (store().is_closed() || !store().context().executor.in_executor()) return;
     withdraw();
   }
 
-  /// If this fails, the key goes with its lease.
+  /// Deletes the key unless a later call has put it again. That condition also makes it safe to
+  /// retry after an unknown outcome. If all attempts fail, the key remains until its lease ends.
   void withdraw() {
     if (!own_ || ++withdrawals_ > kWithdrawalsMax) return;
     auto txn = std::make_unique<etcdserverpb::TxnRequest>();

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "etcd/store/contest.h"
 #include "etcd/store/methods.h"
 #include "etcd_api/election.pb.h"
@@ -14,7 +15,9 @@ namespace {
 
 constexpr Error kNoLeaderKey{etcd_api::Code::kUnknown, "\"leader\" field must be provided"};
 
-/// Has no operations yet.
+/// Returns a transaction without operations that succeeds only while the campaign's key exists. It
+/// compares the create revision, so a former leader cannot affect a later campaign with the same
+/// key.
 std::unique_ptr<etcdserverpb::TxnRequest> if_still_there(const v3electionpb::LeaderKey& leader) {
   auto txn = std::make_unique<etcdserverpb::TxnRequest>();
   etcdserverpb::Compare& exists = *txn->add_compare();
@@ -56,7 +59,7 @@ std::string leader_response(Store& store, const mvccpb::KeyValue& holder, int64_
   return response.SerializeAsString();
 }
 
-/// Sends each leader that it finds, and every value that this one proclaims.
+/// Sends each leader that it finds, and every value that this leader proclaims.
 class Observer final : public UnaryHandler, private WatchSink {
  public:
   using UnaryHandler::UnaryHandler;
@@ -70,6 +73,9 @@ class Observer final : public UnaryHandler, private WatchSink {
     v3electionpb::LeaderRequest request;
     if (!parse(message, request)) return;
     name_ = request.name();
+    // The first read is linearizable, so that it cannot report a leader that had already resigned.
+    // Later reads follow an event that this replica has applied, so local reads are enough for
+    // them.
     look(host::ReadMode::kLinearizable);
   }
 
@@ -80,9 +86,13 @@ class Observer final : public UnaryHandler, private WatchSink {
   }
 
   void on_seen(const mvcc::Answer& answer) {
+    MR_ASSERT(watcher_ == nullptr);
     if (answer.error) return fail(answer.error);
     const auto& found = answer.as<etcdserverpb::RangeResponse>();
     has_holder_ = !found.kvs().empty();
+    // The watch starts right after the revision that was read, so no change is missed. A leader
+    // keeps the lowest create revision until its key is deleted, so only that key needs to be
+    // watched.
     WatchTerms terms;
     terms.start_revision = found.header().revision() + 1;
     if (has_holder_) {

@@ -1,10 +1,12 @@
 #include "etcd/store/event_page.h"
 
+#include "base/assert.h"
 #include "etcd_api/rpc.pb.h"
 
 namespace multiraft::etcd {
 
 const std::string& EventPage::field(uint32_t index, bool with_previous) {
+  MR_ASSERT(index < events_.size());
   mvccpb::Event& event = events_[index];
   const bool omits = !with_previous && event.has_prev_kv();
   std::vector<std::string>& fields = fields_[with_previous ? 1 : 0];

@@ -1,4 +1,5 @@
 #include "etcd/store/handler.h"
+#include "base/assert.h"
 
 namespace multiraft::etcd {
 namespace {
@@ -17,6 +18,7 @@ bool needs_leader(const grpc::Call& call) { return call.metadata("hasleader") ==
 Reply Reply::of(const mvcc::Answer& answer, const Signature& signature) {
   if (answer.error) return {answer.error, {}};
   if (!answer.response) return {etcd_api::kAppliedWithoutAnswer, {}};
+  MR_ASSERT(answer.header != nullptr);
   signature.sign(*answer.header);
   return {{}, answer.response->SerializeAsString(), answer.charges};
 }
@@ -61,6 +63,8 @@ bool Handler::hold(size_t bytes) {
 void Handler::propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
                       Proposals::Done done) {
   has_proposed_ = true;
+  // The callback keeps the handler alive, because `done` may have to clean up after a call that has
+  // ended. For example, a canceled lock request must delete the key that it has just written.
   store_->proposals().propose(
       [kind, request = std::move(request)](mvcc::Origin origin) {
         return mvcc::encode_request(kind, origin, *request);
@@ -71,6 +75,9 @@ void Handler::propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message
       });
 }
 
+// A linearizable permit arrives once a quorum has confirmed the leader's commit index and this
+// replica has applied it. The rows may be read later, on the pool, but they can only be newer by
+// then, so the read still includes every write that was acknowledged before the call began.
 bool Handler::admits(const host::ReadPermit& permit) {
   if (has_ended()) return false;
   if (!permit.status) fail_read(permit.status);
@@ -78,12 +85,16 @@ bool Handler::admits(const host::ReadPermit& permit) {
 }
 
 void Handler::fail_read(const Status& status) {
+  // "No leader" would be misleading if a leader is known, and wrong if the call has already
+  // proposed a write, because it promises that nothing was applied. Both cases report a timeout
+  // instead.
   const Error error = to_error(status);
   fail(error == etcd_api::kNoLeader && (store_->leader() || has_proposed_) ? etcd_api::kTimedOut
                                                                            : error);
 }
 
 void Handler::park() {
+  MR_ASSERT(!is_parked_);
   is_parked_ = true;
   call_->set_reading(false);
 }
@@ -96,7 +107,7 @@ void Handler::unpark(Error error) {
 
 void Handler::on_cut_off() {
   if (!needs_leader(*call_)) return;
-  // "No leader" would promise that nothing is applied.
+  // A proposed write may still be applied, and "no leader" would promise the opposite.
   fail(has_proposed_ ? etcd_api::kTimedOut : etcd_api::kNoLeader);
 }
 

@@ -50,6 +50,7 @@ class Compaction final : public UnaryHandler {
     const int64_t revision = request->revision();
     propose(mvcc::Kind::kCompact, std::move(request), [this, revision](mvcc::Applied& applied) {
       if (applied.answer.error) return fail(applied.answer.error);
+      // A physical compaction responds only when this replica has swept the obsolete rows.
       awaited_ = revision;
       on_swept();
     });
@@ -93,6 +94,8 @@ void serve_txn(Handler& handler, std::string_view message) {
   auto request = parse_valid<etcdserverpb::TxnRequest>(handler, message);
   if (!request) return;
   if (etcd_api::writes(*request)) return write(handler, mvcc::Kind::kTxn, std::move(request));
+  // Neither branch writes, so the transaction needs no log entry. Its compares and ranges all read
+  // the same state, which makes it atomic.
   const host::ReadMode mode = mode_of(handler.store(), *request);
   handler.answer(mode, RowReader::Effort::kSmall,
                  [request = std::move(request), memory = handler.store().answer_memory()](

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/revision_floor.h"
 
@@ -10,7 +11,7 @@ namespace multiraft::etcd {
 namespace {
 
 constexpr env::MonotonicTime kAtOnce{INT64_MIN};
-/// A compaction by age keeps up to this share of the period more than it must.
+/// A compaction by age keeps history for up to one sampling interval longer than configured.
 constexpr int64_t kSamplesPerPeriod = 10;
 constexpr int64_t kTimerNsMax = 24 * 3600 * env::kSecond;
 
@@ -27,6 +28,7 @@ void LeaderTasks::look() {
   take_sample();
   if (!status_.leads) return;
   configure();
+  // A state that was restored or taken over must jump first. Until then, nothing else is proposed.
   if (!status_.is_current()) return;
   expire();
   compact();
@@ -44,9 +46,14 @@ bool LeaderTasks::may_begin(const TaskState& task, env::MonotonicTime due) {
 }
 
 void LeaderTasks::propose(TaskState& task, Proposals::Encode encode) {
+  MR_ASSERT(status_.leads);
+  MR_ASSERT(!task.is_running);
+  // This replica may have been deposed without knowing it. The command is valid only in the
+  // current term, so it has no effect if it reaches the log through a later leader.
   task.is_running = true;
   proposals_.propose(std::move(encode), Proposals::Terms::kThisOne,
                      [this, &task, before = status_.meta](const mvcc::Applied& applied) {
+                       MR_ASSERT(task.is_running);
                        task.is_running = false;
                        if (applied.answer.error || applied.meta == before) {
                          task.not_before = context_.now() + context_.node.election_ns / 4;
@@ -54,11 +61,14 @@ void LeaderTasks::propose(TaskState& task, Proposals::Encode encode) {
                        if (&task == &expiring_) {
                          context_.counters.leases_expired.add(applied.leases.size());
                        }
-                       // Not at once: later commands of the same commit may be unknown yet.
+                       // This callback runs while the store is still handling a commit, which may
+                       // end with a reload of the state. So the next step waits for the timer.
                        timer_.run_by(context_.now());
                      });
 }
 
+// The decision depends only on the registry's record and the replicated state, so after a crash or
+// a leader change the next leader reaches the same decision. A duplicate command has no effect.
 void LeaderTasks::configure() {
   const registry::StoreRecord& record = status_.record;
   if (status_.is_current() && status_.meta.settings.version >= record.version) return;
@@ -74,6 +84,9 @@ void LeaderTasks::configure() {
   });
 }
 
+// A new leader may not have applied the latest renewals yet, and more may be in flight. Proposing
+// is safe anyway: the command carries the renewal number that this table knows, and the state
+// machine skips every lease whose number has changed.
 void LeaderTasks::expire() {
   const std::optional<env::MonotonicTime> next = status_.leases.next_deadline();
   if (!next || !may_begin(expiring_, *next)) return;
@@ -82,7 +95,10 @@ void LeaderTasks::expire() {
                          mvcc::Origin origin) { return mvcc::encode_expire(origin, due); });
 }
 
-/// Followers take samples too, so that a new leader need not begin again.
+// A sample is dated at the end of its interval, which is never before the store reached its
+// revision. Compacting at that revision one period later therefore removes only versions that were
+// replaced at least a period ago. Followers take samples too, so that a leader change does not
+// postpone the compaction.
 void LeaderTasks::take_sample() {
   const int64_t period_ns = status_.record.settings.compact_after_s * env::kSecond;
   const mvcc::Meta& meta = status_.meta;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "etcd/store/methods.h"
 #include "etcd_api/validation.h"
 #include "mvcc/reads.h"
@@ -22,6 +23,7 @@ class KeepAliveStream final : public Handler {
       if (!hold(kPlaceBytes)) return;
       ++places_;
     }
+    MR_ASSERT(waiting_ < places_);
     if (++waiting_ == kWaitingMax) call().set_reading(false);
     store().renewals().renew(
         request.id(), [self = shared<KeepAliveStream>(), id = request.id()](
@@ -37,6 +39,7 @@ class KeepAliveStream final : public Handler {
   static constexpr size_t kPlaceBytes = 128;
 
   void on_renewed(int64_t id, Error error, int64_t ttl_s) {
+    MR_ASSERT(waiting_ > 0);
     if (has_ended()) return;
     // Go's client opens a new stream after any error.
     if (error) return fail(error);
@@ -64,6 +67,7 @@ void grant(Handler& handler, std::unique_ptr<etcdserverpb::LeaseGrantRequest> re
     context.counters.calls_refused.add();
     return handler.fail(etcd_api::kTooManyLeases);
   }
+  // The id is chosen before the proposal, because applying a command must be deterministic.
   while (request->id() == 0) request->set_id(static_cast<int64_t>(context.env.random_u64() >> 1));
   handler.propose(mvcc::Kind::kLeaseGrant, std::move(request), std::move(done));
 }
@@ -87,6 +91,8 @@ void serve_time_to_live(Handler& handler, std::string_view message) {
       [&handler, id = request.id()](const mvcc::Answer& answer) {
         Store& store = handler.store();
         if (!answer.error) {
+          // The linearizable read has shown whether the lease exists. The remaining time is not
+          // replicated, so it comes from this replica's own deadline.
           auto& response = answer.as<etcdserverpb::LeaseTimeToLiveResponse>();
           const auto left = store.status().leases.seconds_left(id, store.context().now());
           if (left) response.set_ttl(std::min(response.ttl(), *left));

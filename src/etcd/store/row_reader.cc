@@ -1,5 +1,6 @@
 #include "etcd/store/row_reader.h"
 
+#include "base/assert.h"
 #include "service/cold_reads.h"
 
 namespace multiraft::etcd {
@@ -16,15 +17,20 @@ void RowReader::start_next(Effort effort) {
     Job job = std::move(queue.waiting.front());
     queue.waiting.pop_front();
     if (!job.is_wanted()) continue;
+    MR_ASSERT(reader_ != nullptr);
     ++queue.running;
-    // `done` holds objects of the worker, so it stays there, and only its number travels.
+    // `done` holds objects that must be destroyed on the worker, so it stays in `running_`, and the
+    // pool gets only its number.
     const uint64_t number = next_number_++;
     running_.emplace(number, std::move(job.done));
     Task read = [reader = reader_, work = std::move(job.run)]() mutable { work(*reader); };
     auto finish = env::posted_to(context_.executor,
                                  if_alive(lifetime_, [this, effort, number](const Status& status) {
+                                   MR_ASSERT(queue_of(effort).running > 0);
                                    --queue_of(effort).running;
-                                   running_.extract(number).mapped()(status);
+                                   auto done = running_.extract(number);
+                                   MR_ASSERT(!done.empty());
+                                   done.mapped()(status);
                                    start_next(effort);
                                  }));
     if (effort != Effort::kWhole) {

@@ -56,7 +56,8 @@ class SnapshotStream final : public UnaryHandler {
       return fail(etcd_api::kTooManyRequests);
     }
     places_ = {store().snapshots(), context.shared_state->snapshots};
-    // A store that has lost its majority can still be saved.
+    // Without a leader we read the local state, so that a store that has lost its majority can
+    // still be backed up. Such a snapshot may lack the latest writes.
     context.host.read(store().group(),
                       store().leader() ? host::ReadMode::kLinearizable : host::ReadMode::kLocal,
                       [self = shared<SnapshotStream>()](const host::ReadPermit& permit) {

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "etcd/store/handler.h"
 #include "etcd/store/methods.h"
@@ -43,6 +44,7 @@ void Store::for_each_handler(Visit visit) {
 void Store::close() {
   if (is_closed()) return;
   lifetime_.end();
+  // These parts close first, so that none of their callbacks runs while the calls are being ended.
   proposals_.close();
   renewals_.close();
   rows_.close();
@@ -50,12 +52,14 @@ void Store::close() {
     handler.fail(etcd_api::kStopped);
     handler.on_end();
   });
+  MR_ASSERT(handlers_.empty());
   watchers_.close();
   leader_tasks_.close();
   for (Timer* timer : {&load_timer_, &contact_timer_, &parking_timer_}) timer->stop();
   count_leases(0);
   count_down(context_.counters.stores);
   MutexLock lock(context_.shared_state->mutex);
+  // A newer replica of the same group may already have registered its own gauges.
   const auto own = context_.shared_state->gauges.find(group_);
   if (own != context_.shared_state->gauges.end() && own->second == gauges_) {
     context_.shared_state->gauges.erase(own);
@@ -76,6 +80,8 @@ std::shared_ptr<grpc::CallHandler> Store::start(std::shared_ptr<grpc::Call> call
   }
   std::shared_ptr<Handler> handler = start_method(shared_from_this(), std::move(call));
   if (handler && !status_.is_current()) {
+    // The state is not loaded yet, or it may lack acknowledged writes and has not jumped yet. The
+    // call has proposed nothing, so "no leader" is a correct error if the wait times out.
     handler->park();
     has_parked_ = true;
     parking_timer_.run_by(context_.now() + context_.node.request_timeout_ns);
@@ -97,6 +103,8 @@ void Store::fill(etcdserverpb::ResponseHeader& header) const {
 // -- The leader.
 
 void Store::on_leadership(ReplicaId leader, Term term) {
+  // Clients could not renew their leases while there was no leader. The deadlines are extended
+  // before the leader's tasks run below, so that a new leader does not expire those leases at once.
   if (leader && (leader != leader_ || term != term_)) status_.leases.give_grace(context_.now());
   leader_ = leader;
   term_ = term;
@@ -115,7 +123,7 @@ void Store::look_at_contact() {
     is_cut_off_ = false;
     contact_timer_.stop();
   } else if (!is_cut_off_) {
-    // An ordinary election takes less, and then no client notices it.
+    // An ordinary election finishes within this time, so it does not end any call.
     contact_timer_.run_by(context_.now() + 2 * context_.node.election_ns);
   }
 }
@@ -135,11 +143,15 @@ void Store::set_record(const registry::StoreRecord& record) {
 
 void Store::on_replaced() {
   MR_COVERAGE("store: state replaced by a snapshot");
+  // Commands that were applied before the snapshot have a known result, so they complete first.
   on_applied();
   proposals_.on_replaced();
   load();
 }
 
+// The read may run on the pool while the worker applies further commands. It sees a state at least
+// as new as the one at this call, and every later command passes through on_applied(). So what
+// on_applied() records in the meantime takes precedence over what the read returns.
 void Store::load() {
   status_.is_loaded = false;
   status_.leases.begin_load();
@@ -159,7 +171,12 @@ void Store::load() {
 }
 
 void Store::on_loaded(Result<Loaded> loaded) {
+  // If a command that is still queued has made the revision jump, on_applied() starts another load,
+  // which supersedes this one.
+  const uint64_t this_load = loads_;
   on_applied();
+  if (loads_ != this_load) return;
+  MR_ASSERT(!status_.is_loaded);
   if (!loaded) {
     const bool is_damaged = loaded.status().code() == StatusCode::kCorruption;
     if (is_damaged) {
@@ -172,6 +189,7 @@ void Store::on_loaded(Result<Loaded> loaded) {
   if (!has_applied_since_load_) status_.meta = loaded->meta;
   status_.leases.finish_load(loaded->leases, context_.now());
   status_.is_loaded = true;
+  // A snapshot brings no events, so watchers read the revisions that they missed from the history.
   watchers_.skip_to(status_.meta.revision);
   after_change();
 }
@@ -196,14 +214,20 @@ void Store::on_applied() {
         applied.kind == mvcc::Kind::kConfigure && applied.meta.revision != applied.revision_before;
     for (const mvcc::Lease& lease : applied.leases) status_.leases.note(lease, now);
   }
+  // The status is updated before any callback runs, so that a response is never ahead of the
+  // revision or the lease deadlines that this replica reports.
   status_.meta = commit.back().meta;
   has_applied_since_load_ = true;
   tell_watchers(commit);
   for (mvcc::Applied& applied : commit) proposals_.on_applied(applied);
-  // The rows of a backup, with its leases, can be read only from now on.
+  // The rows of a restored backup become readable only with the configure command that makes the
+  // revision jump. No command has reported the leases among them, so we load them from the state.
   has_jumped ? load() : after_change();
 }
 
+// The events of a commit may be delivered directly only if they continue the watchers' revision
+// without a gap. There is a gap after a snapshot, after a jump, and if a command ran without
+// collecting its events. The watchers then read the history, or learn that it is compacted.
 void Store::tell_watchers(std::span<mvcc::Applied> commit) {
   int64_t revision = watchers_.revision();
   bool has_previous = true;

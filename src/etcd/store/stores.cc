@@ -4,6 +4,7 @@
 #include <atomic>
 #include <utility>
 
+#include "base/assert.h"
 #include "etcd/store/context.h"
 #include "etcd/store/worker_stores.h"
 #include "mvcc/machine.h"
@@ -25,6 +26,8 @@ class NodeStores final : public Stores, private mvcc::Machine {
   kv::StoreMachine& machine() override { return *this; }
 
   void start(StoresNode node) override {
+    MR_ASSERT(!is_started_);
+    MR_ASSERT(node.host != nullptr);
     node_ = std::move(node);
     for (uint32_t i = 0; i < node_.host->workers(); ++i) {
       workers_.push_back(std::make_unique<Worker>(*this, i));
@@ -127,6 +130,7 @@ class NodeStores final : public Stores, private mvcc::Machine {
 
   void replaced(GroupId group) override {
     if (WorkerStores* const stores = stores_of(group)) {
+      // The engine calls this on the thread that installs the snapshot, not on the worker.
       worker_of(group).context.executor.post([stores, group] { stores->on_replaced(group); });
     }
   }

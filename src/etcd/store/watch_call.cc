@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/assert.h"
 #include "etcd/store/methods.h"
 #include "etcd_api/validation.h"
 
@@ -45,6 +46,8 @@ class WatchStream final : public Handler, private WatchSink {
     if (request.has_create_request()) return begin(terms_of(request.create_request()));
     if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id());
     if (!request.has_progress_request()) return;
+    // A progress response promises that every watcher of the stream has received all events up to
+    // its revision, so it is deferred while any of them is behind.
     owes_progress_ = true;
     if (!is_behind()) on_caught_up();
   }
@@ -69,8 +72,10 @@ class WatchStream final : public Handler, private WatchSink {
   }
   void send(const WatchResponse& response) { call().send(response.SerializeAsString()); }
 
-  /// A follower hears of a commit some milliseconds after the writer has. It catches up first, or a
-  /// watcher "from now on" would often get that write. If it cannot, it is as stale as etcd may be.
+  /// A watch without a start revision should not report writes that were already acknowledged. A
+  /// follower may not have applied them yet, so it first waits for a linearizable read. If that
+  /// fails, the watch starts at the local revision, as it does in etcd. The stream is not read
+  /// meanwhile, so that its requests are handled in order.
   void begin(WatchTerms terms) {
     if (terms.start_revision != 0 || store().status().leads || !store().leader()) {
       return create(std::move(terms));
@@ -97,6 +102,9 @@ class WatchStream final : public Handler, private WatchSink {
     }
     WatcherPtr watcher = store().watchers().add(*this, std::move(terms));
     if (!watcher) return refuse("etcdserver: too many watchers: cancel some, or use another node");
+    // add() delivers nothing before it returns, so this response precedes the watcher's first
+    // event.
+    MR_ASSERT(!watchers_.contains(watcher->terms.id));
     WatchResponse response = response_for(watcher->terms.id);
     response.set_created(true);
     send(response);
@@ -123,8 +131,9 @@ class WatchStream final : public Handler, private WatchSink {
     if (!is_behind()) on_caught_up();
   }
 
-  /// A client resumes all its watchers after the revision of a progress answer. For one that starts
-  /// later, that would be a step back.
+  /// After a reconnect, a client resumes all of its watchers after the revision of the last
+  /// progress response. A watcher that starts at a later revision would then get events it did not
+  /// ask for.
   bool has_future_watcher() {
     const int64_t revision = store().watchers().revision();
     if (start_revision_max_ <= revision) return false;
@@ -139,7 +148,8 @@ class WatchStream final : public Handler, private WatchSink {
 
   bool has_window() const override { return call().has_window(); }
 
-  /// Fragments follow each other at once, since clients join them whatever their id.
+  /// All fragments of a response are sent together, even if the window closes, because clients join
+  /// consecutive fragments without looking at their watch id.
   void on_events(Watcher& watcher, EventPage& page, std::span<const uint32_t> events) override {
     const WatchTerms& terms = watcher.terms;
     store().context().counters.events_sent.add(events.size());
@@ -168,6 +178,7 @@ class WatchStream final : public Handler, private WatchSink {
   void on_failure(Error error) override { fail(error); }
   void on_quiet(Watcher& watcher) override { send(response_for(watcher.terms.id)); }
   void on_caught_up() override {
+    MR_ASSERT(!is_behind());
     if (std::exchange(owes_progress_, false) && !has_future_watcher()) {
       send(response_for(kNoWatcher));
     }

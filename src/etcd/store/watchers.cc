@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "etcd_api/validation.h"
 
@@ -13,11 +14,12 @@ namespace {
 constexpr size_t kAnswerBytesTarget = size_t{1} << 20;
 /// Watchers that share one read of the history.
 constexpr size_t kReadersMax = 128;
-/// Events times their watchers. A commit with more is delivered from the history, in many turns.
+/// Limits the pairs of an event and its watcher in one commit. A commit with more is delivered from
+/// the history, which spreads the work over many turns of the worker.
 constexpr size_t kMatchesMax = 200'000;
 constexpr int64_t kReadAgainNs = 100 * env::kMillisecond;
 
-/// With its nodes in the index, in the queue and in the table of its stream.
+/// Estimates a watcher's memory, including its entries in the index, the queue and its stream.
 size_t memory_of(const WatchTerms& terms) {
   return 512 + terms.filter.start.size() + terms.filter.end.size();
 }
@@ -87,10 +89,17 @@ void Watchers::remove(const WatcherPtr& watcher) {
   if (watcher->sink_ == nullptr) return;
   set_behind(*watcher, false);
   watcher->sink_ = nullptr;
+  MR_ASSERT(count_ > 0);
   --count_;
   count_down(context_.counters.watchers);
-  if (watcher->terms.previous) --wanting_previous_;
-  if (watcher->terms.notifications) --wanting_notifications_;
+  if (watcher->terms.previous) {
+    MR_ASSERT(wanting_previous_ > 0);
+    --wanting_previous_;
+  }
+  if (watcher->terms.notifications) {
+    MR_ASSERT(wanting_notifications_ > 0);
+    --wanting_notifications_;
+  }
   allowance_.give_back(memory_of(watcher->terms));
   index_.erase(watcher->terms.filter.span(), watcher->serial_);
 }
@@ -104,6 +113,10 @@ void Watchers::close() {
 // -- Watchers that are up to date.
 
 void Watchers::advance(int64_t revision, EventPage& page, bool has_previous) {
+  MR_ASSERT(revision >= revision_);
+  // Matching comes before any delivery, because a sink may add or remove watchers, which is not
+  // allowed during a search of the index. Watchers that are behind are left out: they must receive
+  // their older events first, and will find these in the history.
   std::vector<WatcherPtr> matched;
   size_t matches = 0;
   for (uint32_t i = 0; i < page.size() && matches <= kMatchesMax; ++i) {
@@ -123,7 +136,8 @@ void Watchers::advance(int64_t revision, EventPage& page, bool has_previous) {
   for (const WatcherPtr& watcher : matched) {
     if (watcher->sink_ == nullptr) continue;
     if (watcher->terms.previous && !has_previous) {
-      // It was added after the commands had run.
+      // The watcher was added after the commands had run, so their events lack the previous
+      // versions that it wants. The history has them.
       fall_behind(watcher, page.revision(std::exchange(watcher->matches_, {}).front()));
     } else {
       deliver(watcher, page, revision);
@@ -137,12 +151,19 @@ void Watchers::skip_to(int64_t revision) {
   revision_ = revision;
   index_.for_each([&](const WatcherPtr& watcher) {
     if (watcher->is_behind_ || watcher->next_ > revision) return;
+    // A watcher that is up to date has everything before `first_missed`, even if its `next_` is
+    // older because no event matched. Resuming at that older revision could run into a compaction
+    // although the watcher has missed nothing.
     fall_behind(watcher, std::max(watcher->next_, first_missed));
   });
 }
 
-/// Sends the watcher's matches, which are all that it wants up to `through`, as far as it can.
+// Sends the watcher's matches, which are all the events that it wants up to `through`. Each
+// response holds whole revisions. So when the client's window closes, the watcher can resume at the
+// revision of the first unsent event without repeating or skipping anything.
 void Watchers::deliver(const WatcherPtr& watcher, EventPage& page, int64_t through) {
+  MR_ASSERT(watcher->sink_ != nullptr);
+  MR_ASSERT(through <= revision_);
   const std::vector<uint32_t> matches = std::exchange(watcher->matches_, {});
   for (std::span<const uint32_t> rest = matches; !rest.empty();) {
     if (!watcher->sink_->has_window()) {
@@ -150,12 +171,16 @@ void Watchers::deliver(const WatcherPtr& watcher, EventPage& page, int64_t throu
       return fall_behind(watcher, page.revision(rest.front()));
     }
     const size_t length = answer_length(page, rest, watcher->terms.previous);
+    MR_ASSERT(length > 0);
     watcher->is_quiet_ = false;
     watcher->sink_->on_events(*watcher, page, rest.first(length));
     if (watcher->sink_ == nullptr) return;
     rest = rest.subspan(length);
   }
   if (through < revision_) return fall_behind(watcher, through + 1);
+  // The watcher has everything up to the current revision. Commits are handled on this thread too,
+  // so none can fall between its last page of the history and its first direct delivery.
+  MR_ASSERT(through >= watcher->next_);
   watcher->next_ = through + 1;
   if (!watcher->is_behind_) return;
   set_behind(*watcher, false);
@@ -170,12 +195,15 @@ void Watchers::set_behind(Watcher& watcher, bool is_behind) {
     ++watcher.sink_->behind_;
     context_.counters.watchers_behind.add();
   } else {
+    MR_ASSERT(watcher.sink_->behind_ > 0);
     --watcher.sink_->behind_;
     count_down(context_.counters.watchers_behind);
   }
 }
 
 void Watchers::fall_behind(const WatcherPtr& watcher, int64_t next) {
+  MR_ASSERT(watcher->sink_ != nullptr);
+  MR_ASSERT_MSG(next >= watcher->next_, "the watcher would receive events twice");
   watcher->next_ = next;
   set_behind(*watcher, true);
   enqueue(watcher);
@@ -183,6 +211,9 @@ void Watchers::fall_behind(const WatcherPtr& watcher, int64_t next) {
 
 void Watchers::enqueue(const WatcherPtr& watcher) {
   if (watcher->sink_ == nullptr) return;
+  // A watcher that is behind waits in exactly one place: the queue, its sink's stalled list, or the
+  // running read. So no two reads can deliver the same events to it.
+  MR_ASSERT(watcher->is_behind_);
   if (!watcher->sink_->has_window()) return watcher->sink_->stalled_.push_back(watcher);
   // Watchers that were removed must not pile up while the disk is slow.
   if (queue_.size() > 2 * count_ + kReadersMax) {
@@ -196,7 +227,8 @@ void Watchers::resume(WatchSink& sink) {
   for (const WatcherPtr& watcher : std::exchange(sink.stalled_, {})) enqueue(watcher);
 }
 
-/// The first of the queue, and those after it that the same page of the history may serve.
+// Chooses the first watcher in the queue, and those that may be served by the same page of the
+// history. The page starts at the first watcher's position, so no other may be before that.
 std::vector<WatcherPtr> Watchers::choose_readers() {
   const auto reach = static_cast<int64_t>(mvcc::HistoryRequest().changes_max);
   std::vector<WatcherPtr> readers;
@@ -222,6 +254,7 @@ std::vector<WatcherPtr> Watchers::choose_readers() {
 }
 
 void Watchers::read_history() {
+  MR_ASSERT(!is_reading_);
   std::vector<WatcherPtr> readers = choose_readers();
   if (readers.empty()) return;
   mvcc::HistoryRequest request;
@@ -247,6 +280,7 @@ void Watchers::read_history() {
 }
 
 void Watchers::on_history(const std::vector<WatcherPtr>& readers, Result<mvcc::History> history) {
+  MR_ASSERT(is_reading_);
   EventPage page(history ? std::move(history->events) : std::vector<mvccpb::Event>());
   for (const WatcherPtr& watcher : readers) {
     WatchSink* const sink = watcher->sink_;
@@ -267,13 +301,20 @@ void Watchers::on_history(const std::vector<WatcherPtr>& readers, Result<mvcc::H
 }
 
 void Watchers::catch_up(const WatcherPtr& watcher, EventPage& page, const mvcc::History& history) {
+  MR_ASSERT(watcher->is_behind_);
+  MR_ASSERT(watcher->matches_.empty());
+  // The compacted revision was read from the same state as the events, so a concurrent sweep cannot
+  // have left an unnoticed gap in the page.
   if (watcher->next_ < history.meta.compacted) {
     WatchSink& sink = *watcher->sink_;
     remove(watcher);
     return sink.on_compacted(*watcher, history.meta.compacted);
   }
-  // After a snapshot the rows are ahead of revision_ for a moment.
+  // The rows can be ahead of revision_, for example just after a snapshot. We hold those events
+  // back, because a watcher must not get ahead of the revision that its response headers report.
   const int64_t through = std::min(history.next - 1, revision_);
+  // The page is of no use to this watcher if it ends too early, or if it was not read because
+  // another watcher's position is compacted. The watcher then waits for the next read.
   if (history.compacted || through < watcher->next_) return enqueue(watcher);
   for (uint32_t i = 0; i < page.size(); ++i) {
     if (page.revision(i) >= watcher->next_ && page.revision(i) <= through &&
@@ -284,7 +325,9 @@ void Watchers::catch_up(const WatcherPtr& watcher, EventPage& page, const mvcc::
   deliver(watcher, page, through);
 }
 
-/// A revision cannot be divided. Clients know how to recover from a compaction: they list again.
+// The events of one revision exceed the limit of a response, and a revision cannot be split. If the
+// page was shared, other watchers' events may be the cause, so the watcher first tries alone. After
+// that we report a compaction, because clients know how to recover from one: they list again.
 void Watchers::meet_too_large(const WatcherPtr& watcher, int64_t revision, bool was_alone) {
   if (!was_alone) {
     watcher->reads_alone_ = true;
@@ -309,6 +352,8 @@ void Watchers::notify_quiet() {
   std::vector<WatcherPtr> quiet;
   index_.for_each([&](const WatcherPtr& watcher) {
     if (!watcher->terms.notifications || !std::exchange(watcher->is_quiet_, true)) return;
+    // A client resumes after the revision of a notification. That would skip events if the watcher
+    // is behind, and would move it back if it starts at a future revision.
     if (!watcher->is_behind_ && watcher->terms.start_revision <= revision_) {
       quiet.push_back(watcher);
     }

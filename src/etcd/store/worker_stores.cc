@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "kv/reader_of.h"
 
 namespace multiraft::etcd {
@@ -23,8 +24,9 @@ Store* WorkerStores::find(GroupId group) {
   return slot == slots_.end() ? nullptr : slot->second.store.get();
 }
 
-/// Null unless this very replica belongs to a store that serves. Otherwise the record may be that
-/// of an earlier or later group with the same number, or the replica is about to be replaced.
+// Returns null unless the registry lists this exact replica as a member of a store that may serve.
+// Otherwise the record could belong to an earlier or later group with the same number, or the
+// replica could be about to be replaced by a takeover.
 const registry::StoreRecord* WorkerStores::record_for(const registry::RegistryView& view,
                                                       GroupId group, ReplicaId replica) const {
   const registry::StoreRecord* const record = view.store(group);
@@ -62,6 +64,8 @@ void WorkerStores::follow_registry() {
 }
 
 void WorkerStores::open(GroupId group, Slot& slot) {
+  MR_ASSERT(slot.store == nullptr);
+  // Only one attempt runs at a time. If one is under way, it is retried should it fail.
   slot.has_news = slot.attempt != 0;
   if (slot.has_news) return;
   slot.attempt = ++attempts_;
@@ -80,6 +84,7 @@ void WorkerStores::finish_opening(GroupId group, uint64_t attempt, ReplicaId rep
   const auto found = slots_.find(group);
   if (found == slots_.end() || found->second.attempt != attempt) return;
   Slot& slot = found->second;
+  MR_ASSERT(slot.store == nullptr);
   slot.attempt = 0;
   const auto view = context_.node.registry();
   const registry::StoreRecord* const record = record_for(*view, group, replica);
@@ -87,7 +92,10 @@ void WorkerStores::finish_opening(GroupId group, uint64_t attempt, ReplicaId rep
     if (slot.has_news) open(group, slot);
     return;
   }
-  // Drawn only now, so that a node without stores takes no random number.
+  MR_ASSERT(permit.state_machine != nullptr);
+  // The asker is new with every start, so a command that is replayed from the log cannot complete a
+  // proposal of this process. It is drawn only now, so that a node without stores consumes no
+  // random number.
   while (context_.asker == 0) context_.asker = context_.env.random_u64();
   slot.store = std::make_shared<Store>(context_, group, replica, *record,
                                        kv::reader_of(*permit.state_machine));
@@ -103,7 +111,8 @@ void WorkerStores::close(Store& store) {
   if (context_.options.on_service) context_.options.on_service(store.group(), nullptr);
 }
 
-/// For what no event reports: a disk that hangs, and a replica that was created and hears nothing.
+// Polls for two things that no event reports: a stalled disk, and a new replica that has not heard
+// from a leader yet.
 void WorkerStores::look() {
   is_stalled_ = context_.host.disk_stalled_ns() || context_.host.engine_stalled_ns();
   for (auto& [group, slot] : slots_) {
@@ -136,7 +145,8 @@ void WorkerStores::on_closed(GroupId group) {
   if (found == slots_.end()) return;
   Slot slot = std::exchange(found->second, {});
   if (!slot.store) return;
-  // The host is destroying the replica, so what calls it has to wait.
+  // The host is destroying the replica and must not be called now, so the store closes in a later
+  // task.
   closing_.push_back(std::move(slot.store));
   context_.executor.post(if_alive(lifetime_, [this] {
     for (const std::shared_ptr<Store>& store : std::exchange(closing_, {})) close(*store);
