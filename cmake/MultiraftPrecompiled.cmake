@@ -22,7 +22,8 @@ if(MULTIRAFT_TESTS)
   # A test's own code runs once; not optimising it saves a third of the time to compile. The
   # modules that it tests are optimised.
   add_library(mr_test_flags INTERFACE)
-  target_compile_options(mr_test_flags INTERFACE -O0 -U_FORTIFY_SOURCE)
+  target_compile_options(mr_test_flags INTERFACE -O0 -U_FORTIFY_SOURCE
+                         $<$<BOOL:${MULTIRAFT_FUZZ}>:-fno-sanitize=fuzzer-no-link>)
   target_link_libraries(mr_test_flags INTERFACE mr_no_debug_info GTest::gtest GTest::gmock)
   mr_precompiled(mr_test_headers ${MR_COMMON_HEADERS} <gmock/gmock.h> <gtest/gtest.h>)
   target_link_libraries(mr_test_headers PRIVATE mr_test_flags)

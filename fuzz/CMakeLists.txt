@@ -1,25 +1,16 @@
 # mr_fuzz(NAME SOURCE DEPS...): one fuzz target, fuzz/FOLDER/SOURCE; its corpus is
-# fuzz/FOLDER/corpus/PART for NAME = FOLDER_PART. With the preset `asan` (clang) it becomes the
-# libFuzzer program fuzz_NAME. With every other one it becomes part of fuzz_replay, which ctest runs
-# over all corpora.
+# fuzz/FOLDER/corpus/PART for NAME = FOLDER_PART. All targets go into the library mr_fuzz_targets.
+# fuzz_replay runs them over their corpora, and the preset `asan` also links them into `fuzzer`.
 function(mr_fuzz name source)
   get_filename_component(folder ${CMAKE_CURRENT_SOURCE_DIR} NAME)
   string(REGEX REPLACE "^${folder}_" "" part ${name})
-  if(MULTIRAFT_FUZZ)
-    add_executable(fuzz_${name} ${source})
-    target_precompile_headers(fuzz_${name} REUSE_FROM mr_common_headers)
-    target_link_libraries(fuzz_${name} PRIVATE mr_fuzz_support ${ARGN} mr_flags)
-    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-    add_dependencies(fuzzers fuzz_${name})
-    return()
-  endif()
-  target_link_libraries(fuzz_replay PRIVATE ${ARGN})
+  target_link_libraries(mr_fuzz_targets PRIVATE ${ARGN})
   set_property(GLOBAL APPEND_STRING PROPERTY MR_FUZZ_TARGETS
-               "FUZZ_TARGET(mr_fuzz_${name}, \"${folder}/corpus/${part}\")\n")
+               "FUZZ_TARGET(${name}, \"${folder}/corpus/${part}\")\n")
   mr_unite_fuzzer(${name} ${source} ${ARGN})
 endfunction()
 
-# Adds a target to fuzz_replay. Targets use the same names, so in their common unit each is enclosed
+# Adds a target to the library. Targets use the same names, so in their common unit each is enclosed
 # in a namespace, and its headers are included before that. This does not work for a source that
 # opens the namespace `multiraft`, which is compiled alone.
 function(mr_unite_fuzzer name source)
@@ -30,7 +21,7 @@ function(mr_unite_fuzzer name source)
     target_precompile_headers(fuzz_${name} REUSE_FROM mr_common_headers)
     target_link_libraries(fuzz_${name} PRIVATE mr_fuzz_support ${ARGN} mr_flags)
     target_compile_definitions(fuzz_${name} PRIVATE LLVMFuzzerTestOneInput=mr_fuzz_${name})
-    target_sources(fuzz_replay PRIVATE $<TARGET_OBJECTS:fuzz_${name}>)
+    target_sources(mr_fuzz_targets PRIVATE $<TARGET_OBJECTS:fuzz_${name}>)
     return()
   endif()
   file(STRINGS ${source} lines REGEX "^#include ")
@@ -45,22 +36,25 @@ add_library(mr_fuzz_support INTERFACE)
 target_include_directories(mr_fuzz_support INTERFACE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(mr_fuzz_support INTERFACE mr_base)
 
-if(MULTIRAFT_FUZZ)
-  add_custom_target(fuzzers)
-else()
-  add_executable(fuzz_replay replay.cc)
-  target_link_libraries(fuzz_replay PRIVATE mr_fuzz_support mr_flags)
-  target_precompile_headers(fuzz_replay REUSE_FROM mr_common_headers)
-  target_include_directories(fuzz_replay PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-  add_test(NAME fuzz_replay COMMAND fuzz_replay ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(fuzz_replay PROPERTIES TIMEOUT 900)
+add_library(mr_fuzz_targets STATIC targets.cc)
+target_link_libraries(mr_fuzz_targets PUBLIC mr_fuzz_support PRIVATE mr_flags)
+target_precompile_headers(mr_fuzz_targets REUSE_FROM mr_common_headers)
+target_include_directories(mr_fuzz_targets PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 
-  # Made only when asked for: scripts/fuzz --seeds.
-  add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
-  target_link_libraries(fuzz_seeds PRIVATE
-    mr_fuzz_support mr_backup mr_log_testing mr_host mr_kv mr_cluster mr_raft mr_transport
-    mr_keyspace mr_mvcc multiraft::rocksdb mr_flags)
+mr_binary(fuzz_replay SOURCES replay.cc DEPS mr_fuzz_targets)
+add_test(NAME fuzz_replay COMMAND fuzz_replay ${CMAKE_CURRENT_SOURCE_DIR})
+set_tests_properties(fuzz_replay PROPERTIES TIMEOUT 900)
+
+if(MULTIRAFT_FUZZ)
+  mr_binary(fuzzer SOURCES fuzzer.cc DEPS mr_fuzz_targets)
+  target_link_options(fuzzer PRIVATE -fsanitize=fuzzer)
 endif()
+
+# Made only when asked for: scripts/fuzz --seeds.
+add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
+target_link_libraries(fuzz_seeds PRIVATE
+  mr_fuzz_support mr_backup mr_log_testing mr_host mr_kv mr_cluster mr_raft mr_transport
+  mr_keyspace mr_mvcc multiraft::rocksdb mr_flags)
 
 add_subdirectory(api)
 add_subdirectory(backup)
@@ -85,11 +79,9 @@ add_subdirectory(transport)
 add_subdirectory(watch)
 add_subdirectory(wire)
 
-if(NOT MULTIRAFT_FUZZ)
-  get_property(targets GLOBAL PROPERTY MR_FUZZ_TARGETS)
-  file(CONFIGURE OUTPUT fuzz_targets.inc CONTENT "@targets@" @ONLY)
-  get_property(lines GLOBAL PROPERTY MR_FUZZ_UNIT)
-  list(JOIN lines "\n" text)
-  mr_unit(fuzz_replay_0 "${text}" fuzz_units)
-  target_sources(fuzz_replay PRIVATE ${fuzz_units})
-endif()
+get_property(targets GLOBAL PROPERTY MR_FUZZ_TARGETS)
+file(CONFIGURE OUTPUT fuzz_targets.inc CONTENT "@targets@" @ONLY)
+get_property(lines GLOBAL PROPERTY MR_FUZZ_UNIT)
+list(JOIN lines "\n" text)
+mr_unit(mr_fuzz_targets_0 "${text}" fuzz_units)
+target_sources(mr_fuzz_targets PRIVATE ${fuzz_units})

@@ -15,22 +15,11 @@
 #include <string_view>
 #include <vector>
 
-#define FUZZ_TARGET(function, corpus) extern "C" int function(const uint8_t* data, size_t size);
-#include "fuzz_targets.inc"
-#undef FUZZ_TARGET
+#include "fuzz/targets.h"
 
 namespace {
 
-struct Target {
-  int (*run)(const uint8_t* data, size_t size);
-  std::string_view corpus;
-};
-
-constexpr Target kTargets[] = {
-#define FUZZ_TARGET(function, corpus) {&function, corpus},
-#include "fuzz_targets.inc"
-#undef FUZZ_TARGET
-};
+using multiraft::fuzz::Target;
 
 /// Name of the current input, for the signal handler.
 const char* volatile g_input = "";
@@ -75,7 +64,7 @@ int main(int argc, char** argv) {
   for (const int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE}) std::signal(signal, say_input);
   const std::string_view wanted = argc > 2 ? argv[2] : "";
   size_t inputs = 0;
-  for (const Target& target : kTargets) {
+  for (const Target& target : multiraft::fuzz::targets()) {
     if (target.corpus.find(wanted) == std::string_view::npos) continue;
     const size_t count = replay(target, argv[1]);
     std::printf("%-28s %4zu inputs\n", std::string(target.corpus).c_str(), count);
