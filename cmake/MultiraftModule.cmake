@@ -15,8 +15,8 @@ set(MR_PRIVATE_ROOT ${PROJECT_BINARY_DIR}/include_roots/private)
 set(MULTIRAFT_INSTRUMENTED "" CACHE PATH "Instrumented copies of sources, for scripts/mutate")
 
 # mr_instrument(VARIABLE): replaces the sources in this list that have an instrumented copy. Copies
-# of headers are seen by those, and by sources that include them directly. All other sources are
-# compiled as they are.
+# of headers are seen by the targets of those, and by targets that include them directly. All other
+# targets are compiled as they are, so ccache shares them with the preset `release`.
 function(mr_instrument variable)
   if(NOT MULTIRAFT_INSTRUMENTED)
     return()
@@ -116,6 +116,17 @@ function(mr_test name)
   set_tests_properties(${name} PROPERTIES TIMEOUT 900 ENVIRONMENT "RC_PARAMS=${rc_params}")
   if(ARG_REBINDS_PORTS)
     set_tests_properties(${name} PROPERTIES RESOURCE_LOCK ephemeral_ports)
+  endif()
+endfunction()
+
+# mr_test_with_files(NAME DIRECTORY COMMAND...): a test that runs COMMAND on public test files from
+# outside the repository. It is reported as skipped where the directory is missing.
+function(mr_test_with_files name directory)
+  if(IS_DIRECTORY ${directory})
+    add_test(NAME ${name} COMMAND ${ARGN} ${directory})
+  else()
+    add_test(NAME ${name} COMMAND ${CMAKE_COMMAND} -E echo "the public test files are missing")
+    set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION missing)
   endif()
 endfunction()
 

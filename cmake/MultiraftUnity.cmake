@@ -1,6 +1,6 @@
 # Unity builds: by default up to 32 sources are compiled as one, because about half of the time goes
 # into headers and templates that they share. So file-local names must be unique within a target.
-# The presets `dev` and `mutation` compile file by file, and find an include that a neighbour hides.
+# The preset `dev` compiles file by file, and so finds an include that a neighbour hides.
 option(MULTIRAFT_UNITY "Compile several sources as one" ON)
 set(MR_UNITY_SOURCES_MAX 32)
 
@@ -35,11 +35,11 @@ if(MULTIRAFT_UNITY AND PROJECT_IS_TOP_LEVEL AND NOT CMAKE_JOB_POOL_COMPILE)
   set(CMAKE_JOB_POOL_COMPILE mr_units)
 endif()
 
-# mr_unit(NAME TEXT VARIABLE): writes a unit, and appends its path to the list.
+# mr_unit(NAME TEXT VARIABLE [OPTION...]): writes a unit, and appends its path to the list.
 function(mr_unit name text variable)
   set(unit ${CMAKE_CURRENT_BINARY_DIR}/units/${name}.cc)
   file(CONFIGURE OUTPUT ${unit} CONTENT "@text@\n" @ONLY)
-  set(options -iquote ${PROJECT_SOURCE_DIR})
+  set(options ${ARGN} -iquote ${PROJECT_SOURCE_DIR})
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # g++ takes an included source for a header, in which file-local types would be a mistake. With
     # its default of 128 MiB, it spends a tenth of the time collecting garbage.
@@ -51,7 +51,7 @@ endfunction()
 
 # mr_unite(TARGET VARIABLE): replaces the sources in this list by units that include them.
 # CMAKE_UNITY_BUILD would write absolute paths into the units, and ccache could not share the
-# results between checkouts.
+# results between checkouts. The units get the compile options of all their target's sources.
 function(mr_unite target variable)
   list(LENGTH ${variable} count)
   if(NOT MULTIRAFT_UNITY OR count LESS 2)
@@ -60,8 +60,12 @@ function(mr_unite target variable)
   set(result)
   set(together)
   set(apart)
+  set(options)
   foreach(source ${${variable}})
-    file(RELATIVE_PATH path ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
+    get_property(own_options SOURCE ${source} PROPERTY COMPILE_OPTIONS)
+    list(APPEND options ${own_options})
+    cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
+    file(RELATIVE_PATH path ${PROJECT_SOURCE_DIR} ${path})
     if(path IN_LIST MR_COMPILED_ALONE)
       list(APPEND result ${source})
     elseif(path IN_LIST MR_COMPILED_APART)
@@ -70,6 +74,7 @@ function(mr_unite target variable)
       list(APPEND together "#include \"${path}\"")
     endif()
   endforeach()
+  list(REMOVE_DUPLICATES options)
   set(units)
   foreach(lines together apart)
     list(LENGTH ${lines} count)
@@ -80,7 +85,7 @@ function(mr_unite target variable)
       list(SUBLIST ${lines} ${done} ${size} batch)
       list(JOIN batch "\n" text)
       list(LENGTH units number)
-      mr_unit(${target}_${number} "${text}" units)
+      mr_unit(${target}_${number} "${text}" units ${options})
       math(EXPR done "${done} + ${size}")
     endwhile()
   endforeach()

@@ -5,6 +5,4 @@ mr_binary(raft_conformance
 add_test(NAME raft_conformance_own
          COMMAND raft_conformance ${PROJECT_SOURCE_DIR}/src/raft/testdata)
 set(shared_conformance ${PROJECT_SOURCE_DIR}/../shared/conformance)
-if(IS_DIRECTORY ${shared_conformance})
-  add_test(NAME raft_conformance_shared COMMAND raft_conformance ${shared_conformance})
-endif()
+mr_test_with_files(raft_conformance_shared ${shared_conformance} raft_conformance)

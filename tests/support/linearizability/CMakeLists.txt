@@ -10,7 +10,4 @@ mr_binary(linearizability_check SOURCES linearizability_check.cc DEPS mr_lineari
 add_test(NAME linearizability_histories
   COMMAND linearizability_check --expect ${CMAKE_CURRENT_SOURCE_DIR}/testdata)
 get_filename_component(shared_histories ${PROJECT_SOURCE_DIR}/../shared/conformance/histories ABSOLUTE)
-if(IS_DIRECTORY ${shared_histories})
-  add_test(NAME linearizability_conformance
-    COMMAND linearizability_check --expect ${shared_histories})
-endif()
+mr_test_with_files(linearizability_conformance ${shared_histories} linearizability_check --expect)
