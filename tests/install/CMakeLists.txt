@@ -3,7 +3,7 @@ if(MULTIRAFT_TESTS AND NOT MR_SANITIZED AND NOT MULTIRAFT_INSTRUMENTED)
   add_test(NAME install_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${PROJECT_BINARY_DIR})
   set_tests_properties(install_test PROPERTIES TIMEOUT 900 PROCESSORS 2
                        RESOURCE_LOCK ephemeral_ports)
-  add_test(NAME packages_test COMMAND /usr/bin/python3 -m pytest -q
+  add_test(NAME packages_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest
                                       ${CMAKE_CURRENT_SOURCE_DIR}/test_packages.py)
   # Both install from the build directory, and write its list of installed files.
   set_tests_properties(packages_test PROPERTIES TIMEOUT 900 RESOURCE_LOCK ephemeral_ports

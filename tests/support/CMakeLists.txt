@@ -1,3 +1,9 @@
 add_subdirectory(linearizability)
 add_test(NAME style COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_style)
 add_test(NAME layering COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_layering)
+
+mr_binary(skipping_sample SOURCES skipping_test.cc DEPS GTest::gtest_main)
+add_test(NAME skipped_tests_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
+                                         ${CMAKE_CURRENT_SOURCE_DIR}/skipped_tests_test.py)
+set_tests_properties(skipped_tests_test PROPERTIES
+                     ENVIRONMENT MULTIRAFT_SKIPPING_TEST=$<TARGET_FILE:skipping_sample>)

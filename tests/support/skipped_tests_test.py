@@ -1,0 +1,55 @@
+"""scripts/skipped_tests, on reports that the real test runners write."""
+
+import os
+import pathlib
+import subprocess
+
+import pytest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+
+
+def listing(results, expected, *options):
+    (results / "expected").write_text(expected)
+    command = [ROOT / "scripts/skipped_tests", "--expected", results / "expected", results]
+    return subprocess.run([*command, *options], capture_output=True, text=True)
+
+
+def run_pytest(folder):
+    source = folder / "test_sample.py"
+    source.write_text("import pytest\ndef test_Skips(): pytest.skip('needs a camel')\n"
+                      "def test_Passes(): pass\n")
+    subprocess.run([ROOT / "scripts/pytest", "-p", "no:cacheprovider", source], check=True,
+                   env=os.environ | {"MULTIRAFT_RESULTS_DIR": str(folder)})
+
+
+def run_ctest(folder):
+    (folder / "CTestTestfile.cmake").write_text(
+        'add_test(test_Skips echo "needs a camel")\nadd_test(test_Passes true)\n'
+        "set_tests_properties(test_Skips PROPERTIES SKIP_REGULAR_EXPRESSION camel)\n")
+    subprocess.run(["ctest", "--test-dir", folder, "--output-junit", folder / "c.xml"], check=True)
+
+
+def run_googletest(folder):
+    subprocess.run([os.environ["MULTIRAFT_SKIPPING_TEST"]], check=True,
+                   env=os.environ | {"GTEST_OUTPUT": f"xml:{folder}/"})
+
+
+@pytest.mark.parametrize("run", [run_pytest, run_ctest, run_googletest])
+def test_Skip_IsListed_AndFailsStrictRunsUnlessExpected(tmp_path, run):
+    run(tmp_path)
+    lenient = listing(tmp_path, "")
+    assert lenient.returncode == 0
+    skip, summary = lenient.stdout.splitlines()
+    assert skip.startswith("UNEXPECTED") and "test_Skips: " in skip and "needs a camel" in skip
+    assert summary.startswith("1 tests were skipped")
+
+    assert listing(tmp_path, "", "--strict").returncode == 1
+    assert listing(tmp_path, "*test_Skips | a llama", "--strict").returncode == 1
+    assert listing(tmp_path, "*test_Other | a camel", "--strict").returncode == 1
+    assert listing(tmp_path, "# Why.\n*test_Skips | a camel", "--strict").returncode == 0
+
+
+def test_NoReports_IsAnError(tmp_path):
+    done = listing(tmp_path, "")
+    assert done.returncode == 1 and "there are no reports" in done.stderr
