@@ -1,24 +1,16 @@
-"""Lets the programs of a release write state directories and a backup, and packs them."""
+"""Records state directories with keys, groups, ranges and rules, and a backup of them."""
 
-import argparse
 import dataclasses
 import datetime
 import pathlib
 import subprocess
-import sys
-import tarfile
-import time
 
-import isolation
-from contents import SHARDED, group_space, read_groups, read_ranges
+from contents import SHARDED, get_json, group_space, read_groups, read_ranges
+from dates import FUTURE, PAST, Clock
 from expected import Expected
-from harness import STEADY, Cluster, Node, eventually
+from harness import BIN, Cluster, Node, eventually
+from packing import EXPECTED, pack, recording_cluster
 from writer import Writer
-
-# Times to live and idempotency keys end. Those written in the future do not, whenever the tests
-# run, and those written in the past have.
-FUTURE = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC)
-PAST = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
 
 GROUPS = (1, 7)
 SPACES = (SHARDED, *map(group_space, GROUPS))
@@ -46,12 +38,9 @@ RECIPES = (
 
 
 def start(nodes: list[Node], date: datetime.datetime) -> None:
-    source = pathlib.Path(__file__).with_name("shifted_clock.c")
-    library = nodes[0].state_dir.with_name("shifted_clock.so")
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
-    shift_s = int(date.timestamp() - time.time())
+    clock = Clock(nodes[0].state_dir.parent, date)
     for node in nodes:
-        node.env = {"LD_PRELOAD": str(library), "CLOCK_SHIFT_S": str(shift_s)}
+        node.env = clock.env
         node.start()
     for node in nodes:
         node.wait_ready()
@@ -108,24 +97,10 @@ def write_history(cluster: Cluster, writer: Writer) -> None:
     writer.note_layout()
 
 
-def pack(folder: pathlib.Path, names: list[str], archive: pathlib.Path) -> None:
-    def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-        if entry.isfile():
-            content = (folder / entry.name).read_bytes()
-            assert bytes(folder) not in content, f"{entry.name} contains a path of this machine"
-        entry.mtime, entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, 0, "", ""
-        return entry
-
-    with tarfile.open(archive, "w:xz") as tar:
-        for name in names:
-            tar.add(folder / name, name, filter=anonymous)
-    print(f"{archive}: {archive.stat().st_size} bytes")
-
-
-def make(recipe: Recipe, programs: pathlib.Path, out: pathlib.Path, cluster: Cluster) -> None:
+def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     for number in range(1, recipe.nodes + 1):
         node = cluster.add(number, cluster.nodes.get(1), [f"-engine={recipe.engine}"])
-        node.bin, node.raft_port, node.api_port = programs, 8079 + number, 9089 + number
+        node.raft_port, node.api_port = 8079 + number, 9089 + number
         node.join = node.join and cluster[1].raft_address
     nodes = list(cluster)
     start(nodes, FUTURE)
@@ -134,7 +109,7 @@ def make(recipe: Recipe, programs: pathlib.Path, out: pathlib.Path, cluster: Clu
         lambda: [len(r.voters) for r in read_ranges(nodes[0])] == [recipe.nodes], "the first range"
     )
     cluster.wait_registry(recipe.nodes)
-    expected = Expected()
+    expected = Expected(cluster_version=get_json(nodes[0], "/v1/cluster")["cluster_version"])
     writer = Writer(nodes[0], expected, "compat")
     write_history(cluster, writer)
     for node in nodes:
@@ -148,32 +123,16 @@ def make(recipe: Recipe, programs: pathlib.Path, out: pathlib.Path, cluster: Clu
         writer.put(space, b"last", b"of the second start")
         for area in "bt":
             writer.write_overdue(space, f"{area}/overdue")
-    expected.save(cluster.folder / "expected.json")
+    expected.save(cluster.folder / EXPECTED)
     if recipe == RECIPES[0]:
         save = ["--endpoints", nodes[0].url, "backup", "save", cluster.folder / "backup"]
-        subprocess.run([programs / "multiraftctl", *save], check=True)
-        pack(cluster.folder, ["expected.json", "backup"], out / "backup.tar.xz")
+        subprocess.run([BIN / "multiraftctl", *save], check=True)
+        pack(cluster.folder, [EXPECTED, "backup"], out / "backup.tar.xz")
     end(nodes, recipe.killed)
-    pack(cluster.folder, ["expected.json", *map(str, cluster.nodes)], out / f"{recipe.name}.tar.xz")
+    pack(cluster.folder, [EXPECTED, *map(str, cluster.nodes)], out / f"{recipe.name}.tar.xz")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser("tests/compat/generate", description=__doc__)
-    parser.add_argument("programs", type=pathlib.Path, help="folder of multiraft and multiraftctl")
-    parser.add_argument("out", type=pathlib.Path, help="folder for the archives")
-    arguments = parser.parse_args()
-    if not (arguments.programs / "multiraft").is_file():
-        parser.error(f"there is no {arguments.programs / 'multiraft'}")
-    if not isolation.isolate():
-        parser.error("it needs root, for a network namespace")
-    arguments.out.mkdir(parents=True, exist_ok=True)
+def record(out: pathlib.Path) -> None:
     for recipe in RECIPES:
-        cluster = Cluster([*STEADY, "-workers=2"], host="127.0.0.1", light=True)
-        try:
-            make(recipe, arguments.programs.resolve(), arguments.out, cluster)
-        finally:
-            cluster.close(failed=sys.exc_info()[0] is not None)
-
-
-if __name__ == "__main__":
-    main()
+        with recording_cluster() as cluster:
+            make(recipe, cluster, out)

@@ -2,7 +2,7 @@
 
 import pytest
 
-pytest.register_assert_rewrite("harness", "contents", "expected")
+pytest.register_assert_rewrite("harness", "contents", "expected", "store_history", "users")
 
 import isolation  # noqa: E402
 from harness import Cluster  # noqa: E402

@@ -44,6 +44,8 @@ class Expected:
     # Requests with an idempotency key: {"method", "path", "body", "headers", "answer"}.
     replays: list[Json] = dataclasses.field(default_factory=list)
     layout: Json = dataclasses.field(default_factory=dict)
+    # The archives of b6a4667 do not name their version.
+    cluster_version: int = 2
 
     def save(self, path: pathlib.Path) -> None:
         fields = dict(vars(self))

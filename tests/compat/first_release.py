@@ -15,8 +15,8 @@ from typing import Any
 
 import isolation
 import scratch
-from archives import pack
 from harness import NOT_YET, Cluster, Node, eventually
+from packing import pack
 
 FLAGS = ["-workers=2", "-log_segment_mb=9", "-election_ms=2000"]
 # A disk of less than 1 GiB keeps only one old segment, so little has to be written to retire one.

@@ -1,13 +1,17 @@
-"""Lists what the programs of a release offer, one fact per line, by asking them."""
+"""Lists what the binaries of a release offer, one fact per line, by asking them."""
 
-import argparse
+import contextlib
+import json
 import pathlib
 import re
 import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from harness import STEADY, Cluster, Node, eventually
+import etcd_interface
+from harness import BIN, PORTS, STEADY, Cluster, Node, eventually
+from stores import Store, Tenant, add_node
+from users import create_token, set_grants
 
 Request = tuple[str, str, Any]
 
@@ -68,6 +72,25 @@ LATER_REQUESTS: list[Request] = [
         ).split()
     ),
 ]
+# For releases with users and stores. They are sent to a secure node.
+SECURE_REQUESTS: list[Request] = [
+    ("PUT", "/v1/auth/users/u", {"grants": [{"role": "reader", "group": "1", "prefix": "p"}]}),
+    ("PUT", "/v1/auth/users/gone", {"grants": []}),
+    ("POST", "/v1/auth/users/u/tokens", {"ttl": 9999}),
+    ("DELETE", "/v1/auth/users/u/tokens/0123456789abcdef", None),
+    ("DELETE", "/v1/auth/users/gone", None),
+    ("PATCH", "/v1/groups/20", {"etcd": {"progress_s": 9}}),
+    ("POST", "/v1/ranges/split", {"keys": ["m"]}),
+    ("POST", "/v1/txn", {"then": [{"put": {"key": key, "value": "v"}} for key in "az"]}),
+    ("POST", "/v1/ranges/cut", None),
+    *(
+        ("GET", path, None)
+        for path in (
+            "/v1/auth/whoami /v1/auth/users /v1/auth/users/u /v1/auth/users/u/tokens "
+            "/v1/auth/users/gone /v1/groups/20 /v1/groups/20/kv /v1/cluster /v1/traffic?limit=1"
+        ).split()
+    ),
+]
 UNSTABLE_HEADERS = ("date", "connection", "content-length", "transfer-encoding")
 JSON_TYPES = {bool: "boolean", int: "number", float: "number", str: "string"}
 
@@ -117,9 +140,11 @@ def fields(value: Any, path: str = "") -> Iterator[str]:
         yield f"{path} {JSON_TYPES[type(value)]}"
 
 
-def answers(node: Node, requests: list[Request]) -> Iterator[str]:
+def answers(
+    node: Node, requests: list[Request], credentials: dict[str, str | None] | None = None
+) -> Iterator[str]:
     for method, path, body in requests:
-        answer = node.ask(method, path, body)
+        answer = node.ask(method, path, body, credentials)
         name = f"{method} {path} {answer.status}"
         yield name
         headers = {header.lower() for header in answer.headers} - set(UNSTABLE_HEADERS)
@@ -131,37 +156,115 @@ def answers(node: Node, requests: list[Request]) -> Iterator[str]:
 
 
 def metrics(node: Node) -> Iterator[str]:
-    text = node.request("GET", "/metrics").text()
+    text = "".join(node.request("GET", path).text() for path in ("/metrics", "/metrics/groups"))
     for name, kind in re.findall(r"^# TYPE (\S+) (\S+)", text, re.MULTILINE):
         yield f"metric {name} {kind}"
     for name, labels in re.findall(r"^(\w+)\{(.*)\}", text, re.MULTILINE):
         yield from (f"metric {name} label {label}" for label in re.findall(r'(\w+)="', labels))
 
 
+def resolved(document: Any, value: Any) -> Any:
+    """Follows a reference within the OpenAPI document."""
+    if "$ref" not in value:
+        return value
+    _, _, kind, name = value["$ref"].split("/")
+    return resolved(document, document["components"][kind][name])
+
+
+def schema_fields(document: Any, schema: Any, path: str = "") -> Iterator[str]:
+    """The type of each field that a schema allows, and the values of its enumerations."""
+    schema = resolved(document, schema)
+    for alternative in schema.get("oneOf", []) + schema.get("anyOf", []) + schema.get("allOf", []):
+        yield from schema_fields(document, alternative, path)
+    for name, inner in schema.get("properties", {}).items():
+        yield from schema_fields(document, inner, f"{path}.{name}")
+    if "items" in schema:
+        yield from schema_fields(document, schema["items"], f"{path}[]")
+    elif schema.get("type", "object") != "object":
+        yield f"{path} {schema['type']}"
+    yield from (f"{path} = {value}" for value in schema.get("enum", []))
+
+
+def body_fields(document: Any, message: Any) -> Iterator[str]:
+    for media_type, content in message.get("content", {}).items():
+        yield media_type
+        if media_type.endswith("json"):
+            yield from schema_fields(document, content.get("schema", {}))
+
+
 def routes(document: Any) -> Iterator[str]:
+    """The document also has the fields and problem codes that no request of the tour provokes."""
+    problem = document["components"]["responses"]["Problem"]
+    yield from (f"problem {field}" for field in body_fields(document, problem))
     for path, item in document["paths"].items():
         for method, operation in item.items():
             name = f"route {method.upper()} {re.sub(r'{[^}]*}', '{}', path)}"
             yield name
-            for parameter in operation.get("parameters", []):
-                if "$ref" in parameter:
-                    shared = document["components"]["parameters"]
-                    parameter = shared[parameter["$ref"].split("/")[-1]]
+            for parameter in (resolved(document, each) for each in operation.get("parameters", [])):
                 if parameter["in"] == "query":
                     yield f"{name} parameter {parameter['name']}"
+                elif parameter["in"] == "header":
+                    yield f"{name} header {parameter['name']}"
+            taken = body_fields(document, operation.get("requestBody", {}))
+            yield from (f"{name} takes {field}" for field in taken)
+            for status, response in operation["responses"].items():
+                if "$ref" not in response:
+                    yield f"{name} {status}"
+                    yield from (f"{name} {status} {f}" for f in body_fields(document, response))
+
+
+def exit_statuses(node: Node) -> Iterator[str]:
+    """`node` is a secure node with the key "a"."""
+    directory = node.state_dir.parent
+    (directory / "wrong.token").write_text("mrt_" + "0" * 64)
+    (directory / "failing.json").write_text(json.dumps({"compare": [{"key": "a", "value": ""}]}))
+    assert node.security
+    server = ["multiraft", f"-raft=127.0.0.1:{PORTS.take()}", f"-api=127.0.0.1:{PORTS.take()}"]
+    client = ["multiraftctl", f"--endpoints={node.url}", f"--cacert={node.security.ca_file}"]
+    admin = [*client, f"--token-file={node.security.path}/admin.token", "--timeout=60"]
+    stranger = [*client, f"--token-file={directory}/wrong.token", "--timeout=60"]
+    nowhere = ["multiraftctl", f"--endpoints=127.0.0.1:{PORTS.take()}", "--timeout=1"]
+    in_use, empty = f"-state_dir={node.state_dir}", directory / "empty"
+    empty.mkdir()
+    (empty / "reserve").touch()  # The server would otherwise write a large file.
+    joining = [*server, "-id=9", f"-state_dir={empty}", f"-join={node.raft_address}", "-workers=1"]
+    cases = {
+        "version": ["multiraft", "-version"],
+        "unknown flag": ["multiraft", "-misspelt"],
+        "state directory in use": [*server, "-id=1", in_use],
+        "join refused": [*joining, "-log_segment_mb=13"],
+        "success": [*admin, "get", "a"],
+        "no such backup": ["multiraftctl", "backup", "verify", str(directory / "security")],
+        "bad row in an import": [*admin, "import", str(directory / "failing.json")],
+        "unknown command": ["multiraftctl", "misspelt"],
+        "no such key": [*admin, "get", "missing"],
+        "failed comparison": [*admin, "txn", str(directory / "failing.json")],
+        "no server": [*nowhere, "put", "a", "v"],
+        "wrong token": [*stranger, "get", "a"],
+        "wrong usage": ["multiraft-log", "misspelt"],
+        "running node": ["multiraft-log", "verify", in_use],
+    }
+    for case, (binary, *arguments) in cases.items():
+        command = [str(BIN / binary), *arguments]
+        done = subprocess.run(command, capture_output=True, timeout=120, check=False)
+        yield f"{binary} exits with {done.returncode}: {case}"
+
+
+def reads(requests: list[Request]) -> list[Request]:
+    return [request for request in requests if request[0] == "GET"]
 
 
 class Tour:
-    """Two nodes of some programs, to which every kind of request is sent."""
+    """Sends every kind of request to two open nodes, and to a secure node with an etcd store."""
 
-    def __init__(self, cluster: Cluster, programs: pathlib.Path) -> None:
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        cluster = self.new_cluster(stack)
         for number in (1, 2):
-            node = cluster.add(number, cluster.nodes.get(1), [*STEADY, "-workers=1"])
-            node.bin = programs
-            node.start().wait_ready()
+            cluster.add(number, cluster.nodes.get(1)).start().wait_ready()
         cluster.wait_voters(1, [1, 2])
         self.node: Node = cluster[1]
-        self.facts = set(command_lines(programs))
+        self.secure_node: Node | None = None
+        self.facts = set(command_lines(BIN))
         self.requests = list(FIRST_REQUESTS)
         described = self.node.request("GET", "/openapi.json")
         if described.status == 200:
@@ -169,35 +272,51 @@ class Tour:
             self.facts.update(routes(described.json()))
             self.requests += LATER_REQUESTS
         self.facts.update(answers(self.node, self.requests))
+        if "multiraft -etcd" in self.facts:
+            self.visit_secure_node(self.new_cluster(stack, "strict"))
+
+    @staticmethod
+    def new_cluster(stack: contextlib.ExitStack, security: str | None = None) -> Cluster:
+        cluster = Cluster([*STEADY, "-workers=1"], "127.0.0.1", light=True, security=security)
+        stack.callback(cluster.close)
+        return cluster
+
+    def visit_secure_node(self, cluster: Cluster) -> None:
+        node = self.secure_node = add_node(cluster, 1).start().wait_ready()
+        cluster.wait_placed(1)
+        tenant = Tenant(cluster.folder / "tenant")
+        store = Store(cluster, 20, PORTS.take(), [1], tenant)
+        etcd = {"port": store.port, "client_ca": tenant.authority.read_text()}
+        node.ask("POST", "/v1/groups", {"id": store.group, "members": [1], "etcd": etcd})
+        store.wait()
+        set_grants(node, "idle", [])
+        token = create_token(node, "idle")["token"]
+        facts = [*answers(node, SECURE_REQUESTS)]
+        for authorization in (None, f"Bearer {token}"):
+            facts += answers(node, [("PUT", "/v1/kv/a", b"v")], {"Authorization": authorization})
+        self.facts.update(f"secure {fact}" for fact in facts)
+        self.facts.update(etcd_interface.grpc_methods(store))
+        for name, response in etcd_interface.gateway_responses(store):
+            self.facts.update([name, *(f"{name} field {field}" for field in fields(response))])
+        self.facts.update(exit_statuses(node))
 
     def look(self) -> set[str]:
         """The facts of the reads, some of which appear only after a while."""
-        reads = [request for request in self.requests if request[0] == "GET"]
-        return {*answers(self.node, reads), *metrics(self.node)}
+        facts = {*answers(self.node, reads(self.requests)), *metrics(self.node)}
+        if self.secure_node:
+            facts.update(f"secure {f}" for f in answers(self.secure_node, reads(SECURE_REQUESTS)))
+            facts.update(metrics(self.secure_node))
+        return facts
 
 
-def record(programs: pathlib.Path) -> set[str]:
-    cluster = Cluster(host="127.0.0.1", light=True)
-    try:
-        tour = Tour(cluster, programs)
+def settled_facts() -> set[str]:
+    with contextlib.ExitStack() as stack:
+        tour = Tour(stack)
         eventually(lambda: tour.node.metric("multiraft_uptime_seconds") > 15, "it has settled")
-        changes = {fact for fact in tour.facts if not fact.startswith("GET ")}
-        return changes | tour.look()
-    finally:
-        cluster.close()
+        settled = tour.look()
+    return settled | {fact for fact in tour.facts if not fact.startswith(("GET ", "secure GET "))}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser("tests/compat/generate interface", description=__doc__)
-    parser.add_argument("programs", type=pathlib.Path, help="folder of the programs")
-    parser.add_argument("out", type=pathlib.Path, help="folder for interface.txt")
-    arguments = parser.parse_args()
-    if not (arguments.programs / "multiraft-log").is_file():
-        parser.error(f"there is no {arguments.programs / 'multiraft-log'}")
-    # What depends on chance is no promise.
-    facts = record(arguments.programs.resolve()) & record(arguments.programs.resolve())
-    (arguments.out / "interface.txt").write_text("".join(f"{fact}\n" for fact in sorted(facts)))
-
-
-if __name__ == "__main__":
-    main()
+def record(out: pathlib.Path) -> None:
+    facts = settled_facts() & settled_facts()  # What depends on chance is no promise.
+    (out / "interface.txt").write_text("".join(f"{fact}\n" for fact in sorted(facts)))

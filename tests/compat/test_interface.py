@@ -2,16 +2,14 @@
 
 import contextlib
 import os
-import pathlib
 import re
 import subprocess
-import tarfile
 
 import pytest
-from harness import BIN, ROOT, Cluster, eventually
+from harness import ROOT, eventually
 from interface import Tour
+from packing import releases_with, unpack
 
-TESTDATA = pathlib.Path(__file__).parent / "testdata"
 # b6a4667 turned these into strings, and programs rely on that by now.
 INDEXES = re.compile(
     r"(GET /v1/groups\S* 200 field \S*\.(commit|applied|first_index|last_index|match|next)) number"
@@ -20,14 +18,13 @@ INDEXES = re.compile(
 
 @pytest.fixture(scope="module")
 def tour():
-    cluster = Cluster(host="127.0.0.1", light=True)
-    with contextlib.closing(cluster):
-        yield Tour(cluster, BIN)
+    with contextlib.ExitStack() as stack:
+        yield Tour(stack)
 
 
-@pytest.mark.parametrize("release", ["17b2f40", "b6a4667"])
+@pytest.mark.parametrize("release", releases_with("interface.txt"), ids=lambda path: path.name)
 def test_Interface_HasLostNothing(tour, release):
-    lines = (TESTDATA / release / "interface.txt").read_text().splitlines()
+    lines = (release / "interface.txt").read_text().splitlines()
     missing = {INDEXES.sub(r"\1 string", line) for line in lines} - tour.facts
     assert len(lines) > 400
 
@@ -36,14 +33,14 @@ def test_Interface_HasLostNothing(tour, release):
         return not missing
 
     with contextlib.suppress(AssertionError):
-        eventually(is_complete, "all is there")
+        eventually(is_complete, "all is there", 90)
     assert not missing, "\n".join(["these are gone:", *sorted(missing)])
 
 
-def test_ExamplesOfTheRelease_CompileWithTodaysHeaders(cluster):
-    with tarfile.open(TESTDATA / "b6a4667/examples.tar.xz") as tar:
-        tar.extractall(cluster.folder)
+@pytest.mark.parametrize("release", releases_with("examples.tar.xz"), ids=lambda path: path.name)
+def test_ExamplesOfTheRelease_CompileWithTodaysHeaders(cluster, release):
+    unpack(release / "examples.tar.xz", cluster.folder)
     sources = sorted(cluster.folder.glob("examples/*.cc"))
-    assert len(sources) == 4
+    assert len(sources) >= 4
     compiler = [os.environ.get("CXX", "c++"), "-std=c++20", "-fsyntax-only", f"-I{ROOT}/include"]
     subprocess.run([*compiler, *sources], check=True)

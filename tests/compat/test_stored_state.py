@@ -1,8 +1,6 @@
 """What a release has stored opens whole, takes writes, and is still there after the next start."""
 
-import pathlib
 import subprocess
-import tarfile
 
 import pytest
 from archives import RECIPES, SPACES
@@ -15,20 +13,21 @@ from contents import (
     read_ranges,
     wait_compared,
 )
+from dates import YEAR_S
 from expected import Expected, layout_of
 from harness import BIN, eventually
-from writer import YEAR_S, Writer
+from packing import EXPECTED, releases_with, unpack
+from writer import Writer
 
-RELEASES = sorted(path.parent for path in pathlib.Path(__file__).parent.glob("testdata/*/backup.*"))
+RELEASES = releases_with("backup.tar.xz")
 FLAGS = ["-election_ms=2000"]
 
 pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
 
 
-def unpack(archive, cluster):
-    with tarfile.open(archive) as tar:
-        tar.extractall(cluster.folder)
-    return Expected.load(cluster.folder / "expected.json")
+def open_archive(archive, cluster):
+    unpack(archive, cluster.folder)
+    return Expected.load(cluster.folder / EXPECTED)
 
 
 def start_all(cluster, flags=()):
@@ -46,7 +45,7 @@ def wait_newest_version(node):
 
 
 def wait_compared_unasked(node):
-    """Replicas of a release may differ already, so the upgrade compares each group once."""
+    """Replicas of version 2 may differ already, so the rise to 3 compares each group once."""
     eventually(lambda: node.metric(EQUAL) > 0, f"node {node.id} compares replicas", 120)
     eventually(lambda: get_json(node, "/v1/health")["groups"]["not_compared"] == 0, "all", 120)
     assert get_json(node, "/v1/health")["groups"]["differing"] == 0
@@ -83,7 +82,7 @@ def check_writes_and_restart(cluster, expected):
 def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
     if recipe.nodes > 1 and not is_isolated:
         pytest.skip("the nodes would call their former ports, and a network namespace needs root")
-    expected = unpack(release / f"{recipe.name}.tar.xz", cluster)
+    expected = open_archive(release / f"{recipe.name}.tar.xz", cluster)
     for number in range(1, recipe.nodes + 1):
         cluster.add(number, flags=[*FLAGS, f"-engine={recipe.engine}"])
     if recipe.nodes > 1:
@@ -94,13 +93,14 @@ def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
         expected.check(node)
     compare_replicas(cluster)
     wait_newest_version(cluster[1])
-    for node in cluster:
-        wait_compared_unasked(node)
+    if expected.cluster_version < 3:
+        for node in cluster:
+            wait_compared_unasked(node)
     check_writes_and_restart(cluster, expected)
 
 
 def test_Backup_IsRestoredWhole(cluster, release):
-    expected = unpack(release / "backup.tar.xz", cluster)
+    expected = open_archive(release / "backup.tar.xz", cluster)
     backup = cluster.folder / "backup"
     subprocess.run([BIN / "multiraftctl", "backup", "verify", backup], check=True)
     node = cluster.add(1, flags=FLAGS).start().wait_ready()

@@ -17,10 +17,10 @@ from contents import (
     query_of,
     read_ranges,
 )
+from dates import YEAR_S
 from expected import Expected, essence_of, layout_of
 from harness import Node, eventually
 
-YEAR_S = 31_536_000
 ODD_KEYS = [b"\x00", b"\x00\x00", b"a/b c+%", "schlüssel".encode(), b"m\xff\x00", b"\xff" * 4096]
 
 

@@ -1,0 +1,40 @@
+"""Runs binaries at fixed dates, so that nothing in the archives depends on today's date."""
+
+import datetime
+import os
+import pathlib
+import subprocess
+import time
+
+from harness import BIN
+
+# Almost everything is recorded at this date, so its TTLs have not expired when the tests run.
+FUTURE = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC)
+# Keys that are written with a TTL at this date have expired when the tests run.
+PAST = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
+# Certificates are valid only for some years from FUTURE on, so archives that contain them are
+# opened at FUTURE or at this date, when the recorded TTLs of an hour have expired.
+NEXT_DAY = FUTURE + datetime.timedelta(days=1)
+
+HOUR_S = 3600
+YEAR_S = 31_536_000
+
+
+class Clock:
+    """A wall clock for child processes. It starts at `date` and runs at the normal speed."""
+
+    def __init__(self, directory: pathlib.Path, date: datetime.datetime) -> None:
+        library = directory / "shifted_clock.so"
+        if not library.exists():
+            source = pathlib.Path(__file__).with_name("shifted_clock.c")
+            subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
+        shift_s = int(date.timestamp() - time.time())
+        self.env = {"LD_PRELOAD": str(library), "CLOCK_SHIFT_S": str(shift_s)}
+
+    def ctl(self, *arguments: object) -> str:
+        """Runs multiraftctl, which must succeed, and returns its output."""
+        command = [str(BIN / "multiraftctl"), "--timeout=60", *map(str, arguments)]
+        env = {**os.environ, **self.env}
+        done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done
+        return done.stdout

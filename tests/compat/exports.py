@@ -1,0 +1,46 @@
+"""Records the files of `multiraftctl export` in both formats."""
+
+import pathlib
+
+from contents import SHARDED, read_ranges
+from dates import FUTURE, HOUR_S, YEAR_S, Clock
+from expected import Expected
+from harness import Cluster, Node, eventually
+from packing import EXPECTED, pack, recording_cluster
+from writer import ODD_KEYS, Writer
+
+ARCHIVE = "exports.tar.xz"
+FILES = ("keys.jsonl", "keys.csv")
+# Text that CSV must quote, protect from spreadsheets, or encode in base64.
+ODD_TEXTS = (
+    *("=1+1", "'=1", "+1", "-x", "@x", "\t=1", "a;=1", "'tis"),
+    *(" ", '"', ",", "a\nb", "a\r\nb", "\ufeff", "Århus", "\\x41", "key"),
+)
+
+
+def start_node(cluster: Cluster, clock: Clock) -> Node:
+    node: Node = cluster.add(1)
+    node.env = clock.env
+    node.start().wait_ready()
+    eventually(lambda: read_ranges(node), "the first range")
+    return node
+
+
+def record(out: pathlib.Path) -> None:
+    with recording_cluster() as cluster:
+        clock, expected = Clock(cluster.folder, FUTURE), Expected()
+        node = start_node(cluster, clock)
+        writer = Writer(node, expected, "exports")
+        for text in ODD_TEXTS:
+            writer.put(SHARDED, text.encode(), text.encode())
+        for key in ODD_KEYS:
+            writer.put(SHARDED, key, bytes(range(256)))
+        writer.put(SHARDED, b"empty", b"")
+        writer.put(SHARDED, b"large", b"0123456789" * 7000)
+        writer.put(SHARDED, b"ttl", b"for a year", YEAR_S)
+        writer.put(SHARDED, b"ttl\xff", b"\xff for half a year", YEAR_S // 2)
+        writer.send(204, "PUT", f"/v1/kv/expired?ttl={HOUR_S}", b"an import must skip it")
+        for name in FILES:
+            clock.ctl("--endpoints", node.url, "export", "--file", cluster.folder / name)
+        expected.save(cluster.folder / EXPECTED)
+        pack(cluster.folder, [EXPECTED, *FILES], out / ARCHIVE)

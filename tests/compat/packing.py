@@ -1,0 +1,58 @@
+"""Writes and reads the archives in testdata."""
+
+import contextlib
+import json
+import pathlib
+import sys
+import tarfile
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from harness import STEADY, Cluster
+
+TESTDATA = pathlib.Path(__file__).parent / "testdata"
+EXPECTED = "expected.json"
+
+
+def releases_with(name: str) -> list[pathlib.Path]:
+    """The directories of the releases for which this file was recorded."""
+    found = sorted(path.parent for path in TESTDATA.glob(f"*/{name}"))
+    assert found, f"no release in {TESTDATA} has {name}"
+    return found
+
+
+@contextlib.contextmanager
+def recording_cluster(flags: Sequence[str] = ()) -> Iterator[Cluster]:
+    """A cluster without nodes. If the recording fails, the logs of its nodes are printed."""
+    cluster = Cluster([*STEADY, "-workers=2", *flags], host="127.0.0.1", light=True)
+    try:
+        yield cluster
+    finally:
+        cluster.close(failed=sys.exc_info()[0] is not None)
+
+
+def pack(directory: pathlib.Path, names: list[str], archive: pathlib.Path) -> None:
+    def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+        if entry.isfile():
+            content = (directory / entry.name).read_bytes()
+            assert bytes(directory) not in content, f"{entry.name} contains a path of this machine"
+        entry.mtime, entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, 0, "", ""
+        return entry
+
+    with tarfile.open(archive, "w:xz") as tar:
+        for name in names:
+            tar.add(directory / name, name, filter=anonymous)
+    print(f"{archive}: {archive.stat().st_size} bytes")
+
+
+def unpack(archive: pathlib.Path, directory: pathlib.Path) -> None:
+    with tarfile.open(archive) as tar:
+        tar.extractall(directory)
+
+
+def save_expected(directory: pathlib.Path, expected: Any) -> None:
+    (directory / EXPECTED).write_text(json.dumps(expected, indent=1))
+
+
+def load_expected(directory: pathlib.Path) -> Any:
+    return json.loads((directory / EXPECTED).read_text())

@@ -1,0 +1,42 @@
+"""The exports of a release are imported whole, and today's exports have the same rows."""
+
+import csv
+import json
+
+import pytest
+from contents import SHARDED, read_items
+from dates import NEXT_DAY, Clock
+from expected import Expected
+from exports import ARCHIVE, FILES, start_node
+from packing import EXPECTED, releases_with, unpack
+
+# An import sends the remaining time, so a key expires later by the duration of its request.
+DELAY_S_MAX = 600
+
+
+def rows_of(path):
+    """Only whether a row has an expiry time is kept, because an import moves that time a little."""
+    with path.open(newline="", encoding="utf-8-sig") as file:
+        rows = list(csv.DictReader(file) if path.suffix == ".csv" else map(json.loads, file))
+    return [{**row, "expires_at": bool(row.get("expires_at"))} for row in rows]
+
+
+@pytest.mark.parametrize("name", FILES)
+@pytest.mark.parametrize("release", releases_with(ARCHIVE), ids=lambda path: path.name)
+def test_Export_IsImportedWhole(cluster, release, name):
+    unpack(release / ARCHIVE, cluster.folder)
+    expected = Expected.load(cluster.folder / EXPECTED).spaces[SHARDED]
+    clock = Clock(cluster.folder, NEXT_DAY)
+    node = start_node(cluster, clock)
+    clock.ctl("--endpoints", node.url, "import", cluster.folder / name)
+    found = read_items(node, SHARDED)
+    assert found.keys() == expected.keys()
+    for key, item in expected.items():
+        assert found[key].value == item.value, key
+        assert found[key].expires_at == pytest.approx(item.expires_at, abs=DELAY_S_MAX), key
+
+    again = cluster.folder / f"again-{name}"
+    clock.ctl("--endpoints", node.url, "export", "--file", again)
+    recorded = [row for row in rows_of(cluster.folder / name) if row.get("key") != "expired"]
+    for old, new in zip(recorded, rows_of(again), strict=True):
+        assert old.items() <= new.items()

@@ -1,0 +1,157 @@
+"""Records three nodes that are killed in the middle of two transactions across ranges.
+
+Each node holds the only replica of one range. Node 1 coordinates both transactions and has their
+home keys. The transaction "committed" has its commit decision on node 1, but its keys on node 2 are
+still locked. The transaction "pending" has no decision, and its keys on nodes 1 and 3 are locked.
+"""
+
+import concurrent.futures
+import dataclasses
+import json
+import pathlib
+import signal
+import subprocess
+
+from contents import Json, read_ranges
+from dates import FUTURE, YEAR_S, Clock
+from harness import BIN, Cluster, Node, eventually
+from packing import EXPECTED, pack, recording_cluster, save_expected
+
+BOUNDARIES = ["h", "q"]
+PREFIXES = "aks"  # One in each range.
+LOCKS = 3  # Per transaction and range.
+
+
+@dataclasses.dataclass(frozen=True)
+class Recipe:
+    name: str
+    engine: str
+    saved: bool  # The locks are in table files or saved states, and not only in the logs.
+
+
+RECIPES = (
+    Recipe("transactions-rocksdb", "rocksdb", saved=True),
+    Recipe("transactions-memory", "memory", saved=True),
+    Recipe("transactions-logs-only", "rocksdb", saved=False),
+)
+
+
+def values_before(name: str) -> dict[str, str]:
+    return {f"{p}/{name}/{key}": "old" for p in PREFIXES for key in ("replaced", "deleted")}
+
+
+def values_after(name: str) -> dict[str, str]:
+    return {f"{p}/{name}/{key}": "new" for p in PREFIXES for key in ("replaced", "ttl")}
+
+
+def request_of(name: str) -> tuple[str, str, Json, dict[str, str]]:
+    body: Json = {"compare": [], "then": [], "else": []}
+    for base in (f"{prefix}/{name}" for prefix in PREFIXES):
+        body["compare"].append({"key": f"{base}/replaced", "value": "old"})
+        body["then"] += [
+            {"put": {"key": f"{base}/replaced", "value": "new"}},
+            {"delete": {"key": f"{base}/deleted"}},
+            {"put": {"key": f"{base}/ttl", "value": "new", "ttl": YEAR_S}},
+        ]
+        body["else"].append({"put": {"key": f"{base}/replaced", "value": "of the wrong branch"}})
+    return "POST", "/v1/txn", body, {"Idempotency-Key": name}
+
+
+def rows_of(node: Node) -> tuple[int, int]:
+    """The numbers of locks and of transaction records in the node's replicas."""
+    locks, records = (node.metric(f"multiraft_transaction_{rows}") for rows in ("locks", "records"))
+    return int(locks), int(records)
+
+
+def wait_rows(node: Node, locks: int, records: int) -> None:
+    what = f"node {node.id} has {locks} locks and {records} records"
+    eventually(lambda: rows_of(node) == (locks, records), what)
+
+
+def add_nodes(cluster: Cluster, recipe: Recipe) -> list[Node]:
+    """The ports are fixed, because nodes 2 and 3 must find each other while node 1 is down."""
+    for number in (1, 2, 3):
+        node = cluster.add(number, flags=[f"-engine={recipe.engine}"])
+        node.raft_port, node.api_port = 8079 + number, 9089 + number
+        node.join = cluster[1].raft_address if number > 1 else None
+    return list(cluster)
+
+
+def start_with_one_range_each(cluster: Cluster, recipe: Recipe) -> list[Node]:
+    nodes, clock = add_nodes(cluster, recipe), Clock(cluster.folder, FUTURE)
+    first = nodes[0]
+    for node in nodes:
+        node.env = clock.env
+        node.start().wait_ready()
+        if node is first:
+            eventually(lambda: read_ranges(first), "the first range")
+            assert first.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    cluster.wait_registry(3)
+    split = {"keys": BOUNDARIES, "sticky_seconds": YEAR_S}
+    assert first.ask("POST", "/v1/ranges/split", split).status == 200
+    for shard, node in zip(read_ranges(first)[1:], nodes[1:]):
+        move = {"from": 1, "to": node.id}
+        answer = first.ask("POST", f"/v1/ranges/{shard.id}/move?force=true", move)
+        assert answer.status == 200, answer
+    eventually(lambda: [r.voters for r in read_ranges(first)] == [(1,), (2,), (3,)], "the moves")
+    for key, value in {**values_before("committed"), **values_before("pending")}.items():
+        assert first.ask("PUT", f"/v1/kv/{key}", value.encode()).status == 204
+    return nodes
+
+
+def logged_steps(node: Node) -> list[str]:
+    """The steps of transactions in the log of a stopped node."""
+    command = [f"{BIN}/multiraft-log", "dump", "-o", "json", f"-state_dir={node.state_dir}"]
+    steps: list[str] = []
+
+    def collect(fields: Json) -> Json:
+        if "step" in fields:
+            steps.append(fields["step"])
+        return fields
+
+    for line in subprocess.run(command, check=True, capture_output=True).stdout.splitlines():
+        json.loads(line, object_hook=collect)
+    return steps
+
+
+def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
+    one, two, three = start_with_one_range_each(cluster, recipe)
+    ranges = {shard.voters[0]: shard.id for shard in read_ranges(one)}
+
+    def save(node: Node) -> None:
+        if recipe.saved:
+            assert node.ask("POST", f"/v1/groups/{ranges[node.id]}/snapshot").status == 200
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        # Node 3 delays the commit until node 2 has taken its locks and is frozen.
+        three.signal(signal.SIGSTOP)
+        committed = pool.submit(one.request, *request_of("committed"))
+        wait_rows(two, LOCKS, 0)
+        save(two)
+        two.signal(signal.SIGSTOP)
+        three.signal(signal.SIGCONT)
+        response = committed.result()
+        assert response.status == 200 and response.json()["succeeded"], response
+        wait_rows(one, 0, 1)
+        wait_rows(three, 0, 0)
+
+        # This transaction cannot commit, because it waits for its locks on node 2.
+        pending = pool.submit(one.request, *request_of("pending"))
+        wait_rows(one, LOCKS, 2)
+        wait_rows(three, LOCKS, 0)
+        save(one)
+        save(three)
+        cluster.kill_all()
+        assert pending.exception(), pending.result()
+
+    # The logs prove that nothing was aborted, finished or forgotten in the last moment.
+    steps = [logged_steps(node) for node in cluster]
+    assert steps == [["begin", "commit", "begin"], ["lock"], ["lock", "finish", "lock"]], steps
+    save_expected(cluster.folder, {"response": response.json()})
+    pack(cluster.folder, [EXPECTED, "1", "2", "3"], out / f"{recipe.name}.tar.xz")
+
+
+def record(out: pathlib.Path) -> None:
+    for recipe in RECIPES:
+        with recording_cluster() as cluster:
+            make(recipe, cluster, out)

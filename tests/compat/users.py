@@ -1,0 +1,106 @@
+"""Writes users, grants and tokens, and checks what each of the tokens may do."""
+
+from contents import Json, get_json
+from dates import HOUR_S, YEAR_S
+from harness import NOT_YET, Node, eventually
+
+USERS = "/v1/auth/users"
+SHOP = [
+    {"role": "writer", "group": "sharded", "prefix": "shop/"},
+    {"role": "reader", "group": "1"},
+]
+GRANTS: dict[str, list[Json]] = {
+    "shop": SHOP,
+    "binary": [{"role": "writer", "group": "*", "prefix_base64": "//4="}],
+    "monitor": [{"role": "monitor"}],
+    "operator": [{"role": "operator"}],
+    "root": [{"role": "admin"}],
+    "nobody": [],
+}
+# Each request, and the users who may send it. All others must get 403.
+REQUESTS = (
+    ("PUT", "/v1/kv/shop/probe", b"v", {"shop", "root"}),
+    ("PUT", "/v1/kv/shoq", b"v", {"root"}),
+    ("GET", "/v1/groups/1/kv", None, {"shop", "root"}),
+    ("PUT", "/v1/groups/1/kv/shop/probe", b"v", {"root"}),
+    ("PUT", "/v1/groups/1/kv/%FF%FEprobe", b"v", {"binary", "root"}),
+    ("GET", "/v1/nodes", None, {"monitor", "operator", "root"}),
+    ("PUT", "/v1/placement", {"paused": False}, {"operator", "root"}),
+    ("GET", USERS, None, {"root"}),
+)
+ONCE = ("PUT", "/v1/kv/shop/once", b"once")
+
+
+def bearer(token: str) -> dict[str, str]:
+    return {"Authorization": f"Bearer {token}"}
+
+
+def set_grants(node: Node, user: str, grants: list[Json]) -> None:
+    answer = node.ask("PUT", f"{USERS}/{user}", {"grants": grants})
+    assert answer.status == 200, answer
+
+
+def create_token(node: Node, user: str, **fields: int) -> Json:
+    answer = node.ask("POST", f"{USERS}/{user}/tokens", fields, again=(503,))
+    assert answer.status == 201, answer
+    return dict(answer.json())
+
+
+def new_record() -> Json:
+    """Tokens of each user that stay valid, and tokens that must be rejected, by the reason."""
+    return {"valid": {}, "rejected": {}, "etags": {}}
+
+
+def write_users(node: Node, record: Json, round_: str) -> None:
+    """Makes every kind of change. The round is a suffix of the names of the users."""
+    for kind, grants in GRANTS.items():
+        user = f"{kind}@{round_}"
+        set_grants(node, user, [{"role": "admin"}])
+        tokens = [create_token(node, user), create_token(node, user, ttl=YEAR_S)]
+        set_grants(node, user, grants)  # The tokens stay, and must lose the first grant.
+        record["valid"][user] = [token["token"] for token in tokens]
+
+    root, removed = f"root@{round_}", f"removed@{round_}"
+    revoked = create_token(node, root)
+    assert node.ask("DELETE", f"{USERS}/{root}/tokens/{revoked['id']}").status == 204
+    set_grants(node, removed, [{"role": "admin"}])
+    record["rejected"][f"revoked@{round_}"] = revoked["token"]
+    record["rejected"][f"expired@{round_}"] = create_token(node, root, ttl=HOUR_S)["token"]
+    record["rejected"][removed] = create_token(node, removed)["token"]
+    assert node.ask("DELETE", f"{USERS}/{removed}").status == 204
+
+    # An idempotency key belongs to its user, so each round can use the same one.
+    shop = f"shop@{round_}"
+    answer = node.ask(*ONCE, {**bearer(record["valid"][shop][0]), "Idempotency-Key": "once"})
+    assert answer.status == 204 and "Idempotency-Replayed" not in answer.headers, answer
+    record["etags"][shop] = answer.headers["ETag"]
+
+
+def check_users(node: Node, record: Json, is_next_day: bool = True) -> None:
+    """The tokens with a TTL of an hour must be rejected only if the node runs at NEXT_DAY."""
+    listed = {user["name"]: user["grants"] for user in get_json(node, USERS)["users"]}
+    assert listed == {user: GRANTS[user.partition("@")[0]] for user in record["valid"]}
+    for user, tokens in record["valid"].items():
+        for token in tokens:
+            answer = node.ask("GET", "/v1/auth/whoami", headers=bearer(token))
+            assert (answer.status, answer.json().get("user")) == (200, user), answer
+        for method, path, body, allowed in REQUESTS:
+            answer = node.ask(method, path, body, bearer(tokens[0]), again=NOT_YET)
+            statuses = (200, 204) if user.partition("@")[0] in allowed else (403,)
+            assert answer.status in statuses, (user, method, path, answer)
+    for reason, token in record["rejected"].items():
+        if reason.startswith("expired") and not is_next_day:
+            continue
+        # A node that has just started accepts revoked tokens until it has caught up.
+        eventually(
+            lambda: node.ask("GET", "/v1/auth/whoami", headers=bearer(token)).status == 401,
+            f"the token {reason} is rejected",
+        )
+
+
+def check_idempotency_keys(node: Node, record: Json) -> None:
+    """The node must run at the date of the recording, because these keys expire after an hour."""
+    for user, etag in record["etags"].items():
+        headers = {**bearer(record["valid"][user][0]), "Idempotency-Key": "once"}
+        answer = node.ask(*ONCE, headers)
+        assert (answer.headers["Idempotency-Replayed"], answer.headers["ETag"]) == ("true", etag)

@@ -1,0 +1,92 @@
+"""Records state directories with users and an etcd store, their backup, and a store's snapshot."""
+
+import dataclasses
+import pathlib
+
+from archives import end, save_states
+from contents import Json, read_ranges
+from dates import FUTURE, Clock
+from harness import Cluster, eventually
+from packing import EXPECTED, pack, recording_cluster, save_expected
+from recorded_tls import RecordedDirectory
+from store_history import (
+    GROUP,
+    RecordedStore,
+    add_short_lease,
+    add_store_node,
+    describe_store,
+    write_store,
+)
+from users import new_record, write_users
+
+BACKUP = "secure-backup.tar.xz"
+SNAPSHOT = "store-snapshot.tar.xz"
+
+
+@dataclasses.dataclass(frozen=True)
+class Recipe:
+    """Only a secure node gets users."""
+
+    name: str
+    engine: str
+    killed: bool
+    secure: bool
+
+
+RECIPES = (
+    Recipe("secure-rocksdb-killed", "rocksdb", killed=True, secure=True),
+    Recipe("secure-memory-killed", "memory", killed=True, secure=True),
+    Recipe("store-rocksdb-stopped", "rocksdb", killed=False, secure=False),
+)
+
+
+def start_node(cluster: Cluster, clock: Clock, flags: list[str]) -> RecordedStore:
+    """Starts node 1, as a secure node if the cluster's directory has a security directory."""
+    node = add_store_node(cluster, flags)
+    node.env = clock.env
+    is_secure = (cluster.folder / "security").exists()
+    if is_secure:
+        node.secure(RecordedDirectory(cluster.folder / "security"))
+    node.start().wait_ready()
+    eventually(lambda: read_ranges(node), "the first range")
+    return RecordedStore(cluster, cluster.folder / "tenant/client" if is_secure else None)
+
+
+def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
+    directory, clock = cluster.folder, Clock(cluster.folder, FUTURE)
+    secrets = ["security", "tenant"] if recipe.secure else []
+    if recipe.secure:
+        clock.ctl("security", "init", directory / "security")
+        clock.ctl("security", "tenant", directory / "tenant")
+    store = start_node(cluster, clock, [f"-engine={recipe.engine}"])
+    node = store.node
+    store.add_group(directory / "tenant/client-ca.crt" if recipe.secure else None)
+
+    # The first round ends up in the saved states, and the second one only in the logs.
+    users = new_record()
+    for round_ in (1, 2):
+        if round_ == 2:
+            save_states(node)
+            assert node.ask("POST", f"/v1/groups/{GROUP}/snapshot").status == 200
+        if recipe.secure:
+            write_users(node, users, str(round_))
+        compacted = write_store(store, round_)
+    expected: Json = {"users": users, "store": describe_store(store, compacted)}
+    save_expected(directory, expected)
+
+    if recipe == RECIPES[0]:
+        admin = ["--endpoints", node.url, "--security-dir", directory / "security"]
+        clock.ctl(*admin, "backup", "save", directory / "backup")
+        pack(directory, [EXPECTED, "backup", *secrets], out / BACKUP)
+    if not recipe.secure:
+        store.etcdctl("snapshot", "save", directory / "store.db")
+        pack(directory, [EXPECTED, "store.db"], out / SNAPSHOT)
+    add_short_lease(store)
+    end([node], recipe.killed)
+    pack(directory, [EXPECTED, "1", *secrets], out / f"{recipe.name}.tar.xz")
+
+
+def record(out: pathlib.Path) -> None:
+    for recipe in RECIPES:
+        with recording_cluster() as cluster:
+            make(recipe, cluster, out)
