@@ -1,46 +1,71 @@
-"""Transactions across ranges, and the cuts of backups, begin with the last node's upgrade."""
+"""Transactions across ranges, and the cuts of backups, in a cluster of old and new nodes."""
 
-import os
-import pathlib
 import subprocess
 
-import pytest
-from harness import BIN, eventually
+from contents import get_json, read_ranges
+from harness import BIN, STEADY, eventually
+from old_release import OLD, needs_old_release
 
-OLD = os.environ.get("MULTIRAFT_OLD_BIN_DIR")
-ACROSS = {"then": [{"put": {"key": key, "value": "new"}} for key in "az"]}
+TRANSACTIONS_VERSION = 3
 
-pytestmark = pytest.mark.skipif(not OLD, reason="MULTIRAFT_OLD_BIN_DIR is not set")
-
-
-def save(programs, node, folder):
-    for verb in ("save", "verify"):
-        command = [programs / "multiraftctl", "--endpoints", node.url, "backup", verb, folder]
-        subprocess.run(command, check=True)
+pytestmark = needs_old_release
 
 
-def test_TransactionAcrossRanges_IsRefusedUntilAllNodesAreUpgraded(cluster):
-    programs = pathlib.Path(OLD).resolve()
-    old = cluster.add(1)
-    old.bin = programs
-    old.start().wait_ready()
-    eventually(lambda: old.request("PUT", "/v1/kv/a", b"old").status == 204, "the first range")
-    assert old.ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
-    new = cluster.add(2, join=old).start().wait_ready()
-    eventually(lambda: len(new.ask("GET", "/v1/ranges").json()["ranges"]) == 2, "two ranges")
+def across(value):
+    return {"then": [{"put": {"key": key, "value": value}} for key in "az"]}
 
-    for number, node in enumerate((old, new)):
+
+def save(binaries, node, directory):
+    """Clients of both versions must be able to read the backup."""
+    for each, command in ((binaries, "save"), (OLD, "verify"), (BIN, "verify")):
+        client = [each / "multiraftctl", "--endpoints", node.url, "--timeout=60"]
+        subprocess.run([*client, "backup", command, directory], check=True)
+
+
+def check_refused(nodes):
+    for node in nodes:
         for headers in ({}, {"Idempotency-Key": "once"}):
-            refused = node.ask("POST", "/v1/txn", ACROSS, headers)
+            refused = node.ask("POST", "/v1/txn", across("refused"), headers)
             assert (refused.status, refused.json()["code"]) == (409, "cross_range")
         assert node.ask("GET", "/v1/kv/a").body == b"old"
-        save(BIN, node, cluster.folder / f"mixed-{number}")
-    assert new.request("POST", "/v1/ranges/cut").json()["code"] == "upgrade_needed"
+    assert nodes[-1].request("POST", "/v1/ranges/cut").json()["code"] == "upgrade_needed"
+
+
+def check_applied(nodes, name, again=(503, 504)):
+    """Each node coordinates a transaction, and the other one replays its response."""
+    for node, other in (nodes, nodes[::-1]):
+        value = f"{name}-through-{node.id}"
+        request = ("POST", "/v1/txn", across(value), {"Idempotency-Key": value})
+        response = node.ask(*request, again=again)
+        assert response.status == 200, response
+        assert [other.ask("GET", f"/v1/kv/{key}").text() for key in "az"] == [value] * 2
+        assert other.ask(*request, again=again).json() == response.json()
+
+
+def test_TransactionAcrossRanges_WorksOnceTheClusterVersionAllowsIt(cluster):
+    cluster.flags += STEADY
+    old = cluster.add(1)
+    old.bin = OLD
+    old.start().wait_ready()
+    eventually(lambda: old.request("PUT", "/v1/kv/a", b"old").status == 204, "the first range")
+    assert old.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    assert old.ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
+    new = cluster.add(2, join=old).start().wait_ready()
+    eventually(lambda: len(read_ranges(new)) == 2, "two ranges")
+
+    if get_json(old, "/v1/cluster")["cluster_version"] < TRANSACTIONS_VERSION:
+        check_refused([old, new])
+    else:
+        # With one range on each node, both versions execute steps that the other one sends.
+        move = f"/v1/ranges/{read_ranges(new)[1].id}/move?force=true"
+        assert old.ask("POST", move, {"from": 1, "to": 2}).status in (200, 202)
+        eventually(lambda: [r.voters for r in read_ranges(old)] == [(1,), (2,)], "the move")
+        check_applied([old, new], "mixed")
+    for node in (old, new):
+        save(BIN, node, cluster.folder / f"mixed-{node.id}")
 
     assert old.stop() == 0
     old.bin = BIN
     old.start().wait_ready()
-    for node in (new, old):
-        assert node.ask("POST", "/v1/txn", ACROSS, again=(409, 503, 504)).status == 200
-        assert [node.ask("GET", f"/v1/kv/{key}").body for key in "az"] == [b"new"] * 2
-    save(programs, new, cluster.folder / "by-the-old-client")
+    check_applied([new, old], "upgraded", again=(409, 503, 504))
+    save(OLD, new, cluster.folder / "by-the-old-client")

@@ -1,16 +1,13 @@
 """Watches between old and new programs: each through the other, and positions of both."""
 
-import os
-import pathlib
 import subprocess
 
 import pytest
 from events import Events
 from harness import BIN, STEADY, eventually
+from old_release import OLD, needs_old_release
 
-OLD = os.environ.get("MULTIRAFT_OLD_BIN_DIR")
-
-pytestmark = pytest.mark.skipif(not OLD, reason="MULTIRAFT_OLD_BIN_DIR is not set")
+pytestmark = needs_old_release
 
 
 def ranges_of(node):
@@ -32,17 +29,16 @@ def keys_of(changes):
 
 @pytest.mark.parametrize("members_are_old", [True, False], ids=["through_new", "through_old"])
 def test_Watch_OfRangesOnTheOtherProgram_SeesEveryChange(cluster, members_are_old):
-    old = pathlib.Path(OLD).resolve()
     cluster.flags += STEADY
     # The first node is old, so that the cluster has the old version.
     inside = cluster.add(1)
-    inside.bin = old
+    inside.bin = OLD
     inside.start().wait_ready()
     eventually(lambda: ranges_of(inside), "the first range")
     assert inside.ask("PUT", "/v1/placement", {"paused": True}).status == 200
     assert inside.ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
     outside = cluster.add(2, join=inside)
-    outside.bin = BIN if members_are_old else old
+    outside.bin = BIN if members_are_old else OLD
     outside.start().wait_ready()
     if not members_are_old:
         assert inside.stop() == 0
@@ -67,7 +63,7 @@ def test_OldClient_PrintsEveryChangeOfAnEntry(cluster, tmp_path):
     eventually(lambda: node.ask("PUT", "/v1/kv/first", b"v").status == 204, "the first key")
     since = node.ask("GET", "/v1/kv/first").headers["ETag"].strip('"')
     keys = write_three(node, "k")
-    command = [pathlib.Path(OLD) / "multiraftctl", "--endpoints", node.url, "watch"]
+    command = [OLD / "multiraftctl", "--endpoints", node.url, "watch"]
     printed = tmp_path / "printed"
     with printed.open("w") as out:
         watch = subprocess.Popen([*command, "--from-index", since], stdout=out)

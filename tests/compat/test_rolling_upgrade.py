@@ -1,31 +1,44 @@
-"""A cluster of old and new programs, under the checked load of scripts/torture."""
+"""A cluster of old and new binaries, under the checked load of scripts/torture.
 
-import os
-import pathlib
+The cluster uses TLS, an etcd store and transactions across ranges if the old release has them.
+"""
+
+import concurrent.futures
 
 import pytest
 import verdict
 from aging import AGED, FILES_MIN, table_files, write_ballast
+from bank import Bank
 from client import Clients
 from contents import get_json, group_space, read_groups, read_items, read_ranges
 from faults import Faults
 from harness import BIN
-from servers import Servers
+from old_release import OLD, needs_old_release, old_has_flag
+from security import Directory
+from servers import PATIENCE_S, Servers, can_age
+from store_load import StoreLoad
+from stores import Store, Tenant, etcd_host
 from tally import Tally
 
-OLD = os.environ.get("MULTIRAFT_OLD_BIN_DIR")
 SEED = 1
 REQUESTS = 100
 
-pytestmark = pytest.mark.skipif(not OLD, reason="MULTIRAFT_OLD_BIN_DIR is not set")
+pytestmark = needs_old_release
 
 
 @pytest.fixture
 def servers(request):
     failed_before = request.session.testsfailed
-    # b6a4667 also hashes the index of expiry times, which newer programs tidy up each by itself.
-    # After a step back it would report that as a difference, so only the last programs compare.
-    made = Servers(pathlib.Path(OLD).resolve(), ["-compare_every_s=86400"])
+    # b6a4667, the one release without flags for aging, also hashes the index of expiry times, which
+    # newer nodes clean up independently. After a downgrade it would report that as a difference.
+    made = Servers(OLD, [] if can_age(OLD) else ["-compare_every_s=86400"])
+    if old_has_flag("-security_dir"):
+        made.cluster.security = Directory(made.cluster.folder / "security", OLD)
+        for node in made.nodes:
+            node.secure(made.cluster.security)
+    if old_has_flag("-etcd"):
+        for node in made.nodes:
+            node.flags.append(f"-etcd={etcd_host(node.id)}")
     yield made
     made.close(failed=request.session.testsfailed > failed_before)
 
@@ -38,24 +51,71 @@ def clients(servers):
     print(made.tally.report([node.id for node in servers.nodes]))
 
 
-def replace(servers, clients, nodes, programs):
-    for node in nodes:
-        servers.stop(node)
-        node.bin = programs
-        servers.start([node])
-        clients.wait_requests(REQUESTS)
+class Load:
+    """All clients that the old release can serve."""
+
+    def __init__(self, servers, clients):
+        self.servers = servers
+        self.clients = clients
+        self.bank = None
+        self.store = None
+
+    def start(self):
+        cluster = self.servers.cluster
+        if self.servers.have_transactions_across_ranges():
+            self.bank = Bank(self.servers.nodes, clients=1, pause_s=0.05)
+            self.bank.open()
+        if old_has_flag("-etcd"):
+            # Nodes 4 and 5 have no replica, so they relay the connections.
+            store = Store.create(cluster, [1, 2, 3], Tenant(cluster.folder / "tenant"))
+            self.store = StoreLoad(store, SEED)
+            self.store.start()
+        self.clients.start(meets_old_nodes=not self.bank)
+        self.clients.wait_filled()
+
+    def replace(self, nodes, binaries):
+        for node in nodes:
+            self.servers.stop(node)
+            node.bin = binaries
+            self.servers.start([node])
+            self.clients.wait_requests(REQUESTS)
+
+    def wait_every_request_through_every_node(self):
+        self.clients.tally.forget_requests()
+        self.clients.wait(lambda: not self.clients.missing(), "each node has served each request")
+        self.wait_progress()
+
+    def wait_progress(self):
+        self.clients.wait_requests(REQUESTS)
+        if self.bank:
+            self.bank.wait_transfers(5)
+        if self.store:
+            self.store.wait_served_by_every_node(PATIENCE_S)
+
+    def stop(self):
+        for client in filter(None, (self.clients, self.bank, self.store)):
+            client.stop()
+
+    def check_final_state(self):
+        self.stop()
+        self.clients.raise_failure()
+        for client in filter(None, (self.bank, self.store)):
+            client.close()
+        print(verdict.check_data(self.servers, self.clients.models()))
 
 
-def wait_every_request_through_every_node(clients):
-    clients.tally.forget_requests()
-    clients.wait(lambda: not clients.missing(), "each node has answered each kind of request")
+@pytest.fixture
+def load(servers, clients):
+    made = Load(servers, clients)
+    yield made
+    made.stop()
 
 
 def write_table_files(node):
     before = set((node.state_dir / "kv").glob("*.sst"))
-    for shard in read_groups(node) + read_ranges(node):
-        if node.id in shard.voters:
-            node.ask("POST", f"/v1/groups/{shard.id}/snapshot")
+    shards = [shard for shard in read_groups(node) + read_ranges(node) if node.id in shard.voters]
+    with concurrent.futures.ThreadPoolExecutor(len(shards)) as pool:  # They can share one flush.
+        list(pool.map(lambda shard: node.ask("POST", f"/v1/groups/{shard.id}/snapshot"), shards))
     assert set((node.state_dir / "kv").glob("*.sst")) - before
 
 
@@ -63,50 +123,55 @@ def version_of(node):
     return get_json(node, "/v1/cluster")["cluster_version"]
 
 
-def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients):
-    nodes, old = servers.nodes, servers.programs
+def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients, load):
+    nodes = servers.nodes
     faults = Faults(servers, clients, SEED)
     servers.start_cluster()
     faults.prepare()
-    clients.start(meets_old_nodes=True)
-    clients.wait_filled()
+    load.start()
     old_version = version_of(nodes[0])
 
-    replace(servers, clients, nodes[::2], BIN)
-    wait_every_request_through_every_node(clients)
+    load.replace(nodes[::2], BIN)
+    load.wait_every_request_through_every_node()
     for change in (faults.split, faults.move_range, faults.merge, faults.move_group):
         clients.wait(change, change.__name__)
-    replace(servers, clients, [nodes[1]], BIN)
-    upgraded = [node for node in nodes if node.bin == BIN]
-    for node in upgraded:
+    load.replace([nodes[1]], BIN)
+    for node in (nodes[1], *nodes[::2]):
         write_table_files(node)
         assert version_of(node) == old_version
 
-    replace(servers, clients, upgraded, old)
-    wait_every_request_through_every_node(clients)
+    load.replace(nodes[:2], OLD)
+    load.wait_every_request_through_every_node()
 
-    for node in nodes:
-        node.flags.append("-compare_every_s=5")
-    replace(servers, clients, nodes, BIN)
+    if can_age(OLD):
+        load.replace([*nodes[:2], nodes[3]], BIN)
+    else:  # The final check needs the comparisons that the fixture has turned off.
+        for node in nodes:
+            node.flags.append("-compare_every_s=5")
+        load.replace(nodes, BIN)
     newest = get_json(nodes[0], "/v1/cluster")["supported_versions"]["max"]
-    assert newest > old_version
-    clients.wait(lambda: all(version_of(node) == newest for node in nodes), "the version rises")
-    wait_every_request_through_every_node(clients)
-    clients.stop()
-    clients.raise_failure()
-    print(verdict.check_data(servers, clients.models()))
+    clients.wait(lambda: all(version_of(node) == newest for node in nodes), "the newest version")
+    if newest > old_version:
+        load.wait_every_request_through_every_node()
+    else:
+        load.wait_progress()
+    load.check_final_state()
 
+    # A downgrade is possible exactly as long as the cluster version has not risen.
     servers.stop(nodes[0])
-    nodes[0].bin = old
-    assert nodes[0].start().wait_exit() == 3, "now the old program must refuse the directory"
+    nodes[0].bin = OLD
+    if newest > old_version:
+        assert nodes[0].start().wait_exit() == 3, "the old binary must refuse the directory"
+    else:
+        verdict.compare_through(nodes[0].start().wait_ready(PATIENCE_S), clients.models())
 
 
-def test_StepBack_AfterCompactionsOfDeletedRanges_OpensEveryFile(cluster):
+def test_Downgrade_AfterCompactionsOfDeletedRanges_OpensEveryFile(cluster):
     """Without load: b6a4667 gives wrong answers from its cache when it has this many files."""
-    old, space = pathlib.Path(OLD).resolve(), group_space(1)
+    space = group_space(1)
     for number in (1, 2):
         node = cluster.add(number, cluster.nodes.get(1), ["-election_ms=2000"])
-        node.bin = old
+        node.bin = OLD
         node.start().wait_ready()
     cluster.wait_voters(1, [1, 2])
     assert node.stop() == 0
@@ -120,7 +185,7 @@ def test_StepBack_AfterCompactionsOfDeletedRanges_OpensEveryFile(cluster):
     assert len(expected) == 3 * 300 + 2 * 150
     assert node.stop() == 0
     assert table_files(node) >= FILES_MIN
-    node.bin = old
+    node.bin = OLD
     node.start().wait_ready()
     is_whole = read_items(node, space, consistency="local", limit=10_000) == expected
     assert is_whole

@@ -1,0 +1,21 @@
+"""The binaries of an earlier release, for the tests of mixed clusters."""
+
+import functools
+import os
+import pathlib
+import subprocess
+
+import pytest
+
+OLD = pathlib.Path(os.environ.get("MULTIRAFT_OLD_BIN_DIR", "")).resolve()
+
+needs_old_release = pytest.mark.skipif(
+    not os.environ.get("MULTIRAFT_OLD_BIN_DIR"),
+    reason="MULTIRAFT_OLD_BIN_DIR is not set; scripts/build_released prints its value",
+)
+
+
+@functools.cache
+def old_has_flag(flag: str) -> bool:
+    usage = subprocess.run([OLD / "multiraft", "-help"], capture_output=True, text=True, check=True)
+    return any(line.split("=")[0].split()[:1] == [flag] for line in usage.stdout.splitlines())
