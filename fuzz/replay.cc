@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,9 +38,11 @@ std::string content_of(const std::filesystem::path& path) {
 
 void run(const Target& target, const std::string& name, const std::string& input) {
   g_input = name.c_str();
-  // An exact copy, so that a sanitizer notices a read beyond the end.
-  const std::vector<uint8_t> bytes(input.begin(), input.end());
-  target.run(bytes.data(), bytes.size());
+  // An exact copy lets a sanitizer notice a read beyond the end. As with libFuzzer, its address is
+  // not null even if the input is empty.
+  const auto bytes = std::make_unique<uint8_t[]>(input.size());
+  std::copy(input.begin(), input.end(), bytes.get());
+  target.run(bytes.get(), input.size());
   g_input = "";
 }
 
