@@ -111,7 +111,7 @@ void run_configure(Writer& writer, const Settings& settings, int64_t first_revis
   if (meta.revision == 0) {
     meta.revision = first_revision;
     // A client of the etcd cluster that this store replaces may resume a watch at an earlier
-    // revision. It must be told that this history is gone, rather than find no events in it.
+    // revision. It must learn that this history is gone, rather than find no events in it.
     if (first_revision > 1) meta.compacted = first_revision;
   } else if (settings.id != meta.settings.id || settings.epoch > meta.settings.epoch) {
     // The state was restored or taken over, so it may lack writes that clients have seen. The jump

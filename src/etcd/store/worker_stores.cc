@@ -65,7 +65,7 @@ void WorkerStores::follow_registry() {
 
 void WorkerStores::open(GroupId group, Slot& slot) {
   MR_ASSERT(slot.store == nullptr);
-  // Only one attempt runs at a time. If one is under way, it is retried should it fail.
+  // Only one attempt runs at a time. A running attempt is retried if it fails.
   slot.has_news = slot.attempt != 0;
   if (slot.has_news) return;
   slot.attempt = ++attempts_;

@@ -20,7 +20,7 @@ class PollServer {
  public:
   using Done = Callback<void(Result<SharedBytes>)>;
 
-  /// A poll without updates is answered after this time.
+  /// A poll without updates returns after this time.
   static constexpr int64_t kWaitNs = 10 * env::kSecond;
   /// A session ends if no poll follows an answer within this time, in which the slowest client
   /// reads a megabyte.

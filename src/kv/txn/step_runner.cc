@@ -191,8 +191,8 @@ Status StepRunner::take_effect(const std::string& key, bool succeeded) {
   rows_.count_erased(bytes.size());
   const Effect& effect = row->effects[succeeded ? 0 : 1];
   if (effect.kind == Effect::Kind::kPut) {
-    // The value gets the revision of its lock, because that is the revision that the client was
-    // told. Watchers may be past that revision, so they get the change at this entry.
+    // The value gets the revision of its lock, because that is the revision that the client
+    // received. Watchers may be past that revision, so they get the change at this entry.
     rows_.put(Space::kData, key, ValueHead(stored->revision, effect.expires_at), effect.value);
     rows_.report_at(revision_);
     if (effect.expires_at) {
@@ -327,7 +327,7 @@ Outcome StepRunner::uncut() {
   // The revision identifies the fence, so a late copy of this step cannot lift a newer one.
   if (!fence || fence->revision != step_.id.begun) return answer(ResultCode::kEnded);
   // The backup is consistent only if the fence has kept locks out until now. A fence that a split
-  // or a merge has ended is removed too, but the sender is told to start again.
+  // or a merge has ended is removed too, but the sender is asked to restart.
   const bool has_stood = start == descriptor_.start && standing_fence();
   rows_.erase(Space::kTransactions, fence_row_key(start), revision_);
   table_.remove_fence(start);
