@@ -62,6 +62,7 @@ def age(cluster: Cluster, spaces: list[str]) -> None:
         node.start()
     cluster.wait_ready()
     cluster.wait_voters(1, ids)
+    cluster.wait_serving(BALLAST_GROUP, ids)
 
 
 def newest_table_file(node: Node) -> int:
@@ -74,7 +75,8 @@ def cool(node: Node) -> None:
 
     def is_flushed() -> bool:
         for value in (bytes(70_000), b""):  # One fills the write buffer, the next finds it full.
-            assert node.ask("PUT", f"{ballast}/kv/filler", value, again=(429, 503)).status == 204
+            response = node.ask("PUT", f"{ballast}/kv/filler", value, again=(*NOT_YET, 429))
+            assert response.status == 204, response
         get_json(node, f"{ballast}/kv?count_only=true")  # Opens more files than may stay open.
         return newest_table_file(node) > newest
 

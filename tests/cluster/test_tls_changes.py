@@ -127,7 +127,7 @@ def test_PermissiveNode_ForwardsToAnOpenOne_AndBack(new_cluster):
     for group, member, other in ((7, first, second), (8, second, first)):
         assert member.ask("POST", "/v1/groups", {"id": group, "members": [member.id]}).status == 201
         path = f"/v1/groups/{group}/kv/key?forward=1"
-        assert other.ask("PUT", path, b"value", again=(404, 503)).status == 204
+        assert other.ask("PUT", path, b"value", again=(404, 503, 504)).status == 204
 
 
 def test_Rotation_ReplacesEverySecret_NodeByNode(new_cluster):
@@ -145,7 +145,8 @@ def test_Rotation_ReplacesEverySecret_NodeByNode(new_cluster):
     cluster.wait_placed(3)
     assert cluster[1].ask("POST", "/v1/groups", {"id": 7, "members": [1]}).status == 201
     for node in cluster:
-        assert node.ask("PUT", "/v1/groups/7/kv/a?forward=1", b"", again=(404, 503)).status == 204
+        path = "/v1/groups/7/kv/a?forward=1"
+        assert node.ask("PUT", path, b"", again=(404, 503, 504)).status == 204
     old = {file.name: file.read_text() for file in original.path.iterdir()}
     old_context = clients.context()
 
