@@ -101,7 +101,8 @@ def test_ManyClients_ThatDoNotReadTheirSmallAnswers_AreClosed(node):
             slow_client(stack, node, request_bytes("GET", "/v1/kv/k") * 200)
         # Sooner than for their slowness, which takes more than ten seconds.
         eventually(lambda: node.metric(name) > 0, "a stalled client is closed", deadline_s=10)
-        assert node.request("GET", "/v1/kv/k").status == 200
+        # The clients that are not closed yet may still hold the memory.
+        assert node.ask("GET", "/v1/kv/k", again=(429,)).status == 200
 
 
 def test_ManyLargeUploadsAtOnce_AreWrittenOrRefused(node):
