@@ -69,7 +69,7 @@ void Proposals::on_leadership(ReplicaId leader, Term term) {
 // commands before it runs the callbacks of reads. So a command of an earlier term that is still
 // pending in the callback has not taken effect and never will, and a retry cannot apply it twice.
 // This does not hold for entries that a snapshot has skipped, so on_replaced() fails all pending
-// commands. Nothing orders that call before a read that the host grants during the installation.
+// commands. The host grants no such read during an installation, so that call comes first.
 void Proposals::settle_earlier_terms() {
   if (is_settling_ || !has_leader_) return;
   if (std::ranges::none_of(pending_, [&](const auto& each) { return each.second.term < term_; })) {

@@ -235,7 +235,10 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   std::vector<PendingRead> reads = reads_.confirmed(state.id);
   if (reads.empty()) return;
   if (reads_.gathering()) services_.activate(*this);
-  if (!scheduling.applying && state.index <= state_machine_->applied_index()) {
+  // Another thread installs a snapshot, so its applied index shows here before the worker has
+  // learned that entries were skipped. A reader would take it that it has seen all of them applied.
+  const bool is_settled = !scheduling.applying && !install_.under_way();
+  if (is_settled && state.index <= state_machine_->applied_index()) {
     for (PendingRead& read : reads) serve(std::move(read));
   } else if (stall_lasts()) {
     fail_reads(std::move(reads), Status(StatusCode::kUnavailable, stall_status().message()));
@@ -260,6 +263,7 @@ void Replica::end_commit_wait() {
 }
 
 void Replica::serve_reads() {
+  if (install_.under_way()) return;  // finish_install() serves them.
   if (state_machine_->applied_index() >= commit_wait_.index) end_commit_wait();
   for (PendingRead& read : reads_.take_ready(state_machine_->applied_index())) {
     serve(std::move(read));

@@ -148,6 +148,34 @@ TEST_F(GroupSnapshotTest, Install_WithoutRoom_WhatWaitsIsAnswered) {
   EXPECT_EQ(answers, 1);
 }
 
+TEST_F(GroupSnapshotTest, LinearizableRead_OfAReplacedState_WaitsForTheEndOfTheInstallation) {
+  receive_snapshot();
+  std::optional<ReadPermit> served;
+  PendingRead read;
+  read.deadline = services_->now() + 5 * env::kSecond;
+  read.done = [&](const ReadPermit& permit) { served = permit; };
+  group().read(ReadMode::kLinearizable, std::move(read));
+  run();
+  const auto request =
+      std::ranges::find(services_->sent, MessageType::kReadIndex, &raft::Message::type);
+  ASSERT_NE(request, services_->sent.end());
+
+  // Another thread replaces the state, and the worker has not learned of it yet.
+  FakeServices::Install& install = services_->installs.at(0);
+  ASSERT_TRUE(install.writer->finish());
+  step(MessageType::kReadIndexResp, 2, [id = request->read_id](raft::Message& message) {
+    message.term = Term(3);
+    message.read_id = id;
+    message.index = LogIndex(500);
+  });
+  EXPECT_FALSE(served);
+
+  install.done(group(), Status::ok());
+  ASSERT_TRUE(served);
+  EXPECT_TRUE(served->status);
+  EXPECT_EQ(served->applied_index, LogIndex(500));
+}
+
 TEST_F(GroupSnapshotTest, StateInMemory_InstallWithoutRoom_TheSavedStateIsStillThatOne) {
   state_.in_memory = true;
   create({1, 2, 3});
