@@ -1,8 +1,20 @@
 # shellcheck shell=bash
 # Runs the steps of scripts/check and scripts/check_long, and prints one table of their results.
-# A step that fails does not hide the later ones. Callers set `logs` to an empty directory.
+# A step that fails does not hide the later ones. Callers set `logs` to the directory of the run.
 
 : "${logs:?}"
+
+# The exit status does not depend on the table, because a full disk may keep a row out of it.
+has_failed=false
+
+# A second run would delete the results of the first, and both would build in one directory.
+mkdir -p "$logs"
+exec {run_lock}>"$(dirname "$logs")/check.lock"
+flock --nonblock "$run_lock" || {
+  echo "scripts/check: another check is running in this checkout; wait for it, or use another clone" >&2
+  exit 2
+}
+rm -f "$logs/table"
 
 # Runs a step with its output on the terminal.
 step() {
@@ -34,10 +46,34 @@ to_file() {
 record() {
   local name=$1 start=$SECONDS result=ok
   shift
-  "$@" || result=FAILED
+  # A process that a step leaves behind must not hold the lock.
+  "$@" {run_lock}>&- || result=FAILED has_failed=true
   echo "--- $name: $result ($((SECONDS - start)) s)"
   printf '%-32s %-8s %7d\n' "$name" $result $((SECONDS - start)) >>"$logs/table"
   [[ $result == ok ]]
+}
+
+# start_in_background COMMAND...: runs a function that calls logged_step, beside the later steps. It
+# gets a process group of its own, so that it ends with this script.
+start_in_background() {
+  set -m
+  { "$@"; ! $has_failed; } </dev/null >"$logs/background" 2>&1 &
+  background=$!
+  set +m
+  trap 'kill -- "-$background" 2>/dev/null' EXIT
+}
+
+# Steps that were killed or never started have no row, so the process as a whole must succeed too.
+await_background() {
+  local status=0
+  echo "=== waiting for the steps in the background"
+  wait "$background" || status=$?
+  cat "$logs/background"
+  if [[ $status -gt 1 ]]; then
+    echo "The steps in the background were interrupted (exit status $status); run the check again."
+    record "steps in the background" false
+  fi
+  [[ $status -eq 0 ]] || has_failed=true
 }
 
 # Prints the table, and exits with status 1 if a step has failed.
@@ -49,6 +85,6 @@ finish() {
   cat "$logs/table"
   printf '%-41s %7d\n' "elapsed in total" $SECONDS
   echo "$passed passed, $failed failed"
-  [[ $failed -eq 0 ]]
+  ! $has_failed
   exit
 }
