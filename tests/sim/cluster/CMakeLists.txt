@@ -40,6 +40,7 @@ foreach(seed 48150 69979 83159 94439)
   add_test(NAME multiraft_sim_${seed} COMMAND multiraft_sim --replay ${seed})
 endforeach()
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
-add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 100)
+# Few seeds show a stale read, and the run ends at the first one.
+add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 1000)
 set_tests_properties(multiraft_sim_broken_clocks PROPERTIES
                      PASS_REGULAR_EXPRESSION "STALE: [^\n]*by lease")
