@@ -74,8 +74,8 @@ class WatchStream final : public Handler, private WatchSink {
 
   /// A watch without a start revision should not report writes that were already acknowledged. A
   /// follower may not have applied them yet, so it first waits for a linearizable read. If that
-  /// fails, the watch starts at the local revision, as it does in etcd. The stream is not read
-  /// meanwhile, so that its requests are handled in order.
+  /// fails, or the store is still loading a snapshot, the watch starts at the local revision, as it
+  /// does in etcd. The stream is not read meanwhile, so that its requests are handled in order.
   void begin(WatchTerms terms) {
     if (terms.start_revision != 0 || store().status().leads || !store().leader()) {
       return create(std::move(terms));

@@ -236,7 +236,7 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   if (reads.empty()) return;
   if (reads_.gathering()) services_.activate(*this);
   // Another thread installs a snapshot, so its applied index shows here before the worker has
-  // learned that entries were skipped. A reader would take it that it has seen all of them applied.
+  // learned that entries were skipped. A reader would assume that it has seen all of them applied.
   const bool is_settled = !scheduling.applying && !install_.under_way();
   if (is_settled && state.index <= state_machine_->applied_index()) {
     for (PendingRead& read : reads) serve(std::move(read));

@@ -3,7 +3,7 @@
 // A transaction is applied if and only if a commit step finds its record pending. The coordinator
 // may start a new attempt only while it knows that no earlier one can commit:
 // - Before it has sent a commit, no failure can apply anything, because nobody else sends one.
-// - If every copy of the commit was refused or found no record, the attempt was aborted.
+// - If every copy of the commit was refused or found no record, the attempt will never commit.
 // - If a copy got no response, only the record can tell. Without it the outcome is unknown.
 
 #include <memory>

@@ -146,8 +146,8 @@ Result<Outcome> StepRunner::lock() {
         held && first && held->holder.id == holder.id && held->revision == first->revision;
     if ((held || first) && !is_own) return answer(ResultCode::kLocked);
   }
-  // A retry gets the same response as the original, including its revision: nothing can have
-  // changed the keys while they were locked. It writes nothing.
+  // A retry that no fence has stopped gets the same response as the original, including its
+  // revision: nothing can have changed the keys while they were locked. It writes nothing.
   DryRun dry_run(rows_, step_, first ? first->revision : revision_);
   Result<Outcome> outcome = dry_run.run();
   if (!outcome || outcome->code != ResultCode::kApplied || first) return outcome;
