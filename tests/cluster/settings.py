@@ -5,6 +5,7 @@ the setting instead.
 """
 
 from aging import AGED, age, cool
+from clock import SLOWDOWN
 from contents import (
     SHARDED,
     compare_replicas,
@@ -87,7 +88,7 @@ class Clusters:
 
     def start(self, name):
         """Three nodes with all replicas, and a fourth without any."""
-        interval_s = 10 if name == "hundred" else 3
+        interval_s = (10 if name == "hundred" else 3) * SLOWDOWN
         cluster = self.new_cluster(flags=[*STEADY, f"-compare_every_s={interval_s}"]).start(3)
         self.pause_placement(cluster)
         borders = BORDERS.get(name, [])

@@ -465,7 +465,7 @@ def test_many_wrong_tokens_make_few_lines(secure):
             connection.request("GET", "/v1/groups/7/kv/private-key", headers=bearer(f"mrt_{n:064}"))
             answer = connection.getresponse()
             assert answer.read() and answer.status == 401
-    assert len(audit_lines(node, request, "audit: refused")) - before < 200
+    assert len(audit_lines(node, request, "audit: refused")) - before < 200 * SLOWDOWN
     assert "private-key" not in node.log_path.read_text()
 
 

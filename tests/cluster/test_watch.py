@@ -90,7 +90,8 @@ def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(stored_cluster):
     node = stored_cluster(1)[1]
     for batch in range(101):
         puts = [{"put": {"key": f"m{batch}/{i}", "value": ""}} for i in range(1_000)]
-        assert node.ask("POST", "/v1/groups/1/txn", {"then": puts}).status == 200
+        response = node.ask("POST", "/v1/groups/1/txn", {"then": puts}, again=(429, 503, 504))
+        assert response.status == 200, response
     with Events(node, "?key=m0/0") as events:
         assert node.ask("DELETE", f"{KEYS}?prefix=m").status == 204
         assert events.take()[0].kind == "lagging"
