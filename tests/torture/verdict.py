@@ -1,6 +1,7 @@
 """The checks at the end of a run, when the clients have stopped and all nodes are up."""
 
 from bank import ACCOUNTS
+from clock import SANITIZED
 from contents import (
     SHARDED,
     assert_equal_copies,
@@ -106,7 +107,8 @@ def check_resources(servers: Servers, models: list[Model], aged: bool) -> str:
         f"{servers.peak_table_bytes >> 10} KiB in them, and {servers.peak_memory_mb} MiB of memory "
         f"(-memory_mb={MEMORY_MB})"
     )
-    require(servers.peak_memory_mb <= MEMORY_MB, f"too much memory: {summary}")
+    if not SANITIZED:  # Sanitizers need memory of their own.
+        require(servers.peak_memory_mb <= MEMORY_MB, f"too much memory: {summary}")
     if aged:
         require(servers.peak_files >= TABLE_FILES_MIN, f"the data has not aged: {summary}")
         bound = TABLE_BYTES_PER_BYTE_MAX * data_bytes
