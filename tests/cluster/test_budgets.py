@@ -99,10 +99,13 @@ def test_ManyClients_ThatDoNotReadTheirSmallAnswers_AreClosed(node):
     with contextlib.ExitStack() as stack:
         for _ in range(400):
             slow_client(stack, node, request_bytes("GET", "/v1/kv/k") * 200)
-        # Sooner than for their slowness, which takes more than ten seconds.
-        eventually(lambda: node.metric(name) > 0, "a stalled client is closed", deadline_s=10)
-        # The clients that are not closed yet may still hold the memory.
-        assert node.ask("GET", "/v1/kv/k", again=(429,)).status == 200
+        # Sooner than for their slowness, which takes more than ten seconds. Until enough of them
+        # are closed, they hold the memory and the read gets a 429.
+        eventually(
+            lambda: node.metric(name) > 0 and node.request("GET", "/v1/kv/k").status == 200,
+            "stalled clients are closed, and another client is served",
+            deadline_s=10,
+        )
 
 
 def test_ManyLargeUploadsAtOnce_AreWrittenOrRefused(node):

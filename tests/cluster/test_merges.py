@@ -91,13 +91,11 @@ def test_Merge_WithABusyRange_ForgetsNoIdempotencyKey(new_cluster):
 
     for key in "za":
         assert put(node, key, b"v" * (8 << 20)).status == 204
-        # ask() retries a request that times out, and that retry gets a replayed response.
-        replayed = [read_once(key, f"{key}{n}") for n in range(6)]
-        assert not all(replayed)
+        assert not any(read_once(key, f"{key}{n}") for n in range(6))
     merge(node)
     assert node.stop() == 0
     node.start().wait_ready()
-    read_once("a", "new")
+    assert not read_once("a", "new")
     assert read_once("z", "z0") and read_once("a", "a0")
 
 
