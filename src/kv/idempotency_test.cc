@@ -112,7 +112,7 @@ TEST_F(MergedKeys, SplitAfterTheMerge_ForgetsNothingEither) {
   fill(kLower, "c", kKeysMax);
   merge();
   split(kLower, "b", kThird);
-  fill(kThird, "c", 5);
+  fill(kThird, "c", 100);
   EXPECT_TRUE(run(kThird, {keyed("z", "quiet")}).replayed);
 }
 

@@ -299,7 +299,7 @@ TEST_P(StoreTest, ColdRows_AreReadByThePool_NotByApply) {
   if (GetParam() == kv::testing::EngineKind::kMemory) return;
   fill(300, std::string(1'000, 'x'));
   store_.restart();
-  const auto reported = store_.submit({put("10001", "a"), put("10200", "b"), put("10001", "c")});
+  const auto reported = store_.submit({put("10200", "a"), put("10100", "b"), put("10200", "c")});
   EXPECT_EQ(store_.pool_tasks, 1);
   EXPECT_EQ(reported.at(1).events.at(0).prev_kv().value().size(), 1'000U);
   EXPECT_EQ(reported.at(2).events.at(0).prev_kv().value(), "a");
