@@ -7,6 +7,23 @@
 # The exit status does not depend on the table, because a full disk may keep a row out of it.
 has_failed=false
 
+# These would make the steps test less, or test other binaries.
+unset GTEST_FILTER PYTEST_ADDOPTS MULTIRAFT_BIN_DIR MULTIRAFT_TEST_STRIDE
+
+# Bash reads a script while it runs it, and exits with status 0 at an early end of the file. That can
+# happen if the script is edited meanwhile, so only finish() may report success.
+has_finished=false
+background=
+on_exit() {
+  local status=$?
+  [[ -z $background ]] || kill -- "-$background" 2>/dev/null
+  $has_finished || [[ $status -ne 0 ]] || {
+    echo "scripts/check: the script ended before its last step; run it again" >&2
+    exit 1
+  }
+}
+trap on_exit EXIT
+
 # A second run would delete the results of the first, and both would build in one directory.
 mkdir -p "$logs"
 exec {run_lock}>"$(dirname "$logs")/check.lock"
@@ -60,7 +77,6 @@ start_in_background() {
   { "$@"; ! $has_failed; } </dev/null >"$logs/background" 2>&1 &
   background=$!
   set +m
-  trap 'kill -- "-$background" 2>/dev/null' EXIT
 }
 
 # Steps that were killed or never started have no row, so the process as a whole must succeed too.
@@ -84,7 +100,12 @@ finish() {
   printf '\n%-32s %-8s %7s\n' step result seconds
   cat "$logs/table"
   printf '%-41s %7d\n' "elapsed in total" $SECONDS
+  if $has_failed && [[ $failed -eq 0 ]]; then
+    echo "A step has failed, and its row could not be written."
+    failed=1
+  fi
   echo "$passed passed, $failed failed"
+  has_finished=true
   ! $has_failed
   exit
 }

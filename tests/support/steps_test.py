@@ -52,6 +52,17 @@ def test_Failure_ThatCannotBeWrittenToTheTable_FailsTheRun(tmp_path):
     assert status == 1, output
 
 
+def test_ScriptThatEndsEarly_Fails(tmp_path):
+    status, output = run(tmp_path, "step a true; exit 0")
+    assert status == 1
+    assert "ended before its last step" in output
+
+
+def test_VariablesThatSelectTests_DoNotReachTheSteps(tmp_path, monkeypatch):
+    monkeypatch.setenv("GTEST_FILTER", "None")
+    assert run(tmp_path, "step a printenv GTEST_FILTER")[0] == 1
+
+
 def test_SecondRun_IsRefused_AndTheFirstKeepsItsResults(tmp_path):
     first = start(tmp_path, "step a false; echo waiting; read -r")
     assert "waiting\n" in first.stdout
