@@ -12,5 +12,5 @@ target_compile_definitions(mr_server PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 mr_binary(multiraft SOURCES main.cc DEPS mr_server ${MR_ALLOCATOR})
 mr_test(server_test
   SOURCES address_wait_test.cc cpu_meter_test.cc descriptor_plan_test.cc memory_plan_test.cc
-          options_test.cc process_watch_test.cc
+          disk_budget_test.cc options_test.cc process_watch_test.cc
   DEPS mr_server mr_env_posix mr_env_sim)

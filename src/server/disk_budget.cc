@@ -9,6 +9,13 @@ namespace {
 
 using limits::kMiB;
 
+constexpr uint64_t kLogDivisor = 4;
+constexpr uint64_t kSmallDiskBytes = 1024 * kMiB;
+/// Besides those that it keeps, a log has the segment that it writes and the next one.
+constexpr uint64_t kActiveSegments = 2;
+constexpr uint64_t kSegmentsKeptMax = 3;
+constexpr uint64_t kSparesMax = 2;
+
 /// `total / part` in whole MiB, between `least` and `most`.
 uint64_t share(uint64_t total, uint64_t part, uint64_t least, uint64_t most) {
   return std::clamp(total / part / kMiB * kMiB, least, most);
@@ -16,16 +23,25 @@ uint64_t share(uint64_t total, uint64_t part, uint64_t least, uint64_t most) {
 
 }  // namespace
 
-DiskBudget disk_budget_for(uint64_t total) {
+uint32_t workers_max_for_disk(uint64_t total) {
+  if (total < kSmallDiskBytes) return total < 256 * kMiB ? 1 : 2;
+  const uint64_t smallest_log = (kActiveSegments + 2) * limits::kLogSegmentBytesMin;
+  return static_cast<uint32_t>(std::min<uint64_t>(total / kLogDivisor / smallest_log, 64));
+}
+
+DiskBudget disk_budget_for(uint64_t total, uint32_t workers) {
   DiskBudget plan;
-  plan.segment_bytes = share(total, 64, limits::kLogSegmentBytesMin, limits::kLogSegmentBytes);
-  const bool small = total < 1024 * kMiB;
-  plan.segments_kept = small ? 1 : 3;
-  plan.spares_max = small ? 0 : 2;
+  const uint64_t log_bytes = total / kLogDivisor / workers;
+  plan.segment_bytes =
+      share(std::min(total / 64, log_bytes / (kActiveSegments + kSegmentsKeptMax + kSparesMax)), 1,
+            limits::kLogSegmentBytesMin, limits::kLogSegmentBytes);
+  const uint64_t segments = total < kSmallDiskBytes ? 0 : log_bytes / plan.segment_bytes;
+  const uint64_t inactive = std::max(segments, kActiveSegments + 1) - kActiveSegments;
+  plan.segments_kept = static_cast<uint32_t>(std::min(inactive, kSegmentsKeptMax));
+  plan.spares_max = static_cast<uint32_t>(std::min(inactive - plan.segments_kept, kSparesMax));
   plan.log_keep_bytes = share(total, 32, 1 * kMiB, 32 * kMiB);
   plan.write_buffer_bytes = share(total, 48, 1 * kMiB, 16 * kMiB);
   plan.table_bytes = share(total, 24, 2 * kMiB, 32 * kMiB);
-  plan.workers_max = total < 256 * kMiB ? 1 : small ? 2 : 64;
   return plan;
 }
 

@@ -12,10 +12,12 @@ struct DiskBudget {
   uint64_t log_keep_bytes = 0;  ///< For lagging members, per group.
   uint64_t write_buffer_bytes = 0;
   uint64_t table_bytes = 0;
-  uint32_t workers_max = 0;  ///< For a new state directory.
 };
 
-/// The budget for a state directory on a disk of this size.
-DiskBudget disk_budget_for(uint64_t total_bytes);
+/// How many workers a new state directory may have, so that their logs fit into their share.
+uint32_t workers_max_for_disk(uint64_t total_bytes);
+/// The budget for a state directory on a disk of this size. The logs of all workers share a quarter
+/// of the disk, unless their smallest size is more than that.
+DiskBudget disk_budget_for(uint64_t total_bytes, uint32_t workers);
 
 }  // namespace multiraft::server

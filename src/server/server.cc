@@ -78,7 +78,7 @@ class ServerImpl final : public Server {
   const uint64_t descriptors_max_ = env::raise_open_files_limit();
   const MemoryPlan memory_ =
       plan_for_memory(options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes());
-  DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX);
+  DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX, 1);
   const env::MonotonicTime started_ = env_.clock().now();
   const int64_t started_unix_ns_ = env_.clock().wall_ns();
   std::atomic<bool> caught_up_{false};  ///< With the registry, and with a backup to restore.
@@ -141,9 +141,9 @@ Status ServerImpl::start_security() {
 uint32_t engine_jobs_for(uint32_t processors) { return std::clamp(processors / 2 + 1, 2U, 8U); }
 
 uint32_t ServerImpl::worker_count() const {
-  return options_.workers != 0
-             ? options_.workers
-             : std::min({env::processor_count(), disk_budget_.workers_max, memory_.workers_max});
+  if (options_.workers != 0) return options_.workers;
+  const uint64_t disk_bytes = disk_total_bytes_ != 0 ? disk_total_bytes_ : UINT64_MAX;
+  return std::min({env::processor_count(), workers_max_for_disk(disk_bytes), memory_.workers_max});
 }
 
 /// Each engine only finds what it has stored itself. After a change the state would be lost if the
@@ -217,7 +217,7 @@ Status ServerImpl::open_state() {
   }
   if (auto space = env_.file_system().space(options_.state_dir)) {
     disk_total_bytes_ = space->total_bytes;
-    disk_budget_ = disk_budget_for(space->total_bytes);
+    disk_budget_ = disk_budget_for(space->total_bytes, worker_count());
   }
   MR_RETURN_IF_ERROR(check_engine());
   const kv::KvListeners listeners = kv_node_.listeners();
