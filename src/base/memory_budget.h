@@ -14,13 +14,15 @@ namespace multiraft {
 class MemoryBudget {
  public:
   explicit MemoryBudget(size_t bytes_max) : bytes_max_(bytes_max) {}
-  [[nodiscard]] bool take(size_t bytes) {
+  virtual ~MemoryBudget() = default;
+  [[nodiscard]] virtual bool take(size_t bytes) {
     if (used_.fetch_add(bytes, std::memory_order_relaxed) + bytes <= bytes_max_) return true;
-    give_back(bytes);
+    used_.fetch_sub(bytes, std::memory_order_relaxed);
     return false;
   }
-  void give_back(size_t bytes) { used_.fetch_sub(bytes, std::memory_order_relaxed); }
-  bool exhausted() const { return used_.load(std::memory_order_relaxed) >= bytes_max_; }
+  virtual void give_back(size_t bytes) { used_.fetch_sub(bytes, std::memory_order_relaxed); }
+  size_t total() const { return bytes_max_; }
+  virtual bool exhausted() const { return used_.load(std::memory_order_relaxed) >= bytes_max_; }
   size_t used() const { return used_.load(std::memory_order_relaxed); }
 
  private:

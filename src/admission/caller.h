@@ -1,0 +1,26 @@
+#pragma once
+// Who has sent a request.
+
+#include <memory>
+
+#include "admission/account.h"
+
+namespace multiraft {
+namespace auth {
+struct User;
+}
+
+/// Goes with every request through the layers below the protocols, which check what its user may
+/// do (service/authorization.h) and charge its account.
+struct Caller {
+  admission::Account account;
+  /// Another node has forwarded the request, so it is not forwarded again.
+  bool forwarded = false;
+  /// The request as a whole was allowed, so the calls that carry it out are not checked again.
+  bool is_authorized = false;
+  /// Null: everything is allowed. That is a node, the program that embeds one, or a client of a
+  /// cluster that asks for no credentials.
+  std::shared_ptr<const auth::User> user = nullptr;
+};
+
+}  // namespace multiraft

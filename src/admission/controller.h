@@ -1,0 +1,44 @@
+#pragma once
+// The admission control of one node: its tenants, a scheduler for each worker, and the read pool.
+
+#include <memory>
+#include <vector>
+
+#include "admission/accounts.h"
+#include "admission/read_pool.h"
+#include "admission/scheduler.h"
+#include "admission/tenants.h"
+#include "base/assert.h"
+
+namespace multiraft::admission {
+
+/// Thread-safe. The pool and the workers must be stopped before this object is destroyed.
+class Controller {
+ public:
+  Controller(env::BlockingPool& pool, const env::Clock& clock,
+             const std::vector<env::Executor*>& workers)
+      : read_pool_(pool, clock, *workers.front()) {
+    for (env::Executor* worker : workers) {
+      schedulers_.push_back(std::make_unique<Scheduler>(*worker, clock));
+    }
+  }
+
+  const std::shared_ptr<Tenants>& tenants() const { return tenants_; }
+  const Account& background() const { return background_; }
+  ReadPool& read_pool() { return read_pool_; }
+  Scheduler& scheduler(size_t worker) const { return *schedulers_[worker]; }
+  Scheduler& scheduler_of(const env::Executor& worker) const {
+    for (const std::unique_ptr<Scheduler>& scheduler : schedulers_) {
+      if (&scheduler->executor() == &worker) return *scheduler;
+    }
+    MR_UNREACHABLE("the executor is not a worker");
+  }
+
+ private:
+  const std::shared_ptr<Tenants> tenants_ = std::make_shared<Tenants>();
+  const Account background_ = open_background_account(*tenants_);
+  std::vector<std::unique_ptr<Scheduler>> schedulers_;
+  ReadPool read_pool_;
+};
+
+}  // namespace multiraft::admission

@@ -1,0 +1,151 @@
+#include "admission/read_pool.h"
+
+#include <algorithm>
+
+#include "base/coverage.h"
+
+namespace multiraft::admission {
+namespace {
+
+/// About what one access to the disk costs. It is charged when a read starts, so that several
+/// threads do not all choose the same tenant.
+constexpr Cost kStartCost = 64 * kRowCost;
+
+}  // namespace
+
+void ReadPool::run(Account account, Task read, Callback<void(const Status&)> done) {
+  const auto added = std::make_shared<Read>(std::move(account), std::move(read), std::move(done));
+  const Tenant& tenant = added->account.tenant();
+  {
+    const MutexLock lock(mutex_);
+    if (new_reads_.size_of(tenant.id()) + long_reads_.size_of(tenant.id()) < kWaitingPerTenantMax) {
+      ++count_;
+      added->arrival = clock_.now();
+      new_reads_.push(tenant.id(), added);
+      start_thread();
+      if (!std::exchange(is_ticking_, true)) timer_.post([this] { tick(); });
+      return;
+    }
+  }
+  MR_COVERAGE("admission: too many reads wait for the pool");
+  tenant.count_denial(Resource::kPool);
+  added->done({StatusCode::kOverloaded,
+               "too many reads are waiting for the disk of this node: try again in a moment"});
+}
+
+size_t ReadPool::long_running() const {
+  return static_cast<size_t>(
+      std::ranges::count_if(running_, [](const ReadPtr& read) { return read->is_long; }));
+}
+
+bool ReadPool::can_start_long() const { return !long_reads_.empty() && long_running() < kLongMax; }
+
+void ReadPool::start_thread() {
+  if (tasks_ == kRunningMax || is_stopped_ || (new_reads_.empty() && !can_start_long())) return;
+  ++tasks_;
+  pool_.post(env::BlockingPool::Lane::kUrgent, [this] { run_next(); });
+}
+
+// Each task of the pool runs one read, so that a replica never waits behind a whole queue of them.
+void ReadPool::run_next() {
+  ReadPtr read;
+  {
+    const MutexLock lock(mutex_);
+    FairQueue<ReadPtr>& queue = can_start_long() ? long_reads_ : new_reads_;
+    if (queue.empty()) {
+      --tasks_;
+      return;
+    }
+    read = queue.pop();
+    queue.charge(read->account.tenant().id(), kStartCost);
+    running_.push_back(read);
+  }
+  const auto check = [&](Cost cost) { return may_continue(*read, cost); };
+  const bool is_wanted = !read->account.has_ended();
+  Cost cost = 0;
+  bool was_stopped = false;
+  if (is_wanted) {
+    const Meter meter(check);
+    read->read();
+    cost = meter.cost();
+    was_stopped = meter.has_stopped();
+  }
+  Callback<void(const Status&)> done;
+  {
+    const MutexLock lock(mutex_);
+    std::erase(running_, read);
+    has_progressed_ = true;
+    const uint64_t flow = read->account.tenant().id();
+    // If the read was stopped because nobody waits for it, the next thread or tick reports that.
+    if (was_stopped && read->done) {
+      MR_COVERAGE("admission: a long read starts again");
+      read->is_long = true;
+      long_reads_.push(flow, read);
+    } else {
+      done = std::exchange(read->done, nullptr);
+    }
+    (read->is_long ? long_reads_ : new_reads_).charge(flow, cost);
+    --tasks_;
+    start_thread();
+  }
+  if (done) done(is_wanted ? Status::ok() : nobody_waits());
+}
+
+bool ReadPool::may_continue(Read& read, Cost cost) {
+  if (is_stopped_ || read.account.has_ended()) return false;
+  const MutexLock lock(mutex_);
+  has_progressed_ = true;
+  if (!read.done) return false;
+  if (read.is_long) return !must_yield(read);
+  if (cost < kShortCost) return true;
+  // A long read that waits has started earlier, so it gets the free place.
+  read.is_long = long_running() < kLongMax && long_reads_.empty();
+  return read.is_long;
+}
+
+/// True if the tenant has an earlier long read running, and another tenant waits for a place.
+bool ReadPool::must_yield(const Read& read) const {
+  const uint64_t tenant = read.account.tenant().id();
+  if (long_reads_.size() == long_reads_.size_of(tenant)) return false;
+  const auto first = std::ranges::find_if(running_, [&](const ReadPtr& other) {
+    return other->is_long && other->account.tenant().id() == tenant;
+  });
+  return first->get() != &read;
+}
+
+Status ReadPool::why_to_fail(const Read& read, env::MonotonicTime now) const {
+  if (read.account.has_ended()) return nobody_waits();
+  if (is_stopped_) return {StatusCode::kUnavailable, "this node is shutting down: ask another one"};
+  const bool is_stalled = now - std::max(progressed_at_, read.arrival) >= kStallNs;
+  if (!is_stalled && now < read.account.wait_until(read.arrival)) return Status::ok();
+  MR_COVERAGE("admission: a read of the pool times out");
+  read.account.tenant().count_denial(Resource::kPool);
+  return {StatusCode::kUnavailable,
+          "the disk of this node did not answer in time: try again, or read fewer keys at once"};
+}
+
+void ReadPool::tick() {
+  std::vector<std::pair<Callback<void(const Status&)>, Status>> failed;
+  const env::MonotonicTime now = clock_.now();
+  {
+    const MutexLock lock(mutex_);
+    if (std::exchange(has_progressed_, false)) progressed_at_ = now;
+    const auto fail_if_due = [&](const ReadPtr& read) MR_REQUIRES(mutex_) {
+      Status why = read->done ? why_to_fail(*read, now) : Status::ok();
+      if (why) return false;
+      failed.emplace_back(std::exchange(read->done, nullptr), std::move(why));
+      return true;
+    };
+    // A running read keeps its place until its thread returns, because the thread is what is
+    // scarce.
+    std::ranges::for_each(running_, fail_if_due);
+    new_reads_.remove_if(fail_if_due);
+    long_reads_.remove_if(fail_if_due);
+    is_ticking_ = !new_reads_.empty() || !long_reads_.empty() ||
+                  std::ranges::any_of(running_, [](const ReadPtr& read) { return !!read->done; });
+    if (is_ticking_) timer_.run_at(now + kTickNs, [this] { tick(); });
+  }
+  for (auto& [done, why] : failed) done(why);
+}
+
+}  // namespace multiraft::admission

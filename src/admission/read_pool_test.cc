@@ -1,0 +1,150 @@
+#include "admission/read_pool.h"
+
+#include <gtest/gtest.h>
+
+#include <future>
+#include <thread>
+
+#include "admission/testing/callers.h"
+#include "env/posix/posix_env.h"
+#include "env/sim/sim_environment.h"
+
+namespace multiraft::admission {
+namespace {
+
+class ReadPoolTest : public ::testing::Test {
+ protected:
+  void read(const Account& account) {
+    reads_.run(
+        account, [this] { ++executed_; },
+        [this](const Status& status) { codes_.push_back(status.code()); });
+  }
+  void set_hanging(bool hangs) {
+    for (const char* thread : {"pool-0", "pool-1"}) env_.set_paused(thread, hangs);
+  }
+
+  env::SimEnvironment env_;
+  env::BlockingPool pool_{env_, "pool", 2};
+  std::unique_ptr<env::Executor> timer_ = env_.start_executor("timer");
+  ReadPool reads_{pool_, env_.clock(), *timer_};
+  Tenants tenants_;
+  const Account noisy_ = testing::new_account(tenants_.of_user("noisy"));
+  const Account quiet_ = testing::new_account(tenants_.of_user("quiet"));
+  size_t executed_ = 0;
+  std::vector<StatusCode> codes_;
+};
+
+TEST_F(ReadPoolTest, FullQueue_RefusesOnlyItsTenant_AndDelaysNoOther) {
+  for (size_t i = 0; i <= ReadPool::kWaitingPerTenantMax; ++i) read(noisy_);
+  EXPECT_EQ(codes_, std::vector<StatusCode>{StatusCode::kOverloaded});
+  std::optional<size_t> executed_before;
+  reads_.run(
+      quiet_, [&] { executed_before = executed_; }, [](const Status&) {});
+  env_.run_until_idle();
+  EXPECT_LE(executed_before.value_or(SIZE_MAX), 1U);
+  EXPECT_EQ(executed_, ReadPool::kWaitingPerTenantMax);
+  EXPECT_EQ(reads_.count(), ReadPool::kWaitingPerTenantMax + 1);
+}
+
+TEST_F(ReadPoolTest, Replica_DoesNotWaitBehindTheQueue) {
+  for (size_t i = 0; i < 100; ++i) read(noisy_);
+  size_t executed_before = SIZE_MAX;
+  pool_.post(env::BlockingPool::Lane::kUrgent, [&] { executed_before = executed_; });
+  env_.run_until_idle();
+  EXPECT_LE(executed_before, ReadPool::kRunningMax);
+}
+
+TEST_F(ReadPoolTest, ReadOfAClientThatHasGone_IsNotRun) {
+  read(noisy_);
+  noisy_.end();
+  env_.run_until_idle();
+  EXPECT_EQ(codes_, std::vector<StatusCode>{StatusCode::kCancelled});
+  EXPECT_EQ(executed_, 0U);
+}
+
+TEST_F(ReadPoolTest, DiskThatHangs_FailsEvenPatientReads_Once) {
+  set_hanging(true);
+  read(noisy_);
+  read(testing::new_account(tenants_.of_user("patient"), {.wait_ns = 60 * env::kSecond}));
+  env_.advance(ReadPool::kStallNs - 1);
+  EXPECT_TRUE(codes_.empty());
+  env_.advance(ReadPool::kTickNs);
+  EXPECT_EQ(codes_, std::vector<StatusCode>(2, StatusCode::kUnavailable));
+  set_hanging(false);
+  read(noisy_);
+  env_.run_until_idle();
+  EXPECT_EQ(codes_.size(), 3U);
+  EXPECT_EQ(codes_.back(), StatusCode::kOk);
+}
+
+/// On real threads, because a simulation runs each task to its end.
+class LongReadsTest : public ::testing::Test {
+ protected:
+  ~LongReadsTest() override {
+    reads_.stop();
+    pool_.stop();
+    timer_->stop();
+  }
+
+  std::future<StatusCode> run(const Account& account, Task read) {
+    std::promise<StatusCode> code;
+    std::future<StatusCode> result = code.get_future();
+    reads_.run(account, std::move(read), [code = std::move(code)](const Status& status) mutable {
+      code.set_value(status.code());
+    });
+    return result;
+  }
+  std::future<StatusCode> run_endless(const Account& account) {
+    return run(account, [this] {
+      const bool is_long = Meter::count(ReadPool::kShortCost);
+      running_ += is_long ? 1 : 0;
+      while (Meter::count(64 * kRowCost)) std::this_thread::yield();
+      running_ -= is_long ? 1 : 0;
+    });
+  }
+  void await_running(int count) {
+    while (running_ != count) std::this_thread::yield();
+  }
+  Account account_of(const char* user, int64_t wait_ns = 600 * env::kSecond) {
+    return testing::new_account(tenants_.of_user(user), {wait_ns});
+  }
+
+  std::unique_ptr<env::Environment> env_ = env::make_posix_environment();
+  env::BlockingPool pool_{*env_, "pool", 4};
+  std::unique_ptr<env::Executor> timer_ = env_->start_executor("timer");
+  ReadPool reads_{pool_, env_->clock(), *timer_};
+  Tenants tenants_;
+  std::atomic<int> running_ = 0;
+};
+
+TEST_F(LongReadsTest, EndlessReadsOfOneTenant_LetShortAndLongReadsOfAnotherFinish) {
+  const Account noisy = account_of("noisy");
+  std::vector<std::future<StatusCode>> endless(5);
+  for (auto& read : endless) read = run_endless(noisy);
+  await_running(ReadPool::kLongMax);
+  EXPECT_EQ(run(account_of("quiet"), [] {}).get(), StatusCode::kOk);
+  const auto long_read = [] {
+    for (int i = 0; i < 10 && Meter::count(ReadPool::kShortCost); ++i) {
+    }
+  };
+  EXPECT_EQ(run(account_of("quiet"), long_read).get(), StatusCode::kOk);
+  noisy.end();
+  for (auto& read : endless) EXPECT_EQ(read.get(), StatusCode::kCancelled);
+  await_running(0);
+}
+
+TEST_F(LongReadsTest, ReadBeyondItsDeadline_Fails_AndFreesItsThread) {
+  EXPECT_EQ(run_endless(account_of("noisy", env::kMillisecond)).get(), StatusCode::kUnavailable);
+  await_running(0);
+}
+
+TEST_F(LongReadsTest, Stop_EndsRunningReads) {
+  std::future<StatusCode> endless = run_endless(account_of("noisy"));
+  await_running(1);
+  reads_.stop();
+  EXPECT_EQ(endless.get(), StatusCode::kUnavailable);
+  await_running(0);
+}
+
+}  // namespace
+}  // namespace multiraft::admission
