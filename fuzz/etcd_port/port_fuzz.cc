@@ -1,10 +1,12 @@
 // What a client sends to the port of a store: the relay's mark, gRPC, HTTP/1.1 and JSON. The first
-// byte is the size of the pieces in which the rest arrives.
+// byte is the size of the pieces in which the rest arrives. Each input is sent to a port that
+// admits the client, and to one that refuses it.
 
 #include <array>
 #include <memory>
 #include <string>
 
+#include "admission/controller.h"
 #include "base/assert.h"
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
@@ -52,19 +54,23 @@ void read_to_end(env::Stream& stream, std::span<char> buffer) {
   });
 }
 
-void send_to_port(Input input) {
+void send_to_port(Input input, bool is_admitted) {
   env::SimScheduler scheduler(1);
   env::SimNetwork network(scheduler, 1);
   env::SimEnvironment machine(scheduler, std::make_unique<env::SimFileSystem>(), 1,
                               network.attach("node"));
   const std::unique_ptr<env::Executor> executor = machine.start_executor("worker");
   Mirror mirror;
+  env::BlockingPool pool(machine, "pool", 2);
+  admission::Controller admission(pool, machine.clock(), {executor.get()});
   etcd::PortOptions options;
+  options.admission = [&admission]() -> admission::Controller& { return admission; };
   options.executor_of = [&executor](GroupId) -> env::Executor& { return *executor; };
   options.bytes_max = size_t{1} << 20;
   const std::unique_ptr<etcd::Ports> ports = etcd::Ports::create(machine, options);
   ports->set_service(GroupId(7), &mirror);
-  ports->set_stores({{GroupId(7), 2379, "", 100}});
+  // Without a security directory, a store with a CA admits nobody.
+  ports->set_stores({{GroupId(7), 2379, is_admitted ? "" : "a CA", 100}});
   scheduler.run_until_idle();
 
   std::unique_ptr<env::Stream> client;
@@ -91,6 +97,9 @@ void send_to_port(Input input) {
 }  // namespace multiraft::fuzz
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  multiraft::fuzz::send_to_port(multiraft::fuzz::Input(multiraft::fuzz::view_of(data, size)));
+  for (const bool is_admitted : {true, false}) {
+    multiraft::fuzz::send_to_port(multiraft::fuzz::Input(multiraft::fuzz::view_of(data, size)),
+                                  is_admitted);
+  }
   return 0;
 }

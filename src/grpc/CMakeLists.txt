@@ -6,11 +6,11 @@ if(NOT MULTIRAFT_PROGRAMS)
   return()
 endif()
 
-# nghttp2 is in connection.cc only, zlib in gzip.cc.
+# nghttp2 is in connection.cc and refusal.cc only, zlib in gzip.cc.
 mr_module(grpc
-  PUBLIC call.h connection.h served_call.h share.h
-  SOURCES connection.cc served_call.cc request_head.cc gzip.cc
-  DEPS mr_env mr_base
+  PUBLIC call.h connection.h served_call.h refusal.h
+  SOURCES connection.cc served_call.cc request_head.cc gzip.cc refusal.cc
+  DEPS mr_admission mr_env mr_base
   PRIVATE_DEPS PkgConfig::NGHTTP2 PkgConfig::ZLIB)
 
 mr_test(grpc_test

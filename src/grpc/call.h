@@ -8,6 +8,7 @@
 // Everything happens on one executor. No method of Call ever calls the handler or the service, so
 // a handler may use any call at any time, also while it iterates over others.
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -59,6 +60,8 @@ class Call {
   /// False while the client has not taken enough of the earlier messages, and after the end. A
   /// handler that sends without end must then wait for CallHandler::on_window().
   virtual bool has_window() const = 0;
+  /// False if send() would find no memory for such a message now, but may find it later.
+  virtual bool has_memory_for(size_t /*bytes*/) const { return true; }
   /// Ends the call after the messages that are queued.
   virtual void finish(Code code, std::string_view text) = 0;
   /// While false, no message and no half-close is delivered, and the client is slowed down. The

@@ -27,6 +27,11 @@ constexpr size_t kFrameHeadBytes = 9;
 constexpr size_t kQueuedFramesMax = 1024;
 /// nghttp2 keeps a record for each stream that a priority names. gRPC has no use for them.
 constexpr size_t kPrioritiesMax = 256;
+/// A call is reset if its client has taken nothing of a response at this many checks in a row.
+constexpr int64_t kStallCheckNs = 10 * env::kSecond;
+constexpr int kStalledChecksMax = 6;
+/// A stream that is still open may hold this much for any time, so a slow watcher keeps its watch.
+constexpr size_t kStalledStreamBytesMax = size_t{256} * 1024;
 
 std::string_view text_of(const uint8_t* bytes, size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
@@ -61,8 +66,8 @@ class Http2Connection final : public Connection,
  public:
   Http2Connection(CallContext context, std::unique_ptr<env::Stream> stream)
       : context_(std::move(context)),
-        read_memory_(context_.memory),
-        write_memory_(context_.memory),
+        read_memory_(context_.account.memory()),
+        write_memory_(context_.account.memory()),
         socket_(std::move(stream)) {}
 
   void start(std::string_view first, Task on_closed) override {
@@ -77,6 +82,7 @@ class Http2Connection final : public Connection,
     const auto self = shared_from_this();
     if (session_ && !is_writing_ && !is_broken_) say_goodbye(text);
     socket_->close();
+    if (stall_timer_ != 0) context_.executor.cancel(std::exchange(stall_timer_, 0));
     session_.reset();
     for (auto& [id, stream] : std::exchange(streams_, {})) stream.call->release();
     if (on_closed_) std::exchange(on_closed_, nullptr)();
@@ -88,12 +94,15 @@ class Http2Connection final : public Connection,
     RequestHead head;
     uint64_t body_bytes = 0;
     size_t withheld_bytes = 0;  ///< Received, but not yet returned to the client's window.
+    uint64_t taken_at_last_check = 0;
+    int stalled_checks = 0;
     bool has_head = false;
     bool is_half_closed = false;
     bool is_answered = false;  ///< The head of the answer is submitted.
     bool is_deferred = false;  ///< nghttp2 waits to be told of more output.
     bool is_reset = false;
-    bool is_gone = false;  ///< nghttp2 has forgotten it.
+    bool is_dropped = false;  ///< It was reset because its client does not read.
+    bool is_gone = false;     ///< nghttp2 has forgotten it.
   };
 
   // -- The session.
@@ -199,10 +208,19 @@ class Http2Connection final : public Connection,
     }
     is_reading_ = true;
     socket_->read_some(input_, if_alive(weak_from_this(), [this](const Result<size_t>& size) {
-                         is_reading_ = false;
                          if (!size || *size == 0) return fail();
-                         take_input({input_.data(), *size});
+                         take_input_in_turn(*size);
                        }));
+  }
+
+  /// Nothing more is read meanwhile, so a tenant that has used its turn is slowed down by TCP.
+  void take_input_in_turn(size_t bytes) {
+    context_.scheduler.run(context_.account, admission::Size::kSmall,
+                           if_alive(weak_from_this(), [this, bytes](const Status&) {
+                             is_reading_ = false;
+                             admission::Meter::count(bytes);
+                             if (!is_closed_) take_input({input_.data(), bytes});
+                           }));
   }
 
   void take_input(std::string_view bytes) {
@@ -342,9 +360,10 @@ class Http2Connection final : public Connection,
 
   void answer(int32_t id, Stream& stream) {
     const ServedCall& call = *stream.call;
-    if (call.unsent_bytes() == 0 && !call.outcome()) return;
+    if (stream.is_dropped || (call.unsent_bytes() == 0 && !call.outcome())) return;
+    check_stalls_later();
     // The client does not read, so it would not see trailers either.
-    if (call.is_overdue() && call.unsent_bytes() > 0) return reset(id, stream, NGHTTP2_CANCEL);
+    if (call.is_overdue() && call.unsent_bytes() > 0) return drop(id, stream);
     if (std::exchange(stream.is_answered, true)) {
       if (std::exchange(stream.is_deferred, false)) nghttp2_session_resume_data(session_.get(), id);
       return;
@@ -362,6 +381,7 @@ class Http2Connection final : public Connection,
 
   /// How many bytes the next DATA frame has. nghttp2 asks the streams in turns.
   ssize_t offer_data(int32_t id, Stream& stream, size_t bytes_max, uint32_t& flags) {
+    if (stream.is_dropped) return NGHTTP2_ERR_DEFERRED;
     const size_t unsent = stream.call->unsent_bytes();
     if (unsent <= bytes_max && stream.call->outcome()) {
       flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
@@ -403,6 +423,37 @@ class Http2Connection final : public Connection,
   void reset(int32_t id, Stream& stream, nghttp2_error_code why) {
     if (std::exchange(stream.is_reset, true)) return;
     nghttp2_submit_rst_stream(session_.get(), NGHTTP2_FLAG_NONE, id, why);
+  }
+
+  /// The memory is freed at once, because the reset itself may wait behind a full socket.
+  void drop(int32_t id, Stream& stream) {
+    stream.is_dropped = true;
+    reset(id, stream, NGHTTP2_CANCEL);
+    stream.call->drop_output();
+  }
+
+  void check_stalls_later() {
+    if (stall_timer_ != 0 || is_closed_) return;
+    stall_timer_ = context_.executor.run_at(context_.clock.now() + kStallCheckNs,
+                                            if_alive(weak_from_this(), [this] { check_stalls(); }));
+  }
+
+  void check_stalls() {
+    stall_timer_ = 0;
+    for (auto& [id, stream] : streams_) {
+      const ServedCall& call = *stream.call;
+      const bool has_moved =
+          std::exchange(stream.taken_at_last_check, call.taken_bytes()) != call.taken_bytes();
+      const bool holds_memory = call.unsent_bytes() > (call.outcome() ? 0 : kStalledStreamBytesMax);
+      stream.stalled_checks = holds_memory && !has_moved ? stream.stalled_checks + 1 : 0;
+      if (!holds_memory || stream.is_gone) continue;
+      if (stream.stalled_checks < kStalledChecksMax) {
+        check_stalls_later();
+      } else {
+        drop(id, stream);
+        schedule();
+      }
+    }
   }
 
   bool has_output_space() {
@@ -452,10 +503,11 @@ class Http2Connection final : public Connection,
                                                                             nghttp2_session_del};
   std::vector<char> input_ = std::vector<char>(kSmallReadBytes);
   std::string output_;
-  Claim read_memory_;
-  Claim write_memory_;
+  admission::Claim read_memory_;
+  admission::Claim write_memory_;
   const std::unique_ptr<env::Stream> socket_;
 
+  env::TimerId stall_timer_ = 0;
   size_t priorities_ = 0;
   size_t unpacked_bytes_ = 0;  ///< In this turn.
   bool is_reading_ = false;

@@ -13,6 +13,7 @@
 
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
+#include "grpc/refusal.h"
 
 namespace multiraft::grpc {
 namespace {
@@ -82,11 +83,13 @@ class GrpcTest : public ::testing::Test {
     bool is_closed = false;
   };
 
-  GrpcTest() {
+  explicit GrpcTest(bool refuses = false) {
     listener_ = std::move(*server_env_.network().listen(
-        *executor_, {"", 80}, [this](std::unique_ptr<env::Stream> stream) {
-          server_ = make_connection({*executor_, server_env_.clock(), service_, memory_},
-                                    std::move(stream));
+        *executor_, {"", 80}, [this, refuses](std::unique_ptr<env::Stream> stream) {
+          if (refuses) return refuse(std::move(stream));
+          server_ =
+              make_connection({*executor_, server_env_.clock(), service_, turns_, {memory_, {}}},
+                              std::move(stream));
           server_->start({}, [this] { server_.reset(); });
         }));
     client_env_.network().connect(*client_executor_, {"server", 80}, env::kSecond,
@@ -103,6 +106,14 @@ class GrpcTest : public ::testing::Test {
     EXPECT_EQ(service_.open, 0);
     EXPECT_EQ(memory_->used(), 0u);
     nghttp2_session_del(session_);
+  }
+
+  void refuse(std::unique_ptr<env::Stream> stream) {
+    accepted_ = std::move(stream);
+    accepted_->read_some(first_, [this](const Result<size_t>& size) {
+      server_ = make_refused_connection(std::move(accepted_), "not admitted", "HTTP/1.1 401");
+      server_->start({first_.data(), *size}, [this] { server_.reset(); });
+    });
   }
 
   static GrpcTest& of(void* self) { return *static_cast<GrpcTest*>(self); }
@@ -217,8 +228,13 @@ class GrpcTest : public ::testing::Test {
   std::unique_ptr<env::Executor> executor_ = server_env_.start_executor("server");
   std::unique_ptr<env::Executor> client_executor_ = client_env_.start_executor("client");
   TestService service_;
-  std::shared_ptr<Share> memory_ = std::make_shared<Share>(std::make_shared<Supply>(80 * kMiB));
+  admission::Scheduler turns_{*executor_, server_env_.clock()};
+  std::shared_ptr<admission::Share> memory_ = std::make_shared<admission::Share>(
+      std::make_shared<admission::Supply>(40 * kMiB), admission::ShareRule(),
+      admission::Tenants().of_store(GroupId(1)));
   std::unique_ptr<env::Listener> listener_;
+  std::unique_ptr<env::Stream> accepted_;
+  std::array<char, 8> first_{};
   std::shared_ptr<Connection> server_;
 
   std::unique_ptr<env::Stream> socket_;
@@ -361,7 +377,7 @@ TEST_F(GrpcTest, Pings_AreAllAnswered) {
 TEST_F(GrpcTest, WithoutMemory_LargeMessagesAndNewCallsAreUnavailable) {
   const int32_t answered = ask("/wait", "");
   pass();
-  Claim others(memory_);
+  admission::Claim others(memory_);
   ASSERT_TRUE(others.resize(40 * kMiB - memory_->used()));
   service_.last->send("short");
   const int32_t refused = ask("/echo", framed("x"));
@@ -376,6 +392,34 @@ TEST_F(GrpcTest, WithoutMemory_LargeMessagesAndNewCallsAreUnavailable) {
   expect_echo();
 }
 
+TEST_F(GrpcTest, ResponseThatIsNotRead_IsFreedAfterAMinute_ButASlowStreamStays) {
+  const int32_t frozen = ask("/echo", framed(std::string(2 * kMiB, 'x')));
+  const int32_t stream = ask("/flood", framed(""));
+  asked_[frozen].reads = asked_[stream].reads = false;
+  pass(55 * env::kSecond);
+  EXPECT_GT(memory_->used(), kMiB);
+  pass(20 * env::kSecond);
+  EXPECT_LT(memory_->used(), kMiB / 2);
+  EXPECT_TRUE(asked_[frozen].is_closed);
+  EXPECT_FALSE(asked_[stream].is_closed);
+  expect_echo();
+}
+
+class RefusedTest : public GrpcTest {
+ protected:
+  RefusedTest() : GrpcTest(/*refuses=*/true) {}
+};
+
+TEST_F(RefusedTest, Connection_AnswersItsFirstCall_AndNoOther) {
+  const int32_t first = ask("/echo", framed(std::string(kMiB, 'x')));
+  const int32_t second = ask("/echo", framed("x"));
+  pass();
+  EXPECT_EQ(status_of(first), "16");
+  EXPECT_EQ(asked_[first].fields["grpc-message"], "not admitted");
+  EXPECT_EQ(status_of(second), "");
+  EXPECT_EQ(frames_[NGHTTP2_GOAWAY], 1);
+}
+
 TEST_F(GrpcTest, Close_EndsAllCalls_EvenFromWithinAHandler) {
   const int32_t waiting = ask("/wait", "");
   pass();
@@ -387,18 +431,6 @@ TEST_F(GrpcTest, Close_EndsAllCalls_EvenFromWithinAHandler) {
   pass();
   EXPECT_EQ(status_of(waiting), "14");
   EXPECT_EQ(asked_[closing].fields["grpc-message"], "stopped");
-}
-
-TEST(Share, GreedyTenants_LeaveSomethingForModestOnes) {
-  const auto supply = std::make_shared<Supply>(640);
-  Share first(supply), second(supply), modest(supply);
-  EXPECT_FALSE(first.take(321));
-  EXPECT_TRUE(first.take(320));
-  EXPECT_FALSE(second.take(161));
-  EXPECT_TRUE(second.take(160));
-  EXPECT_TRUE(modest.take(10));
-  EXPECT_FALSE(modest.take(1));
-  EXPECT_EQ(supply->used(), 490u);
 }
 
 }  // namespace

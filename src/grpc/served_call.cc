@@ -15,6 +15,8 @@ constexpr size_t kCallBytes = 1024;
 /// Buffers are claimed in steps, of which every call has the first. So a call that was admitted can
 /// always have a short answer.
 constexpr size_t kBufferStepBytes = 2 * 1024;
+constexpr admission::Cost kCallCost = 8 * admission::kRowCost;
+constexpr admission::Cost kUnpackCostPerByte = 8;
 constexpr size_t kCallWindowBytes = 64 * 1024;
 constexpr size_t kMetadataBytesMax = 16 * 1024;
 constexpr size_t kOutcomeTextBytesMax = 1024;
@@ -59,7 +61,7 @@ void append_prefix(size_t message_bytes, std::string& to) {
 }
 
 ServedCall::ServedCall(const CallContext& context, Task wake)
-    : context_(context), wake_(std::move(wake)), memory_(context.memory) {}
+    : context_(context), wake_(std::move(wake)), memory_(context.account.memory()) {}
 
 // -- From the client.
 
@@ -95,6 +97,7 @@ void ServedCall::set_deadline(std::string_view timeout) {
 }
 
 void ServedCall::open() {
+  admission::Meter::count(kCallCost);
   is_open_ = true;
   wake();
   if (!claim_memory(0) || !deadline_) return;
@@ -173,6 +176,7 @@ void ServedCall::deliver_compressed(CallHandler& handler, std::string_view compr
   const std::optional<std::string> message = gunzip(compressed, kReceivedMessageBytesMax);
   // A damaged message may have been long, too.
   unpacked_bytes_ += message ? message->size() : kUnpackedBytesPerTurn;
+  admission::Meter::count(kUnpackCostPerByte * (message ? message->size() : kUnpackedBytesPerTurn));
   if (!message) return finish(Code::kInternal, "grpc: failed to decompress the received message");
   if (message->size() > kReceivedMessageBytesMax) {
     return finish(Code::kResourceExhausted,
@@ -196,13 +200,18 @@ void ServedCall::end_handler() {
   }
 }
 
+void ServedCall::drop_output() {
+  finish(Code::kCancelled, {});
+  std::vector<std::string>().swap(output_);
+  first_unsent_ = taken_of_first_ = unsent_bytes_ = 0;
+  claim_memory(0);
+}
+
 void ServedCall::release() {
   const std::shared_ptr<ServedCall> self = shared_from_this();
   is_released_ = true;
   if (timer_ != 0) context_.executor.cancel(std::exchange(timer_, 0));
-  if (!outcome_) outcome_ = {Code::kCancelled, {}};
-  std::vector<std::string>().swap(output_);
-  first_unsent_ = taken_of_first_ = unsent_bytes_ = 0;
+  drop_output();
   // The handler may be reading a message now.
   if (delivered_bytes_ == 0) std::string().swap(input_);
   memory_.shrink_to(0);
@@ -224,6 +233,14 @@ void ServedCall::send(std::string message) {
 
 bool ServedCall::has_window() const { return !has_ended() && unsent_bytes_ < kCallWindowBytes; }
 
+bool ServedCall::has_memory_for(size_t bytes) const {
+  // A call always has its first step. A message that exceeds the whole share would wait in vain.
+  const size_t wanted = kPrefixBytes + bytes + kBufferStepBytes;
+  const std::shared_ptr<MemoryBudget>& share = context_.account.memory();
+  return bytes < kBufferStepBytes / 2 || wanted > share->total() ||
+         admission::Claim(share).resize(wanted);
+}
+
 void ServedCall::finish(Code code, std::string_view text) {
   if (has_ended()) return;
   outcome_ = {code, std::string(text.substr(0, kOutcomeTextBytesMax))};
@@ -238,6 +255,7 @@ void ServedCall::set_reading(bool is_reading) {
 
 void ServedCall::take_bytes(size_t bytes, std::string& to) {
   MR_ASSERT(bytes <= unsent_bytes_);
+  taken_bytes_ += bytes;
   while (bytes > 0) {
     const std::string& message = output_[first_unsent_];
     std::string prefix;

@@ -10,11 +10,11 @@
 #include <string_view>
 #include <vector>
 
+#include "admission/scheduler.h"
 #include "base/task.h"
 #include "env/clock.h"
 #include "env/executor.h"
 #include "grpc/call.h"
-#include "grpc/share.h"
 
 namespace multiraft::grpc {
 
@@ -32,7 +32,8 @@ struct CallContext {
   env::Executor& executor;
   env::Clock& clock;
   Service& service;
-  std::shared_ptr<Share> memory;
+  admission::Scheduler& scheduler;  ///< Of the executor.
+  admission::Account account;       ///< For the connection, and the buffers of its calls.
 };
 
 class ServedCall final : public Call, public std::enable_shared_from_this<ServedCall> {
@@ -71,6 +72,10 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   void take_bytes(size_t bytes, std::string& to);
   /// The next message, without its prefix. Not to be mixed with take_bytes().
   std::string take_message();
+  /// All bytes that were taken so far.
+  uint64_t taken_bytes() const { return taken_bytes_; }
+  /// Ends the call and frees its unsent messages. The transport must not take any bytes afterwards.
+  void drop_output();
   /// Set by finish(). It is sent after the messages.
   const std::optional<Outcome>& outcome() const { return outcome_; }
   bool is_overdue() const { return is_overdue_; }
@@ -82,6 +87,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   bool has_ended() const override { return outcome_.has_value(); }
   void send(std::string message) override;
   bool has_window() const override;
+  bool has_memory_for(size_t bytes) const override;
   void finish(Code code, std::string_view text) override;
   void set_reading(bool is_reading) override;
 
@@ -99,7 +105,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
 
   const CallContext& context_;
   Task wake_;
-  Claim memory_;
+  admission::Claim memory_;
   std::shared_ptr<CallHandler> handler_;
 
   std::string method_;
@@ -115,6 +121,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   size_t first_unsent_ = 0;
   size_t taken_of_first_ = 0;  ///< Counts its prefix too.
   size_t unsent_bytes_ = 0;
+  uint64_t taken_bytes_ = 0;
   std::optional<Outcome> outcome_;
 
   bool is_open_ = false;

@@ -16,7 +16,7 @@ mr_module(host
           worker/worker_replicas.cc worker/worker_requests.cc worker/worker_snapshots.cc
           worker/worker_takeovers.cc request_gate.cc replica/replica_log.cc
   DEPS mr_raft mr_log mr_transport mr_env mr_base
-  PRIVATE_DEPS mr_wire mr_nodes)
+  PRIVATE_DEPS mr_admission mr_wire mr_nodes)
 
 mr_testing(mr_host_testing
   SOURCES testing/one_group.cc testing/sim_hosts.cc

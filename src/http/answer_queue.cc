@@ -33,6 +33,7 @@ void AnswerQueue::pop() {
   if (first_ == nullptr) last_ = nullptr;
   --size_;
   oldest->connection_ = nullptr;
+  if (!oldest->finished_ && oldest->state) oldest->state->on_abandoned();
   oldest->response.stream.reset();  // It may itself refer to the exchange.
 }
 

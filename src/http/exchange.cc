@@ -44,7 +44,7 @@ bool Exchange::is_server_overloaded() const {
 
 const std::shared_ptr<MemoryBudget>& Exchange::budget() const {
   MR_ASSERT(connection_ != nullptr);
-  return connection_->budget();
+  return share_ ? share_ : connection_->budget();
 }
 
 bool Exchange::hold(size_t bytes) {
@@ -52,7 +52,7 @@ bool Exchange::hold(size_t bytes) {
   held_bytes_ += bytes;
   if (held_bytes_ < kChargedBytesMin) return true;
   held_.reset();
-  held_ = MemoryCharge::take(connection_->budget(), held_bytes_);
+  held_ = MemoryCharge::take(budget(), held_bytes_);
   return held_ != nullptr;
 }
 
@@ -89,6 +89,7 @@ void ExchangePool::give_back(Exchange* exchange) {
   exchange->response.clear();
   exchange->held_bytes_ = 0;
   exchange->held_.reset();
+  exchange->share_.reset();
   exchange->connection_ = nullptr;
   exchange->next_ = nullptr;
   exchange->finished_ = false;

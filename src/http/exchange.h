@@ -28,6 +28,8 @@ class HandlerState {
   virtual ~HandlerState() = default;
   /// Forgets the request.
   virtual void clear() = 0;
+  /// The connection has closed before the request was answered.
+  virtual void on_abandoned() {}
 };
 
 /// The object through which a handler answers, on its worker's thread. It lives as long as somebody
@@ -68,6 +70,8 @@ class Exchange {
   [[nodiscard]] bool hold(size_t bytes);
   /// The budget for pieces of a streamed body. Not when abandoned.
   const std::shared_ptr<MemoryBudget>& budget() const;
+  /// From now on, hold() and budget() use this part of the server's budget.
+  void charge_to(std::shared_ptr<MemoryBudget> share) { share_ = std::move(share); }
 
  private:
   friend class AnswerQueue;
@@ -86,6 +90,7 @@ class Exchange {
   bool head_sent_ = false;  ///< For an answer with a stream.
   bool http11_ = true;
   env::MonotonicTime started_;
+  std::shared_ptr<MemoryBudget> share_;
   size_t held_bytes_ = 0;
   std::shared_ptr<const MemoryCharge> held_;
 };

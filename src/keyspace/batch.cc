@@ -142,7 +142,8 @@ class Batch : public std::enable_shared_from_this<Batch> {
       if (!writes) return fail(part, too_large());
     }
     if (bytes >= kChargedBytesMin) {
-      std::shared_ptr<const MemoryCharge> charge = MemoryCharge::take(scope_.ranges.budget, bytes);
+      std::shared_ptr<const MemoryCharge> charge =
+          MemoryCharge::take(scope_.caller.account.memory(), bytes);
       if (!charge) {
         return fail(part, {writes ? StatusCode::kUnknownOutcome : StatusCode::kOverloaded,
                            "too many bytes of answers are waiting for their clients"});
@@ -191,11 +192,11 @@ class Batch : public std::enable_shared_from_this<Batch> {
 }  // namespace
 
 void Router::batch(const Caller& caller, std::vector<kv::Operation> operations,
-                   Callback<void(BatchAnswer)> done, IsAbandoned is_abandoned) {
+                   Callback<void(BatchAnswer)> done) {
   if (auto refused = service::authorize(caller, kFirstRangeGroup, operations)) {
     return done({std::move(refused), {}, {}});
   }
-  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
+  RequestScope scope{*ranges_, service::authorized(caller)};
   std::make_shared<Batch>(std::move(scope), std::move(operations), std::move(done))->start();
 }
 

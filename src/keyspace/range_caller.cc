@@ -227,7 +227,7 @@ RangeCaller::CallPtr RangeCaller::take_waiting(uint64_t id) {
 void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
   if (reply.is_ok()) {
     if (reply.position.leader != call->asked) routes_.prefer(call->range.id, reply.position.leader);
-    if (charge_answer(budget, std::get<RangeAnswer>(reply.result))) {
+    if (charge_answer(call->caller.account.memory(), std::get<RangeAnswer>(reply.result))) {
       return finish(std::move(call), std::move(reply));
     }
     return fail(std::move(call), {StatusCode::kOverloaded,

@@ -95,9 +95,8 @@ inline RangeReply failed_reply(service::Error error) { return {{{std::move(error
 struct RequestScope {
   RangeCaller& ranges;
   Caller caller;
-  IsAbandoned is_abandoned;
 
-  bool has_ended() const { return is_abandoned && is_abandoned(); }
+  bool has_ended() const { return caller.account.has_ended(); }
 };
 
 /// The reply with its answer, or its error, as a T.

@@ -24,8 +24,9 @@ Status no_room_for_answer() {
 }  // namespace
 
 Router::Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
-               std::shared_ptr<MemoryBudget> budget, const RouterOptions& options)
-    : context_{service, peers, executor, clock, std::move(budget)},
+               const std::shared_ptr<MemoryBudget>& budget, const RouterOptions& options)
+    : context_{service, peers,  executor,
+               clock,   budget, std::make_shared<admission::Accounts>(options.tenants, budget)},
       ranges_(std::make_unique<RangeCaller>(context_, options)),
       pacer_(std::make_unique<AnswerPacer>(context_)),
       watches_(std::make_unique<Watches>(context_, options.random)) {}
@@ -69,19 +70,23 @@ void Router::serve(NodeId from, const SharedBytes& request,
   }
   Result<RangeRequest> decoded = decode_request(request);
   if (!decoded) return done(decoded.status());
-  ranges_->call(Caller{.forwarded = true}, std::move(*decoded), RangeCaller::Repeat::kNothing,
-                [this, from, done = std::move(done)](RangeReply reply) mutable {
-                  answer(from, std::move(reply), std::move(done));
-                });
+  const Caller caller{.account = accounts().for_peer({.at = clock().now() + kRemoteTimeoutNs}),
+                      .forwarded = true};
+  ranges_->call(
+      caller, std::move(*decoded), RangeCaller::Repeat::kNothing,
+      [this, account = caller.account, from, done = std::move(done)](RangeReply reply) mutable {
+        answer(account, from, std::move(reply), std::move(done));
+      });
 }
 
-void Router::answer(NodeId to, RangeReply reply, Callback<void(Result<SharedBytes>)> done) {
+void Router::answer(const admission::Account& account, NodeId to, RangeReply reply,
+                    Callback<void(Result<SharedBytes>)> done) {
   const size_t bytes = reply.is_ok() ? value_bytes(reply.value()) : 0;
   if (bytes < AnswerPacer::kPacedBytesMin) return done(encode_reply(reply));
   // The values of reads and scans are counted already.
   std::shared_ptr<const MemoryCharge> charge;
   if (std::holds_alternative<service::WriteAnswer>(reply.value())) {
-    charge = MemoryCharge::take(budget(), bytes);
+    charge = MemoryCharge::take(account.memory(), bytes);
     if (!charge) return done(no_room_for_answer());
   }
   pacer_->pace(to, bytes,

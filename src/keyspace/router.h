@@ -11,13 +11,13 @@
 // doubt, it ends with its result or with kUnknownOutcome.
 //
 // A request is refused whole, with service::kForbidden, unless its user may touch all its keys.
-// Other nodes trust the parts that they get.
+// Other nodes trust the parts that they get. A request for several ranges stops between two of them
+// if its account has ended.
 //
 // If Caller::forwarded is set, no other node is asked: a range that is not here gives kWrongNode
 // with its members, and one that has moved gives service::kRangeMoved at once.
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,7 +25,8 @@
 #include <variant>
 #include <vector>
 
-#include "base/caller.h"
+#include "admission/accounts.h"
+#include "admission/caller.h"
 #include "base/memory_budget.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -60,6 +61,8 @@ struct RouterOptions {
   uint64_t random = 0;
   /// The same for all routers of a node; must outlive them. Null: no transactions across ranges.
   Transactions* transactions = nullptr;
+  /// The same for all routers of a node.
+  std::shared_ptr<admission::Tenants> tenants = std::make_shared<admission::Tenants>();
 };
 
 /// The reason of kUnknownOutcome if some ranges have removed their keys, and the next one has
@@ -79,9 +82,6 @@ struct BatchAnswer {
   std::vector<std::shared_ptr<const MemoryCharge>> charges;                ///< Count the values.
 };
 
-/// Asked between the parts of a request. True ends it with an error. May be empty.
-using IsAbandoned = std::function<bool()>;
-
 /// What the parts of a router work with. The references must outlive them.
 struct RouterContext {
   service::Service& service;
@@ -89,6 +89,7 @@ struct RouterContext {
   env::Executor& executor;
   env::Clock& clock;
   const std::shared_ptr<MemoryBudget> budget;
+  const std::shared_ptr<admission::Accounts> accounts;
 
   env::TimerId after(int64_t ns, Task task) const {
     return executor.run_at(clock.now() + ns, std::move(task));
@@ -100,10 +101,10 @@ class Router {
   template <class T>
   using Done = Callback<void(Routed<T>)>;
 
-  /// All must outlive the router, and the router every callback of the service. Answers of other
-  /// nodes are counted in `budget`.
+  /// All must outlive the router, and the router every callback of the service. The accounts
+  /// that it opens are charged to `budget`.
   Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
-         std::shared_ptr<MemoryBudget> budget, const RouterOptions& options = {});
+         const std::shared_ptr<MemoryBudget>& budget, const RouterOptions& options = {});
   ~Router();
 
   // -- Keys of one range.
@@ -135,19 +136,19 @@ class Router {
   /// it is the last, or if a forwarded scan has reached a range that is not here. With `count_only`
   /// it adds up all ranges, one after the other.
   void scan(const Caller& caller, service::ScanQuery query, const service::ReadOptions& options,
-            Done<service::ScanAnswer> done, IsAbandoned is_abandoned = {});
+            Done<service::ScanAnswer> done);
   /// Deletes the keys in [start, end), one range after the other. An empty `end` is the end of the
   /// keyspace. kPartlyErased if only some ranges have done so.
   void erase(const Caller& caller, std::string start, std::string end, std::string token,
-             Done<EraseAnswer> done, IsAbandoned is_abandoned = {});
+             Done<EraseAnswer> done);
   /// Executes the operations of each range as one transaction, in their order. Together they must
   /// pass kv::check_limits(). Their views must stay valid until `done` is called.
   void batch(const Caller& caller, std::vector<kv::Operation> operations,
-             Callback<void(BatchAnswer)> done, IsAbandoned is_abandoned = {});
+             Callback<void(BatchAnswer)> done);
   /// Makes each key a border, which is not merged away for `sticky_seconds`. Answers with the
   /// ranges that begin there, once the index here has them. May be repeated after any error.
   void split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
-             Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned = {});
+             Done<std::vector<service::KeyRange>> done);
 
   /// Streams of changes (watch/watches.h).
   Watches& watches() const { return *watches_; }
@@ -170,6 +171,9 @@ class Router {
   env::Executor& executor() const { return context_.executor; }
   env::Clock& clock() const { return context_.clock; }
   const std::shared_ptr<MemoryBudget>& budget() const { return context_.budget; }
+  admission::Accounts& accounts() const { return *context_.accounts; }
+  /// For a request of the program that runs the node.
+  Caller local_caller() const { return {accounts().for_client()}; }
 
   // -- Counters of requests, or parts of them. Any thread.
   uint64_t forwards() const;
@@ -177,7 +181,8 @@ class Router {
 
  private:
   bool can_coordinate() const;
-  void answer(NodeId to, RangeReply reply, Callback<void(Result<SharedBytes>)> done);
+  void answer(const admission::Account& account, NodeId to, RangeReply reply,
+              Callback<void(Result<SharedBytes>)> done);
 
   const RouterContext context_;
   const std::unique_ptr<RangeCaller> ranges_;

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "admission/testing/callers.h"
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
 #include "keyspace/answer_pacer.h"
@@ -30,7 +31,7 @@ using Written = Routed<service::WriteAnswer>;
 
 constexpr uint64_t kRange = kFirstRangeGroup.value;
 constexpr uint64_t kNodes = 4;
-const Caller kClient;
+const Caller kClient = admission::testing::new_caller();
 
 class RouterTest : public ::testing::Test {
  protected:
@@ -298,7 +299,7 @@ TEST_F(RouterTest, Scan_GetsPastEmptyRanges_AndARetryKeepsItsProgress) {
 
 TEST_F(RouterTest, ForwardedScan_EndsWithAnEmptyPageWhereItsRangesEnd) {
   add_lettered_ranges(3);
-  const Caller forwarded{.forwarded = true};
+  const Caller forwarded{.account = kClient.account, .forwarded = true};
   EXPECT_EQ(scan(node(2).router, {"", "", 10}, forwarded).value().page.next, "b");
   EXPECT_EQ(code_of(scan(node(2).router, {"b", "", 10}, forwarded)), StatusCode::kWrongNode);
 }

@@ -41,8 +41,7 @@ class SpanWalk : public std::enable_shared_from_this<SpanWalk> {
 }  // namespace
 
 void Router::scan(const Caller& caller, service::ScanQuery query,
-                  const service::ReadOptions& options, Done<service::ScanAnswer> done,
-                  IsAbandoned is_abandoned) {
+                  const service::ReadOptions& options, Done<service::ScanAnswer> done) {
   const auth::Interval keys{auth::Role::kReader, query.start, query.end};
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   if (query.count_only) query.reverse = false;
@@ -66,14 +65,14 @@ void Router::scan(const Caller& caller, service::ScanQuery query,
     if (page.next && page.items.empty()) return walk.go_on_at(*page.next);
     done(std::move(last));
   };
-  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
+  RequestScope scope{*ranges_, service::authorized(caller)};
   RangeRequest part{
       .kind = RangeRequest::Kind::kScan, .span = std::move(query), .options = options};
   std::make_shared<SpanWalk>(std::move(scope), std::move(part), std::move(on_reply))->next();
 }
 
 void Router::erase(const Caller& caller, std::string start, std::string end, std::string token,
-                   Done<EraseAnswer> done, IsAbandoned is_abandoned) {
+                   Done<EraseAnswer> done) {
   const auth::Interval keys{auth::Role::kWriter, start, end};
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   auto on_reply = [all_replayed = true, done = std::move(done)](SpanWalk& walk,
@@ -96,7 +95,7 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
     const EraseAnswer answer{is_other ? outcome.code : kv::ResultCode::kApplied, all_replayed};
     done({{answer, reply.position}, std::move(reply.range)});
   };
-  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
+  RequestScope scope{*ranges_, service::authorized(caller)};
   RangeRequest part{.kind = RangeRequest::Kind::kErase,
                     .span = {std::move(start), std::move(end)},
                     .token = std::move(token)};

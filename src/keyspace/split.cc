@@ -86,9 +86,9 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
 }  // namespace
 
 void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
-                   Done<std::vector<service::KeyRange>> done, IsAbandoned is_abandoned) {
+                   Done<std::vector<service::KeyRange>> done) {
   if (auto refused = service::authorize(caller, auth::Role::kOperator)) return done({{*refused}});
-  RequestScope scope{*ranges_, service::authorized(caller), std::move(is_abandoned)};
+  RequestScope scope{*ranges_, service::authorized(caller)};
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   std::make_shared<Splitter>(std::move(scope), std::move(keys), sticky_seconds, std::move(done))

@@ -18,7 +18,7 @@ mr_module(kv
           rocks/sorted_keys.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
-  PRIVATE_DEPS PkgConfig::ISAL multiraft::rocksdb)
+  PRIVATE_DEPS mr_admission PkgConfig::ISAL multiraft::rocksdb)
 
 # Tests put a failing disk under RocksDB.
 mr_testing(mr_kv_testing
@@ -41,4 +41,4 @@ mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc
   DEPS mr_kv_testing)
 
-mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc DEPS mr_kv_testing)
+mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc DEPS mr_kv_testing)

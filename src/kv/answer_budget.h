@@ -21,6 +21,9 @@ class AnswerBudget {
 
   bool used_up() const { return bytes_ >= kBytesMax; }
 
+  /// Counts rows that a command writes and that are not a part of the command itself.
+  void add_effects(size_t bytes) { bytes_ += bytes; }
+
   /// `stored_bytes(key)` is the size of the key's value before these commands, or an upper limit.
   /// `executed` is null while the table of idempotency keys is not loaded.
   template <class StoredBytes>

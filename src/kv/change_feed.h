@@ -36,7 +36,7 @@ class ChangeFeed {
   virtual bool wants(GroupId group) = 0;
   /// All changes after `after`, up to `through`; possibly none. If `after` is not the `through` of
   /// the previous call, the changes in between are missing: the group was not wanted, or there were
-  /// too many (a deleted range with more than kRangeChangesMax keys).
+  /// too many (a deleted range beyond kRangeChangesMax or kRangeChangeBytesMax).
   virtual void committed(GroupId group, Revision after, Revision through,
                          std::span<const Change> changes) = 0;
   /// A snapshot has replaced the state, so the changes up to `at` are not known here. Any thread,
@@ -53,7 +53,8 @@ class ChangeFeed {
   virtual void closed(GroupId group) = 0;
 };
 
-/// If a deleted range has more keys, its changes are not delivered.
+/// If a deleted range has more keys, or more bytes of keys, its changes are not delivered.
 inline constexpr size_t kRangeChangesMax = 100'000;
+inline constexpr size_t kRangeChangeBytesMax = size_t{16} << 20;
 
 }  // namespace multiraft::kv

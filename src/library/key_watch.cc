@@ -31,13 +31,14 @@ KeyWatchPosition public_position(const keyspace::WatchPosition& position) {
 /// The half of a watch that is used on its worker.
 class WatchReader : public std::enable_shared_from_this<WatchReader> {
  public:
-  void open(keyspace::Watches& watches, keyspace::WatchSpec spec, Deliver done) {
-    watches.open({}, std::move(spec), if_alive(weak_from_this(), [this] { deliver(false); }),
-                 [self = shared_from_this(), done = std::move(done)](auto reply) mutable {
-                   if (!reply.is_ok()) return done(status_of_error(reply.error()));
-                   self->stream_ = std::get<0>(std::move(reply.result));
-                   done(Delivery{{}, public_position(self->stream_->position()), {}});
-                 });
+  void open(keyspace::Router& router, keyspace::WatchSpec spec, Deliver done) {
+    router.watches().open(router.local_caller(), std::move(spec),
+                          if_alive(weak_from_this(), [this] { deliver(false); }),
+                          [self = shared_from_this(), done = std::move(done)](auto reply) mutable {
+                            if (!reply.is_ok()) return done(status_of_error(reply.error()));
+                            self->stream_ = std::get<0>(std::move(reply.result));
+                            done(Delivery{{}, public_position(self->stream_->position()), {}});
+                          });
   }
 
   void next(env::Executor& executor, env::MonotonicTime deadline, Deliver done) {
@@ -95,7 +96,7 @@ class BlockingWatch final : public KeyWatch {
 
   Status open(keyspace::WatchSpec spec) {
     (void)take([&](node::KvNode& node, uint32_t worker, Deliver done) {
-      reader_->open(node.router(worker).watches(), std::move(spec), std::move(done));
+      reader_->open(node.router(worker), std::move(spec), std::move(done));
     });
     return end_;
   }

@@ -113,14 +113,14 @@ Result<kv::Outcome> outcome_of(Result<service::WriteAnswer> answer) {
 Result<kv::Outcome> route_write(const Gate& gate, std::string_view key,
                                 const SharedBytes& command) {
   return outcome_of(route<service::WriteAnswer>(gate, kWrites, [&](Router& router, auto done) {
-    router.write({}, std::string(key), command, std::move(done));
+    router.write(router.local_caller(), std::string(key), command, std::move(done));
   }));
 }
 
 Result<service::ScanAnswer> route_scan(const Gate& gate, const service::ScanQuery& query,
                                        Consistency consistency) {
   return route<service::ScanAnswer>(gate, kReads, [&](Router& router, auto done) {
-    router.scan({}, query, read_mode(consistency), std::move(done));
+    router.scan(router.local_caller(), query, read_mode(consistency), std::move(done));
   });
 }
 
@@ -140,7 +140,8 @@ Result<std::optional<KeyValue>> Keyspace::get(std::string_view key, Consistency 
   MR_RETURN_IF_ERROR(library::check_key(key));
   const auto answer = library::route<service::ReadAnswer>(
       gate_, library::kReads, [&](keyspace::Router& router, auto done) {
-        router.read({}, std::string(key), library::read_mode(consistency), std::move(done));
+        router.read(router.local_caller(), std::string(key), library::read_mode(consistency),
+                    std::move(done));
       });
   if (!answer) return answer.status();
   if (!answer->value) return std::optional<KeyValue>();
@@ -182,7 +183,7 @@ Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {
   MR_RETURN_IF_ERROR(kv::check_limits(transaction));
   const auto outcome = library::outcome_of(library::route<service::WriteAnswer>(
       gate_, library::kWrites, [&](keyspace::Router& router, auto done) {
-        router.transact({}, transaction, std::move(done));
+        router.transact(router.local_caller(), transaction, std::move(done));
       }));
   if (!outcome) return outcome.status();
   KeyTransactionResult result{outcome->succeeded, {}};
@@ -228,8 +229,8 @@ Status Keyspace::erase_all(const KeySpan& span) {
   }
   return library::route<keyspace::EraseAnswer>(gate_, library::kWrites,
                                                [&](keyspace::Router& router, auto done) {
-                                                 router.erase({}, span.start, span.end, "",
-                                                              std::move(done));
+                                                 router.erase(router.local_caller(), span.start,
+                                                              span.end, "", std::move(done));
                                                })
       .status();
 }
@@ -242,7 +243,8 @@ Result<std::vector<Result<KeyResult>>> Keyspace::batch(
   MR_RETURN_IF_ERROR(kv::check_limits(all));
   const auto answer = gate_->call<keyspace::BatchAnswer>(
       gate_->next_worker(), library::kWrites, [&](node::KvNode& node, uint32_t worker, auto done) {
-        node.router(worker).batch({}, std::move(all.then), std::move(done));
+        node.router(worker).batch(node.router(worker).local_caller(), std::move(all.then),
+                                  std::move(done));
       });
   if (!answer) return answer.status();
   std::vector<Result<KeyResult>> results;
@@ -268,7 +270,8 @@ Status Keyspace::split(std::string_view key) {
   return library::route<std::vector<service::KeyRange>>(
              gate_, library::kWrites,
              [&](keyspace::Router& router, auto done) {
-               router.split({}, {std::string(key)}, /*sticky_seconds=*/0, std::move(done));
+               router.split(router.local_caller(), {std::string(key)}, /*sticky_seconds=*/0,
+                            std::move(done));
              })
       .status();
 }

@@ -41,6 +41,7 @@ void State::check_revision(int64_t revision) {
 }
 
 std::string_view State::find(std::string_view row_key) {
+  if (ok() && lookups_left_-- == 0) refuse(etcd_api::kAnswerTooLarge);
   if (!ok()) return {};
   const Result<std::string_view> row = rows_.find(row_key);
   if (row) return *row;

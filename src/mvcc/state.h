@@ -45,6 +45,10 @@ class State {
   Charges take_charges() { return std::move(charges_); }
   /// Counts rows that were looked at for the answer, which bounds its time.
   void count_steps(uint64_t rows);
+  /// Refuses after this many more calls of find(). Only for reads that do not affect a command's
+  /// result, because the limit is not a part of the format. Returns what was left of the last
+  /// limit.
+  uint64_t limit_lookups(uint64_t lookups) { return std::exchange(lookups_left_, lookups); }
   /// Refuses the request unless a read at this revision is possible. 0 or less: the current one.
   void check_revision(int64_t revision);
 
@@ -80,6 +84,7 @@ class State {
   size_t charged_bytes_ = AnswerMemory::kFreeBytes;
   Charges charges_;
   uint64_t steps_ = 0;
+  uint64_t lookups_left_ = UINT64_MAX;
   /// The last result of newest(): most transactions compare the key that they write.
   std::string newest_key_;
   Head newest_;

@@ -28,7 +28,9 @@ void Writer::read_for_answer(absl::FunctionRef<void()> read) {
   // find a damaged row that no other replica reads. The others apply the command regardless, so
   // this replica must change nothing here and must discard the refusal.
   const size_t changed_bytes_before = changed_bytes_;
+  state_.limit_lookups(answer_lookups_left_);
   read();
+  answer_lookups_left_ = state_.limit_lookups(UINT64_MAX);
   MR_ASSERT(changed_bytes_ == changed_bytes_before);
   answer_lost_ = static_cast<bool>(state_.take_error());
 }

@@ -64,6 +64,9 @@ class Writer {
   uint32_t changes_ = 0;  ///< In the open revision.
   size_t changed_bytes_ = 0;
   size_t event_bytes_ = 0;
+  /// Nothing else is applied to the store while its response is read, and nobody can cancel that.
+  /// This takes a few seconds, and is enough for the previous versions of all changed keys.
+  uint64_t answer_lookups_left_ = uint64_t{2} * kChangedKeysMax;
   bool answer_lost_ = false;
 };
 

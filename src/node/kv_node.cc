@@ -17,8 +17,6 @@
 namespace multiraft::node {
 namespace {
 
-/// The same as for other requests.
-constexpr int64_t kColdReadTimeoutNs = 5 * env::kSecond;
 /// Each flush makes a table file, which is not worth it for a few writes.
 constexpr uint64_t kFlushBytesMin = 256 * limits::kKiB;
 
@@ -56,7 +54,8 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
   MR_RETURN_IF_ERROR(node_.start(std::move(options)));
   start_upkeep();
   start_services();
-  stores_->start({options_.id, &node_.host(), cold_reads_.get(),
+  start_expiry();
+  stores_->start({options_.id, &node_.host(), admission_.get(),
                   [this] { return node_.controller().view(); }, election_ns, request_timeout_ns});
   return Status::ok();
 }
@@ -108,8 +107,6 @@ upkeep::StateComparerOptions KvNode::comparer_options() {
 
 void KvNode::start_upkeep() {
   host::NodeHost& host = node_.host();
-  sweeper_ =
-      std::make_unique<upkeep::ExpirySweeper>(options_.id, host, *engine_, node_.cluster_clock());
   if (options_.balance_interval_ns > 0) {
     balancer_ = std::make_unique<upkeep::LeaderBalancer>(
         host, env_.clock(), options_.balance_interval_ns,
@@ -119,6 +116,15 @@ void KvNode::start_upkeep() {
   sizer.node = options_.id;
   ranges_.start(std::move(sizer), host, node_.controller());
   comparer_.start(host, env_.clock());
+}
+
+void KvNode::start_expiry() {
+  sweeper_ = std::make_unique<upkeep::ExpirySweeper>(
+      options_.id, node_.host(), *engine_, node_.cluster_clock(),
+      [this](GroupId range, SharedBytes command, Task done) {
+        services_[0]->write_in_turn(admission_->background(), range, std::move(command),
+                                    [done = std::move(done)](const auto&) mutable { done(); });
+      });
 }
 
 void KvNode::stop_upkeep() {
@@ -132,14 +138,16 @@ void KvNode::stop_upkeep() {
 
 void KvNode::start_services() {
   host::NodeHost& host = node_.host();
-  cold_reads_ = std::make_unique<service::ColdReads>(host.pool(), env_.clock(), host.executor(0),
-                                                     kColdReadTimeoutNs);
+  std::vector<env::Executor*> workers;
+  workers.reserve(host.workers());
+  for (uint32_t i = 0; i < host.workers(); ++i) workers.push_back(&host.executor(i));
+  admission_ = std::make_unique<admission::Controller>(host.pool(), env_.clock(), workers);
   context_.node = options_.id;
   context_.host = &host;
   context_.controller = &node_.controller();
   context_.clock = &node_.cluster_clock();
   context_.reports = &node_.reports();
-  context_.cold_reads = cold_reads_.get();
+  context_.admission = admission_.get();
   context_.watch_feed = &watch_feed_;
   const ProcessFacts& process = options_.process;
   context_.events = process.events != nullptr ? process.events : &no_events_;
@@ -164,10 +172,11 @@ void KvNode::start_services() {
   context_.kept_views = std::make_shared<service::KeptViews>(env_.clock());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,
                                            options_.held_bytes_max);
+  const auto locks =
+      std::make_shared<const service::LockBudget>(transactions_.tables(), options_.lock_bytes_max);
   for (uint32_t i = 0; i < host.workers(); ++i) {
-    context_.read_slices.push_back(std::make_unique<service::ReadSlices>(host.executor(i)));
     context_.lock_queues.push_back(std::make_shared<service::LockQueue>(
-        host.executor(i), env_.clock(),
+        host.executor(i), env_.clock(), locks,
         [&host, i](GroupId range, SharedBytes command, service::LockQueue::Written done) {
           host.write(range, std::move(command), host.executor(i), std::move(done));
         },
@@ -176,11 +185,11 @@ void KvNode::start_services() {
                  (host.is_silent(i, coordinator) || transactions_.has_failed(coordinator, since));
         }));
     services_.push_back(std::make_unique<service::NodeService>(context_, host.executor(i)));
-    services_[i]->set_budget(budgets[i]);
     peers_.push_back(std::make_unique<keyspace::HostPeers>(host, node_.controller(), i));
     keyspace::RouterOptions router = options_.router;
     router.random = env_.random_u64();
     router.transactions = &transactions_;
+    router.tenants = admission_->tenants();
     routers_.push_back(std::make_unique<keyspace::Router>(
         *services_[i], *peers_[i], host.executor(i), node_.cluster_clock(), budgets[i], router));
   }
@@ -201,7 +210,9 @@ void KvNode::serve_keys(NodeId from, const SharedBytes& request,
 KvNodeStats KvNode::stats() const {
   KvNodeStats stats;
   stats.engine = engine_->stats();
-  stats.cold_reads = cold_reads_->count();
+  stats.cold_reads = admission_->read_pool().count();
+  stats.tenants = admission_->tenants()->stats();
+  stats.lock_bytes = transactions_.tables().memory_bytes();
   stats.watch_history_bytes = watch_feed_.history_bytes();
   stats.led_ranges = ranges_.metrics();
   stats.transactions = transactions_.stats(
@@ -222,6 +233,7 @@ void KvNode::drain() {
 }
 
 void KvNode::stop() {
+  if (admission_) admission_->read_pool().stop();
   stores_->stop();
   stop_upkeep();
   for (size_t i = 0; i < routers_.size(); ++i) {
@@ -254,8 +266,7 @@ void KvNode::destroy_host() {
   peers_.clear();
   services_.clear();
   // Waiting reads hold readers, which must not outlive the engine.
-  cold_reads_.reset();
-  context_.read_slices.clear();
+  admission_.reset();
   context_.lock_queues.clear();
   context_.kept_views.reset();
 }

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "admission/controller.h"
 #include "env/event_history.h"
 #include "etcd/store/stores.h"
 #include "keyspace/host_peers.h"
@@ -58,6 +59,7 @@ struct KvNodeOptions {
   /// Memory for large requests and answers: of each worker, and of all together.
   size_t held_bytes_per_worker_max = 256 * limits::kMiB;
   size_t held_bytes_max = SIZE_MAX;
+  size_t lock_bytes_max = 64 * limits::kMiB;  ///< For the locks of transactions in all replicas.
   keyspace::RouterOptions router;
   etcd::StoresOptions stores;
   ProcessFacts process;
@@ -67,6 +69,8 @@ struct KvNodeOptions {
 struct KvNodeStats {
   kv::KvEngineStats engine;
   uint64_t cold_reads = 0;
+  std::vector<admission::TenantStats> tenants;
+  uint64_t lock_bytes = 0;
   uint64_t watch_history_bytes = 0;
   upkeep::RangeMetrics led_ranges;
   uint64_t states_equal = 0;
@@ -106,6 +110,7 @@ class KvNode {
   /// Use these two only on node().host().executor(worker).
   service::Service& service(uint32_t worker) { return *services_[worker]; }
   keyspace::Router& router(uint32_t worker) { return *routers_[worker]; }
+  admission::Controller& admission() { return *admission_; }
   service::WatchFeed& watch_feed() { return watch_feed_; }
   /// Any thread.
   KvNodeStats stats() const;
@@ -117,6 +122,7 @@ class KvNode {
   void start_upkeep();
   void stop_upkeep();
   void start_services();
+  void start_expiry();
   void serve_keys(NodeId from, const SharedBytes& request,
                   Callback<void(Result<SharedBytes>)> done);
   void destroy_host();
@@ -135,7 +141,7 @@ class KvNode {
   Node node_;  ///< After the engine, which it uses.
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
   std::unique_ptr<upkeep::LeaderBalancer> balancer_;
-  std::unique_ptr<service::ColdReads> cold_reads_;
+  std::unique_ptr<admission::Controller> admission_;
   std::vector<std::unique_ptr<service::NodeService>> services_;
   std::vector<std::unique_ptr<keyspace::HostPeers>> peers_;
   std::vector<std::unique_ptr<keyspace::Router>> routers_;

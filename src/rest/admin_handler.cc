@@ -72,7 +72,7 @@ void start_change(http::ExchangePtr exchange, const api::Query& query, service::
     waiting->response.status = 202;
     waiting->finish();
   };
-  const Caller caller = state_of(*exchange).caller;
+  const Caller caller = state_of(*exchange).caller();
   service::Administration& admin = context_of(*exchange).admin;
   admin.change(caller, std::move(change), options, if_ok(std::move(exchange), std::move(answered)));
 }

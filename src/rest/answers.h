@@ -30,11 +30,6 @@ void forward_request(http::ExchangePtr exchange, const service::Error& error);
 /// exchange. Otherwise returns false.
 bool forward_if_elsewhere(http::ExchangePtr& exchange, const service::Error& error);
 
-/// Valid while the callback of the same request keeps the exchange alive.
-inline keyspace::IsAbandoned client_has_gone(const http::ExchangePtr& exchange) {
-  return [waiting = &*exchange] { return waiting->is_abandoned(); };
-}
-
 /// `on_value(exchange, value)` fills the response, unless the reply is an error.
 template <auto on_value, class T>
 void send_reply(http::Exchange& exchange, const service::Reply<T>& reply) {

@@ -539,7 +539,8 @@ TEST(HttpServer_PortInUse_IsSaid, AtTheStart) {
   RestOptions options;
   options.listen = {"127.0.0.1", s.server().port()};
   OldPeers peers;
-  keyspace::Router router(service, peers, *executor, env.clock(), nullptr);
+  keyspace::Router router(service, peers, *executor, env.clock(),
+                          std::make_shared<MemoryBudget>(limits::kMiB));
   const auto second = RestServer::start(options, env, {&router});
   ASSERT_FALSE(second);
   EXPECT_EQ(second.status().code(), StatusCode::kUnavailable);

@@ -24,18 +24,17 @@ inline SharedBytes requiring_revision(SharedBytes command, kv::Revision revision
 /// revision of a key only grows, so each is tried at most once.
 template <class Reply, class Send>
 void write_if_listed(SharedBytes command, std::vector<kv::Revision> others, Send send,
-                     keyspace::IsAbandoned is_abandoned, Callback<void(Reply)> done) {
-  Callback<void(Reply)> tried = [command, others = std::move(others), send,
-                                 is_abandoned = std::move(is_abandoned),
+                     const admission::Account& account, Callback<void(Reply)> done) {
+  Callback<void(Reply)> tried = [command, others = std::move(others), send, account,
                                  done = std::move(done)](Reply reply) mutable {
-    if (!reply.is_ok() || is_abandoned()) return done(std::move(reply));
+    if (!reply.is_ok() || account.has_ended()) return done(std::move(reply));
     const kv::Outcome& outcome = reply.value().outcome;
     if (outcome.code != kv::ResultCode::kConditionFailed ||
         std::erase(others, outcome.revision) == 0) {
       return done(std::move(reply));
     }
     write_if_listed<Reply>(requiring_revision(std::move(command), outcome.revision),
-                           std::move(others), send, std::move(is_abandoned), std::move(done));
+                           std::move(others), send, account, std::move(done));
   };
   send(std::move(command), std::move(tried));
 }

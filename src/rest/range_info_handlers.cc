@@ -149,7 +149,6 @@ void split_ranges(Call& call) {
   if (std::string wrong = api::parse_keys_body(call.body, keys, &sticky_seconds); !wrong.empty()) {
     return send_problem(*call.exchange, std::move(wrong));
   }
-  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
   auto done = [&timer = call.context.forwarder, exchange = std::move(call.exchange)](
                   const keyspace::Routed<std::vector<service::KeyRange>>& reply) mutable {
     if (exchange->is_abandoned()) return;
@@ -160,8 +159,7 @@ void split_ranges(Call& call) {
     std::make_shared<RangeList>(std::move(exchange), reply.value(), std::string())
         ->start_awaiting_leaders(timer);
   };
-  call.context.router.split(call.caller, std::move(keys), sticky_seconds, std::move(done),
-                            std::move(is_abandoned));
+  call.context.router.split(call.caller, std::move(keys), sticky_seconds, std::move(done));
 }
 
 void cut_ranges(Call& call) {

@@ -43,7 +43,9 @@ void log_failure(const http::Exchange& exchange, const RequestState& state,
 
 void RequestState::clear() {
   route = nullptr;
-  caller = {};
+  user.reset();
+  is_forwarded = false;
+  account.reset();
   group.reset();
   term = {};
   failures = nullptr;

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "admission/caller.h"
 #include "api/problem.h"
-#include "base/caller.h"
 #include "http/exchange.h"
 #include "multiraft/client.h"
 #include "multiraft/types.h"
@@ -21,8 +21,10 @@ struct Context;
 struct Route;
 
 struct RequestState final : http::HandlerState {
-  const Route* route = nullptr;  ///< Null: the request has none.
-  Caller caller;
+  const Route* route = nullptr;               ///< Null: the request has none.
+  std::shared_ptr<const auth::User> user;     ///< As in Caller.
+  bool is_forwarded = false;                  ///< As in Caller.
+  std::optional<admission::Account> account;  ///< Opened once the user is known.
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.
   LimitedLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.
@@ -48,7 +50,12 @@ struct RequestState final : http::HandlerState {
   std::string forwarded_for;  ///< The client's address, if another node has forwarded the request.
   std::shared_ptr<void> stream_check;  ///< The gate checks the credentials while this exists.
 
+  /// Only for a request that was admitted.
+  Caller caller() const { return {.account = *account, .forwarded = is_forwarded, .user = user}; }
   void clear() override;
+  void on_abandoned() override {
+    if (account) account->end();
+  }
 };
 
 /// The state of this request, created at the first call. Every exchange in this module has either a

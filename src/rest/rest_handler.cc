@@ -71,7 +71,7 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
   std::string target;
   const ForwardingMode mode = take_forwarding_mode(head.target, gate_.has_value(), path, target);
   const bool is_keyspace = path.family().subject == Subject::kKeyspace;
-  state.caller.forwarded = is_keyspace && mode == ForwardingMode::kRedirect;
+  state.is_forwarded = is_keyspace && mode == ForwardingMode::kRedirect;
   if (mode == ForwardingMode::kForward) exchange->target = target;
   if (const auto problem = admit(*exchange, path, head)) return send_problem(*exchange, *problem);
   if (!gate_)
@@ -83,11 +83,11 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
       mode == ForwardingMode::kForward ||
       (mode == ForwardingMode::kNone && path.has_group && head.forwarded_for.empty());
   // A node that forwards a request has replaced the key already.
-  if (!state.caller.user || !state.forwarded_for.empty() ||
+  if (!state.user || !state.forwarded_for.empty() ||
       !is_idempotency_key(head.idempotency_key.value_or(""))) {
     return dispatch(std::move(exchange), path, head, body, forwards);
   }
-  const std::string key = auth::key_of_user(state.caller.user->name, *head.idempotency_key);
+  const std::string key = auth::key_of_user(state.user->name, *head.idempotency_key);
   http::RequestHead with_own_key = head;
   with_own_key.idempotency_key = key;
   dispatch(std::move(exchange), path, with_own_key, body, forwards);
@@ -104,7 +104,7 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
     }
     state.forward = request_to_forward(head, exchange->target, body, exchange->request_id);
   }
-  Call call{std::move(exchange), head, body, path, query_, state.caller, context_};
+  Call call{std::move(exchange), head, body, path, query_, state.caller(), context_};
   path.route->handler(call);
 }
 
@@ -141,6 +141,7 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
   state_of(exchange).is_event_source =
       path.route->path.ends_with("/watch") && accepts_events(head.accept);
   if (auto problem = gate_ ? gate_->admit(exchange, path, head) : std::nullopt) return problem;
+  open_account(exchange);
   if (is_range_group(path.group) && family.subject == Subject::kGroupKeys) {
     return api::range_is_no_group(path.group);
   }
@@ -161,6 +162,13 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
     return api::overloaded("too many requests are waiting, or too many bytes are being held");
   }
   return std::nullopt;
+}
+
+void RestHandler::open_account(http::Exchange& exchange) {
+  RequestState& state = state_of(exchange);
+  admission::Accounts& accounts = context_.router.accounts();
+  state.account = state.user ? accounts.for_user(state.user->name) : accounts.for_client();
+  exchange.charge_to(state.account->memory());
 }
 
 void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head,

@@ -40,6 +40,7 @@ class RestHandler final : public http::Handler {
   /// Why the route does not accept the request, if it does not.
   std::optional<api::Problem> admit(http::Exchange& exchange, const RouteMatch& path,
                                     const http::RequestHead& head);
+  void open_account(http::Exchange& exchange);
   /// Calls the handler of the route, for a request that was admitted. `forwards`: if its group is
   /// not here, the request is sent to a member.
   void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,

@@ -33,7 +33,6 @@ void write_listed(Call& call, std::string_view key, SharedBytes command,
                   std::vector<kv::Revision> others) {
   using Answer = service::WriteAnswer;
   if (!hold_bytes(*call.exchange, command.size())) return;
-  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
   if (call.path.has_group) {
     const auto send = [&service = call.context.service, caller = call.caller,
                        group = call.path.group](SharedBytes attempt,
@@ -41,7 +40,7 @@ void write_listed(Call& call, std::string_view key, SharedBytes command,
       service.write(caller, group, std::move(attempt), std::move(done));
     };
     return write_if_listed<service::Reply<Answer>>(
-        std::move(command), std::move(others), send, std::move(is_abandoned),
+        std::move(command), std::move(others), send, call.caller.account,
         answer_with<on_written_v1>(std::move(call.exchange)));
   }
   const auto send = [&router = call.context.router, caller = call.caller, name = std::string(key)](
@@ -49,7 +48,7 @@ void write_listed(Call& call, std::string_view key, SharedBytes command,
     router.write(caller, name, std::move(attempt), std::move(done));
   };
   write_if_listed<keyspace::Routed<Answer>>(
-      std::move(command), std::move(others), send, std::move(is_abandoned),
+      std::move(command), std::move(others), send, call.caller.account,
       answer_routed_with<on_written_v1>(std::move(call.exchange)));
 }
 

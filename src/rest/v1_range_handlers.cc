@@ -65,7 +65,6 @@ void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer
 }
 
 void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOptions& options) {
-  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
   const bool counts = query.count_only;
   keyspace::Router::Done<service::ScanAnswer> done =
       answer_routed_with<on_page>(std::move(call.exchange));
@@ -75,12 +74,10 @@ void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOpti
       done({{std::move(reply.result), {}}, {}});
     };
   }
-  call.context.router.scan(call.caller, std::move(query), options, std::move(done),
-                           std::move(is_abandoned));
+  call.context.router.scan(call.caller, std::move(query), options, std::move(done));
 }
 
 void erase_keyspace(Call& call, KeyBounds bounds, std::string_view token) {
-  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
   auto done = [exchange =
                    std::move(call.exchange)](const keyspace::Routed<keyspace::EraseAnswer>& reply) {
     if (exchange->is_abandoned()) return;
@@ -95,7 +92,7 @@ void erase_keyspace(Call& call, KeyBounds bounds, std::string_view token) {
     exchange->finish();
   };
   call.context.router.erase(call.caller, std::move(bounds.start), std::move(bounds.end),
-                            std::string(token), std::move(done), std::move(is_abandoned));
+                            std::string(token), std::move(done));
 }
 
 }  // namespace
@@ -158,7 +155,6 @@ void run_batch(Call& call) {
     return send_problem(*call.exchange, *problem);
   }
   if (!hold_bytes(*call.exchange, call.body.size())) return;
-  keyspace::IsAbandoned is_abandoned = client_has_gone(call.exchange);
   std::vector<kv::Operation> operations = body->transaction.then;
   auto done = [body = std::move(body),
                exchange = std::move(call.exchange)](const keyspace::BatchAnswer& answer) {
@@ -169,8 +165,7 @@ void run_batch(Call& call) {
         /*only_read=*/!body->transaction.writes());
     exchange->finish();
   };
-  call.context.router.batch(call.caller, std::move(operations), std::move(done),
-                            std::move(is_abandoned));
+  call.context.router.batch(call.caller, std::move(operations), std::move(done));
 }
 
 }  // namespace multiraft::rest

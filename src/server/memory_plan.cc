@@ -20,6 +20,8 @@ MemoryPlan plan_for_memory(uint64_t total_bytes) {
   plan.http_backlog_bytes = std::max<uint64_t>(16 * limits::kMiB, total_bytes / 32);
   plan.http_requests = std::max<uint64_t>(16'384, total_bytes / (32 * limits::kKiB));
   plan.etcd_bytes = total_bytes / 8;
+  // The largest transaction locks 4 MiB of keys, and must fit into half of this.
+  plan.lock_bytes = std::clamp<uint64_t>(total_bytes / 16, 16 * limits::kMiB, 128 * limits::kMiB);
   plan.workers_max = static_cast<uint32_t>(
       std::clamp<uint64_t>(plan.buffer_bytes / host::kWorkerBufferBytesMin, 1, 64));
   return plan;

@@ -58,6 +58,10 @@ class Families {
     }
     metric.histogram.bucket.push_back({latency.count(), std::numeric_limits<double>::infinity()});
   }
+  /// Adds a label to the value that was added last.
+  void label_last(const char* label, std::string_view value) {
+    families_.back().metric.back().label.push_back({label, std::string(value)});
+  }
   std::string text() const { return prometheus::TextSerializer().Serialize(families_); }
 
  private:
@@ -65,9 +69,6 @@ class Families {
     if (families_.empty() || families_.back().name != name)
       families_.push_back({name, help, type, {}});
     return families_.back().metric.emplace_back();
-  }
-  void label_last(const char* label, std::string_view value) {
-    families_.back().metric.back().label.push_back({label, std::string(value)});
   }
 
   std::vector<prometheus::MetricFamily> families_;
@@ -381,6 +382,25 @@ void add_process(const MetricsInput& input, node::Node& node, const node::KvNode
             log_lines_lost());
 }
 
+void add_admission(const node::KvNodeStats& kv, Families& f) {
+  for (const admission::TenantStats& tenant : kv.tenants) {
+    f.gauge("multiraft_tenant_memory_bytes", "Memory that is charged to the requests of a tenant",
+            tenant.memory_bytes);
+    f.label_last("tenant", tenant.label);
+  }
+  for (const admission::TenantStats& tenant : kv.tenants) {
+    for (size_t i = 0; i < tenant.denials.size(); ++i) {
+      f.counter("multiraft_tenant_denials_total",
+                "Times that admission control has denied a resource to a tenant",
+                tenant.denials[i]);
+      f.label_last("tenant", tenant.label);
+      f.label_last("resource", admission::kResourceNames[i]);
+    }
+  }
+  f.gauge("multiraft_transaction_lock_bytes", "Memory of the locks in the replicas of this node",
+          kv.lock_bytes);
+}
+
 void add_stores(const etcd::Stores& all, Families& f) {
   const etcd::StoresStats stores = all.stats();
   f.gauge("multiraft_etcd_stores", "Stores whose replica on this node takes calls", stores.stores);
@@ -421,6 +441,7 @@ std::string render_metrics(node::KvNode& kv_node, const host::HostStats& host,
   add_log(host.log, families);
   add_transport(host.transport, families);
   add_engine(kv.engine, families);
+  add_admission(kv, families);
   add_stores(kv_node.stores(), families);
   if (const auto gossip = node.gossip().stats()) add_gossip(*gossip, families);
   return families.text();

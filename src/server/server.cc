@@ -183,6 +183,7 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.balance_interval_ns = options_.balance_leaders_s * env::kSecond;
   options.compare_interval_ns = options_.compare_interval_ns;
   options.held_bytes_max = memory_.http_bytes;
+  options.lock_bytes_max = memory_.lock_bytes;
   options.held_bytes_per_worker_max = memory_.http_bytes_per_worker;
   options.stores.bytes_max = memory_.etcd_bytes / 3;
   store_ports_.connect(options.stores);
@@ -289,6 +290,7 @@ void ServerImpl::open_store_ports() {
   options.security = security_.get();
   options.descriptors_max = descriptors(worker_count()).etcd_descriptors_max;
   options.bytes_max = memory_.etcd_bytes;
+  options.admission = [this]() -> admission::Controller& { return kv_node_.admission(); };
   store_ports_.open(env_, node_, options_.id, std::move(options));
 }
 

@@ -24,11 +24,17 @@ void add_intervals(std::span<const kv::Operation> operations, std::vector<auth::
 }  // namespace
 
 Refusal authorize(const Caller& caller, const auth::Demand& demand) {
-  if (!is_restricted(caller)) return std::nullopt;
-  const std::optional<auth::Role> missing = auth::missing_role(caller.user->grants, demand);
+  return caller.is_authorized ? std::nullopt : authorize_user(caller.user.get(), demand);
+}
+
+Refusal authorize_user(const auth::User* user, const auth::Demand& demand) {
+  if (user == nullptr || !auth::missing_role(user->grants, {auth::Role::kAdmin})) {
+    return std::nullopt;
+  }
+  const std::optional<auth::Role> missing = auth::missing_role(user->grants, demand);
   if (!missing) return std::nullopt;
   std::string detail =
-      "user " + caller.user->name + " needs the role " + std::string(auth::name_of(*missing));
+      "user " + user->name + " needs the role " + std::string(auth::name_of(*missing));
   if (auth::is_for_keys(*missing)) {
     detail += " for all keys of this request in ";
     detail +=

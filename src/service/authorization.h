@@ -7,8 +7,8 @@
 #include <span>
 #include <string_view>
 
+#include "admission/caller.h"
 #include "auth/authorizer.h"
-#include "base/caller.h"
 #include "base/range_groups.h"
 #include "kv/command.h"
 #include "service/service.h"
@@ -19,6 +19,8 @@ namespace multiraft::service {
 using Refusal = std::optional<Error>;
 
 Refusal authorize(const Caller& caller, const auth::Demand& demand);
+/// For a request that has no account yet. A null user may do everything.
+Refusal authorize_user(const auth::User* user, const auth::Demand& demand);
 /// For a role that is not for keys.
 Refusal authorize(const Caller& caller, auth::Role role);
 

@@ -450,16 +450,18 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
     });
   };
   if (view.number != 0) return read({});
-  context_.read_trusted(
-      group, host::ReadMode::kLinearizable,
-      [this, group, read = std::move(read)](const host::ReadPermit& permit) mutable {
-        if (!permit.status || !is_range_group(group)) return read(permit);
-        // A transaction that was acknowledged may still be waiting under its locks.
-        kv::RangeDescriptor keys = kv::reader_of(*permit.state_machine)->descriptor();
-        if (keys.frozen || keys.version == 0) return read(permit);
-        await_locks(context_, group, permit, std::move(keys.start), std::move(keys.end),
-                    std::move(read));
-      });
+  context_.read_trusted(group, host::ReadMode::kLinearizable,
+                        [this, account = caller.account, group,
+                         read = std::move(read)](const host::ReadPermit& permit) mutable {
+                          if (!permit.status || !is_range_group(group)) return read(permit);
+                          // A transaction that was acknowledged may still be waiting under its
+                          // locks.
+                          kv::RangeDescriptor keys =
+                              kv::reader_of(*permit.state_machine)->descriptor();
+                          if (keys.frozen || keys.version == 0) return read(permit);
+                          await_locks(context_, std::move(account), group, permit,
+                                      std::move(keys.start), std::move(keys.end), std::move(read));
+                        });
 }
 
 }  // namespace multiraft::service

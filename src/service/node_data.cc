@@ -28,10 +28,6 @@ constexpr int64_t kReadTimeoutNs = 5 * env::kSecond;
 constexpr size_t kScanItemsOnWorker = 256;
 constexpr size_t kPageBytesMax = 4 * limits::kMiB;
 
-Status too_many_bytes() {
-  return {StatusCode::kOverloaded, "too many bytes of answers are waiting for their clients"};
-}
-
 /// The revision of the state that may be read. It can differ from the log index, because revisions
 /// continue when a range is split, and when a backup is restored.
 kv::Revision revision_of(GroupId group, const host::ReadPermit& permit) {
@@ -49,10 +45,6 @@ Error range_too_large(GroupId range) {
                   to_string(range) + " shows what it is waiting for"};
   error.reason = "range_too_large";
   return error;
-}
-
-size_t bytes_of(const Result<std::optional<kv::KvValue>>& value) {
-  return value && *value ? (*value)->value.size() : 0;
 }
 
 size_t bytes_of(const ScanAnswer& answer) {
@@ -106,7 +98,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   }
   const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
   if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock) {
-    return write_in_turn(group, std::move(command), std::move(done));
+    return write_in_turn(caller.account, group, std::move(command), std::move(done));
   }
   if (step == kv::Step::Kind::kCut) {
     const uint64_t cut = kv::decode_step(command).value_or(kv::Step()).coordinator.attempt;
@@ -116,17 +108,17 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   }
   // Most writes meet no lock, so they only go to the queue once they have.
   SharedBytes kept = is_range_group(group) && !step ? command : SharedBytes();
-  context_.host->write(group, std::move(command), executor_,
-                       [this, group, kept = std::move(kept),
-                        done = std::move(done)](host::WriteResult result) mutable {
-                         if (result.status &&
-                             result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
-                             !kept.empty()) {
-                           MR_COVERAGE("service: write meets a lock");
-                           return write_in_turn(group, std::move(kept), std::move(done));
-                         }
-                         answer_write(group, std::move(result), std::move(done));
-                       });
+  context_.host->write(
+      group, std::move(command), executor_,
+      [this, account = caller.account, group, kept = std::move(kept),
+       done = std::move(done)](host::WriteResult result) mutable {
+        if (result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
+            !kept.empty()) {
+          MR_COVERAGE("service: write meets a lock");
+          return write_in_turn(std::move(account), group, std::move(kept), std::move(done));
+        }
+        answer_write(group, std::move(result), std::move(done));
+      });
 }
 
 void NodeService::answer_write(GroupId group, host::WriteResult result, WriteDone done) {
@@ -227,93 +219,7 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
   });
 }
 
-// -- One key.
-
-void NodeService::read(const Caller& caller, GroupId group, std::string key,
-                       const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) {
-  if (Refusal refused = authorize(caller, group, auth::Interval::key(auth::Role::kReader, key))) {
-    return done({*refused});
-  }
-  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
-  permit(group, options,
-         [this, group, options, key = std::move(key),
-          done = std::move(done)](const host::ReadPermit& permit) mutable {
-           if (!permit.status || !heeds_locks(group, options) || is_free(permit, key)) {
-             return read_key(group, options, permit, std::move(key), std::move(done));
-           }
-           await_locks(context_, group, permit, key, kv::key_after(key),
-                       [this, group, options, key,
-                        done = std::move(done)](const host::ReadPermit& later) mutable {
-                         read_key(group, options, later, std::move(key), std::move(done));
-                       });
-         });
-}
-
-void NodeService::read_key(GroupId group, const ReadOptions& options,
-                           const host::ReadPermit& permit, std::string key, ReadDone done) {
-  if (!permit.status) return refuse_read(group, options, permit, std::move(done));
-  // The permission is still valid in a later round: the state only advances, and if the
-  // replica is gone the reader reports it.
-  context_.read_slices[context_.host->worker_of(group)]->run(
-      [this, group, reader = kv::reader_of(*permit.state_machine),
-       position = position_of(group, permit), key = std::move(key),
-       done = std::move(done)]() mutable {
-        return serve_read(group, std::move(reader), position, std::move(key), std::move(done));
-      });
-}
-
-void NodeService::count_read(GroupId group, std::string_view key, size_t bytes) const {
-  if (is_range_group(group)) context_.on_range_read(group, key, bytes);
-}
-
-size_t NodeService::serve_read(GroupId group, std::shared_ptr<const kv::KvReader> reader,
-                               const Position& position, std::string key, ReadDone done) {
-  if (budget_->exhausted()) {
-    answer<ReadAnswer>(group, position, too_many_bytes(), std::move(done));
-    return 0;
-  }
-  ReadValue value = reader->get(key, kv::ReadTier::kCached);
-  if (!value && value.status().code() == StatusCode::kUnavailable) {
-    // Uses no time of the worker, so it does not count for the slice.
-    std::string counted = is_range_group(group) ? key : std::string();
-    context_.cold_reads->get(std::move(reader), std::move(key),
-                             [this, group, position, counted = std::move(counted),
-                              done = std::move(done)](ReadValue read) mutable {
-                               if (read)
-                                 count_read(group, counted, counted.size() + bytes_of(read));
-                               answer_read(group, position, std::move(read), std::move(done));
-                             });
-    return 0;
-  }
-  const size_t bytes = bytes_of(value);
-  if (value) count_read(group, key, key.size() + bytes);
-  answer_read(group, position, std::move(value), std::move(done));
-  return bytes;
-}
-
-void NodeService::answer_read(GroupId group, const Position& position, ReadValue value,
-                              ReadDone done) {
-  if (!value) return answer<ReadAnswer>(group, position, value.status(), std::move(done));
-  ReadAnswer read;
-  if (*value) {
-    read.value = std::move((*value)->value);
-    read.revision = (*value)->revision;
-    if (const kv::WallTime expires_at = (*value)->expires_at) {
-      const auto now_ms = static_cast<uint64_t>(context_.clock->wall_ns() / env::kMillisecond);
-      read.expires_at = expires_at;
-      read.expires_in_s = expires_at.value > now_ms ? (expires_at.value - now_ms + 999) / 1'000 : 0;
-    }
-    const size_t bytes = read.value->size();
-    if (bytes >= kChargedBytesMin) {
-      read.charge = MemoryCharge::take(budget_, bytes);
-      if (!read.charge)
-        return answer<ReadAnswer>(group, position, too_many_bytes(), std::move(done));
-    }
-  }
-  answer<ReadAnswer>(group, position, std::move(read), std::move(done));
-}
-
-// -- Several keys from one state.
+// -- Running a read.
 
 template <class T>
 void NodeService::answer(GroupId group, const Position& position, Result<T> value,
@@ -325,53 +231,104 @@ void NodeService::answer(GroupId group, const Position& position, Result<T> valu
   reply_on(executor_, std::move(done), {to_error(value.status()), position});
 }
 
-template <class T>
-void NodeService::read_cold(GroupId group, std::shared_ptr<const kv::KvReader> reader,
-                            const Position& position, Fetch<T> fetch,
-                            Callback<void(Reply<T>)> done) {
+template <class T, class Fetch>
+void NodeService::read_on_pool(const Account& account, GroupId group,
+                               std::shared_ptr<const kv::KvReader> reader, const Position& position,
+                               Fetch fetch, Callback<void(Reply<T>)> done) {
   auto value = std::make_shared<Result<T>>(T());
-  Task read = [value, reader = std::move(reader), fetch = std::move(fetch)] {
-    *value = fetch(*reader, kv::ReadTier::kAny);
+  Task read = [account, value, reader = std::move(reader), fetch = std::move(fetch)] {
+    *value = fetch(account, *reader, kv::ReadTier::kAny);
   };
-  context_.cold_reads->run(std::move(read), [this, group, value, position,
-                                             done = std::move(done)](const Status& status) mutable {
-    answer<T>(group, position, status ? std::move(*value) : Result<T>(status), std::move(done));
-  });
+  context_.admission->read_pool().run(
+      account, std::move(read),
+      [this, group, value, position, done = std::move(done)](const Status& status) mutable {
+        answer<T>(group, position, status ? std::move(*value) : Result<T>(status), std::move(done));
+      });
 }
 
-template <class T>
-void NodeService::read_state(GroupId group, const ReadOptions& options, bool cheap, Fetch<T> fetch,
-                             Callback<void(Reply<T>)> done,
-                             std::optional<std::pair<std::string, std::string>> awaited) {
-  PermitDone read = [this, group, options, cheap, fetch = std::move(fetch),
-                     done = std::move(done)](const host::ReadPermit& permit) mutable {
+// The permit is still valid in a later turn and on the pool: the state only advances, and the
+// reader reports it if the replica is gone.
+template <class T, class Fetch>
+auto NodeService::reading(Account account, GroupId group, const ReadOptions& options, Effort effort,
+                          Fetch fetch, Callback<void(Reply<T>)> done) {
+  return [this, account = std::move(account), group, options, effort, fetch = std::move(fetch),
+          done = std::move(done)](const host::ReadPermit& permit) mutable {
     if (!permit.status) return refuse_read(group, options, permit, std::move(done));
     const Position position = position_of(group, permit);
-    if (!cheap)
-      return read_cold(group, kv::reader_of(*permit.state_machine), position, std::move(fetch),
-                       std::move(done));
-    context_.read_slices[context_.host->worker_of(group)]->run(
-        [this, group, reader = kv::reader_of(*permit.state_machine), position,
-         fetch = std::move(fetch), done = std::move(done)]() mutable -> size_t {
-          Result<T> value = fetch(*reader, kv::ReadTier::kCached);
-          if (!value && value.status().code() == StatusCode::kUnavailable) {
-            read_cold(group, std::move(reader), position, std::move(fetch), std::move(done));
-            return 0;
-          }
-          const size_t bytes = value ? bytes_of(*value) : 0;
-          answer<T>(group, position, std::move(value), std::move(done));
-          return bytes;
-        });
+    std::shared_ptr<const kv::KvReader> reader = kv::reader_of(*permit.state_machine);
+    if (effort == Effort::kPoolOnly) {
+      return read_on_pool(account, group, std::move(reader), position, std::move(fetch),
+                          std::move(done));
+    }
+    auto read = [this, account, group, position, reader = std::move(reader),
+                 fetch = std::move(fetch), done = std::move(done)](const Status& status) mutable {
+      Result<T> value = status ? fetch(account, *reader, kv::ReadTier::kCached) : Result<T>(status);
+      if (!value && value.status().code() == StatusCode::kUnavailable) {
+        return read_on_pool(account, group, std::move(reader), position, std::move(fetch),
+                            std::move(done));
+      }
+      answer<T>(group, position, std::move(value), std::move(done));
+    };
+    const auto size = effort == Effort::kOneKey ? admission::Size::kSmall : admission::Size::kLarge;
+    context_.admission->scheduler(context_.host->worker_of(group))
+        .run(account, size, std::move(read));
   };
-  if (!awaited) return permit(group, options, std::move(read));
+}
+
+void NodeService::count_read(GroupId group, std::string_view key, size_t bytes) const {
+  admission::Meter::count(bytes);
+  if (is_range_group(group)) context_.on_range_read(group, key, bytes);
+}
+
+// -- One key.
+
+void NodeService::read(const Caller& caller, GroupId group, std::string key,
+                       const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) {
+  if (Refusal refused = authorize(caller, group, auth::Interval::key(auth::Role::kReader, key))) {
+    return done({*refused});
+  }
+  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
   permit(group, options,
-         [this, group, span = std::move(*awaited),
-          read = std::move(read)](const host::ReadPermit& permit) mutable {
-           if (!permit.status) return read(permit);
-           await_locks(context_, group, permit, std::move(span.first), std::move(span.second),
+         [this, account = caller.account, group, options, key = std::move(key),
+          done = std::move(done)](const host::ReadPermit& permit) mutable {
+           const bool waits = permit.status && heeds_locks(group, options) && !is_free(permit, key);
+           const std::string awaited = waits ? key : std::string();
+           auto fetch = [this, group, key = std::move(key)](
+                            const Account& payer, const kv::KvReader& reader, kv::ReadTier tier) {
+             return fetch_key(payer, group, key, reader, tier);
+           };
+           auto read =
+               reading(account, group, options, Effort::kOneKey, std::move(fetch), std::move(done));
+           if (!waits) return read(permit);
+           await_locks(context_, account, group, permit, awaited, kv::key_after(awaited),
                        std::move(read));
          });
 }
+
+Result<ReadAnswer> NodeService::fetch_key(const Account& account, GroupId group,
+                                          std::string_view key, const kv::KvReader& reader,
+                                          kv::ReadTier tier) const {
+  if (account.memory()->exhausted()) return admission::no_memory();
+  Result<std::optional<kv::KvValue>> found = reader.get(key, tier);
+  if (!found) return found.status();
+  std::optional<kv::KvValue>& stored = *found;
+  count_read(group, key, key.size() + (stored ? stored->value.size() : 0));
+  ReadAnswer read;
+  if (!stored) return read;
+  Result<admission::Charge> charge = account.charge(stored->value.size());
+  if (!charge) return charge.status();
+  read.charge = std::move(*charge);
+  read.value = std::move(stored->value);
+  read.revision = stored->revision;
+  if (const kv::WallTime expires_at = stored->expires_at) {
+    const auto now_ms = static_cast<uint64_t>(context_.clock->wall_ns() / env::kMillisecond);
+    read.expires_at = expires_at;
+    read.expires_in_s = expires_at.value > now_ms ? (expires_at.value - now_ms + 999) / 1'000 : 0;
+  }
+  return read;
+}
+
+// -- Several keys from one state.
 
 void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> done) {
   if (group == registry::kRegistryGroup) return group_info(group, std::move(done));  // No keys.
@@ -387,9 +344,11 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
          [this, group, measured = std::move(measured)](const host::ReadPermit& permit) mutable {
            if (!permit.status)
              return answer<uint64_t>(group, {}, permit.status, std::move(measured));
-           read_cold<uint64_t>(
-               group, kv::reader_of(*permit.state_machine), {},
-               [](const kv::KvReader& reader, kv::ReadTier) { return reader.approximate_bytes(); },
+           read_on_pool<uint64_t>(
+               context_.admission->background(), group, kv::reader_of(*permit.state_machine), {},
+               [](const Account&, const kv::KvReader& reader, kv::ReadTier) {
+                 return reader.approximate_bytes();
+               },
                std::move(measured));
          });
 }
@@ -404,12 +363,12 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
   if (heeds_locks(group, options)) awaited = awaited_by(query);
-  Fetch<ScanAnswer> fetch = [this, group, ends_at_lock, budget = budget_, query = std::move(query)](
-                                const kv::KvReader& reader,
-                                kv::ReadTier tier) -> Result<ScanAnswer> {
+  auto fetch = [this, group, ends_at_lock, query = std::move(query)](
+                   const Account& account, const kv::KvReader& reader,
+                   kv::ReadTier tier) -> Result<ScanAnswer> {
     // Reserve memory before reading, because the size of the page is unknown.
-    const auto reserved = MemoryCharge::take(budget, kPageBytesMax);
-    if (!reserved) return too_many_bytes();
+    const Result<admission::Charge> reserved = account.charge(kPageBytesMax);
+    if (!reserved) return reserved.status();
     kv::ScanRequest request;
     request.start = query.start;
     request.end = query.end;
@@ -425,43 +384,59 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     ScanAnswer read{std::move(*page), nullptr};
     const size_t bytes = bytes_of(read);
     count_read(group, query.start, bytes);
-    read.charge = MemoryCharge::take(budget, bytes);
-    if (!read.charge) return too_many_bytes();
+    read.charge = MemoryCharge::take(account.memory(), bytes);
+    if (!read.charge) return admission::no_memory();
     return read;
   };
-  read_state(group, options, cheap, std::move(fetch), std::move(done), std::move(awaited));
+  PermitDone read =
+      reading(caller.account, group, options, cheap ? Effort::kSomeKeys : Effort::kPoolOnly,
+              std::move(fetch), std::move(done));
+  if (!awaited) return permit(group, options, std::move(read));
+  permit(group, options,
+         [this, account = caller.account, group, span = std::move(*awaited),
+          read = std::move(read)](const host::ReadPermit& permit) mutable {
+           if (!permit.status) return read(permit);
+           await_locks(context_, account, group, permit, std::move(span.first),
+                       std::move(span.second), std::move(read));
+         });
 }
 
 void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBytes command,
                                    Callback<void(Reply<WriteAnswer>)> done) {
   if (Refusal refused = authorize_command(caller, group, command)) return done({*refused});
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
-  if (is_range_group(group)) done = or_through_log(group, command, std::move(done));
+  if (is_range_group(group)) done = or_through_log(caller.account, group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.
-  const auto charge = std::make_shared<std::shared_ptr<const MemoryCharge>>();
-  Fetch<WriteAnswer> fetch = [this, group, budget = budget_, charge, command = std::move(command)](
-                                 const kv::KvReader& reader,
-                                 kv::ReadTier tier) -> Result<WriteAnswer> {
-    if (budget->exhausted()) return too_many_bytes();
+  const auto charge = std::make_shared<admission::Charge>();
+  auto fetch = [this, group, charge, command = std::move(command)](
+                   const Account& account, const kv::KvReader& reader,
+                   kv::ReadTier tier) -> Result<WriteAnswer> {
+    if (account.memory()->exhausted()) return admission::no_memory();
     kv::CommandView view;
     const kv::ResultCode code = kv::decode_command(command.view(), view);
     MR_ASSERT(code == kv::ResultCode::kApplied && view.kind == kv::CommandKind::kTransaction);
-    Result<kv::Outcome> outcome = reader.read(view.transaction, tier);
+    const kv::Transaction& transaction = view.transaction;
+    admission::Meter::count(admission::kRowCost *
+                            (transaction.compares.size() +
+                             std::max(transaction.then.size(), transaction.otherwise.size())));
+    Result<kv::Outcome> outcome = reader.read(transaction, tier);
     if (!outcome) return outcome.status();
     WriteAnswer read{std::move(*outcome)};
     const size_t bytes = bytes_of(read);
-    count_read(group, kv::remembering_key(view.transaction), bytes);
-    if (is_range_group(group)) context_.on_range_transaction(group, view.transaction);
-    if (bytes < kChargedBytesMin) return read;
-    *charge = MemoryCharge::take(budget, bytes);
-    if (!*charge) return too_many_bytes();
+    count_read(group, kv::remembering_key(transaction), bytes);
+    if (is_range_group(group)) context_.on_range_transaction(group, transaction);
+    Result<admission::Charge> taken = account.charge(bytes);
+    if (!taken) return taken.status();
+    *charge = std::move(*taken);
     return read;
   };
-  read_state<WriteAnswer>(group, Consistency::kLinearizable, true, std::move(fetch),
-                          [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
-                            done(std::move(reply));
-                          });
+  const ReadOptions options = Consistency::kLinearizable;
+  permit(group, options,
+         reading<WriteAnswer>(caller.account, group, options, Effort::kSomeKeys, std::move(fetch),
+                              [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
+                                done(std::move(reply));
+                              }));
 }
 
 }  // namespace multiraft::service

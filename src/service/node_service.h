@@ -10,16 +10,15 @@
 #include <unordered_map>
 #include <vector>
 
+#include "admission/controller.h"
 #include "cluster/controller.h"
 #include "host/node_host.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "nodes/report_table.h"
-#include "service/cold_reads.h"
 #include "service/group_finder.h"
 #include "service/leader_gauge.h"
 #include "service/node_administration.h"
-#include "service/read_slices.h"
 #include "service/registry_ranges.h"
 #include "service/service.h"
 #include "service/watch/watch_feed.h"
@@ -39,7 +38,7 @@ struct NodeServiceContext {
   cluster::Controller* controller = nullptr;
   env::Clock* clock = nullptr;
   env::MonotonicTime started;
-  ColdReads* cold_reads = nullptr;
+  admission::Controller* admission = nullptr;
   WatchFeed* watch_feed = nullptr;
   const env::EventHistory* events = nullptr;
   const nodes::ReportTable* reports = &no_reports;
@@ -64,8 +63,7 @@ struct NodeServiceContext {
   std::function<bool(GroupId)> is_range_full = [](GroupId) { return false; };
   /// Adds what the replica here knows about a store. Any thread.
   std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
-  std::vector<std::unique_ptr<ReadSlices>> read_slices;  ///< One per worker of the host.
-  std::vector<std::shared_ptr<LockQueue>> lock_queues;   ///< The same.
+  std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.
   std::shared_ptr<KeptViews> kept_views;
   std::atomic<bool> ready{false};  ///< Set by the controller, forever.
   std::atomic<bool> draining{false};
@@ -85,7 +83,6 @@ class NodeService final : public Service {
   const RangeDirectory& ranges() const override { return ranges_; }
   Administration& administration() override { return administration_; }
   std::vector<MemberAddress> members_of(GroupId group) const override;
-  void set_budget(std::shared_ptr<MemoryBudget> budget) override { budget_ = std::move(budget); }
   void write(const Caller& caller, GroupId group, SharedBytes command,
              Callback<void(Reply<WriteAnswer>)> done) override;
   void read(const Caller& caller, GroupId group, std::string key, const ReadOptions& options,
@@ -113,21 +110,21 @@ class NodeService final : public Service {
   std::vector<ReadinessCheck> readiness() override;
   void metrics(Callback<void(std::string)> done) override;
 
+  /// Lets a command wait for its keys in the LockQueue of the range's leader.
+  void write_in_turn(admission::Account account, GroupId range, SharedBytes command,
+                     Callback<void(Reply<WriteAnswer>)> done);
+
  private:
-  using ReadValue = Result<std::optional<kv::KvValue>>;
-  using ReadDone = Callback<void(Reply<ReadAnswer>)>;
+  using Account = admission::Account;
   using WriteDone = Callback<void(Reply<WriteAnswer>)>;
   using WatchDone = Callback<void(Reply<WatchAnswer>)>;
   using PermitDone = Callback<void(host::ReadPermit)>;
-  /// Reads from a group's state. Called again with kAny if the data was not in memory.
-  template <class T>
-  using Fetch = std::function<Result<T>(const kv::KvReader&, kv::ReadTier)>;
+  /// Where a read runs first, and in which queue of the worker it waits.
+  enum class Effort : uint8_t { kOneKey, kSomeKeys, kPoolOnly };
 
   void answer_write(GroupId group, host::WriteResult result, WriteDone done);
-  /// Lets a command wait for its keys in the LockQueue of the range's leader.
-  void write_in_turn(GroupId range, SharedBytes command, WriteDone done);
   /// For the reply to a transaction that only reads: if that has met a lock, it takes its turn.
-  WriteDone or_through_log(GroupId range, SharedBytes command, WriteDone done);
+  WriteDone or_through_log(Account account, GroupId range, SharedBytes command, WriteDone done);
   Error at_leader(GroupId range, NodeId leader) const;
   /// Follows the reply to a kCut.
   void keep_view(GroupId range, uint64_t cut, Reply<WriteAnswer> reply, WriteDone done);
@@ -138,17 +135,16 @@ class NodeService final : public Service {
   /// The state here has not reached the index yet: asks again when it has.
   void await_index(GroupId group, const ReadOptions& options, const host::ReadPermit& permit,
                    PermitDone done);
-  /// Waits for the locks of the span `awaited` first.
-  template <class T>
-  void read_state(GroupId group, const ReadOptions& options, bool cheap, Fetch<T> fetch,
-                  Callback<void(Reply<T>)> done,
-                  std::optional<std::pair<std::string, std::string>> awaited = {});
-  /// On the thread of the group's worker.
-  void read_key(GroupId group, const ReadOptions& options, const host::ReadPermit& permit,
-                std::string key, ReadDone done);
-  template <class T>
-  void read_cold(GroupId group, std::shared_ptr<const kv::KvReader> reader,
-                 const Position& position, Fetch<T> fetch, Callback<void(Reply<T>)> done);
+  /// Returns a callback that reads the state with a permit, or reports why there is none.
+  /// `fetch(account, reader, tier)` returns a Result<T>. It is called again with kAny, perhaps
+  /// several times, if the worker cannot read the data.
+  template <class T, class Fetch>
+  auto reading(Account account, GroupId group, const ReadOptions& options, Effort effort,
+               Fetch fetch, Callback<void(Reply<T>)> done);
+  template <class T, class Fetch>
+  void read_on_pool(const Account& account, GroupId group,
+                    std::shared_ptr<const kv::KvReader> reader, const Position& position,
+                    Fetch fetch, Callback<void(Reply<T>)> done);
   template <class T>
   void answer(GroupId group, const Position& position, Result<T> value,
               Callback<void(Reply<T>)> done);
@@ -156,12 +152,11 @@ class NodeService final : public Service {
   template <class T>
   void refuse_read(GroupId group, const ReadOptions& options, const host::ReadPermit& permit,
                    Callback<void(Reply<T>)> done);
-  /// Returns the number of bytes that were read on this thread.
-  size_t serve_read(GroupId group, std::shared_ptr<const kv::KvReader> reader,
-                    const Position& position, std::string key, ReadDone done);
-  /// Any thread. Does nothing for explicit groups.
+  /// Any thread.
+  Result<ReadAnswer> fetch_key(const Account& account, GroupId group, std::string_view key,
+                               const kv::KvReader& reader, kv::ReadTier tier) const;
+  /// Reports a read to the meter of this thread, and to the statistics of a range. Any thread.
   void count_read(GroupId group, std::string_view key, size_t bytes) const;
-  void answer_read(GroupId group, const Position& position, ReadValue value, ReadDone done);
   /// Refuses a request for keys that the range has given away, after learning who has them now. Any
   /// thread; `done` is called on this one's.
   template <class T>
@@ -193,7 +188,6 @@ class NodeService final : public Service {
   const NodeServiceContext& context_;
   env::Executor& executor_;
   RegistryRanges ranges_;
-  std::shared_ptr<MemoryBudget> budget_;
   GroupFinder finder_{context_, executor_};
   NodeAdministration administration_{context_, executor_, finder_};
   /// The view on which groups_by_node_ is based.

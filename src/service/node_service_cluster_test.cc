@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "admission/testing/callers.h"
 #include "cluster/testing/fake_host.h"
 #include "service/node_service.h"
 
@@ -102,7 +103,8 @@ TEST_F(NodeServiceClusterTest, Transfer_ToASilentVoter_IsUnknownOnceStarted_AndW
   start_three();
   NodeService& service = serve(1);
   const auto transfer = [&](auto done) {
-    service.transfer_leadership(Caller(), GroupId(7), NodeId(3), std::move(done));
+    service.transfer_leadership(admission::testing::new_caller(), GroupId(7), NodeId(3),
+                                std::move(done));
   };
   cluster_.node(3).connected = false;  // The leader has not noticed it yet.
   EXPECT_EQ(ask<GroupInfo>(transfer).error().code, StatusCode::kUnknownOutcome);
@@ -136,8 +138,9 @@ TEST_F(NodeServiceClusterTest, Command_OfALaterVersionThanTheClusters_IsNotPropo
   NodeService& service = serve(1);
   // A command of an unknown kind, as a newer program would write it.
   const SharedBytes command = SharedBytes::copy_of(std::string("\x01\xee", 2));
-  const auto reply = ask<WriteAnswer>(
-      [&](auto done) { service.write(Caller(), GroupId(1), command, std::move(done)); });
+  const auto reply = ask<WriteAnswer>([&](auto done) {
+    service.write(admission::testing::new_caller(), GroupId(1), command, std::move(done));
+  });
   ASSERT_FALSE(reply.is_ok());
   EXPECT_EQ(reply.error().code, StatusCode::kUnsupported);
   EXPECT_THAT(reply.error().detail, HasSubstr("upgrade all nodes first"));

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "admission/testing/callers.h"
 #include "base/range_groups.h"
 #include "cluster/testing/fake_cluster.h"
 #include "env/sim/sim_environment.h"
@@ -24,7 +25,7 @@ namespace multiraft::service {
 namespace {
 
 constexpr GroupId kGroup{7};
-constexpr size_t kLarge = ReadSlices::kBytesPerRound * 3 / 4;
+constexpr size_t kLarge = admission::Scheduler::kCostPerTurn * 3 / 4;
 
 /// A controller whose index has the whole keyspace in one range, and never hears of a split.
 struct OldIndex {
@@ -59,9 +60,9 @@ class NodeServiceReadsTest : private OldIndex, public ::testing::Test {
     context_.clock = &env_.clock();
     context_.controller = controller();
     context_.watch_feed = &feed_;
-    context_.read_slices.push_back(std::make_unique<ReadSlices>(worker()));
+    admission_.emplace(host_->pool(), env_.clock(), std::vector{&worker()});
+    context_.admission = &*admission_;
     service_ = std::make_unique<NodeService>(context_, worker());
-    service_->set_budget(std::make_shared<MemoryBudget>(1'024 * limits::kMiB));
     create();
   }
   ~NodeServiceReadsTest() override {
@@ -88,7 +89,7 @@ class NodeServiceReadsTest : private OldIndex, public ::testing::Test {
     EXPECT_TRUE(*status) << status->to_string();
   }
   void read(const std::string& key) {
-    service_->read(Caller(), kGroup, key, Consistency::kLinearizable,
+    service_->read(caller_, kGroup, key, Consistency::kLinearizable,
                    [this, key](Reply<ReadAnswer> reply) {
                      ASSERT_TRUE(std::holds_alternative<ReadAnswer>(reply.result));
                      const auto& answer = std::get<ReadAnswer>(reply.result);
@@ -115,6 +116,8 @@ class NodeServiceReadsTest : private OldIndex, public ::testing::Test {
   WatchFeed feed_;
   std::unique_ptr<kv::KvEngine> engine_ = kv::make_memory_engine({&feed_, nullptr});
   std::unique_ptr<host::NodeHost> host_;
+  std::optional<admission::Controller> admission_;
+  const Caller caller_ = admission::testing::new_caller();
   NodeServiceContext context_;
   std::unique_ptr<NodeService> service_;
   std::vector<std::pair<std::string, size_t>> answers_;
@@ -141,9 +144,8 @@ TEST_F(NodeServiceReadsTest, Range_IsReadByPages) {
   ScanQuery query;
   query.start = "a";
   query.items_max = 2;
-  const auto reply = ask<ScanAnswer>([&](auto done) {
-    service_->scan(Caller(), kGroup, query, Consistency::kLinearizable, done);
-  });
+  const auto reply = ask<ScanAnswer>(
+      [&](auto done) { service_->scan(caller_, kGroup, query, Consistency::kLinearizable, done); });
   ASSERT_TRUE(reply.is_ok());
   const kv::ScanPage& page = reply.value().page;
   ASSERT_EQ(page.items.size(), 2U);
@@ -158,7 +160,7 @@ TEST_F(NodeServiceReadsTest, TransactionWithoutWrites_ReadsTheState) {
   transaction.compares.push_back({kv::Compare::Kind::kValue, "a", {}, "1"});
   transaction.then.push_back({kv::Operation::Kind::kGet, "a"});
   const auto reply = ask<WriteAnswer>([&](auto done) {
-    service_->read_transaction(Caller(), kGroup, kv::encode_transaction(transaction), done);
+    service_->read_transaction(caller_, kGroup, kv::encode_transaction(transaction), done);
   });
   ASSERT_TRUE(reply.is_ok());
   EXPECT_TRUE(reply.value().outcome.succeeded);
@@ -168,12 +170,12 @@ TEST_F(NodeServiceReadsTest, TransactionWithoutWrites_ReadsTheState) {
 TEST_F(NodeServiceReadsTest, LocalRead_WaitsForItsIndex) {
   put("a", "1");
   const auto first = ask<ReadAnswer>(
-      [&](auto done) { service_->read(Caller(), kGroup, "a", Consistency::kLocal, done); });
+      [&](auto done) { service_->read(caller_, kGroup, "a", Consistency::kLocal, done); });
   ReadOptions options(Consistency::kLocal);
   options.min_index = first.position.index + 1;
   std::optional<Reply<ReadAnswer>> second;
   worker().run_and_wait([&] {
-    service_->read(Caller(), kGroup, "a", options,
+    service_->read(caller_, kGroup, "a", options,
                    [&](Reply<ReadAnswer> reply) { second = std::move(reply); });
   });
   scheduler_.advance(env::kSecond);
@@ -185,7 +187,7 @@ TEST_F(NodeServiceReadsTest, LocalRead_WaitsForItsIndex) {
 
   options.min_index = LogIndex(1'000'000);
   const auto third =
-      ask<ReadAnswer>([&](auto done) { service_->read(Caller(), kGroup, "a", options, done); });
+      ask<ReadAnswer>([&](auto done) { service_->read(caller_, kGroup, "a", options, done); });
   ASSERT_FALSE(third.is_ok());
   EXPECT_EQ(third.error().reason, "too_stale");
 }
@@ -195,7 +197,7 @@ TEST_F(NodeServiceReadsTest, Watch_SeesWhatIsWritten) {
   int woken = 0;
   auto reply = ask<WatchAnswer>([&](auto done) {
     service_->watch(
-        Caller(), kGroup, {"a", false, kv::Revision(1)}, [&] { ++woken; }, done);
+        caller_, kGroup, {"a", false, kv::Revision(1)}, [&] { ++woken; }, done);
   });
   ASSERT_TRUE(reply.is_ok());
   const std::unique_ptr<Watch> watch = std::move(std::get<WatchAnswer>(reply.result).watch);
@@ -223,11 +225,11 @@ class NodeServiceHintsTest : public NodeServiceReadsTest {
   }
   Reply<WriteAnswer> write(GroupId group, SharedBytes command) {
     return ask<WriteAnswer>(
-        [&](auto done) { service_->write(Caller(), group, command, std::move(done)); });
+        [&](auto done) { service_->write(caller_, group, command, std::move(done)); });
   }
   Reply<ReadAnswer> get(const std::string& key) {
     return ask<ReadAnswer>([&](auto done) {
-      service_->read(Caller(), range_of(key), key, Consistency::kLinearizable, std::move(done));
+      service_->read(caller_, range_of(key), key, Consistency::kLinearizable, std::move(done));
     });
   }
   GroupId range_of(const std::string& key) { return service_->ranges().find(key)->id; }
@@ -248,7 +250,7 @@ TEST_F(NodeServiceHintsTest, Write_ByAnOldIndex_IsRefusedOnce_AndThenFindsTheChi
 
 TEST_F(NodeServiceHintsTest, Reads_OfALockedKey_WaitForItsValue) {
   context_.lock_queues.push_back(
-      std::make_shared<LockQueue>(worker(), env_.clock(), nullptr, nullptr));
+      std::make_shared<LockQueue>(worker(), env_.clock(), nullptr, nullptr, nullptr));
   const auto run = [this](const kv::Step& step) {
     std::optional<kv::Revision> revision;
     host_->write(kParent, kv::encode_step(step), worker(), [&](const host::WriteResult& result) {
@@ -263,11 +265,11 @@ TEST_F(NodeServiceHintsTest, Reads_OfALockedKey_WaitForItsValue) {
                                    .part = {{}, {{kv::Operation::Kind::kPut, "a", "new"}}, {}}});
   std::string seen;
   worker().run_and_wait([&] {
-    service_->read(Caller(), kParent, "a", Consistency::kLinearizable,
+    service_->read(caller_, kParent, "a", Consistency::kLinearizable,
                    [&](const Reply<ReadAnswer>& reply) {
                      seen += reply.value().value.value_or(SharedBytes()).view();
                    });
-    service_->scan(Caller(), kParent, {"a", "b", 10}, Consistency::kLinearizable,
+    service_->scan(caller_, kParent, {"a", "b", 10}, Consistency::kLinearizable,
                    [&](const Reply<ScanAnswer>& reply) {
                      for (const kv::KvItem& item : reply.value().page.items)
                        seen += item.value.view();

@@ -5,7 +5,8 @@
 // There is one Service per worker. All calls are made on that worker's thread. Every callback comes
 // there exactly once, possibly before the call returns. The service handles all timeouts.
 // Calls that touch keys or change a group name their Caller, which is valid during the call. They
-// fail with the reason kForbidden if its user may not make them.
+// fail with the reason kForbidden if its user may not make them, and with kOverloaded if its
+// account has no memory for what they read or keep.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,7 +17,7 @@
 #include <variant>
 #include <vector>
 
-#include "base/caller.h"
+#include "admission/caller.h"
 #include "base/memory_budget.h"
 #include "base/task.h"
 #include "base/version_range.h"
@@ -234,9 +235,6 @@ class Service {
   /// The nodes with a replica of the group, by this node's copy of the registry, whether they are
   /// alive or not. Those that are leaving the group come last.
   virtual std::vector<MemberAddress> members_of(GroupId group) const = 0;
-  /// Must be called before all others. The memory of values that are read is counted in `budget`; a
-  /// read that exceeds it fails with kOverloaded.
-  virtual void set_budget(std::shared_ptr<MemoryBudget> budget) = 0;
 
   /// Replicates a command (kv/command.h). `done` comes when it is applied.
   virtual void write(const Caller& caller, GroupId group, SharedBytes command,

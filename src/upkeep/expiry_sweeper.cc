@@ -1,10 +1,13 @@
 #include "upkeep/expiry_sweeper.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/coverage.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
+#include "kv/txn/txn_table.h"
 
 namespace multiraft::upkeep {
 namespace {
@@ -14,10 +17,29 @@ constexpr size_t kKeysAtOnce = 1'000;
 /// Groups processed at the same time.
 constexpr size_t kGroupsAtOnce = 16;
 
-using Found = Callback<void(std::vector<kv::ExpiredKey>)>;
+using Found = Callback<void(ExpirySweeper::Due)>;
 
 kv::WallTime wall_time(const env::Clock& clock) {
   return kv::WallTime(static_cast<uint64_t>(clock.wall_ns() / env::kMillisecond));
+}
+
+/// Reads past the locked keys, however many there are. Their number is limited like that of all
+/// locks.
+ExpirySweeper::Due read_due(const kv::KvReader& reader, kv::WallTime now) {
+  const kv::TxnTable* const locks = reader.transactions();
+  for (size_t keys_max = kKeysAtOnce;; keys_max *= 2) {
+    Result<std::vector<kv::ExpiredKey>> keys = reader.expired(now, keys_max);
+    if (!keys) return {};
+    ExpirySweeper::Due due;
+    for (kv::ExpiredKey& key : *keys) {
+      if (locks != nullptr && !locks->empty() && locks->lock_of(key.key)) {
+        due.locked.push_back(std::move(key));
+      } else if (due.free.size() < kKeysAtOnce) {
+        due.free.push_back(std::move(key));
+      }
+    }
+    if (keys->size() < keys_max || due.free.size() == kKeysAtOnce) return due;
+  }
 }
 
 /// On the thread of the group's worker, perhaps after the sweeper is gone. `found` gets the keys
@@ -30,9 +52,9 @@ void find_expired(host::NodeHost& host, const env::Clock& clock, NodeId node,
   // has deleted the first. For that they need only one key.
   auto read = [&clock, leads, reader = kv::reader_of(*permit.state_machine),
                found = std::move(found)]() mutable {
-    auto keys = reader->expired(wall_time(clock), leads ? kKeysAtOnce : 1);
-    if (!keys || !leads) return found({});
-    found(std::move(*keys));
+    if (leads) return found(read_due(*reader, wall_time(clock)));
+    (void)reader->expired(wall_time(clock), 1);
+    found({});
   };
   host.pool().post(env::BlockingPool::Lane::kUrgent, std::move(read));
 }
@@ -40,8 +62,13 @@ void find_expired(host::NodeHost& host, const env::Clock& clock, NodeId node,
 }  // namespace
 
 ExpirySweeper::ExpirySweeper(NodeId node, host::NodeHost& host, kv::KvEngine& engine,
-                             const env::Clock& clock)
-    : node_(node), host_(host), engine_(engine), clock_(clock), executor_(host.executor(0)) {
+                             const env::Clock& clock, WriteInTurn write_in_turn)
+    : node_(node),
+      host_(host),
+      engine_(engine),
+      clock_(clock),
+      executor_(host.executor(0)),
+      write_in_turn_(std::move(write_in_turn)) {
   executor_.post(if_alive(*lifetime_, [this] { look(); }));
 }
 
@@ -51,9 +78,13 @@ ExpirySweeper::~ExpirySweeper() {
 
 void ExpirySweeper::look() {
   if (waiting_.empty()) {
-    for (const GroupId group : engine_.groups_with_expired(wall_time(clock_))) {
+    const std::vector<GroupId> due = engine_.groups_with_expired(wall_time(clock_));
+    for (const GroupId group : due) {
       if (!under_way_.contains(group)) waiting_.push_back(group);
     }
+    std::erase_if(queued_, [&](const auto& group) {
+      return group.second.keys.empty() && std::ranges::find(due, group.first) == due.end();
+    });
     sweep_next();
   }
   executor_.run_at(clock_.now() + kIntervalNs, if_alive(*lifetime_, [this] { look(); }));
@@ -65,8 +96,10 @@ void ExpirySweeper::sweep_next() {
     const GroupId group = waiting_.front();
     waiting_.pop_front();
     under_way_.insert(group);
-    Found found = env::posted_to(
-        executor_, if_alive(*lifetime_, [this, group](const auto& keys) { remove(group, keys); }));
+    Found found = env::posted_to(executor_, if_alive(*lifetime_, [this, group](const Due& due) {
+                                   queue(group, due.locked);
+                                   remove(group, due.free);
+                                 }));
     host_.read(group, host::ReadMode::kLocal,
                [&host = host_, &clock = clock_, node = node_,
                 found = std::move(found)](const host::ReadPermit& permit) mutable {
@@ -91,6 +124,33 @@ void ExpirySweeper::remove(GroupId group, const std::vector<kv::ExpiredKey>& key
                 if (more && result.status) waiting_.push_front(group);
                 done(group);
               }));
+}
+
+// The state machine skips a locked key, and a key that transactions use all the time is hardly ever
+// free. So its deletion takes a turn among them. Each key has a command of its own, because a
+// command holds its lower keys while it waits for a higher one.
+void ExpirySweeper::queue(GroupId group, const std::vector<kv::ExpiredKey>& locked) {
+  if (locked.empty()) return;
+  Queued& queued = queued_[group];
+  const auto after_cursor = std::ranges::find_if(locked, [&](const kv::ExpiredKey& key) {
+    return std::pair(key.at, key.key) > queued.cursor;
+  });
+  const auto first = static_cast<size_t>(after_cursor - locked.begin());
+  for (size_t i = 0; i < locked.size() && queued.keys.size() < kQueuedPerGroupMax; ++i) {
+    // Every group gets one place, whatever the others have taken.
+    if (queued_keys_ >= kQueuedMax && !queued.keys.empty()) break;
+    const kv::ExpiredKey& key = locked[(first + i) % locked.size()];
+    if (!queued.keys.insert(key.key).second) continue;
+    MR_COVERAGE("expiry waits for a locked key");
+    ++queued_keys_;
+    queued.cursor = {key.at, key.key};
+    const std::vector<kv::ExpiringKey> expiring{{key.at, key.key}};
+    write_in_turn_(group, kv::encode_expire(expiring),
+                   if_alive(*lifetime_, [this, group, name = key.key] {
+                     queued_.at(group).keys.erase(name);
+                     --queued_keys_;
+                   }));
+  }
 }
 
 void ExpirySweeper::done(GroupId group) {

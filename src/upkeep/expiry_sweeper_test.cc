@@ -24,7 +24,7 @@ class SweeperTest : public ::testing::Test {
   }
   void start(size_t i) {
     sweepers_[i] = std::make_unique<ExpirySweeper>(NodeId(i + 1), hosts_.host(i), hosts_.engine(i),
-                                                   hosts_.machine(i).clock());
+                                                   hosts_.machine(i).clock(), nullptr);
   }
   // The simulated threads only run while the test waits.
   void stop(size_t i) { sweepers_[i].reset(); }

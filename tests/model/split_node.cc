@@ -211,8 +211,10 @@ void SplitNode::check() {
     EXPECT_EQ(replica.state->reader()->descriptor(), others.reader()->descriptor());
     EXPECT_EQ(hash_of(*replica.state), hash_of(others));
     // These follow from the rows, but are kept in memory.
-    const kv::TxnRows here = replica.state->reader()->transactions()->rows();
-    const kv::TxnRows there = others.reader()->transactions()->rows();
+    kv::TxnRows here;
+    kv::TxnRows there;
+    replica.state->reader()->transactions()->inspect([&](const auto& rows) { here = rows; });
+    others.reader()->transactions()->inspect([&](const auto& rows) { there = rows; });
     EXPECT_EQ(here.locks.size(), there.locks.size());
     EXPECT_EQ(here.records.size(), there.records.size());
   }

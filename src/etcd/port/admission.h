@@ -1,5 +1,5 @@
 #pragma once
-// Services that stand before a store and refuse calls.
+// The rate limit of a store.
 
 #include <atomic>
 #include <cstdint>
@@ -32,20 +32,6 @@ class RateLimit final : public grpc::Service {
   grpc::Service* service_ = nullptr;
   uint32_t calls_per_s_ = 0;
   env::MonotonicTime used_until_{INT64_MIN};
-};
-
-/// Tells every caller why it is not admitted.
-class Refusal final : public grpc::Service {
- public:
-  /// `why` is static text.
-  void set_reason(std::string_view why) { why_ = why; }
-  std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override {
-    call->finish(grpc::Code::kUnauthenticated, why_);
-    return nullptr;
-  }
-
- private:
-  std::string_view why_;
 };
 
 }  // namespace multiraft::etcd

@@ -54,9 +54,9 @@ class GatewayConnection final : public grpc::Connection,
   GatewayConnection(const grpc::CallContext& context, grpc::Service& probed,
                     env::Executor& json_thread, std::unique_ptr<env::Stream> stream)
       : context_(context),
-        probe_context_{context.executor, context.clock, probed, context.memory},
-        converter_(context.executor, json_thread, context.memory),
-        output_memory_(context.memory),
+        probe_context_{context.executor, context.clock, probed, context.scheduler, context.account},
+        converter_(context.executor, json_thread, context.account.memory()),
+        output_memory_(context.account.memory()),
         socket_(std::move(stream)) {}
 
   void start(std::string_view first, Task on_closed) override {
@@ -93,7 +93,7 @@ class GatewayConnection final : public grpc::Connection,
     if (phase_ == Phase::kLingering) input_.clear();
     if (phase_ == Phase::kIdle && !input_.empty()) {
       phase_ = Phase::kReading;
-      request_.emplace(context_.memory);
+      request_.emplace(context_.account.memory());
       set_timer(kGatewayRequestNs);
     }
     if (phase_ == Phase::kReading) read_request();
@@ -101,11 +101,22 @@ class GatewayConnection final : public grpc::Connection,
     if (is_closed_ || is_reading_ || input_.size() > limits::kHttpHeaderBytesMax) return;
     is_reading_ = true;
     socket_->read_some(buffer_, if_alive(weak_from_this(), [this](const Result<size_t>& size) {
-                         is_reading_ = false;
                          if (!size || *size == 0) return close({});
                          input_.append(buffer_.data(), *size);
-                         advance();
+                         in_turn([this] {
+                           is_reading_ = false;
+                           advance();
+                         });
                        }));
+  }
+
+  /// Runs `work` when the store has its turn on the worker.
+  template <class Work>
+  void in_turn(Work work) {
+    context_.scheduler.run(context_.account, admission::Size::kSmall,
+                           if_alive(weak_from_this(), [this, work](const Status&) {
+                             if (!is_closed_) work();
+                           }));
   }
 
   void read_request() {
@@ -178,7 +189,7 @@ class GatewayConnection final : public grpc::Connection,
   void send_answer(std::string message) {
     converter_.print(*route_, std::move(message), [this](Result<std::string> json) {
       if (json && json->size() > 2 * kGatewayOutputBytes &&
-          !grpc::Claim(context_.memory).resize(json->size())) {
+          !admission::Claim(context_.account.memory()).resize(json->size())) {
         json = Status(StatusCode::kUnavailable,
                       "this port has too little memory left for the answer in JSON: read in pages");
       }
@@ -280,8 +291,10 @@ class GatewayConnection final : public grpc::Connection,
   void attend_soon() {
     if (std::exchange(is_attend_due_, true)) return;
     context_.executor.defer(if_alive(weak_from_this(), [this] {
-      is_attend_due_ = false;
-      attend();
+      in_turn([this] {
+        is_attend_due_ = false;
+        attend();
+      });
     }));
   }
 
@@ -365,7 +378,7 @@ class GatewayConnection final : public grpc::Connection,
                      if (!status) return close({});
                      std::string().swap(written_);
                      output_memory_.shrink_to(0);
-                     attend();
+                     in_turn([this] { attend(); });
                    }));
   }
 
@@ -385,7 +398,7 @@ class GatewayConnection final : public grpc::Connection,
 
   std::string output_;
   std::string written_;  ///< Not empty while a write is under way.
-  grpc::Claim output_memory_;
+  admission::Claim output_memory_;
   const std::unique_ptr<env::Stream> socket_;
 
   bool is_reading_ = false;
@@ -395,6 +408,13 @@ class GatewayConnection final : public grpc::Connection,
 };
 
 }  // namespace
+
+std::string gateway_refusal(std::string_view reason) {
+  const std::string body = json_error(Code::kUnauthenticated, reason);
+  return "HTTP/1.1 401 Unauthorized\r\nContent-Type: " + std::string(kJsonType) +
+         "\r\nContent-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" +
+         body;
+}
 
 std::shared_ptr<grpc::Connection> make_gateway_connection(const grpc::CallContext& context,
                                                           grpc::Service& probed,

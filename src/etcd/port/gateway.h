@@ -5,11 +5,16 @@
 // handlers do not learn at once that a client has gone, as the waiter for a lock must.
 
 #include <memory>
+#include <string>
+#include <string_view>
 
 #include "env/network.h"
 #include "grpc/connection.h"
 
 namespace multiraft::etcd {
+
+/// The whole response for a client that is not admitted.
+std::string gateway_refusal(std::string_view reason);
 
 /// `probed` answers the calls behind /version and the probes, and must live as long as the service.
 /// `json_thread` converts large requests and answers.

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "admission/share.h"
 #include "base/memory_budget.h"
-#include "grpc/share.h"
 #include "http/body_buffer.h"
 #include "http/chunks.h"
 #include "http/message.h"
@@ -21,7 +21,7 @@ class GatewayRequest {
  public:
   enum class State : uint8_t { kHead, kBody, kComplete, kRefused };
 
-  explicit GatewayRequest(std::shared_ptr<grpc::Share> memory) : memory_(std::move(memory)) {}
+  explicit GatewayRequest(std::shared_ptr<MemoryBudget> memory) : memory_(std::move(memory)) {}
 
   /// Removes from `input` what belongs to this request.
   State read(std::string& input);
@@ -51,7 +51,7 @@ class GatewayRequest {
   size_t searched_ = 0;
   bool is_chunked_ = false;
   size_t body_bytes_ = 0;
-  grpc::Claim memory_;
+  admission::Claim memory_;
   MemoryBudget unlimited_{SIZE_MAX};  ///< The claim counts the body.
   http::BodyBuffer body_{unlimited_};
   http::ChunkDecoder chunks_;

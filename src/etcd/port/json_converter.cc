@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "admission/meter.h"
 #include "base/assert.h"
 #include "base/limits.h"
 
@@ -10,11 +11,12 @@ namespace {
 
 /// Up to a few milliseconds of work.
 constexpr size_t kJsonOnWorkerBytesMax = 16 * limits::kKiB;
+constexpr admission::Cost kJsonCostPerByte = 256;
 
 }  // namespace
 
 JsonConverter::JsonConverter(env::Executor& worker, env::Executor& thread,
-                             std::shared_ptr<grpc::Share> memory)
+                             std::shared_ptr<MemoryBudget> memory)
     : worker_(worker), thread_(thread), memory_(std::move(memory)) {}
 
 void JsonConverter::parse(JsonRoute route, std::string_view body, Done done) {
@@ -34,9 +36,12 @@ void JsonConverter::print(JsonRoute route, std::string message, Done done) {
 
 void JsonConverter::convert(std::string input, Work work, Done done) {
   MR_ASSERT(!is_busy());
-  if (input.size() <= kJsonOnWorkerBytesMax) return done(work(input));
+  if (input.size() <= kJsonOnWorkerBytesMax) {
+    admission::Meter::count(kJsonCostPerByte * input.size());
+    return done(work(input));
+  }
   // This claim is also what limits the thread's queue.
-  grpc::Claim claim(memory_);
+  admission::Claim claim(memory_);
   if (!claim.resize(input.size())) {
     return done(Status(StatusCode::kUnavailable,
                        "the calls on this port use all the memory that they may have"));

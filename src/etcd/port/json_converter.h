@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
+#include "admission/share.h"
 #include "base/task.h"
 #include "env/executor.h"
 #include "etcd/port/json_mapping.h"
-#include "grpc/share.h"
 
 namespace multiraft::etcd {
 
@@ -20,7 +20,7 @@ class JsonConverter {
   /// Called on the worker; for a small input from within. kUnavailable: there is no memory.
   using Done = Callback<void(Result<std::string>)>;
 
-  JsonConverter(env::Executor& worker, env::Executor& thread, std::shared_ptr<grpc::Share> memory);
+  JsonConverter(env::Executor& worker, env::Executor& thread, std::shared_ptr<MemoryBudget> memory);
   ~JsonConverter() { abandon(); }
   JsonConverter(const JsonConverter&) = delete;
   JsonConverter& operator=(const JsonConverter&) = delete;
@@ -38,7 +38,7 @@ class JsonConverter {
 
   env::Executor& worker_;
   env::Executor& thread_;
-  const std::shared_ptr<grpc::Share> memory_;
+  const std::shared_ptr<MemoryBudget> memory_;
   const std::shared_ptr<std::atomic<bool>> is_abandoned_ = std::make_shared<std::atomic<bool>>();
   Done done_;
 };

@@ -12,6 +12,9 @@
 #include "grpc/call.h"
 #include "multiraft/types.h"
 
+namespace multiraft::admission {
+class Controller;
+}
 namespace multiraft::security {
 class NodeSecurity;
 }
@@ -39,6 +42,8 @@ struct PortOptions {
   security::NodeSecurity* security = nullptr;
   /// The worker of a group. Called on any thread.
   std::function<env::Executor&(GroupId)> executor_of;
+  /// Called on a worker, whenever a port is opened.
+  std::function<admission::Controller&()> admission;
   /// The hosts on which other members of the store listen, without those that are dead or frozen.
   /// Called on the group's worker: for each connection to relay, and each second while there is
   /// one.

@@ -8,10 +8,10 @@
 #include <string>
 #include <utility>
 
+#include "admission/share.h"
 #include "base/mutex.h"
 #include "env/env.h"
 #include "etcd/port/ports.h"
-#include "grpc/share.h"
 #include "security/node_security.h"
 #include "security/tenant_gate.h"
 
@@ -28,9 +28,10 @@ struct SharedPortState {
   /// Null with Mode::kOff, and after all ports are closed.
   std::unique_ptr<security::TenantGate> gate;
   const std::unique_ptr<env::Executor> json_thread = env.start_blocking_executor("etcd-json");
-  const std::shared_ptr<grpc::Supply> descriptors =
-      std::make_shared<grpc::Supply>(options.descriptors_max);
-  const std::shared_ptr<grpc::Supply> memory = std::make_shared<grpc::Supply>(options.bytes_max);
+  const std::shared_ptr<admission::Supply> descriptors =
+      std::make_shared<admission::Supply>(options.descriptors_max);
+  const std::shared_ptr<admission::Supply> memory =
+      std::make_shared<admission::Supply>(options.bytes_max);
 
   std::atomic<uint64_t> connections{0};
   std::atomic<uint64_t> relayed_connections{0};

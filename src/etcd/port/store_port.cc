@@ -4,18 +4,21 @@
 #include <utility>
 #include <vector>
 
+#include "admission/controller.h"
 #include "env/peer.h"
 #include "etcd/port/gateway.h"
+#include "grpc/refusal.h"
 
 namespace multiraft::etcd {
 namespace {
 
 constexpr int64_t kListenAgainNs = env::kSecond;
-/// For the first bytes of a connection, and for one that only gets refusals.
+/// For the first bytes of a connection, and for one that is refused.
 constexpr int64_t kArrivalNs = 10 * env::kSecond;
 /// A new port is often open before its replica. Connections that were relayed meanwhile would be
 /// closed a moment later.
 constexpr int64_t kReplicaWaitNs = 2 * env::kSecond;
+constexpr int64_t kForeverNs = INT64_MAX / 2;
 constexpr int64_t kRelayConnectNs = 2 * env::kSecond;
 constexpr int64_t kRelayCheckNs = env::kSecond;
 constexpr int64_t kLimitWarningNs = 60 * env::kSecond;
@@ -30,6 +33,14 @@ constexpr std::string_view kNeedsAuthorityText =
 constexpr std::string_view kNeedsSecurityText =
     "the store admits nobody on this node: it has a client_ca, and the node has no -security_dir";
 
+std::shared_ptr<admission::Share> share_of(const SharedPortState& shared_state, GroupId store,
+                                           std::shared_ptr<admission::Supply> supply,
+                                           admission::Resource resource) {
+  return std::make_shared<admission::Share>(
+      std::move(supply), admission::ShareRule{.tenant_divisor = 2, .reserve_divisor = 4},
+      shared_state.options.admission().tenants()->of_store(store), resource);
+}
+
 /// True if more bytes might make `bytes` begin with `start`.
 bool is_short_of(std::string_view bytes, std::string_view start) {
   return bytes.size() < start.size() && start.starts_with(bytes);
@@ -42,8 +53,11 @@ StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, Por
     : shared_state_(shared_state),
       executor_(executor),
       settings_(std::move(settings)),
-      descriptors_(std::make_shared<grpc::Share>(shared_state.descriptors)),
-      memory_(std::make_shared<grpc::Share>(shared_state.memory)),
+      scheduler_(shared_state.options.admission().scheduler_of(executor)),
+      descriptors_(share_of(shared_state, settings_.group, shared_state.descriptors,
+                            admission::Resource::kConnections)),
+      memory_(share_of(shared_state, settings_.group, shared_state.memory,
+                       admission::Resource::kMemory)),
       service_(service),
       rate_limit_(shared_state.env.clock(), shared_state.limited_calls),
       listener_descriptor_(descriptors_) {
@@ -55,7 +69,6 @@ StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, Por
     tenant_ = security::TenantGate::make_tenant("etcd " + std::to_string(settings_.port),
                                                 settings_.client_ca);
   }
-  refusal_.set_reason(tenant_ ? kNeedsTlsText : closed_because_);
   rate_limit_.set_service(service);
   rate_limit_.set_rate(settings_.requests_per_s);
   if (service == nullptr) {
@@ -149,10 +162,10 @@ void StorePort::accept(std::unique_ptr<env::Stream> stream) {
 }
 
 std::optional<StorePort::Ticket> StorePort::take_ticket() {
-  Ticket ticket{grpc::Claim(descriptors_), grpc::Claim(memory_)};
+  Ticket ticket{admission::Claim(descriptors_), admission::Claim(memory_)};
   const size_t bytes = grpc::kConnectionBytes + (tenant_ ? kTlsSessionBytes : 0);
   // Connections leave a third of the memory to their calls.
-  grpc::Claim for_calls(memory_);
+  admission::Claim for_calls(memory_);
   if (!ticket.descriptors.resize(1) || !ticket.memory.resize(bytes) ||
       !for_calls.resize(memory_->used() / 2)) {
     return std::nullopt;
@@ -199,7 +212,8 @@ void StorePort::classify(uint64_t id) {
   // A node is admitted only for a client that it has checked itself.
   const bool is_admitted =
       tenant_ ? peer.is_tls && (arrival.is_marked || !peer.is_node) : closed_because_.empty();
-  if (!is_admitted || service_ != nullptr) return serve(take_arrival(id), is_admitted);
+  if (!is_admitted) return refuse(take_arrival(id));
+  if (service_ != nullptr) return serve(take_arrival(id));
   arrival.is_waiting = wait_timer_ != 0;
   if (arrival.is_waiting) return;
   arrival.is_marked ? void(take_arrival(id)) : relay(take_arrival(id));
@@ -231,16 +245,23 @@ void StorePort::shake_hands(Arrival arrival) {
 
 // -- Connections.
 
-void StorePort::serve(Arrival arrival, bool is_admitted) {
-  grpc::Service& service = is_admitted ? static_cast<grpc::Service&>(rate_limit_) : refusal_;
-  const grpc::CallContext context{executor_, shared_state_.env.clock(), service, memory_};
+void StorePort::refuse(Arrival arrival) {
+  const std::string_view reason = tenant_ ? kNeedsTlsText : closed_because_;
   auto connection =
-      arrival.first.starts_with(grpc::kPrefaceStart)
-          ? grpc::make_connection(context, std::move(arrival.stream))
-          : make_gateway_connection(context, is_admitted ? *service_ : refusal_,
-                                    *shared_state_.json_thread, std::move(arrival.stream));
-  add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first,
-             is_admitted ? 0 : kArrivalNs);
+      grpc::make_refused_connection(std::move(arrival.stream), reason, gateway_refusal(reason));
+  add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first, kArrivalNs);
+}
+
+void StorePort::serve(Arrival arrival) {
+  // A connection cannot refuse its own input, so it waits for its turn for any time.
+  const admission::Account account(memory_, {.wait_ns = kForeverNs});
+  const grpc::CallContext context{executor_, shared_state_.env.clock(), rate_limit_, scheduler_,
+                                  account};
+  auto connection = arrival.first.starts_with(grpc::kPrefaceStart)
+                        ? grpc::make_connection(context, std::move(arrival.stream))
+                        : make_gateway_connection(context, *service_, *shared_state_.json_thread,
+                                                  std::move(arrival.stream));
+  add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first, 0);
 }
 
 void StorePort::relay(Arrival arrival) {

@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "admission/scheduler.h"
 #include "base/lifetime.h"
 #include "etcd/port/admission.h"
 #include "etcd/port/relay.h"
@@ -37,8 +38,8 @@ class StorePort {
  private:
   /// What a connection uses, from its accept to its end.
   struct Ticket {
-    grpc::Claim descriptors;
-    grpc::Claim memory;
+    admission::Claim descriptors;
+    admission::Claim memory;
   };
   /// A connection whose protocol is not known yet.
   struct Arrival {
@@ -65,7 +66,8 @@ class StorePort {
   void classify(uint64_t id);
   Arrival take_arrival(uint64_t id);
   void shake_hands(Arrival arrival);
-  void serve(Arrival arrival, bool is_admitted);
+  void refuse(Arrival arrival);
+  void serve(Arrival arrival);
   void relay(Arrival arrival);
   void connect(const std::string& host, Relay::OnConnected done);
   void add_client(Client client, std::string_view first, int64_t lifetime_ns);
@@ -77,17 +79,17 @@ class StorePort {
   SharedPortState& shared_state_;
   env::Executor& executor_;
   PortSettings settings_;
-  const std::shared_ptr<grpc::Share> descriptors_;
-  const std::shared_ptr<grpc::Share> memory_;
+  admission::Scheduler& scheduler_;
+  const std::shared_ptr<admission::Share> descriptors_;
+  const std::shared_ptr<admission::Share> memory_;
   /// Null unless the port speaks TLS.
   std::shared_ptr<security::TenantGate::Tenant> tenant_;
   /// Not empty if nobody is admitted.
   std::string_view closed_because_;
   grpc::Service* service_ = nullptr;
   RateLimit rate_limit_;
-  Refusal refusal_;
 
-  grpc::Claim listener_descriptor_;
+  admission::Claim listener_descriptor_;
   std::unique_ptr<env::Listener> listener_;
   std::string problem_;
   std::map<uint64_t, Arrival> arrivals_;

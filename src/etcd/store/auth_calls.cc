@@ -12,7 +12,7 @@ template <class Request, class Read>
 void serve_auth_read(Handler& handler, std::string_view message, Read read) {
   Request request;
   if (!handler.parse(message, request)) return;
-  handler.answer(host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
+  handler.answer(host::ReadMode::kLinearizable, RowReader::Effort::kSomeKeys,
                  [read, request](kv::StoreRows& rows) { return read(rows, request); });
 }
 

@@ -88,7 +88,7 @@ class Contender : public UnaryHandler, private WatchSink {
     before.set_max_create_revision(own_->create_revision() - 1);
     before.set_keys_only(true);
     read(
-        host::ReadMode::kLocal, RowReader::Effort::kSmall,
+        host::ReadMode::kLocal, RowReader::Effort::kSomeKeys,
         [txn, memory = store().answer_memory()](kv::StoreRows& rows) {
           return mvcc::read_txn(rows, txn, memory);
         },

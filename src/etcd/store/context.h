@@ -30,11 +30,12 @@ inline void count_down(Counter& gauge) {
 /// What the stores of all workers share. Thread-safe.
 struct SharedStoreState {
   explicit SharedStoreState(size_t bytes_max)
-      : memory(bytes_max), answers(mvcc::AnswerMemory::of(bytes_max / 2 * 3)) {
+      : memory(std::make_shared<MemoryBudget>(bytes_max)),
+        answers(mvcc::AnswerMemory::of(bytes_max / 2 * 3)) {
     answers.answer_bytes_max = std::min(answers.answer_bytes_max, bytes_max / 4 * 3);
   }
 
-  MemoryBudget memory;
+  const std::shared_ptr<MemoryBudget> memory;
   /// The budget for responses under construction. In a server it equals the memory limit of one
   /// store's port. A single response may use half of it, because the port's limit must also cover
   /// its connections. The limits never change after construction.

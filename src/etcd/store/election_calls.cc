@@ -81,7 +81,7 @@ class Observer final : public UnaryHandler, private WatchSink {
 
   void look(host::ReadMode mode) {
     release();
-    read(mode, RowReader::Effort::kSmall, read_holder(store(), name_),
+    read(mode, RowReader::Effort::kSomeKeys, read_holder(store(), name_),
          [this](const mvcc::Answer& answer) { on_seen(answer); });
   }
 
@@ -169,7 +169,7 @@ void serve_leader(Handler& handler, std::string_view message) {
   v3electionpb::LeaderRequest request;
   if (!handler.parse(message, request)) return;
   handler.read(
-      host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
+      host::ReadMode::kLinearizable, RowReader::Effort::kSomeKeys,
       read_holder(handler.store(), request.name()), [&handler](const mvcc::Answer& answer) {
         if (answer.error) return handler.fail(answer.error);
         const auto& found = answer.as<etcdserverpb::RangeResponse>();

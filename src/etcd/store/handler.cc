@@ -26,15 +26,17 @@ Reply Reply::of(const mvcc::Answer& answer, const Signature& signature) {
 Handler::Handler(std::shared_ptr<Store> store, std::shared_ptr<grpc::Call> call)
     : store_(std::move(store)),
       call_(std::move(call)),
-      place_(store_->handlers_.insert(store_->handlers_.end(), this)) {}
+      place_(store_->handlers_.insert(store_->handlers_.end(), this)),
+      account_(store_->memory(), {RowReader::kWaitNs, call_->deadline()}) {}
 
 Handler::~Handler() {
   if (!is_released_) store_->handlers_.erase(place_);
-  store_->allowance().give_back(held_bytes_);
+  account_.memory()->give_back(held_bytes_);
 }
 
 void Handler::on_end() {
   if (std::exchange(is_released_, true)) return;
+  account_.end();
   store_->handlers_.erase(place_);
   release();
 }
@@ -51,7 +53,7 @@ bool Handler::parse(std::string_view message, google::protobuf::Message& request
 }
 
 bool Handler::hold(size_t bytes) {
-  if (store_->allowance().take(bytes)) {
+  if (account_.memory()->take(bytes)) {
     held_bytes_ += bytes;
     return true;
   }

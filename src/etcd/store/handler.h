@@ -86,6 +86,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   const std::shared_ptr<Store> store_;
   const std::shared_ptr<grpc::Call> call_;
   const Store::Handlers::iterator place_;
+  const admission::Account account_;
   size_t held_bytes_ = 0;
   bool is_parked_ = false;
   bool is_released_ = false;
@@ -115,12 +116,11 @@ void Handler::read(host::ReadMode mode, RowReader::Effort effort, Work work, Don
         if (!self->admits(permit)) return;
         Handler* const handler = self.get();
         handler->store_->rows().read(
-            effort, std::move(work),
+            handler->account_, effort, std::move(work),
             [self = std::move(self), done = std::move(done)](auto value) mutable {
               if (!value) return self->fail_read(value.status());
               if (!self->has_ended()) done(std::move(*value));
-            },
-            [handler] { return !handler->has_ended(); });
+            });
       });
 }
 

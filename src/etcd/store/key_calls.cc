@@ -71,7 +71,9 @@ void serve_range(Handler& handler, std::string_view message) {
   auto request = parse_valid<etcdserverpb::RangeRequest>(handler, message);
   if (!request) return;
   const host::ReadMode mode = mode_of(handler.store(), *request);
-  handler.answer(mode, RowReader::Effort::kSmall,
+  const RowReader::Effort effort =
+      request->range_end().empty() ? RowReader::Effort::kOneKey : RowReader::Effort::kSomeKeys;
+  handler.answer(mode, effort,
                  [request = std::move(request), counts = handler.store().counts(),
                   memory = handler.store().answer_memory()](kv::StoreRows& rows) {
                    return mvcc::read_range(rows, *request, counts.get(), memory);
@@ -97,7 +99,7 @@ void serve_txn(Handler& handler, std::string_view message) {
   // Neither branch writes, so the transaction needs no log entry. Its compares and ranges all read
   // the same state, which makes it atomic.
   const host::ReadMode mode = mode_of(handler.store(), *request);
-  handler.answer(mode, RowReader::Effort::kSmall,
+  handler.answer(mode, RowReader::Effort::kSomeKeys,
                  [request = std::move(request), memory = handler.store().answer_memory()](
                      kv::StoreRows& rows) { return mvcc::read_txn(rows, *request, memory); });
 }

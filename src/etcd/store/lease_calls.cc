@@ -84,7 +84,7 @@ void serve_time_to_live(Handler& handler, std::string_view message) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   if (!handler.parse(message, request)) return;
   handler.read(
-      host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
+      host::ReadMode::kLinearizable, RowReader::Effort::kSomeKeys,
       [request, memory = handler.store().answer_memory()](kv::StoreRows& rows) {
         return mvcc::read_lease(rows, request, memory);
       },
@@ -104,7 +104,7 @@ void serve_time_to_live(Handler& handler, std::string_view message) {
 void serve_leases(Handler& handler, std::string_view message) {
   etcdserverpb::LeaseLeasesRequest request;
   if (!handler.parse(message, request)) return;
-  handler.answer(host::ReadMode::kLinearizable, RowReader::Effort::kSmall,
+  handler.answer(host::ReadMode::kLinearizable, RowReader::Effort::kSomeKeys,
                  [](kv::StoreRows& rows) -> Result<mvcc::Answer> {
                    const auto meta = mvcc::read_meta(rows);
                    if (!meta) return meta.status();

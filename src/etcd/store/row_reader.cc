@@ -1,55 +1,79 @@
 #include "etcd/store/row_reader.h"
 
 #include "base/assert.h"
-#include "service/cold_reads.h"
 
 namespace multiraft::etcd {
 
-void RowReader::enqueue(Effort effort, Job job) {
-  queue_of(effort).waiting.push_back(std::move(job));
-  start_next(effort);
+RowReader::RowReader(Context& context, std::shared_ptr<admission::Share> memory,
+                     std::shared_ptr<const kv::KvReader> reader)
+    : context_(context),
+      scheduler_(context.node.admission->scheduler_of(context.executor)),
+      own_account_(std::move(memory), {kWaitNs}),
+      reader_(std::move(reader)) {}
+
+uint64_t RowReader::keep(Job job) {
+  kept_.emplace(next_number_, std::move(job));
+  return next_number_++;
 }
 
-void RowReader::start_next(Effort effort) {
-  Queue& queue = queue_of(effort);
-  const size_t running_max = effort == Effort::kWhole ? 1 : service::ColdReads::kAtOnce - 1;
-  while (queue.running < running_max && !queue.waiting.empty()) {
-    Job job = std::move(queue.waiting.front());
-    queue.waiting.pop_front();
-    if (!job.is_wanted()) continue;
-    MR_ASSERT(reader_ != nullptr);
-    ++queue.running;
-    // `done` holds objects that must be destroyed on the worker, so it stays in `running_`, and the
-    // pool gets only its number.
-    const uint64_t number = next_number_++;
-    running_.emplace(number, std::move(job.done));
-    Task read = [reader = reader_, work = std::move(job.run)]() mutable { work(*reader); };
-    auto finish = env::posted_to(context_.executor,
-                                 if_alive(lifetime_, [this, effort, number](const Status& status) {
-                                   MR_ASSERT(queue_of(effort).running > 0);
-                                   --queue_of(effort).running;
-                                   auto done = running_.extract(number);
-                                   MR_ASSERT(!done.empty());
-                                   done.mapped()(status);
-                                   start_next(effort);
-                                 }));
-    if (effort != Effort::kWhole) {
-      context_.node.cold_reads->run(std::move(read), std::move(finish));
-      continue;
-    }
-    context_.host.pool().post(env::BlockingPool::Lane::kBulk,
-                              [read = std::move(read), finish = std::move(finish)]() mutable {
-                                read();
-                                finish(Status::ok());
-                              });
-  }
+RowReader::Job RowReader::take(uint64_t number) {
+  auto kept = kept_.extract(number);
+  MR_ASSERT(!kept.empty());
+  return std::move(kept.mapped());
+}
+
+void RowReader::wait_for_turn(Effort effort, Job job) {
+  admission::Account account = job.account;
+  scheduler_.enqueue(
+      std::move(account),
+      effort == Effort::kOneKey ? admission::Size::kSmall : admission::Size::kLarge,
+      if_alive(lifetime_, [this, number = keep(std::move(job))](const Status& status) {
+        Job next = take(number);
+        if (!status || next.run(*reader_, kv::ReadTier::kCached)) return next.done(status);
+        run_on_pool(std::move(next));
+      }));
+}
+
+void RowReader::run_on_pool(Job job) {
+  admission::Account account = job.account;
+  Task read = [reader = reader_, work = std::move(job.run)]() mutable {
+    work(*reader, kv::ReadTier::kAny);
+  };
+  auto finish = if_alive(lifetime_, [this, number = keep(std::move(job))](const Status& status) {
+    take(number).done(status);
+  });
+  context_.node.admission->read_pool().run(std::move(account), std::move(read),
+                                           env::posted_to(context_.executor, std::move(finish)));
+}
+
+void RowReader::start_whole() {
+  std::erase_if(whole_, [](const Job& job) { return job.account.has_ended(); });
+  if (whole_.empty() || std::exchange(is_reading_whole_, true)) return;
+  Job job = std::move(whole_.front());
+  whole_.pop_front();
+  Task read = [account = job.account, reader = reader_, work = std::move(job.run)]() mutable {
+    const auto is_wanted = [&](admission::Cost) { return !account.has_ended(); };
+    const admission::Meter meter(is_wanted);
+    work(*reader, kv::ReadTier::kAny);
+  };
+  auto finish =
+      env::posted_to(context_.executor, if_alive(lifetime_, [this, number = keep(std::move(job))] {
+                       is_reading_whole_ = false;
+                       take(number).done(Status::ok());
+                       start_whole();
+                     }));
+  context_.host.pool().post(env::BlockingPool::Lane::kBulk,
+                            [read = std::move(read), finish = std::move(finish)]() mutable {
+                              read();
+                              finish();
+                            });
 }
 
 void RowReader::close() {
   lifetime_.end();
-  others_.waiting.clear();
-  whole_.waiting.clear();
-  running_.clear();
+  own_account_.end();
+  whole_.clear();
+  kept_.clear();
   reader_.reset();
 }
 

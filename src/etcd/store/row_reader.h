@@ -8,6 +8,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "admission/controller.h"
 #include "base/lifetime.h"
 #include "base/task.h"
 #include "etcd/store/context.h"
@@ -17,38 +18,36 @@
 namespace multiraft::etcd {
 
 /// `work` takes kv::StoreRows& and returns a Result, which `done` gets on the worker. `work` may
-/// run twice, and on another thread after the store is gone, so it must own what it uses. After
-/// close() no `done` is called.
+/// run several times, and on another thread after the store is gone, so it must own what it uses.
+/// It is stopped when its account ends. After close() no `done` is called.
 class RowReader {
  public:
+  /// etcd's clients expect a call to wait until their own deadline, and to get no earlier error.
+  static constexpr int64_t kWaitNs = 60 * env::kSecond;
+
+  /// The first two are tried on the worker first, perhaps during the call.
   enum class Effort : uint8_t {
-    kSmall,  ///< It is tried on the worker first; then `done` is called at once.
-    kLarge,
+    kOneKey,
+    kSomeKeys,
     kWhole,  ///< It may take minutes.
   };
 
-  RowReader(Context& context, std::shared_ptr<const kv::KvReader> reader)
-      : context_(context), reader_(std::move(reader)) {}
+  RowReader(Context& context, std::shared_ptr<admission::Share> memory,
+            std::shared_ptr<const kv::KvReader> reader);
+
+  /// For reads that belong to no single call. It ends with close().
+  const admission::Account& own_account() const { return own_account_; }
 
   template <class Work, class Done>
-  void read(Effort effort, Work work, Done done) {
-    read(effort, std::move(work), std::move(done), [] { return true; });
-  }
-  /// The read is dropped if `is_wanted` returns false when it has waited for the pool.
-  template <class Work, class Done, class IsWanted>
-  void read(Effort effort, Work work, Done done, IsWanted is_wanted);
+  void read(const admission::Account& account, Effort effort, Work work, Done done);
   void close();
 
  private:
   struct Job {
-    Callback<void(const kv::KvReader&)> run;
+    admission::Account account;
+    /// Stores the result. Returns false if the tier was not enough.
+    Callback<bool(const kv::KvReader&, kv::ReadTier)> run;
     Callback<void(const Status&)> done;
-    Callback<bool()> is_wanted;
-  };
-  /// Each store gets only some threads, so that its reads do not delay those of others for long.
-  struct Queue {
-    std::list<Job> waiting;
-    size_t running = 0;
   };
 
   template <class Work>
@@ -58,35 +57,52 @@ class RowReader {
     if (!rows) return rows.status();
     return work(**rows);
   }
-  void enqueue(Effort effort, Job job);
-  void start_next(Effort effort);
-  Queue& queue_of(Effort effort) { return effort == Effort::kWhole ? whole_ : others_; }
+  void wait_for_turn(Effort effort, Job job);
+  void run_on_pool(Job job);
+  void start_whole();
+  /// A job holds objects that must be destroyed on the worker and at close(). So it stays here, and
+  /// the queues of the node get only its number.
+  uint64_t keep(Job job);
+  Job take(uint64_t number);
 
   Context& context_;
+  admission::Scheduler& scheduler_;
+  const admission::Account own_account_;
   std::shared_ptr<const kv::KvReader> reader_;
-  Queue others_;
-  Queue whole_;
-  std::map<uint64_t, Callback<void(const Status&)>> running_;
+  std::map<uint64_t, Job> kept_;
   uint64_t next_number_ = 0;
+  std::list<Job> whole_;  ///< Only one of them runs at a time.
+  bool is_reading_whole_ = false;
   Lifetime lifetime_;
 };
 
-template <class Work, class Done, class IsWanted>
-void RowReader::read(Effort effort, Work work, Done done, IsWanted is_wanted) {
+template <class Work, class Done>
+void RowReader::read(const admission::Account& account, Effort effort, Work work, Done done) {
   using Value = std::invoke_result_t<Work&, kv::StoreRows&>;
   if (lifetime_.ended()) return;
-  if (effort == Effort::kSmall) {
-    Value value = run(*reader_, kv::ReadTier::kCached, work);
-    if (value.status().code() != StatusCode::kUnavailable) return done(std::move(value));
+  const auto is_final = [](const Value& value) {
+    return value.status().code() != StatusCode::kUnavailable;
+  };
+  std::optional<Value> tried;
+  if (effort != Effort::kWhole &&
+      scheduler_.try_run([&] { tried.emplace(run(*reader_, kv::ReadTier::kCached, work)); }) &&
+      is_final(*tried)) {
+    return done(std::move(*tried));
   }
   auto slot = std::make_shared<std::optional<Value>>();
-  enqueue(effort, {[slot, work = std::move(work)](const kv::KvReader& reader) mutable {
-                     slot->emplace(run(reader, kv::ReadTier::kAny, work));
-                   },
-                   [slot, done = std::move(done)](const Status& status) mutable {
-                     done(status ? std::move(**slot) : Value(status));
-                   },
-                   std::move(is_wanted)});
+  Job job{account,
+          [slot, is_final, work = std::move(work)](const kv::KvReader& reader,
+                                                   kv::ReadTier tier) mutable {
+            return is_final(slot->emplace(run(reader, tier, work)));
+          },
+          [slot, done = std::move(done)](const Status& status) mutable {
+            done(status ? std::move(**slot) : Value(status));
+          }};
+  if (effort == Effort::kWhole) {
+    whole_.push_back(std::move(job));
+    return start_whole();
+  }
+  tried ? run_on_pool(std::move(job)) : wait_for_turn(effort, std::move(job));
 }
 
 }  // namespace multiraft::etcd

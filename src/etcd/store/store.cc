@@ -17,11 +17,13 @@ Store::Store(Context& context, GroupId group, ReplicaId replica,
     : context_(context),
       group_(group),
       replica_(replica),
-      allowance_(context.shared_state, context.options.bytes_max / 4),
+      memory_(std::make_shared<admission::Share>(
+          context.shared_state->memory, admission::ShareRule{.tenant_divisor = 4},
+          context.node.admission->tenants()->of_store(group))),
       proposals_(context, group),
       renewals_(context, proposals_),
-      rows_(context, std::move(reader)),
-      watchers_(context, rows_, allowance_),
+      rows_(context, memory_, std::move(reader)),
+      watchers_(context, rows_, *memory_),
       leader_tasks_(context, proposals_, status_),
       load_timer_(context.executor, [this] { load(); }),
       contact_timer_(context.executor, [this] { end_calls_that_need_a_leader(); }),
@@ -157,7 +159,7 @@ void Store::load() {
   status_.leases.begin_load();
   has_applied_since_load_ = false;
   rows_.read(
-      RowReader::Effort::kSmall,
+      rows_.own_account(), RowReader::Effort::kOneKey,
       [](kv::StoreRows& rows) -> Result<Loaded> {
         auto meta = mvcc::read_meta(rows);
         if (!meta) return meta.status();

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "etcd/store/allowance.h"
 #include "etcd/store/context.h"
 #include "etcd/store/leader_tasks.h"
 #include "etcd/store/proposals.h"
@@ -87,7 +86,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
                                             : host::ReadMode::kLocal;
   }
   const mvcc::AnswerMemory& answer_memory() const { return context_.shared_state->answers; }
-  Allowance& allowance() { return allowance_; }
+  /// The store's share of the memory for watchers and waiting calls.
+  const std::shared_ptr<admission::Share>& memory() const { return memory_; }
   Proposals& proposals() { return proposals_; }
   Renewals& renewals() { return renewals_; }
   RowReader& rows() { return rows_; }
@@ -134,7 +134,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
 
   Handlers handlers_;
   bool has_parked_ = false;  ///< Some calls wait until the state is current.
-  Allowance allowance_;
+  const std::shared_ptr<admission::Share> memory_;
   Proposals proposals_;
   Renewals renewals_;
   RowReader rows_;

@@ -154,7 +154,7 @@ StoresStats NodeStores::stats() const {
   StoresStats stats;
   if (!is_started_) return stats;
   stats.leases = static_cast<uint64_t>(shared_state_->leases.load());
-  stats.bytes_held = shared_state_->memory.used();
+  stats.bytes_held = shared_state_->memory->used();
   for (const std::unique_ptr<Worker>& worker : workers_) {
     const Counters& counters = worker->context.counters;
     stats.stores += counters.stores.value();

@@ -22,8 +22,8 @@ class NodeHost;
 namespace multiraft::registry {
 class RegistryView;
 }
-namespace multiraft::service {
-class ColdReads;
+namespace multiraft::admission {
+class Controller;
 }
 
 namespace multiraft::etcd {
@@ -47,7 +47,7 @@ struct StoresOptions {
 struct StoresNode {
   NodeId id;
   host::NodeHost* host = nullptr;
-  service::ColdReads* cold_reads = nullptr;
+  admission::Controller* admission = nullptr;
   RegistrySource registry;
   int64_t election_ns = 0;
   int64_t request_timeout_ns = 0;

@@ -147,6 +147,7 @@ class WatchStream final : public Handler, private WatchSink {
   // -- WatchSink.
 
   bool has_window() const override { return call().has_window(); }
+  bool has_memory_for(size_t bytes) const override { return call().has_memory_for(bytes); }
 
   /// All fragments of a response are sent together, even if the window closes, because clients join
   /// consecutive fragments without looking at their watch id.

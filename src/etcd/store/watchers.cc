@@ -18,6 +18,9 @@ constexpr size_t kReadersMax = 128;
 /// the history, which spreads the work over many turns of the worker.
 constexpr size_t kMatchesMax = 200'000;
 constexpr int64_t kReadAgainNs = 100 * env::kMillisecond;
+/// Within this many pauses, the calls that hold memory without reading their responses are reset.
+/// If there is still none, the response is sent anyway, which ends the stream with an error.
+constexpr int kMemoryWaitsMax = 1'000;
 
 /// Estimates a watcher's memory, including its entries in the index, the queue and its stream.
 size_t memory_of(const WatchTerms& terms) {
@@ -26,20 +29,25 @@ size_t memory_of(const WatchTerms& terms) {
 
 bool is_deletion(const mvccpb::Event& event) { return event.type() == mvccpb::Event::DELETE; }
 
+struct AnswerSize {
+  size_t events = 0;
+  size_t bytes = 0;
+};
+
 /// How many of the events make up the next answer: whole revisions, and at least one.
-size_t answer_length(const EventPage& page, std::span<const uint32_t> events, bool previous) {
-  size_t length = 0;
+AnswerSize answer_size(const EventPage& page, std::span<const uint32_t> events, bool previous) {
+  AnswerSize size;
   size_t bytes = 0;
   for (size_t i = 0; i < events.size(); ++i) {
     const mvccpb::Event& event = page[events[i]];
     bytes += 64 + event.kv().key().size() + event.kv().value().size();
     if (previous) bytes += 64 + event.prev_kv().key().size() + event.prev_kv().value().size();
-    if (bytes > kAnswerBytesTarget && length > 0) break;
+    if (bytes > kAnswerBytesTarget && size.events > 0) break;
     if (i + 1 == events.size() || page.revision(events[i + 1]) != page.revision(events[i])) {
-      length = i + 1;
+      size = {i + 1, bytes};
     }
   }
-  return length;
+  return size;
 }
 
 }  // namespace
@@ -56,16 +64,21 @@ WatchFilter WatchFilter::of(std::string_view key, std::string_view range_end) {
   return filter;
 }
 
-Watchers::Watchers(Context& context, RowReader& rows, Allowance& allowance)
+Watchers::Watchers(Context& context, RowReader& rows, MemoryBudget& memory)
     : context_(context),
       rows_(rows),
-      allowance_(allowance),
+      memory_(memory),
       index_(context.env.random_u64()),
       read_timer_(context.executor, [this] { read_history(); }),
+      memory_timer_(context.executor,
+                    [this] {
+                      for (const WatcherPtr& each : std::exchange(without_memory_, {}))
+                        enqueue(each);
+                    }),
       notification_timer_(context.executor, [this] { notify_quiet(); }) {}
 
 WatcherPtr Watchers::add(WatchSink& sink, WatchTerms terms) {
-  if (count_ >= context_.options.watchers_per_store_max || !allowance_.take(memory_of(terms))) {
+  if (count_ >= context_.options.watchers_per_store_max || !memory_.take(memory_of(terms))) {
     context_.counters.calls_refused.add();
     return nullptr;
   }
@@ -100,13 +113,15 @@ void Watchers::remove(const WatcherPtr& watcher) {
     MR_ASSERT(wanting_notifications_ > 0);
     --wanting_notifications_;
   }
-  allowance_.give_back(memory_of(watcher->terms));
+  memory_.give_back(memory_of(watcher->terms));
   index_.erase(watcher->terms.filter.span(), watcher->serial_);
 }
 
 void Watchers::close() {
   read_timer_.stop();
+  memory_timer_.stop();
   notification_timer_.stop();
+  without_memory_.clear();
   queue_.clear();
 }
 
@@ -170,8 +185,12 @@ void Watchers::deliver(const WatcherPtr& watcher, EventPage& page, int64_t throu
       MR_COVERAGE("store: watcher falls behind its client");
       return fall_behind(watcher, page.revision(rest.front()));
     }
-    const size_t length = answer_length(page, rest, watcher->terms.previous);
+    const auto [length, bytes] = answer_size(page, rest, watcher->terms.previous);
     MR_ASSERT(length > 0);
+    if (!watcher->sink_->has_memory_for(bytes) && ++watcher->waits_for_memory_ < kMemoryWaitsMax) {
+      return wait_for_memory(watcher, page.revision(rest.front()));
+    }
+    watcher->waits_for_memory_ = 0;
     watcher->is_quiet_ = false;
     watcher->sink_->on_events(*watcher, page, rest.first(length));
     if (watcher->sink_ == nullptr) return;
@@ -201,6 +220,16 @@ void Watchers::set_behind(Watcher& watcher, bool is_behind) {
   }
 }
 
+// Each stream gets its own copy of an event, so a large value may not fit for all of them at once.
+void Watchers::wait_for_memory(const WatcherPtr& watcher, int64_t next) {
+  MR_COVERAGE("store: watcher waits for memory");
+  MR_ASSERT_MSG(next >= watcher->next_, "the watcher would receive events twice");
+  watcher->next_ = next;
+  set_behind(*watcher, true);
+  without_memory_.push_back(watcher);
+  memory_timer_.run_by(context_.now() + kReadAgainNs);
+}
+
 void Watchers::fall_behind(const WatcherPtr& watcher, int64_t next) {
   MR_ASSERT(watcher->sink_ != nullptr);
   MR_ASSERT_MSG(next >= watcher->next_, "the watcher would receive events twice");
@@ -211,8 +240,9 @@ void Watchers::fall_behind(const WatcherPtr& watcher, int64_t next) {
 
 void Watchers::enqueue(const WatcherPtr& watcher) {
   if (watcher->sink_ == nullptr) return;
-  // A watcher that is behind waits in exactly one place: the queue, its sink's stalled list, or the
-  // running read. So no two reads can deliver the same events to it.
+  // A watcher that is behind waits in exactly one place: the queue, its sink's stalled list, the
+  // list of those without memory, or the running read. So no two reads can deliver the same events
+  // to it.
   MR_ASSERT(watcher->is_behind_);
   if (!watcher->sink_->has_window()) return watcher->sink_->stalled_.push_back(watcher);
   // Watchers that were removed must not pile up while the disk is slow.
@@ -266,7 +296,7 @@ void Watchers::read_history() {
   }
   is_reading_ = true;
   rows_.read(
-      RowReader::Effort::kSmall,
+      rows_.own_account(), RowReader::Effort::kSomeKeys,
       [request, filters = std::move(filters),
        memory = context_.shared_state->answers](kv::StoreRows& rows) {
         const auto wants = [&](std::string_view key, bool deletes) {

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "etcd/store/allowance.h"
 #include "etcd/store/context.h"
 #include "etcd/store/event_page.h"
 #include "etcd/store/failures.h"
@@ -64,6 +63,7 @@ class Watcher {
   int64_t next_ = 0;
   bool is_behind_ = false;
   bool reads_alone_ = false;       ///< A page that it shared with others was too large.
+  int waits_for_memory_ = 0;       ///< Since its last response.
   bool is_quiet_ = true;           ///< No event since the last round of notifications.
   std::vector<uint32_t> matches_;  ///< Only during a delivery.
 };
@@ -76,6 +76,8 @@ class WatchSink {
 
   /// After false, Watchers::resume() must be called when it is true again.
   virtual bool has_window() const { return true; }
+  /// If false, the watcher falls behind and tries again after a pause.
+  virtual bool has_memory_for(size_t /*bytes*/) const { return true; }
   /// All matching events of one or more revisions.
   virtual void on_events(Watcher& watcher, EventPage& page, std::span<const uint32_t> events) = 0;
   /// The watcher is removed, because the history that it needs begins only at this revision, or
@@ -98,7 +100,7 @@ class WatchSink {
 
 class Watchers {
  public:
-  Watchers(Context& context, RowReader& rows, Allowance& allowance);
+  Watchers(Context& context, RowReader& rows, MemoryBudget& memory);
 
   /// Null if a limit is reached. The sink hears nothing before this returns, and must remove its
   /// watchers before it goes.
@@ -122,6 +124,7 @@ class Watchers {
 
  private:
   void deliver(const WatcherPtr& watcher, EventPage& page, int64_t through);
+  void wait_for_memory(const WatcherPtr& watcher, int64_t next);
   void fall_behind(const WatcherPtr& watcher, int64_t next);
   void set_behind(Watcher& watcher, bool is_behind);
   void enqueue(const WatcherPtr& watcher);
@@ -134,7 +137,7 @@ class Watchers {
 
   Context& context_;
   RowReader& rows_;
-  Allowance& allowance_;
+  MemoryBudget& memory_;
   int64_t revision_ = 0;
   SpanIndex<WatcherPtr> index_;
   uint64_t next_serial_ = 0;
@@ -144,6 +147,8 @@ class Watchers {
   std::list<WatcherPtr> queue_;  ///< Those that are behind take turns.
   bool is_reading_ = false;
   Timer read_timer_;
+  std::vector<WatcherPtr> without_memory_;  ///< Behind, and waiting for `memory_timer_`.
+  Timer memory_timer_;
   int64_t notification_interval_ns_ = 0;
   Timer notification_timer_;
 };

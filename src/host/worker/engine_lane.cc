@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "admission/apply_cost.h"
 #include "base/coverage.h"
 #include "base/limits.h"
 #include "host/replica/replica.h"
@@ -61,7 +62,8 @@ Status EngineLane::run(env::MonotonicTime now, size_t& bytes_left) {
 size_t EngineLane::apply_piece(size_t bytes_max) {
   size_t bytes_left = bytes_max;
   size_t taken = 0;
-  for (; taken < waiting_.size() && bytes_left > 0; ++taken) {
+  const admission::ApplyCost effects;
+  for (; taken < waiting_.size() && bytes_left > 0 && !effects.is_used_up(); ++taken) {
     Replica* group = waiting_[taken];
     group->scheduling.waiting_to_apply = false;
     group->scheduling.applying_after = group->readable_index();

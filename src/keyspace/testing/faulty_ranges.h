@@ -60,7 +60,10 @@ class FaultyRanges {
     }
     void ask(NodeId, SharedBytes request, int64_t,
              Callback<void(Result<SharedBytes>)> done) override {
-      world_.coordinator.router.serve(id_, request, std::move(done));
+      Task serve = [this, request, done = std::move(done)]() mutable {
+        world_.coordinator.router.serve(id_, request, std::move(done));
+      };
+      world_.delays_questions ? world_.after(env::kMillisecond, std::move(serve)) : serve();
     }
 
     // -- Not used by transactions.
@@ -69,7 +72,6 @@ class FaultyRanges {
     std::optional<service::KeyRange> find_below(std::string_view) const override { return {}; }
     std::optional<service::KeyRange> get(GroupId) const override { return {}; }
     service::Administration& administration() override { std::abort(); }
-    void set_budget(std::shared_ptr<MemoryBudget>) override {}
     void read(const Caller&, GroupId, std::string, const service::ReadOptions&,
               To<service::ReadAnswer>) override {}
     void scan(const Caller&, GroupId, service::ScanQuery, const service::ReadOptions&,
@@ -115,6 +117,7 @@ class FaultyRanges {
   /// The sender of the next step of this kind learns after two seconds that the answer is lost.
   std::optional<kv::Step::Kind> unanswered;
   bool suspects_coordinator = false;
+  bool delays_questions = false;
   int refused_for_locks = 0;  ///< Commands that the queue has let through too early.
   /// A range was cut. Returns the number of its view.
   std::function<uint64_t(const kv::RangeCut&)> keep_view;
@@ -195,11 +198,12 @@ class FaultyRanges {
     };
     if (step > kv::Step::Kind::kLock) return propose(std::move(command), std::move(answer));
     const std::string key = key_of(command);
-    queue_.write(ranges.id_of(key), ranges[key].reader(), std::move(command), std::move(answer));
+    queue_.write(leader.router.accounts().for_peer(), ranges.id_of(key), ranges[key].reader(),
+                 std::move(command), std::move(answer));
   }
 
   service::LockQueue queue_{
-      *executor, env.clock(),
+      *executor, env.clock(), std::make_shared<service::LockBudget>(swept.tables(), limits::kMiB),
       [this](GroupId range, SharedBytes command, service::LockQueue::Written done) {
         if (ranges.id_of(key_of(command)) != range) {
           host::WriteResult moved;

@@ -102,7 +102,6 @@ class WatchedCluster {
     std::vector<service::KeyRange> list(std::string_view, size_t) const override { return {}; }
     std::optional<service::KeyRange> get(GroupId) const override { return {}; }
     service::Administration& administration() override { std::abort(); }
-    void set_budget(std::shared_ptr<MemoryBudget>) override {}
     void write(const Caller&, GroupId, SharedBytes, To<service::WriteAnswer>) override {}
     void read(const Caller&, GroupId, std::string, const service::ReadOptions&,
               To<service::ReadAnswer>) override {}
@@ -127,7 +126,10 @@ class WatchedCluster {
    public:
     service::WatchFeed feed;
     const std::shared_ptr<MemoryBudget> budget = std::make_shared<MemoryBudget>(64 * limits::kMiB);
-    Watches watches{{*this, *this, *cluster_.executor, cluster_.env.clock(), budget}, id_ << 32U};
+    const std::shared_ptr<admission::Accounts> accounts =
+        std::make_shared<admission::Accounts>(std::make_shared<admission::Tenants>(), budget);
+    Watches watches{{*this, *this, *cluster_.executor, cluster_.env.clock(), budget, accounts},
+                    id_ << 32U};
     bool opens_watches = true;  ///< False: new watches stay pending.
     size_t polls = 0;           ///< Sent by this node.
     size_t longest_answer = 0;

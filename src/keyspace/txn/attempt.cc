@@ -28,13 +28,24 @@ const kv::Transaction& transaction_of(const ClientCommand& command) {
 
 }  // namespace
 
-Plan::Plan(SharedBytes encoded, env::MonotonicTime now)
-    : asked(now),
+Plan::Plan(admission::Account its_account, SharedBytes encoded, env::MonotonicTime now)
+    : account(std::move(its_account)),
+      asked(now),
       bytes(std::move(encoded)),
       command(bytes),
       transaction(transaction_of(command)),
       keys(kv::keys_of(transaction)),
       home(kv::remembering_key(transaction)) {}
+
+// The command is copied when it is decoded, and again into the steps. Each item is decoded, is
+// listed among the keys, and has a place for its result.
+size_t Plan::memory_bytes() const {
+  constexpr size_t kItemBytes =
+      sizeof(kv::Operation) + sizeof(std::string_view) + sizeof(kv::OperationResult);
+  const size_t items =
+      transaction.compares.size() + transaction.then.size() + transaction.otherwise.size();
+  return 2 * bytes.size() + items * kItemBytes;
+}
 
 Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::Attempt running,
                  bool in_order)
@@ -44,7 +55,8 @@ Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::
       in_order_(in_order),
       retry_(ranges.options.patience_ns),
       then_(plan_->transaction.then.size()),
-      otherwise_(plan_->transaction.otherwise.size()) {}
+      otherwise_(plan_->transaction.otherwise.size()),
+      read_memory_(plan_->account.memory()) {}
 
 void Attempt::start(Callback<void(End)> done) {
   MR_ASSERT(running_ != nullptr);
@@ -115,7 +127,7 @@ void Attempt::send(Piece piece) {
   select(plan_->transaction.then, step.part.then);
   select(plan_->transaction.otherwise, step.part.otherwise);
   ++under_way_;
-  send_step(ranges_, step.key(), kv::encode_step(step),
+  send_step(ranges_, plan_->account, step.key(), kv::encode_step(step),
             [self = shared_from_this(), piece](RangeReply reply) {
               MR_ASSERT(self->under_way_ > 0);
               --self->under_way_;
@@ -136,6 +148,12 @@ void Attempt::send_open() {
   is_sending_ = false;
   // Even after a failure the attempt waits for all responses, so that it knows where to unlock.
   if (under_way_ > 0 || !done_) return;
+  // A failed attempt exists until its locks are dropped, and needs no values for that.
+  if (end_ != End::kLocked) {
+    then_ = std::vector<kv::OperationResult>();
+    otherwise_ = std::vector<kv::OperationResult>();
+    read_memory_.shrink_to(0);
+  }
   MR_ASSERT_MSG(end_ != End::kLocked || open_.empty(), "some keys are not locked");
   std::exchange(done_, nullptr)(end_);
 }
@@ -202,6 +220,12 @@ void Attempt::take(Piece piece, kv::Outcome outcome) {
     end_with(End::kError);
   }
   if (read_bytes_ - largest_read_ > limits::kTransactionBytesMax) end_with(End::kTooLarge);
+  // The values are kept while the attempt waits for further locks, which can take seconds.
+  if (end_ == End::kLocked && read_bytes_ >= kChargedBytesMin &&
+      !read_memory_.resize(read_bytes_)) {
+    error_ = {StatusCode::kOverloaded, admission::no_memory().message()};
+    end_with(End::kError);
+  }
 }
 
 void Attempt::end_with(End end) {

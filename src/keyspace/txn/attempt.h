@@ -18,8 +18,13 @@ namespace multiraft::keyspace {
 
 /// What all attempts at a transaction share.
 struct Plan {
-  Plan(SharedBytes encoded, env::MonotonicTime now);
+  Plan(admission::Account its_account, SharedBytes encoded, env::MonotonicTime now);
 
+  /// What the plan and one attempt need, without the values that are read.
+  size_t memory_bytes() const;
+
+  const admission::Account account;
+  admission::Charge memory;
   const env::MonotonicTime asked;
   const SharedBytes bytes;
   const ClientCommand command;
@@ -92,6 +97,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   bool succeeded_ = true;
   std::vector<kv::OperationResult> then_;
   std::vector<kv::OperationResult> otherwise_;
+  admission::Claim read_memory_;
   size_t read_bytes_ = 0;
   size_t largest_read_ = 0;
 };

@@ -21,10 +21,11 @@ namespace {
 
 class Coordination : public std::enable_shared_from_this<Coordination> {
  public:
-  Coordination(RangeCaller& ranges, SharedBytes command, Router::Done<service::WriteAnswer> done)
+  Coordination(RangeCaller& ranges, std::shared_ptr<Plan> plan,
+               Router::Done<service::WriteAnswer> done)
       : ranges_(ranges),
         shared_(*ranges.options.transactions),
-        plan_(std::make_shared<Plan>(std::move(command), ranges.clock.now())),
+        plan_(std::move(plan)),
         done_(std::move(done)),
         retry_(ranges.options.patience_ns) {}
 
@@ -115,9 +116,11 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   void send_commit() {
     MR_ASSERT(!commit_.view().empty());
-    send_step(ranges_, plan_->home, commit_, [self = shared_from_this()](RangeReply reply) {
-      reply.is_ok() ? self->commit_answered(std::move(reply)) : self->commit_failed(reply.error());
-    });
+    send_step(ranges_, plan_->account, plan_->home, commit_,
+              [self = shared_from_this()](RangeReply reply) {
+                reply.is_ok() ? self->commit_answered(std::move(reply))
+                              : self->commit_failed(reply.error());
+              });
   }
 
   void commit_failed(const service::Error& error) {
@@ -215,8 +218,16 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   bool is_unsure_ = false;  ///< A commit has got no answer.
 };
 
-void coordinate(RangeCaller& ranges, SharedBytes command, Router::Done<service::WriteAnswer> done) {
-  std::make_shared<Coordination>(ranges, std::move(command), std::move(done))->start();
+void coordinate(RangeCaller& ranges, const admission::Account& account, SharedBytes command,
+                Router::Done<service::WriteAnswer> done) {
+  auto plan = std::make_shared<Plan>(account, std::move(command), ranges.clock.now());
+  Result<admission::Charge> memory = account.charge(plan->memory_bytes());
+  if (!memory) {
+    ++ranges.options.transactions->failed;
+    return done({{service::Error{memory.status().code(), memory.status().message()}}});
+  }
+  plan->memory = std::move(*memory);
+  std::make_shared<Coordination>(ranges, std::move(plan), std::move(done))->start();
 }
 
 /// A transaction that is too large never reaches its commit, where the idempotency key is looked
@@ -257,16 +268,16 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
     const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
     if (range && crosses(*range, request) && can_coordinate()) {
       return coordinate(
-          *ranges_, std::move(command),
+          *ranges_, caller.account, std::move(command),
           look_up_if_too_large(*ranges_, caller, std::move(request), std::move(done)));
     }
   }
   ranges_->call(service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
-                [this, has_several_keys, command = std::move(command),
+                [this, account = caller.account, has_several_keys, command = std::move(command),
                  done = std::move(done)](RangeReply reply) mutable {
                   const bool is_cross_range = !reply.is_ok() && reply.error().reason == kCrossRange;
                   if (is_cross_range && has_several_keys && can_coordinate()) {
-                    return coordinate(*ranges_, std::move(command), std::move(done));
+                    return coordinate(*ranges_, account, std::move(command), std::move(done));
                   }
                   done(reply_as<service::WriteAnswer>(std::move(reply)));
                 });

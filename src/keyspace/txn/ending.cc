@@ -22,12 +22,13 @@ struct Delivery {
 };
 
 void try_delivery(const std::shared_ptr<Delivery>& delivery) {
-  send_step(delivery->ranges, delivery->key, delivery->step, [delivery](RangeReply reply) {
-    if (reply.is_ok() ||
-        !delivery->ranges.pause(delivery->retry, [delivery] { try_delivery(delivery); })) {
-      delivery->done(std::move(reply));
-    }
-  });
+  send_step(delivery->ranges, delivery->ranges.accounts->background(), delivery->key,
+            delivery->step, [delivery](RangeReply reply) {
+              if (reply.is_ok() || !delivery->ranges.pause(
+                                       delivery->retry, [delivery] { try_delivery(delivery); })) {
+                delivery->done(std::move(reply));
+              }
+            });
 }
 
 /// Sends kFinish to all parts at once. A part whose range has split since is finished one range
@@ -57,7 +58,7 @@ class Finisher : public std::enable_shared_from_this<Finisher> {
     end_at(border);
     const kv::Step step{
         .kind = kv::Step::Kind::kFinish, .id = id_, .decision = {succeeded_, {piece}}};
-    send_step(ranges_, piece.start, kv::encode_step(step),
+    send_step(ranges_, ranges_.accounts->background(), piece.start, kv::encode_step(step),
               [self = shared_from_this(), rest = std::move(rest), end = piece.end,
                retry](const RangeReply& reply) mutable {
                 self->answered(std::move(rest), std::move(end), retry, reply);
@@ -95,10 +96,11 @@ class Finisher : public std::enable_shared_from_this<Finisher> {
 
 }  // namespace
 
-void send_step(RangeCaller& ranges, std::string_view key, SharedBytes step,
-               RangeCaller::Done done) {
+void send_step(RangeCaller& ranges, const admission::Account& account, std::string_view key,
+               SharedBytes step, RangeCaller::Done done) {
   RangeRequest request{RangeRequest::Kind::kStep, std::string(key), std::move(step)};
-  ranges.call(Caller(), std::move(request), RangeCaller::Repeat::kUnreached, std::move(done));
+  ranges.call(Caller{account}, std::move(request), RangeCaller::Repeat::kUnreached,
+              std::move(done));
 }
 
 void deliver_step(RangeCaller& ranges, const kv::Step& step, RangeCaller::Done done) {

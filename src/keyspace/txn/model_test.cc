@@ -75,24 +75,27 @@ class Bank : kv::ChangeFeed {
   void audit() {
     kv::Transaction all;
     for (const std::string& key : kAccounts) all.then.push_back({Op::kGet, key});
-    world.coordinator.router.transact({}, all, [this](const Answer& answer) {
-      if (!answer.is_ok()) return;
-      int sum = 0;
-      for (const auto& result : answer.value().outcome.results)
-        sum += std::stoi(std::string(result.value.view()));
-      EXPECT_EQ(sum, kTotal);
-      ++audits;
-    });
+    world.coordinator.router.transact(world.coordinator.router.local_caller(), all,
+                                      [this](const Answer& answer) {
+                                        if (!answer.is_ok()) return;
+                                        int sum = 0;
+                                        for (const auto& result : answer.value().outcome.results)
+                                          sum += std::stoi(std::string(result.value.view()));
+                                        EXPECT_EQ(sum, kTotal);
+                                        ++audits;
+                                      });
   }
 
   void cut() {
-    world.coordinator.router.cut({}, [this](const Routed<std::vector<kv::RangeCut>>& answer) {
-      if (!answer.is_ok()) return;
-      int sum = 0;
-      for (const kv::RangeCut& cut : answer.value()) sum += views_.at(cut.view);
-      EXPECT_EQ(sum, kTotal);
-      ++cuts;
-    });
+    world.coordinator.router.cut(world.coordinator.router.local_caller(),
+                                 [this](const Routed<std::vector<kv::RangeCut>>& answer) {
+                                   if (!answer.is_ok()) return;
+                                   int sum = 0;
+                                   for (const kv::RangeCut& cut : answer.value())
+                                     sum += views_.at(cut.view);
+                                   EXPECT_EQ(sum, kTotal);
+                                   ++cuts;
+                                 });
   }
 
   void reshape() {
@@ -104,7 +107,7 @@ class Bank : kv::ChangeFeed {
 
   /// Sends the request again whenever it is answered, and counts the answers.
   void loop(const kv::Transaction& transaction, int& answers) {
-    world.coordinator.router.transact({}, transaction,
+    world.coordinator.router.transact(world.coordinator.router.local_caller(), transaction,
                                       [this, transaction, &answers](const Answer& answer) {
                                         EXPECT_TRUE(answer.is_ok()) << answer.error().detail;
                                         ++answers;
@@ -135,21 +138,22 @@ class Bank : kv::ChangeFeed {
       transaction.then.push_back({Op::kPut, order.keys[i], order.after[i]});
       transaction.otherwise.push_back({Op::kGet, order.keys[i]});
     }
-    world.coordinator.router.transact({}, transaction, [this, order](const Answer& answer) {
-      if (!answer.is_ok()) {
-        const bool is_certain = answer.error().code != StatusCode::kUnknownOutcome;
-        if (is_certain && order.token.empty()) expected_writes_.emplace_back(order.number, 0);
-        return;
-      }
-      const kv::Outcome& outcome = answer.value().outcome;
-      ASSERT_EQ(outcome.results.size(), 2U);
-      expected_writes_.emplace_back(order.number, outcome.succeeded ? 2 : 0);
-      transfers += outcome.succeeded ? 1 : 0;
-      for (size_t i = 0; i < 2; ++i) {
-        known_[order.keys[i]] =
-            outcome.succeeded ? order.after[i] : outcome.results[i].value.view();
-      }
-    });
+    world.coordinator.router.transact(
+        world.coordinator.router.local_caller(), transaction, [this, order](const Answer& answer) {
+          if (!answer.is_ok()) {
+            const bool is_certain = answer.error().code != StatusCode::kUnknownOutcome;
+            if (is_certain && order.token.empty()) expected_writes_.emplace_back(order.number, 0);
+            return;
+          }
+          const kv::Outcome& outcome = answer.value().outcome;
+          ASSERT_EQ(outcome.results.size(), 2U);
+          expected_writes_.emplace_back(order.number, outcome.succeeded ? 2 : 0);
+          transfers += outcome.succeeded ? 1 : 0;
+          for (size_t i = 0; i < 2; ++i) {
+            known_[order.keys[i]] =
+                outcome.succeeded ? order.after[i] : outcome.results[i].value.view();
+          }
+        });
   }
 
   int sum_of(const std::string& start, const std::string& end) {
@@ -233,10 +237,11 @@ TEST(TransactionModel, CommitThatIsForgottenBeforeItsAnswer_StaysUnknown) {
   bank.world.suspects_coordinator = true;
   StatusCode code = StatusCode::kOk;
   bank.run(3 * env::kSecond, [&] {
-    bank.world.coordinator.router.transact(
-        {}, {{}, {{Op::kPut, "v", "1"}, {Op::kPut, "z", "1"}}, {}}, [&](const Answer& answer) {
-          if (!answer.is_ok()) code = answer.error().code;
-        });
+    bank.world.coordinator.router.transact(bank.world.coordinator.router.local_caller(),
+                                           {{}, {{Op::kPut, "v", "1"}, {Op::kPut, "z", "1"}}, {}},
+                                           [&](const Answer& answer) {
+                                             if (!answer.is_ok()) code = answer.error().code;
+                                           });
   });
   EXPECT_EQ(code, StatusCode::kUnknownOutcome);
   EXPECT_TRUE(bank.world.ranges["z"].get("z")->has_value());
@@ -264,13 +269,44 @@ TEST(TransactionModel, DeadCoordinator_WithManyWaitingSteps_FreesTheKeyAtOneSwee
   bool is_written = false;
   bank.run(env::kSecond, [&] {
     for (int i = 0; i < 8; ++i) {
-      bank.world.coordinator.router.transact(
-          {}, {{}, {{Op::kPut, "v", "1"}, {Op::kPut, "z", "1"}}, {}}, [](const Answer&) {});
+      bank.world.coordinator.router.transact(bank.world.coordinator.router.local_caller(),
+                                             {{}, {{Op::kPut, "v", "1"}, {Op::kPut, "z", "1"}}, {}},
+                                             [](const Answer&) {});
     }
-    bank.world.leader.router.write({}, "v", kv::encode_put("v", "2"),
+    bank.world.leader.router.write(bank.world.leader.router.local_caller(), "v",
+                                   kv::encode_put("v", "2"),
                                    [&](const Answer& answer) { is_written = answer.is_ok(); });
     bank.world.after(env::kSecond, [&] { EXPECT_TRUE(is_written); });
   });
+}
+
+TEST(TransactionModel, DeadTransaction_BehindManyThatAreRunning_IsSwept) {
+  Bank bank(EngineKind::kMemory, 1);
+  bank.world.ranges.split("w");
+  bank.world.delays_questions = true;
+  const auto begin = [&](const std::string& key, uint64_t attempt) {
+    bank.world.ranges.run(key, kv::encode_step({.kind = kv::Step::Kind::kBegin,
+                                                .id = {key, {}},
+                                                .coordinator = {NodeId(2), attempt},
+                                                .part = {{}, {{Op::kPut, key, "1"}}, {}}}));
+  };
+  const auto is_locked = [&](const std::string& key) {
+    return bank.world.ranges[key].reader()->transactions()->lock_of(key).has_value();
+  };
+  std::vector<Transactions::Attempt> running;
+  for (uint64_t attempt = 1; attempt <= 600; ++attempt) {
+    running.push_back(bank.world.coordinated.start(attempt));
+    begin("v" + std::to_string(attempt), attempt);
+  }
+  begin("z", 0);
+  bank.run(3 * env::kSecond, [&] {
+    bank.world.after(2 * env::kSecond, [&] {
+      EXPECT_FALSE(is_locked("z"));
+      EXPECT_TRUE(is_locked("v1"));
+      running.clear();
+    });
+  });
+  EXPECT_TRUE(running.empty());
 }
 
 TEST(TransactionModel, ClientsOnTheSameKeys_AllGetOn) {
@@ -302,14 +338,15 @@ TEST(TransactionModel, WaitingCommand_DoesNotStandInTheLinesOfHigherKeys) {
       "v", kv::encode_step({.kind = kv::Step::Kind::kBegin, .id = {"v", {}}, .part = low}));
   std::string order;
   const auto put = [&](std::vector<kv::Operation> operations, char name) {
-    bank.world.coordinator.router.transact({}, {{}, std::move(operations), {}},
+    bank.world.coordinator.router.transact(bank.world.coordinator.router.local_caller(),
+                                           {{}, std::move(operations), {}},
                                            [&order, name](const Answer&) { order += name; });
   };
   bank.run(env::kSecond, [&] {
     put({{Op::kPut, "v", "2"}, {Op::kPut, "z", "2"}}, 'a');
     put({{Op::kPut, "z", "3"}}, 'b');
     put({{Op::kPut, "v", "4"}}, 'c');
-    bank.world.coordinator.router.erase({}, "u", "w", "",
+    bank.world.coordinator.router.erase(bank.world.coordinator.router.local_caller(), "u", "w", "",
                                         [&](const Routed<EraseAnswer>&) { order += 'd'; });
     put({{Op::kPut, "u", "5"}}, 'e');
   });

@@ -24,18 +24,22 @@ void ask_question(RangeCaller& ranges, NodeId node, uint8_t question, uint64_t a
 }
 
 std::string encode_lock_report(const kv::TxnRows& rows, kv::WallTime now) {
-  std::vector<LockReport::Held> locks;
-  for (const auto& [key, lock] : rows.locks) {
-    const kv::Holder& holder = lock.holder;
-    locks.push_back({key, holder.id.home, holder.coordinator.node,
-                     std::max(now, holder.since).value - holder.since.value});
+  const auto age_ms = [now](const kv::Lock& lock) {
+    return std::max(now, lock.holder->since).value - lock.holder->since.value;
+  };
+  using Row = decltype(rows.locks)::value_type;
+  std::vector<const Row*> oldest;
+  for (const Row& row : rows.locks) {
+    const auto place = std::ranges::find_if(
+        oldest, [&](const Row* other) { return age_ms(other->second) < age_ms(row.second); });
+    oldest.insert(place, &row);
+    if (oldest.size() > LockReport::kListedMax) oldest.pop_back();
   }
-  std::stable_sort(locks.begin(), locks.end(),
-                   [](const auto& a, const auto& b) { return a.age_ms > b.age_ms; });
-  std::string bytes = encode_fields(uint64_t{locks.size()});
-  locks.resize(std::min(locks.size(), LockReport::kListedMax));
-  for (const LockReport::Held& held : locks) {
-    bytes += encode_fields(held.key, held.home, held.coordinator, held.age_ms);
+  std::string bytes = encode_fields(uint64_t{rows.locks.size()});
+  for (const Row* row : oldest) {
+    const kv::Holder& holder = *row->second.holder;
+    bytes +=
+        encode_fields(row->first, holder.id.home, holder.coordinator.node, age_ms(row->second));
   }
   return bytes;
 }
@@ -82,11 +86,12 @@ Result<SharedBytes> answer_question(Transactions& transactions, kv::WallTime now
   if (question == kIsRunningQuestion) {
     return SharedBytes::copy_of(encode_fields(transactions.is_running(about)));
   }
-  kv::TxnRows rows;
+  std::string report = encode_lock_report({}, now);
   for (const auto& table : transactions.tables().busy()) {
-    if (table->group().value == about) rows = table->rows();
+    if (table->group().value != about) continue;
+    table->inspect([&](const kv::TxnRows& rows) { report = encode_lock_report(rows, now); });
   }
-  return SharedBytes::copy_of(encode_lock_report(rows, now));
+  return SharedBytes::copy_of(report);
 }
 
 Result<LockReport> decode_lock_report(std::string_view bytes) {

@@ -1,5 +1,9 @@
 #include "keyspace/txn/sweeper.h"
 
+#include <absl/container/flat_hash_map.h>
+
+#include <algorithm>
+
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "keyspace/txn/ending.h"
@@ -25,31 +29,62 @@ void Sweeper::look() {
   // Followers track the age of locks too, so that a new leader can act without waiting again.
   for (auto& entry : seen_) entry.second.is_present = false;
   for (const auto& table : ranges_.options.transactions->tables().busy()) {
-    const kv::TxnRows rows = table->rows();
-    for (const auto& [id, holder] : rows.records) {
-      note(table->group(), id).coordinator = holder.coordinator;
-    }
-    for (const auto& [key, lock] : rows.locks) {
-      Seen& seen = note(table->group(), lock.holder.id);
-      seen.coordinator = lock.holder.coordinator;
-      if (seen.locks.empty()) seen.locks.push_back({key, {}});
-      seen.locks.front().end = kv::key_after(key);
-    }
-    for (const auto& [start, fence] : rows.fences) {
-      note(table->group(), {start, fence.revision}).is_fence = true;
-    }
+    table->inspect([&](const kv::TxnRows& rows) { note_rows(table->group(), rows); });
   }
   std::erase_if(seen_, [](const auto& entry) { return !entry.second.is_present; });
-  const env::MonotonicTime now = ranges_.clock.now();
-  for (const auto& [name, seen] : seen_) {
-    if (now - seen.since < (seen.is_fence ? kFenceNs : kSuspectNs)) continue;
-    if (under_way_.size() < kAtOnce && under_way_.insert(name).second) examine(name, seen);
+  left_to_pass_ = seen_.size();
+  examine_due();
+}
+
+void Sweeper::note_rows(GroupId range, const kv::TxnRows& rows) {
+  for (const auto& [id, holder] : rows.records) note(range, id).coordinator = holder.coordinator;
+  // Looking up a transaction copies its home key, so it is done once for each holder.
+  struct Held {
+    Seen* seen;
+    const std::string* last_key;
+  };
+  absl::flat_hash_map<const kv::Holder*, Held> holders;
+  for (const auto& [key, lock] : rows.locks) {
+    const auto [held, is_new] = holders.try_emplace(lock.holder.get());
+    held->second.last_key = &key;
+    if (!is_new) continue;
+    Seen& seen = note(range, lock.holder->id);
+    seen.coordinator = lock.holder->coordinator;
+    if (seen.locks.empty()) seen.locks.push_back({key, {}});
+    held->second.seen = &seen;
   }
+  for (const auto& [holder, held] : holders) {
+    std::string& end = held.seen->locks.front().end;
+    end = std::max(end, kv::key_after(*held.last_key));
+  }
+  for (const auto& [start, fence] : rows.fences)
+    note(range, {start, fence.revision}).is_fence = true;
+}
+
+void Sweeper::examine_due() {
+  // An examination may end during the call. The loop then continues, so the stack does not grow.
+  if (std::exchange(is_examining_, true)) return;
+  const env::MonotonicTime now = ranges_.clock.now();
+  for (; left_to_pass_ > 0 && under_way_.size() < kAtOnce; --left_to_pass_) {
+    auto next = cursor_ ? seen_.upper_bound(*cursor_) : seen_.begin();
+    if (next == seen_.end()) next = seen_.begin();
+    auto& [name, seen] = *next;
+    cursor_ = name;
+    const int64_t age_ns = now - seen.since;
+    if (age_ns < (seen.is_fence ? kFenceNs : kSuspectNs) || now < seen.next_examination) continue;
+    if (!under_way_.insert(name).second) continue;
+    seen.next_examination = now + std::min(age_ns / 8, kPauseMaxNs);
+    examine(name, seen);
+  }
+  is_examining_ = false;
 }
 
 void Sweeper::examine(const Name& name, const Seen& seen) {
   MR_ASSERT(under_way_.size() <= kAtOnce);
-  Task done = if_alive(lifetime_, [this, name] { under_way_.erase(name); });
+  Task done = if_alive(lifetime_, [this, name] {
+    under_way_.erase(name);
+    examine_due();
+  });
   auto act = [this, id = name.second, seen,
               done = std::move(done)](const service::Reply<service::GroupInfo>& group) mutable {
     // Leaving the work to the leader only avoids duplicates. It is safe for several nodes to sweep.

@@ -2,6 +2,7 @@
 // Ends the transactions whose coordinators are gone, and lifts the fences of backups that are gone.
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -24,6 +25,8 @@ class Sweeper {
   /// From this age on it does not ask.
   static constexpr int64_t kOverdueNs = 60 * env::kSecond;
   static constexpr int64_t kFenceNs = 2 * env::kSecond;
+  /// The longest pause between two examinations of a transaction. It grows with the age.
+  static constexpr int64_t kPauseMaxNs = env::kSecond;
   static constexpr size_t kAtOnce = 256;
 
   /// Begins to work at once. `on_look` runs every kLookNs.
@@ -35,6 +38,7 @@ class Sweeper {
   using Name = std::pair<GroupId, kv::TxnId>;
   struct Seen {
     env::MonotonicTime since;
+    env::MonotonicTime next_examination{};
     bool is_present = true;
     bool is_fence = false;
     kv::Coordinator coordinator{};
@@ -43,6 +47,8 @@ class Sweeper {
 
   void look();
   Seen& note(GroupId range, const kv::TxnId& id);
+  void note_rows(GroupId range, const kv::TxnRows& rows);
+  void examine_due();
   void examine(const Name& name, const Seen& seen);
   void sweep(const kv::TxnId& id, Seen seen, Task done);
 
@@ -50,6 +56,11 @@ class Sweeper {
   Task on_look_;
   std::map<Name, Seen> seen_;
   std::set<Name> under_way_;
+  /// The last one that examine_due() has passed. Continuing after it gives each transaction its
+  /// turn, however many others are waiting.
+  std::optional<Name> cursor_;
+  size_t left_to_pass_ = 0;  ///< Until the next look().
+  bool is_examining_ = false;
   Lifetime lifetime_;
 };
 

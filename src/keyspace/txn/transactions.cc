@@ -37,10 +37,11 @@ TransactionStats Transactions::stats(kv::WallTime now) {
   TransactionStats stats{completed, failed, unknown, repeated, swept};
   kv::WallTime oldest = now;
   for (const auto& table : tables_.busy()) {
-    const kv::TxnRows rows = table->rows();
-    stats.locks += rows.locks.size();
-    stats.records += rows.records.size();
-    for (const auto& entry : rows.locks) oldest = std::min(oldest, entry.second.holder.since);
+    table->inspect([&](const kv::TxnRows& rows) {
+      stats.locks += rows.locks.size();
+      stats.records += rows.records.size();
+      for (const auto& entry : rows.locks) oldest = std::min(oldest, entry.second.holder->since);
+    });
   }
   stats.oldest_lock_ms = now.value - oldest.value;
   return stats;

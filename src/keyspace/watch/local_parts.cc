@@ -16,7 +16,7 @@ constexpr size_t kChangeOverheadBytes = 32;
 
 void LocalParts::add(PartRequest part) {
   const PartId id = part.id;
-  auto charge = hub_.charge_part(part.start.size() + part.end.size());
+  auto charge = charge_part(caller_.account, part.start.size() + part.end.size());
   if (!charge || parts_.contains(id)) {
     verdicts_.push_back({id, PartUpdate::Kind::kRefused, {}, {}});
     return wake_();
@@ -110,7 +110,10 @@ bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes,
   part.handed_out = 0;
   out.through =
       std::max(done.through.value_or(kv::Revision()), done.reached.value_or(kv::Revision()));
-  if (!done.changes.empty()) out.through = std::max(out.through, done.changes.back().revision);
+  if (!done.changes.empty()) {
+    const uint64_t complete = done.changes.back().revision.value - (done.ends_within_entry ? 1 : 0);
+    out.through = std::max(out.through, kv::Revision(complete));
+  }
   if (part.state != service::Watch::State::kOpen) {
     out.kind = PartUpdate::Kind::kEnded;
     parts_.erase(id);
@@ -118,6 +121,10 @@ bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes,
   }
   if (done.reached) {
     out.kind = PartUpdate::Kind::kCaughtUp;
+  } else if (done.ends_within_entry) {
+    // No position can be reported until the entry is complete, so this part keeps its turn.
+    part.is_ready = true;
+    ready_.push_front(id);
   } else if (!done.changes.empty()) {
     make_ready(id, part);
   }

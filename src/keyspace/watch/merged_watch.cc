@@ -92,7 +92,7 @@ void MergedWatch::answer_if_open() {
 
 MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string end,
                                           std::optional<kv::Revision> position, bool was_open) {
-  auto charge = hub_->charge_part(start.size() + end.size());
+  auto charge = charge_part(caller_.account, start.size() + end.size());
   if (parts_.size() >= ranges_max_) {
     fail({StatusCode::kConflict, "the keys are in too many ranges", {}, kTooManyRanges});
   } else if (!charge) {

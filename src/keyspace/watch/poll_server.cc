@@ -26,7 +26,8 @@ class PollServer::Session {
         node_(node),
         charge_(std::move(charge)),
         expire_(std::move(expire)),
-        parts_(hub, Caller{.forwarded = true}, [this] { look_soon(); }) {}
+        parts_(hub, Caller{.account = hub.accounts->for_peer(), .forwarded = true},
+               [this] { look_soon(); }) {}
   ~Session() {
     if (!hub_.is_stopped) hub_.executor.cancel(timer_);
   }
@@ -145,7 +146,7 @@ void PollServer::serve(NodeId from, const SharedBytes& request, Done done) {
   if (!poll) return done(Status(StatusCode::kInvalidArgument, "the poll of a watch is malformed"));
   const uint64_t id = poll->session;
   if (poll->sequence == 1 && !sessions_.contains(id) && !hub_.is_stopped) {
-    auto charge = hub_.charge_part(0);
+    auto charge = charge_part(hub_.accounts->for_peer(), 0);
     if (!charge) return done(Status(StatusCode::kOverloaded, "there is no memory for a watch"));
     sessions_[id] = std::make_unique<Session>(hub_, pacer_, from, std::move(charge), [this, id] {
       MR_COVERAGE("watch: session expires");

@@ -13,6 +13,13 @@ namespace multiraft::keyspace {
 
 class MergedWatch;
 
+/// Counts the bookkeeping for one part with borders of this size. Null: there is no memory. This is
+/// the only limit on the number of watched ranges.
+inline admission::Charge charge_part(const admission::Account& account, size_t border_bytes) {
+  constexpr size_t kPartBytes = 1'024;
+  return MemoryCharge::take(account.memory(), kPartBytes + 2 * border_bytes);
+}
+
 struct WatchHub : RouterContext, std::enable_shared_from_this<WatchHub> {
   WatchHub(const RouterContext& context, uint64_t random);
   ~WatchHub();
@@ -21,12 +28,6 @@ struct WatchHub : RouterContext, std::enable_shared_from_this<WatchHub> {
   std::unique_ptr<PartSource> connect(MergedWatch& watch, const service::MemberAddress& member);
   void release(const MergedWatch& watch, NodeId node);
   bool uses_node_connections() const { return peers.cluster_version() >= kKeysOnWireVersion; }
-  /// Counts the bookkeeping for one part with borders of this size. Null: there is no memory. This
-  /// is the only limit on the number of watched ranges.
-  std::shared_ptr<const MemoryCharge> charge_part(size_t border_bytes) const {
-    constexpr size_t kPartBytes = 1'024;
-    return MemoryCharge::take(budget, kPartBytes + 2 * border_bytes);
-  }
 
   bool is_stopped = false;  ///< Nothing is sent any more, and the references may soon dangle.
   /// For watches and sessions. It starts at random, so that those of other workers differ. Maps

@@ -67,11 +67,13 @@ class MemoryRows final : public RowStore {
          it.advance()) {
       keys.push_back(it->key);
     }
+    size_t key_bytes = 0;
     for (const SharedBytes& key : keys) {
+      key_bytes += key.size();
       rows_.drop_expiry(key.view());
       map.erase(key.view());
     }
-    if (keys.size() > kRangeChangesMax) {
+    if (keys.size() > kRangeChangesMax || key_bytes > kRangeChangeBytesMax) {
       forget_changes(at);
       return Status::ok();
     }

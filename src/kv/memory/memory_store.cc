@@ -1,11 +1,12 @@
 // The rows of a store in the memory engine.
 
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "kv/memory/memory_state.h"
+#include "kv/read_allowance.h"
 #include "kv/store.h"
-#include "kv/store/read_allowance.h"
 #include "kv/stored_value.h"
 
 namespace multiraft::kv {
@@ -15,9 +16,11 @@ namespace {
 class MapRows final : public StoreRows {
  public:
   explicit MapRows(const CowMap& map) : map_(map) {}
-  explicit MapRows(CowMap&& frozen) : frozen_(std::move(frozen)), map_(frozen_) {}
+  explicit MapRows(CowMap&& frozen)
+      : frozen_(std::move(frozen)), map_(frozen_), allowance_(ReadTier::kAny) {}
 
   Result<std::string_view> find(std::string_view key) override {
+    if (allowance_ && !allowance_->take(0)) return allowance_->status();
     const CowMap::Entry* entry = map_.find(key);
     if (entry == nullptr) return std::string_view();
     found_ = entry->value;
@@ -25,6 +28,7 @@ class MapRows final : public StoreRows {
   }
   Status scan(std::string_view start, std::string_view end, Visit visit) override {
     for (auto at = map_.lower_bound(start); !at.at_end() && at->key.view() < end; at.advance()) {
+      if (allowance_ && !allowance_->take(0)) return allowance_->status();
       if (!visit(at->key.view(), decode_stored(at->value.view())->value)) break;
     }
     return Status::ok();
@@ -33,6 +37,7 @@ class MapRows final : public StoreRows {
  private:
   const CowMap frozen_{};
   const CowMap& map_;
+  std::optional<ReadAllowance> allowance_;  ///< Only for reads on the pool.
   SharedBytes found_;
 };
 

@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -73,9 +74,12 @@ class StepCount {
   /// True if they are worth a call of GarbageCollector::stepped_over().
   bool is_high(uint64_t rows_found) const;
   uint64_t rows() const;
+  /// The rows since the last call.
+  uint64_t take_new_rows() { return rows() - std::exchange(taken_, rows()); }
 
  private:
   const uint64_t before_;
+  uint64_t taken_ = 0;
 };
 
 }  // namespace multiraft::kv

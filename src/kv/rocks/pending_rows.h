@@ -39,6 +39,7 @@ class PendingRows {
   std::optional<std::string_view> find(std::string_view prefix, std::string_view key);
 
   size_t size() const { return rows_.size(); }
+  size_t bytes() const { return batch_.GetDataSize() + listed_.size(); }
   Row row(size_t at) const;
   rocksdb::WriteBatch& batch() { return batch_; }
   bool empty() const { return rows_.empty() && ranges_.empty(); }

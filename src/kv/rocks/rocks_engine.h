@@ -115,6 +115,8 @@ class RocksState final : public KvReader {
   /// Odd while an installation moves the rows to another tablet, or a commit changes the owned
   /// keys. Then only the database itself knows where the state is (RocksView).
   std::atomic<uint64_t> moves = 0;
+  /// So many of the next scans are refused with ReadTier::kCached, because an earlier one was slow.
+  mutable std::atomic<int> scans_for_the_pool = 0;
   std::atomic<TabletId> tablet;  ///< Of the first extent.
   std::atomic<size_t> extent_count = 1;
   /// The group is a range or a store, so it does not own all keys.

@@ -2,6 +2,7 @@
 // from a consistent view of the database.
 
 #include <rocksdb/iterator.h>
+#include <rocksdb/perf_context.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +12,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/command.h"
+#include "kv/read_allowance.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_rows.h"
@@ -25,6 +27,14 @@ namespace {
 constexpr uint64_t kDeletedKeysAtOnce = 1'000;
 /// How many keys a worker counts at a time.
 constexpr uint64_t kKeysCountedAtOnce = 10'000;
+/// A scan that has stepped over more hidden rows than this sends the next scans to the pool.
+constexpr uint64_t kHiddenRowsMax = 10'000;
+constexpr int kScansKeptOffTheWorker = 16;
+
+uint64_t memtable_steps() {
+  const rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
+  return counts.next_on_memtable_count + counts.prev_on_memtable_count;
+}
 
 }  // namespace
 
@@ -148,7 +158,11 @@ Result<std::optional<KvValue>> read_value(const RocksState& state, TabletId tabl
 class SpanScanner {
  public:
   SpanScanner(const RocksState& state, const RocksView& view, const ScanRequest& request)
-      : state_(state), view_(view), request_(request), page_(request) {}
+      : state_(state),
+        view_(view),
+        request_(request),
+        page_(request),
+        allowance_(request.tier, kKeysCountedAtOnce) {}
 
   bool full() const { return full_; }
   Status add(const KeySpan& span) {
@@ -161,14 +175,16 @@ class SpanScanner {
     options.iterate_lower_bound = &lower_bound;
     options.iterate_upper_bound = &upper_bound;
     SparingIterator it(state_.engine.db(), options);
-    const StepCount steps;
+    StepCount steps;
+    const uint64_t memtable_steps_before = memtable_steps();
     uint64_t found = 0;
     request_.reverse ? it->SeekToLast() : it->Seek(lower_bound);
     for (; it->Valid(); it.step(request_.reverse)) {
       ++found;
+      if (!allowance_.take(0, steps.take_new_rows())) return allowance_.status();
       if (request_.count_only) {
-        if (++counted_ <= kKeysCountedAtOnce || !cached) continue;
-        return {StatusCode::kUnavailable, "too many keys to count at once"};
+        ++counted_;
+        continue;
       }
       const std::string_view key = to_view(it->key()).substr(kTabletPrefixBytes);
       full_ = !page_.has_room_for(key);
@@ -178,6 +194,7 @@ class SpanScanner {
       page_.add(key, request_.keys_only ? SharedBytes() : SharedBytes::copy_of(value->value),
                 *value);
     }
+    note_hidden_rows(memtable_steps() - memtable_steps_before, found + steps.rows());
     if (it->status().ok() && steps.is_high(found)) {
       KeySpan walked = span;
       if (it->Valid()) (request_.reverse ? walked.begin : walked.end) = it->key().ToString();
@@ -192,10 +209,19 @@ class SpanScanner {
   }
 
  private:
+  /// RocksDB steps over the rows under a range tombstone of the same memtable without a limit, and
+  /// without returning in between. Such a scan cannot be stopped, so it is charged afterwards.
+  void note_hidden_rows(uint64_t steps, uint64_t rows_seen) const {
+    if (steps <= rows_seen + kHiddenRowsMax) return;
+    admission::Meter::count((steps - rows_seen) * admission::kRowCost);
+    state_.scans_for_the_pool = kScansKeptOffTheWorker;
+  }
+
   const RocksState& state_;
   const RocksView& view_;
   const ScanRequest& request_;
   PageBuilder page_;
+  ReadAllowance allowance_;
   uint64_t counted_ = 0;
   bool full_ = false;
 };
@@ -218,6 +244,10 @@ Result<std::optional<KvValue>> RocksState::get(std::string_view key, ReadTier ti
 }
 
 Result<ScanPage> RocksState::scan(const ScanRequest& whole) const {
+  if (whole.tier == ReadTier::kCached && scans_for_the_pool > 0) {
+    --scans_for_the_pool;
+    return Status(StatusCode::kUnavailable, "scans have to skip too many deleted keys");
+  }
   std::optional<RocksView> taken;
   const PageBeforeLock part(whole, locks->first_change(whole.start, whole.end, whole.reverse,
                                                        [&] { taken.emplace(*this); }));

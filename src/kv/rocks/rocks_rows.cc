@@ -24,6 +24,13 @@ constexpr size_t kListedBytesMax = 4 * limits::kMiB;
 constexpr size_t kNeighboursMin = 64;
 constexpr int kMissesMax = 4;
 
+/// Without the prefix of their tablet.
+size_t bytes_of_keys(const std::vector<std::string>& keys) {
+  size_t bytes = 0;
+  for (const std::string& key : keys) bytes += key.size() - kTabletPrefixBytes;
+  return bytes;
+}
+
 /// Passes the keys of the span from `from` on to `take`, until that returns false.
 rocksdb::Status list_more(RocksEngine& engine, rocksdb::ReadOptions options, uint64_t fill_bytes,
                           const std::string& from, ListedSpan& listed,
@@ -95,7 +102,7 @@ void RocksRows::erase(Space space, std::string_view key, Revision at) {
   if (space == Space::kData && !prefetched_.empty()) prefetched_.erase(key);
 }
 
-Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max) {
+Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max, size_t key_bytes_max) {
   const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
   ListedSpan listed{span};
   const auto known = std::ranges::find_if(listed_, [&](const ListedSpan& other) {
@@ -113,12 +120,15 @@ Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max) {
   std::vector<std::string>& keys = listed.keys;
   const std::string rest = keys.empty() ? span.begin : keys.back() + '\0';
   std::erase_if(keys, is_pending);
-  if (!listed.complete && keys.size() <= keys_max) {
+  size_t key_bytes = bytes_of_keys(keys);
+  const auto has_room = [&] { return keys.size() <= keys_max && key_bytes <= key_bytes_max; };
+  if (!listed.complete && has_room()) {
     const rocksdb::Status read =
         list_more(state_.engine, rocksdb::ReadOptions(), SparingIterator::kFillBytes, rest, listed,
                   [&](std::string_view key) {
-                    if (!is_pending(key)) keys.emplace_back(key);
-                    return keys.size() <= keys_max;
+                    if (is_pending(key)) return true;
+                    key_bytes += keys.emplace_back(key).size() - kTabletPrefixBytes;
+                    return has_room();
                   });
     MR_RETURN_IF_ERROR(read_status(read, state_.group));
   }
@@ -138,24 +148,29 @@ Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max) {
 }
 
 Status RocksRows::erase_range(std::string_view start, std::string_view end, Revision at) {
+  size_t key_bytes_left = kRangeChangeBytesMax;
   for (const StatePosition& extent : extents_of(layout_)) {
     const KeySpan span = data_span(extent, start, end);
-    if (span.begin < span.end) MR_RETURN_IF_ERROR(erase_span(span, at));
+    if (span.begin < span.end) MR_RETURN_IF_ERROR(erase_span(span, at, key_bytes_left));
   }
   return Status::ok();
 }
 
-Status RocksRows::erase_span(const KeySpan& span, Revision at) {
+Status RocksRows::erase_span(const KeySpan& span, Revision at, size_t& key_bytes_left) {
   const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
   const size_t keys_max = state_.watched ? kRangeChangesMax : kKeysRemovedSingly;
-  Result<ListedSpan> listed = keys_in(span, keys_max);
+  Result<ListedSpan> listed = keys_in(span, keys_max, key_bytes_left);
   if (!listed) return listed.status();
   prefetched_.clear();
   std::vector<std::string>& keys = listed->keys;
   if (keys.empty()) return Status::ok();
   state_.expiry_doubts = kExpiryDoubtsMax;
   batch_.deleted_bytes += listed->bytes + keys.size() * kTombstoneBytes;
-  if (keys.size() <= kKeysRemovedSingly) {
+  // The list is complete only if it is within both limits.
+  const size_t key_bytes = bytes_of_keys(keys);
+  const bool is_complete = keys.size() <= keys_max && key_bytes <= key_bytes_left;
+  key_bytes_left -= std::min(key_bytes, key_bytes_left);
+  if (is_complete && keys.size() <= kKeysRemovedSingly) {
     for (const std::string& key : keys) {
       batch_.rows.erase(prefix.view(), std::string_view(key).substr(kTabletPrefixBytes), at);
     }
@@ -163,7 +178,7 @@ Status RocksRows::erase_span(const KeySpan& span, Revision at) {
   }
   MR_COVERAGE("kv: a range deleted as a whole");
   if (!listed->complete) batch_.deleted_bytes += GarbageCollector::kFlushBytesMax;
-  if (keys.size() > keys_max) {
+  if (!is_complete) {
     keys.clear();
     forget_changes(at);
   }

@@ -44,9 +44,10 @@ class RocksRows final : public RowStore {
   TabletPrefix prefix_of(Space space, std::string_view key) const {
     return {layout_.further.empty() ? layout_.tablet : tablet_of_row(layout_, space, key), space};
   }
-  /// Keys that exist in the span, with pending effects. Stops when it has more than `keys_max`.
-  Result<ListedSpan> keys_in(const KeySpan& span, size_t keys_max);
-  Status erase_span(const KeySpan& span, Revision at);
+  /// Keys that exist in the span, with pending effects. Stops when it exceeds one of the limits.
+  Result<ListedSpan> keys_in(const KeySpan& span, size_t keys_max, size_t key_bytes_max);
+  /// Subtracts the size of the keys that it reports to watchers from `key_bytes_left`.
+  Status erase_span(const KeySpan& span, Revision at, size_t& key_bytes_left);
 
   RocksState& state_;
   RocksBatch& batch_;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "admission/apply_cost.h"
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/task.h"
@@ -15,6 +16,7 @@
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_rows.h"
 #include "kv/snapshot_stream.h"
+#include "kv/txn/step_runner.h"
 
 namespace multiraft::kv {
 namespace {
@@ -214,6 +216,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   if (!pending) begin_pending(batch);
 
   const size_t first_row = batch.rows.size();
+  const size_t bytes_before = batch.rows.bytes();
   const Revision after = descriptor_.revision_at(before);
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
@@ -225,6 +228,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     batch.failure = Status(StatusCode::kIoError, batch.failure.message());
   }
   MR_RETURN_IF_ERROR(batch.failure);
+  admission::ApplyCost::count_buffered(batch.rows.bytes() - bytes_before);
   if (auto executed = applier_.lend_executed()) state_->executed = std::move(executed);
   if (rows.expires_first() &&
       (!state_->expires_first || rows.expires_first() < state_->expires_first)) {
@@ -378,6 +382,9 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     const bool has_token = !view.options.token.empty();
     const IdempotencyTable* executed = has_token ? applier_.executed() : nullptr;
     wanted.answers.add(view, executed, [&](std::string_view key) { return sizes[key]; });
+    if (view.kind == CommandKind::kStep) {
+      wanted.answers.add_effects(effect_bytes(*state_->locks, commands[covered - 1].data));
+    }
     if (has_token && executed == nullptr) wanted.executed = true;
     if (view.kind == CommandKind::kDeleteRange) wanted.range.emplace(view.key, view.end);
     // The state is read at this command, so nothing may be applied together with it.

@@ -4,11 +4,10 @@
 
 #include <utility>
 
-#include "base/progress.h"
+#include "kv/read_allowance.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_rows.h"
 #include "kv/store.h"
-#include "kv/store/read_allowance.h"
 
 namespace multiraft::kv {
 namespace {
@@ -39,7 +38,6 @@ class CommittedStoreRows final : public StoreRows {
     if (!prefix_ || !valid_key(key)) return std::string_view();
     const rocksdb::Status read = get_row(state_.engine.db(), view_.options(tier_),
                                          DataKey(prefix_->view(), key).slice(), found_);
-    Progress::note();
     if (!allowance_.take(found_.size())) return allowance_.status();
     if (read.IsNotFound()) return std::string_view();
     MR_RETURN_IF_ERROR(read_status(read, state_.group));
@@ -52,14 +50,14 @@ class CommittedStoreRows final : public StoreRows {
     const rocksdb::Slice upper_bound = to_slice(span.end);
     rocksdb::ReadOptions options = view_.options(tier_);
     options.iterate_upper_bound = &upper_bound;
-    if (tier_ == ReadTier::kCached) options.max_skippable_internal_keys = ReadAllowance::kRowsMax;
+    if (tier_ == ReadTier::kCached)
+      options.max_skippable_internal_keys = ReadAllowance::kSkippedRowsMax;
     const std::unique_ptr<rocksdb::Iterator> it(state_.engine.db().NewIterator(options));
-    const StepCount steps;
+    StepCount steps;
     uint64_t found = 0;
     for (it->Seek(to_slice(span.begin)); it->Valid(); it->Next()) {
       ++found;
-      Progress::note();
-      if (!allowance_.take(it->value().size())) return allowance_.status();
+      if (!allowance_.take(it->value().size(), steps.take_new_rows())) return allowance_.status();
       const std::optional<StoredValue> stored = decode_stored(to_view(it->value()));
       if (!stored) return damaged_value(state_.group);
       if (!visit(to_view(it->key()).substr(kTabletPrefixBytes), stored->value)) break;

@@ -31,6 +31,7 @@ struct TxnId {
 struct Coordinator {
   NodeId node;
   uint64_t attempt = 0;  ///< Random, so that a restarted node does not know it.
+  friend bool operator==(const Coordinator&, const Coordinator&) = default;
 };
 
 /// The locks that one entry has made: they lie in [start, end).

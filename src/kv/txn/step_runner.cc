@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <utility>
 
 #include "base/assert.h"
@@ -103,6 +104,19 @@ bool meets_lock(const TxnTable& table, CommandView& command) {
   return command.kind == CommandKind::kLoad && has_locked(command.load.rows);
 }
 
+size_t effect_bytes(const TxnTable& table, std::string_view command) {
+  const std::optional<Step> step = decode_step(command);
+  if (!step) return 0;
+  const Transaction& part = step->part;
+  // The row of each lock repeats the home key.
+  size_t bytes =
+      (part.compares.size() + part.then.size() + part.otherwise.size()) * step->id.home.size();
+  for (const TxnPart& finished : step->decision.parts) {
+    bytes += table.stored_bytes(step->id, finished.start, finished.end);
+  }
+  return bytes;
+}
+
 Result<Outcome> StepRunner::run() {
   MR_ASSERT(descriptor_.kind == RangeDescriptor::Kind::kRange);
   switch (step_.kind) {
@@ -143,7 +157,7 @@ Result<Outcome> StepRunner::lock() {
   for (const std::string_view key : keys) {
     const std::optional<Lock> held = table_.lock_of(key);
     const bool is_own =
-        held && first && held->holder.id == holder.id && held->revision == first->revision;
+        held && first && held->holder->id == holder.id && held->revision == first->revision;
     if ((held || first) && !is_own) return answer(ResultCode::kLocked);
   }
   // A retry that no fence has stopped gets the same response as the original, including its
@@ -152,13 +166,14 @@ Result<Outcome> StepRunner::lock() {
   Result<Outcome> outcome = dry_run.run();
   if (!outcome || outcome->code != ResultCode::kApplied || first) return outcome;
   TxnRows added;
+  const auto shared_holder = std::make_shared<const Holder>(holder);
   for (const std::string_view key : keys) {
     // The lock stores the effects of both branches, so any node can finish the transaction without
     // its coordinator. Keys that are only read are locked too, which keeps the comparisons and the
     // results true until the commit.
     const LockRow row{holder, dry_run.effects_on(key)};
     rows_.put(Space::kTransactions, lock_row_key(key), ValueHead(revision_), encode_lock_row(row));
-    added.locks.emplace(key, Lock{holder, revision_, row.changes()});
+    added.locks.emplace(key, Lock{shared_holder, revision_, row.value_bytes(), row.changes()});
   }
   if (begins) {
     rows_.put(Space::kTransactions, record_row_key(holder.id), ValueHead(revision_),

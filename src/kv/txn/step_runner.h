@@ -14,6 +14,8 @@ bool owns_step(const RangeDescriptor& descriptor, const Step& step);
 /// True if a command that is no step must be refused, because it names a locked key. A kExpire is
 /// never refused: its locked keys are taken out, and are found again later.
 bool meets_lock(const TxnTable& table, CommandView& command);
+/// An upper limit for what the step writes beyond the size of its command, given these locks.
+size_t effect_bytes(const TxnTable& table, std::string_view step);
 
 /// Executes one step that the range owns, as the entry of this revision. The Applier handles the
 /// idempotency key.

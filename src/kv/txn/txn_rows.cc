@@ -75,6 +75,15 @@ std::optional<RecordRow> decode_record_row(std::string_view value) {
 
 std::string encode_fence_row(uint64_t version) { return encode_fields(version); }
 
+// The locks of one entry have one holder. After a merge, entries of both ranges may have the same
+// revision, so the holders are compared too.
+std::shared_ptr<const Holder> TxnRows::share(const Holder& holder, Revision revision) {
+  for (auto [known, end] = loaded_holders.equal_range(revision); known != end; ++known) {
+    if (*known->second == holder) return known->second;
+  }
+  return loaded_holders.emplace(revision, std::make_shared<const Holder>(holder))->second;
+}
+
 Status TxnRows::add(const Record& row) {
   const std::optional<StoredValue> stored = decode_stored(row.stored);
   std::string key = user_key_of(row.key);
@@ -87,7 +96,8 @@ Status TxnRows::add(const Record& row) {
   if (row.key == lock_row_key(key)) {
     const std::optional<LockRow> lock = decode_lock_row(stored->value);
     if (!lock || key.empty()) return damaged_txn_row();
-    locks[std::move(key)] = {lock->holder, stored->revision, lock->changes()};
+    locks[std::move(key)] = {share(lock->holder, stored->revision), stored->revision,
+                             lock->value_bytes(), lock->changes()};
     return Status::ok();
   }
   const std::optional<RecordRow> record = decode_record_row(stored->value);

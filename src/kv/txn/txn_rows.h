@@ -2,6 +2,7 @@
 // The rows of Space::kTransactions (docs/formats/kv.md). Like those of Space::kIdempotency they are
 // sorted by a user's key, so they go wherever that key goes.
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <string>
@@ -24,6 +25,9 @@ struct LockRow {
   Holder holder;
   std::array<Effect, 2> effects{};  ///< Of `then` and of `otherwise`.
 
+  uint32_t value_bytes() const {
+    return static_cast<uint32_t>(std::max(effects[0].value.size(), effects[1].value.size()));
+  }
   bool changes() const {
     return effects[0].kind != Effect::Kind::kNone || effects[1].kind != Effect::Kind::kNone;
   }

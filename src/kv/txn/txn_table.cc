@@ -14,7 +14,27 @@ auto entries_between(Map& map, std::string_view start, std::string_view end) {
   return std::pair(first, end.empty() ? map.end() : map.lower_bound(std::max(start, end)));
 }
 
+size_t memory_of(const TxnRows& rows) {
+  size_t bytes = 0;
+  for (const auto& record : rows.records) bytes += record_memory(record.first);
+  for (const auto& lock : rows.locks) bytes += lock_memory(lock.first);
+  return bytes;
+}
+
 }  // namespace
+
+TxnTable::TxnTable(GroupId group, TxnTables* all)
+    : group_(group),
+      all_(all),
+      memory_of_all_(all != nullptr ? all->memory_bytes_
+                                    : std::make_shared<std::atomic<size_t>>(0)) {}
+
+TxnTable::~TxnTable() { *memory_of_all_ -= memory_bytes_; }
+
+void TxnTable::set_memory(size_t bytes) {
+  // The difference may wrap around, which subtracts it.
+  *memory_of_all_ += bytes - std::exchange(memory_bytes_, bytes);
+}
 
 std::optional<Lock> TxnTable::lock_of(std::string_view key) const {
   const MutexLock lock(mutex_);
@@ -35,9 +55,18 @@ std::vector<std::pair<std::string, Revision>> TxnTable::locks_of(const TxnId& id
   const MutexLock lock(mutex_);
   std::vector<std::pair<std::string, Revision>> held;
   for (auto [at, last] = entries_between(rows_.locks, start, end); at != last; ++at) {
-    if (at->second.holder.id == id) held.emplace_back(at->first, at->second.revision);
+    if (at->second.holder->id == id) held.emplace_back(at->first, at->second.revision);
   }
   return held;
+}
+
+size_t TxnTable::stored_bytes(const TxnId& id, std::string_view start, std::string_view end) const {
+  const MutexLock lock(mutex_);
+  size_t bytes = 0;
+  for (auto [at, last] = entries_between(rows_.locks, start, end); at != last; ++at) {
+    if (at->second.holder->id == id) bytes += 2 * at->first.size() + at->second.value_bytes;
+  }
+  return bytes;
 }
 
 bool TxnTable::has_record(const TxnId& id) const {
@@ -51,9 +80,9 @@ std::optional<Fence> TxnTable::fence_at(std::string_view start) const {
   return found == rows_.fences.end() ? std::nullopt : std::optional(found->second);
 }
 
-TxnRows TxnTable::rows() const {
+void TxnTable::inspect(absl::FunctionRef<void(const TxnRows&)> visit) const {
   const MutexLock lock(mutex_);
-  return rows_;
+  visit(rows_);
 }
 
 // -- For readers.
@@ -127,9 +156,11 @@ void TxnTable::add(TxnRows rows) {
   if (rows.empty()) return;
   {
     const MutexLock lock(mutex_);
+    const size_t offered_bytes = memory_of(rows);
     rows_.locks.merge(rows.locks);
     rows_.records.merge(rows.records);
     rows_.fences.merge(rows.fences);
+    set_memory(memory_bytes_ + offered_bytes - memory_of(rows));
     // merge() leaves behind the entries whose keys exist already. There are none: a step checks the
     // table before it adds to it, and the ranges of a merge have no key in common.
     MR_ASSERT_MSG(rows.locks.empty(), "a key is locked twice");
@@ -147,6 +178,7 @@ void TxnTable::remove_lock(std::string_view key) {
   // Readers see the old value until the engine has committed this entry. They must keep waiting for
   // the lock until then, so it stays in `visible_` until settle().
   if (found->second.changes) visible_.emplace(key, found->second.revision);
+  set_memory(memory_bytes_ - lock_memory(key));
   rows_.locks.erase(found);
   has_released_ = true;
 }
@@ -155,6 +187,7 @@ void TxnTable::remove_record(const TxnId& id) {
   const MutexLock lock(mutex_);
   const size_t removed = rows_.records.erase(id);
   MR_ASSERT(removed == 1);
+  set_memory(memory_bytes_ - record_memory(id));
 }
 
 void TxnTable::remove_fence(std::string_view start) {
@@ -169,6 +202,7 @@ void TxnTable::drop_from(std::string_view key) {
   const MutexLock lock(mutex_);
   rows_.records.erase(rows_.records.lower_bound({std::string(key), {}}), rows_.records.end());
   rows_.fences.erase(rows_.fences.lower_bound(key), rows_.fences.end());
+  set_memory(memory_of(rows_));
 }
 
 void TxnTable::expect(const TxnRows& rows) {
@@ -184,6 +218,8 @@ void TxnTable::replace(TxnRows rows) {
   {
     const MutexLock lock(mutex_);
     rows_ = std::move(rows);
+    rows_.loaded_holders.clear();
+    set_memory(memory_of(rows_));
     has_released_ = true;
     empty_ = false;  // Until settle().
   }

@@ -25,13 +25,20 @@ struct Holder {
   TxnId id;
   Coordinator coordinator;
   WallTime since;
+  friend bool operator==(const Holder&, const Holder&) = default;
 };
 
 struct Lock {
-  Holder holder;
+  /// Shared by the locks of one entry, because it contains the home key, which may be long.
+  std::shared_ptr<const Holder> holder;
   Revision revision;
-  bool changes = false;  ///< One of the branches changes the key.
+  uint32_t value_bytes = 0;  ///< The most that one of the branches writes.
+  bool changes = false;      ///< One of the branches changes the key.
 };
+
+/// Estimates of the memory that a table needs. A record also stands for the holders of the locks.
+inline size_t lock_memory(std::string_view key) { return 128 + key.size(); }
+inline size_t record_memory(const TxnId& id) { return 256 + 3 * id.home.size(); }
 
 struct Fence {
   Revision revision;
@@ -43,9 +50,14 @@ struct TxnRows {
   std::map<TxnId, Holder> records;
   std::map<std::string, Fence, std::less<>> fences;  ///< By the first key that the range had.
 
+  std::multimap<Revision, std::shared_ptr<const Holder>> loaded_holders;  ///< Only for add().
+
   /// kCorruption if the row is malformed.
   Status add(const Record& row);
   bool empty() const { return locks.empty() && records.empty() && fences.empty(); }
+
+ private:
+  std::shared_ptr<const Holder> share(const Holder& holder, Revision revision);
 };
 
 class TxnTables;
@@ -58,7 +70,8 @@ class TxnTables;
 class TxnTable : public std::enable_shared_from_this<TxnTable> {
  public:
   /// `all` may be null; otherwise it must outlive every change.
-  TxnTable(GroupId group, TxnTables* all) : group_(group), all_(all) {}
+  TxnTable(GroupId group, TxnTables* all);
+  ~TxnTable();
 
   GroupId group() const { return group_; }
   /// True if there is no row, applied or visible. Needs no lock.
@@ -70,9 +83,12 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   /// The keys that the transaction has locked, with the revisions of their locks.
   std::vector<std::pair<std::string, Revision>> locks_of(const TxnId& id, std::string_view start,
                                                          std::string_view end) const;
+  /// The size of the keys and values that finishing those locks may write.
+  size_t stored_bytes(const TxnId& id, std::string_view start, std::string_view end) const;
   bool has_record(const TxnId& id) const;
   std::optional<Fence> fence_at(std::string_view start) const;
-  TxnRows rows() const;
+  /// `visit` must not call the table. Nothing can be applied to the group while it runs.
+  void inspect(absl::FunctionRef<void(const TxnRows&)> visit) const;
 
   // -- For readers. Only locks that may change their keys count.
   /// True if such a lock in the span has a revision up to `through`.
@@ -110,12 +126,15 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   void for_each_change(std::string_view start, std::string_view end,
                        absl::FunctionRef<bool(const std::string&, Revision)> take) const
       MR_REQUIRES(mutex_);
+  void set_memory(size_t bytes) MR_REQUIRES(mutex_);
 
   const GroupId group_;
   TxnTables* const all_;
+  const std::shared_ptr<std::atomic<size_t>> memory_of_all_;
   std::atomic<bool> empty_ = true;
   mutable Mutex mutex_;
   TxnRows rows_ MR_GUARDED_BY(mutex_);
+  size_t memory_bytes_ MR_GUARDED_BY(mutex_) = 0;
   /// Locks that readers may see, although they are not in `rows_`.
   std::multimap<std::string, Revision, std::less<>> visible_ MR_GUARDED_BY(mutex_);
   bool has_released_ MR_GUARDED_BY(mutex_) = false;
@@ -127,9 +146,13 @@ class TxnTables {
  public:
   /// Sorted by group.
   std::vector<std::shared_ptr<const TxnTable>> busy();
+  /// The memory of all locks and records.
+  size_t memory_bytes() const { return *memory_bytes_; }
 
  private:
   friend class TxnTable;
+  const std::shared_ptr<std::atomic<size_t>> memory_bytes_ =
+      std::make_shared<std::atomic<size_t>>(0);
   Mutex mutex_;
   std::map<GroupId, std::weak_ptr<const TxnTable>> tables_ MR_GUARDED_BY(mutex_);
 };

@@ -33,7 +33,7 @@ std::vector<env::EventField> audit_fields(http::Exchange& exchange, std::string_
   const bool is_node = exchange.peer().is_node && state.forwarded_for.empty();
   const char* const nobody = is_node ? "(node)" : "(anonymous)";
   std::vector<env::EventField> fields = {
-      {"user", state.caller.user ? state.caller.user->name : nobody},
+      {"user", state.user ? state.user->name : nobody},
       {"address", exchange.remote_address()},
       {"request", std::string(http::method_name(exchange.method)) + " " + for_audit(path)},
       {"request_id", for_audit(exchange.request_id)}};

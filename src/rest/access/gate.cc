@@ -69,7 +69,7 @@ Identity Gate::judge(const RouteMatch& path, const http::RequestHead& head,
   const std::optional<auth::Role> role = role_for(access);
   if (identity.problem || !role) return identity;
   const auth::Demand demand{*role, path.has_group ? path.group : kFirstRangeGroup};
-  if (service::Refusal refusal = service::authorize(Caller{.user = identity.user}, demand)) {
+  if (service::Refusal refusal = service::authorize_user(identity.user.get(), demand)) {
     identity.problem = api::forbidden(std::move(refusal->detail));
   }
   return identity;
@@ -80,11 +80,11 @@ std::optional<api::Problem> Gate::admit(http::Exchange& exchange, const RouteMat
   const env::Peer& peer = exchange.peer();
   Identity identity = judge(path, head, peer);
   RequestState& state = state_of(exchange);
-  state.caller.user = std::move(identity.user);
+  state.user = std::move(identity.user);
   state.audit = &audit_;
   if (peer.is_node) state.forwarded_for = head.forwarded_for;
   if (!identity.problem) {
-    const bool is_secure = peer.is_node || (peer.is_tls && state.caller.user);
+    const bool is_secure = peer.is_node || (peer.is_tls && state.user);
     if (!is_secure && access_of(path) != Access::kAnyone) insecure_.add();
   } else if (identity.problem->status == 401) {
     exchange.response.add_header("WWW-Authenticate", "Bearer realm=\"multiraft\"");
@@ -100,10 +100,10 @@ void Gate::pass(http::Exchange& exchange, const http::RequestHead& head, std::st
   RequestState& state = state_of(exchange);
   state.is_admitted = true;
   audit_.begin(exchange, body);
-  if (!state.caller.user || !may_be_stream(state.route->returns)) return;
+  if (!state.user || !may_be_stream(state.route->returns)) return;
   auto stream =
       std::make_shared<Stream>(Stream{exchange, exchange.peer(), std::string(head.authorization),
-                                      std::string(head.on_behalf_of), state.caller.user});
+                                      std::string(head.on_behalf_of), state.user});
   if (streams_.empty()) timer_.after(kStreamCheckNs, [this] { check_streams(); });
   streams_.push_back(stream);
   state.stream_check = std::move(stream);
@@ -137,7 +137,7 @@ bool Gate::end_if_revoked(Stream& stream) const {
 
 void name_sender(http::Exchange& exchange, client::Request& forwarded) {
   forwarded.fields.push_back({"Multiraft-Forwarded-For", exchange.remote_address()});
-  if (const auto& user = state_of(exchange).caller.user) {
+  if (const auto& user = state_of(exchange).user) {
     forwarded.fields.push_back({"Multiraft-User", user->name});
   }
 }

@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "admission/caller.h"
 #include "api/query.h"
-#include "base/caller.h"
 #include "http/exchange.h"
 #include "http/message.h"
 #include "multiraft/types.h"

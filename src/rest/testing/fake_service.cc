@@ -605,7 +605,6 @@ TestServer::TestServer(RestOptions options, size_t workers, bool asynchronous,
     executors_.push_back(env_->start_executor("worker"));
     services_.push_back(
         std::make_unique<FakeService>(cluster, *env_, *executors_.back(), asynchronous));
-    services_.back()->set_budget(budgets[i]);
     routers_.push_back(std::make_unique<keyspace::Router>(
         *services_.back(), peers_, *executors_.back(), env_->clock(), budgets[i],
         keyspace::RouterOptions{.patience_ns = env::kSecond / 2}));

@@ -147,7 +147,6 @@ class FakeService final : public service::Service, service::RangeDirectory {
   const service::RangeDirectory& ranges() const override { return *this; }
   service::Administration& administration() override { return administration_; }
   std::vector<service::MemberAddress> members_of(GroupId group) const override;
-  void set_budget(std::shared_ptr<MemoryBudget> budget) override { budget_ = std::move(budget); }
   void write(const Caller& caller, GroupId group, SharedBytes command,
              Callback<void(service::Reply<service::WriteAnswer>)> done) override;
   void read(const Caller& caller, GroupId group, std::string key,
@@ -196,7 +195,6 @@ class FakeService final : public service::Service, service::RangeDirectory {
   env::Executor* const executor_;
   env::Executor& worker_;
   FakeAdministration administration_;
-  std::shared_ptr<MemoryBudget> budget_;
 };
 
 /// The nodes of a cluster that is too old for requests on the wire, so that they go over HTTP.

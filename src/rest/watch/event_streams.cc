@@ -97,7 +97,7 @@ http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
     }
   }
   std::optional<http::BodyPiece> events = make_charged_text(budget_, [&](TextWriter& out) {
-    append_numbered_events(out, batch.changes);
+    append_numbered_events(out, batch.changes, !batch.ends_within_entry);
     if (!batch.progress) return;
     // Without an id the client keeps its old position.
     if (batch.through) append_id(out.text(), to_string(*batch.through));

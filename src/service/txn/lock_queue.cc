@@ -11,6 +11,10 @@ namespace {
 
 /// Releases wake the queue at once. The tick is for deadlines, and for ranges that freeze.
 constexpr int64_t kLockTickNs = 50 * env::kMillisecond;
+constexpr size_t kFewWaiting = 64;
+/// A request with its callbacks, and each of its keys with its line.
+constexpr size_t kRequestBytes = 1'024;
+constexpr size_t kKeyBytes = 160;
 
 Status still_locked(GroupId group) {
   return {StatusCode::kUnavailable,
@@ -28,6 +32,12 @@ Status coordinator_failed() {
           "the node that coordinates the transaction has not responded: try again"};
 }
 
+Status too_many_locks() {
+  return {StatusCode::kOverloaded,
+          "the transactions in progress hold as many locks as this node has memory for: try again "
+          "in a moment"};
+}
+
 host::WriteResult not_proposed(Status why) {
   host::WriteResult result;
   result.status = std::move(why);
@@ -36,33 +46,68 @@ host::WriteResult not_proposed(Status why) {
 
 }  // namespace
 
-Status LockQueue::admit() const {
-  if (is_stopped_) return queue_stopped();
-  if (waiting_ < kWaitingMax) return Status::ok();
+Status LockQueue::admit_waiting(const admission::Account& account, size_t in_range,
+                                size_t on_key) const {
+  if (on_key < kWaitingPerKeyMax && in_range < kWaitingPerRangeMax &&
+      (waiting_ < kWaitingMax || in_range < kFewWaiting)) {
+    return Status::ok();
+  }
+  account.tenant().count_denial(admission::Resource::kLockWaits);
   return {StatusCode::kOverloaded,
           "too many requests are waiting for locked keys: try again after a moment"};
 }
 
-void LockQueue::write(GroupId group, Reader reader, SharedBytes command, Written done) {
-  if (Status admitted = admit(); !admitted) return done(not_proposed(std::move(admitted)));
-  Range& range = ranges_[group];
-  range.read_with(std::move(reader));
-  range.writers.push_back(
-      {std::move(command), std::move(done), clock_.now() + kWaitNs, clock_.now()});
-  name_keys(range.writers.back());
-  range.spans += range.writers.back().span ? 1 : 0;
-  ++waiting_;
-  look(group, false);
+size_t LockQueue::memory_of(const Writer& writer) {
+  size_t bytes = kRequestBytes + writer.entry.size();
+  for (const std::string_view key : writer.keys) bytes += kKeyBytes + key.size();
+  return bytes;
 }
 
-void LockQueue::read(GroupId group, Reader reader, std::string start, std::string end,
-                     kv::Revision through, Callback<void(Status)> done) {
-  if (Status admitted = admit(); !admitted) return done(std::move(admitted));
-  MR_COVERAGE("service: read waits for a lock");
+void LockQueue::write(admission::Account account, GroupId group, Reader reader, SharedBytes command,
+                      Written done) {
+  if (is_stopped_) return done(not_proposed(queue_stopped()));
+  const env::MonotonicTime now = clock_.now();
+  Writer writer{std::move(account), std::move(command), std::move(done), now, now};
+  name_keys(writer);
+  Result<admission::Charge> memory = writer.account.charge(memory_of(writer));
+  if (!memory) return writer.done(not_proposed(memory.status()));
+  writer.memory = std::move(*memory);
   Range& range = ranges_[group];
+  range.read_with(std::move(reader));
+  range.spans += writer.span ? 1 : 0;
+  const size_t in_range = range.writers.size() + range.reads.size();
+  const auto place = range.writers.insert(range.writers.end(), std::move(writer));
+  ++waiting_;
+  // A new writer cannot let any other one advance, so only it needs a look.
+  if (look_at(group, range, place, /*is_frozen=*/false)) {
+    const size_t on_key = place->joined.back()->second.size() - 1;
+    Status admitted = admit_waiting(place->account, in_range, on_key);
+    if (admitted) return expect_news(group, range);
+    answer(range, place, not_proposed(std::move(admitted)));
+  }
+  forget_if_idle(group);
+}
+
+void LockQueue::read(admission::Account account, GroupId group, Reader reader, std::string start,
+                     std::string end, kv::Revision through, Callback<void(Status)> done) {
+  if (is_stopped_) return done(queue_stopped());
+  Result<admission::Charge> memory =
+      account.charge(kRequestBytes + 3 * start.size() + 2 * end.size());
+  if (!memory) return done(memory.status());
+  Range& range = ranges_[group];
+  const auto others = range.reads_by_start.find(start);
+  Status admitted = admit_waiting(account, range.writers.size() + range.reads.size(),
+                                  others == range.reads_by_start.end() ? 0 : others->second);
+  if (!admitted) {
+    forget_if_idle(group);
+    return done(std::move(admitted));
+  }
+  MR_COVERAGE("service: read waits for a lock");
   range.read_with(reader);
-  range.reads.push_back({std::move(reader), std::move(start), std::move(end), through,
-                         clock_.now() + kWaitNs, std::move(done)});
+  ++range.reads_by_start[start];
+  const env::MonotonicTime deadline = account.wait_until(clock_.now());
+  range.reads.push_back({std::move(account), std::move(*memory), std::move(reader),
+                         std::move(start), std::move(end), through, deadline, std::move(done)});
   ++waiting_;
   expect_news(group, range);
 }
@@ -77,19 +122,18 @@ void LockQueue::stop() {
 // -- Lines.
 
 void LockQueue::name_keys(Writer& writer) {
-  const auto take = [&](const kv::Transaction& transaction) {
-    for (const std::string_view key : kv::keys_of(transaction)) writer.keys.emplace_back(key);
-  };
   if (const std::optional<kv::Step> step = kv::decode_step(writer.command)) {
     writer.may_wait = step->waits;
     writer.coordinator = step->coordinator.node;
     writer.asked = writer.asked + -(int64_t{step->age_ms} * env::kMillisecond);
     if (step->kind == kv::Step::Kind::kLock) writer.id = step->id;
-    return take(step->part);
+    writer.keys = kv::keys_of(step->part);
+    writer.lock_bytes = kv::record_memory(step->id);
+    for (const std::string_view key : writer.keys) writer.lock_bytes += kv::lock_memory(key);
+    return;
   }
-  const SharedBytes entry = kv::takes_time(writer.command)
-                                ? kv::with_time(writer.command, kv::WallTime(1))
-                                : writer.command;
+  if (kv::takes_time(writer.command)) writer.entry = kv::with_time(writer.command, kv::WallTime(1));
+  const SharedBytes& entry = writer.entry.empty() ? writer.command : writer.entry;
   kv::CommandView view;
   if (kv::decode_command(entry, view) != kv::ResultCode::kApplied) return;
   if (view.kind == kv::CommandKind::kDeleteRange) {
@@ -99,14 +143,17 @@ void LockQueue::name_keys(Writer& writer) {
   // The keys of other kinds join those of the transaction, which is empty for them.
   if (!view.key.empty()) view.transaction.then.push_back({.key = view.key});
   for (const kv::LoadedRow& row : view.load.rows) view.transaction.then.push_back({.key = row.key});
-  take(view.transaction);
+  for (const kv::ExpiringKey& expiring : view.expiring) {
+    view.transaction.then.push_back({.key = expiring.key});
+  }
+  writer.keys = kv::keys_of(view.transaction);
 }
 
 bool LockQueue::advance(Range& range, Writer& writer) {
   if (writer.id) {
     // A repetition must not stand behind those who wait for its own locks.
     const std::optional<kv::Lock> held = range.reader->transactions()->lock_of(writer.keys.front());
-    if (held && held->holder.id == *writer.id) return true;
+    if (held && held->holder->id == *writer.id) return true;
   }
   for (;;) {
     writer.holds_joined = writer.holds_joined || is_turn(range, writer, writer.joined.back());
@@ -118,13 +165,14 @@ bool LockQueue::advance(Range& range, Writer& writer) {
 }
 
 void LockQueue::join_line(Range& range, Writer& writer, std::string key) {
-  std::deque<const Writer*>& line = range.lines[key];
+  const Lines::iterator joined = range.lines.try_emplace(std::move(key)).first;
+  auto& line = joined->second;
   // Nobody passes the one that holds the key.
   const auto stays_ahead = [&](const Writer* other) {
-    return other->asked <= writer.asked || other->holds_joined || other->joined.back() != key;
+    return other->asked <= writer.asked || other->holds_joined || other->joined.back() != joined;
   };
   line.insert(std::find_if(line.rbegin(), line.rend(), stays_ahead).base(), &writer);
-  writer.joined.push_back(std::move(key));
+  writer.joined.push_back(joined);
   writer.holds_joined = false;
 }
 
@@ -133,10 +181,10 @@ void LockQueue::join_line(Range& range, Writer& writer, std::string key) {
 std::optional<std::string> LockQueue::next_key(const Range& range, const Writer& writer) {
   if (!writer.span) {
     if (writer.joined.size() == writer.keys.size()) return std::nullopt;
-    return writer.keys[writer.joined.size()];
+    return std::string(writer.keys[writer.joined.size()]);
   }
   const std::string from =
-      writer.joined.empty() ? writer.span->first : kv::key_after(writer.joined.back());
+      writer.joined.empty() ? writer.span->first : kv::key_after(writer.joined.back()->first);
   const std::string& end = writer.span->second;
   std::optional<std::string> next = range.reader->transactions()->first_lock(from, end);
   const auto line = range.lines.lower_bound(from);
@@ -144,21 +192,21 @@ std::optional<std::string> LockQueue::next_key(const Range& range, const Writer&
   return next && *next < line->first ? *next : line->first;
 }
 
-bool LockQueue::is_turn(const Range& range, const Writer& writer, const std::string& key) {
-  if (range.lines.find(key)->second.front() != &writer) return false;
+bool LockQueue::is_turn(const Range& range, const Writer& writer, Lines::const_iterator line) {
+  const std::string& key = line->first;
+  if (line->second.front() != &writer) return false;
   if (range.reader->transactions()->lock_of(key)) return false;
   if (range.spans == 0 || writer.span) return true;
   return std::none_of(range.writers.begin(), range.writers.end(), [&](const Writer& other) {
     if (!other.span || key < other.span->first) return false;
-    if (!other.holds_joined) return key < other.joined.back();
+    if (!other.holds_joined) return key < other.joined.back()->first;
     return other.is_proposed && (other.span->second.empty() || key < other.span->second);
   });
 }
 
 void LockQueue::leave_lines(Range& range, Writer& writer) {
-  for (const std::string& key : writer.joined) {
-    const auto line = range.lines.find(key);
-    std::erase(line->second, &writer);
+  for (const Lines::iterator line : writer.joined) {
+    line->second.erase(std::ranges::find(line->second, &writer));
     if (line->second.empty()) range.lines.erase(line);
   }
   writer.joined.clear();
@@ -168,8 +216,7 @@ void LockQueue::leave_lines(Range& range, Writer& writer) {
 // -- Moving on.
 
 bool LockQueue::is_orphan(const Writer& writer) const {
-  return writer.has_waited && writer.coordinator &&
-         has_failed_(writer.coordinator, writer.deadline + -kWaitNs);
+  return writer.has_waited && writer.coordinator && has_failed_(writer.coordinator, writer.arrival);
 }
 
 void LockQueue::look(GroupId group, bool is_news) {
@@ -179,30 +226,40 @@ void LockQueue::look(GroupId group, bool is_news) {
   // A frozen range releases nothing. It refuses, and so sends the request to its heir.
   const bool is_frozen = is_news && range.reader->descriptor().frozen;
   if (is_news) look_at_reads(range, is_frozen);
-  const env::MonotonicTime now = clock_.now();
   bool has_waiters = !range.reads.empty();
   for (Place next = range.writers.begin(); next != range.writers.end();) {
     const Place place = next++;
     if (place->is_proposed) continue;
     place->rests = place->rests && !is_news;
-    if (is_stopped_ || now >= place->deadline) {
-      answer(range, place, not_proposed(is_stopped_ ? queue_stopped() : still_locked(group)));
-    } else if (is_orphan(*place)) {
-      MR_COVERAGE("service: step of a failed coordinator leaves the queue");
-      answer(range, place, not_proposed(coordinator_failed()));
-    } else if (is_frozen || (!place->rests && advance(range, *place))) {
-      propose(group, place);
-    } else if (!place->may_wait) {
-      host::WriteResult refusal;
-      refusal.result.code = static_cast<uint64_t>(kv::ResultCode::kLocked);
-      answer(range, place, std::move(refusal));
-    } else {
-      place->has_waited = true;
-      has_waiters = true;
-    }
+    has_waiters |= look_at(group, range, place, is_frozen);
   }
-  if (has_waiters) return expect_news(group, range);
-  if (range.writers.empty()) ranges_.erase(found);
+  has_waiters ? expect_news(group, range) : forget_if_idle(group);
+}
+
+bool LockQueue::look_at(GroupId group, Range& range, Place place, bool is_frozen) {
+  if (is_stopped_ || clock_.now() >= place->account.wait_until(place->arrival)) {
+    answer(range, place, not_proposed(is_stopped_ ? queue_stopped() : still_locked(group)));
+  } else if (place->account.has_ended()) {
+    answer(range, place, not_proposed(admission::nobody_waits()));
+  } else if (is_orphan(*place)) {
+    MR_COVERAGE("service: step of a failed coordinator leaves the queue");
+    answer(range, place, not_proposed(coordinator_failed()));
+  } else if (is_frozen || (!place->rests && advance(range, *place))) {
+    propose(group, range, place);
+  } else if (!place->may_wait) {
+    host::WriteResult refusal;
+    refusal.result.code = static_cast<uint64_t>(kv::ResultCode::kLocked);
+    answer(range, place, std::move(refusal));
+  } else {
+    place->has_waited = true;
+    return true;
+  }
+  return false;
+}
+
+void LockQueue::forget_if_idle(GroupId group) {
+  const auto found = ranges_.find(group);
+  if (found->second.writers.empty() && found->second.reads.empty()) ranges_.erase(found);
 }
 
 void LockQueue::look_at_reads(Range& range, bool is_frozen) {
@@ -211,16 +268,26 @@ void LockQueue::look_at_reads(Range& range, bool is_frozen) {
     const kv::TxnTable& locks = *read.reader->transactions();
     Status status;
     if (!is_frozen && locks.changes_through(read.start, read.end, read.through)) {
-      if (!is_stopped_ && now < read.deadline) return false;
+      if (!is_stopped_ && now < read.deadline && !read.account.has_ended()) return false;
       status = is_stopped_ ? queue_stopped() : still_locked(locks.group());
     }
     --waiting_;
+    const auto counted = range.reads_by_start.find(read.start);
+    if (--counted->second == 0) range.reads_by_start.erase(counted);
     executor_.defer([done = std::move(read.done), status]() mutable { done(status); });
     return true;
   });
 }
 
-void LockQueue::propose(GroupId group, Place place) {
+void LockQueue::propose(GroupId group, Range& its_range, Place place) {
+  if (place->lock_bytes > 0) {
+    place->locks = locks_->reserve(place->lock_bytes, /*begins=*/!place->id);
+    if (place->locks == nullptr) {
+      MR_COVERAGE("service: no memory for more locks");
+      place->account.tenant().count_denial(admission::Resource::kLocks);
+      return answer(its_range, place, not_proposed(too_many_locks()));
+    }
+  }
   place->is_proposed = true;
   propose_(
       group, place->command, if_alive(lifetime_, [this, group, place](host::WriteResult result) {
@@ -230,6 +297,7 @@ void LockQueue::propose(GroupId group, Place place) {
         if (is_locked && place->may_wait) {
           // The key was locked under another leader. Keeping higher keys could cause a deadlock.
           leave_lines(range, *place);
+          place->locks.reset();
           place->is_proposed = false;
           place->rests = true;
         } else {

@@ -14,6 +14,7 @@ namespace {
 
 struct AwaitedLocks {
   const NodeServiceContext& context;
+  admission::Account account;
   GroupId range;
   std::string start;
   std::string end;
@@ -37,8 +38,8 @@ void check_locks(AwaitedLocks wait, host::ReadPermit permit) {
   const auto shared = std::make_shared<AwaitedLocks>(std::move(wait));
   host::NodeHost& host = *shared->context.host;
   shared->context.lock_queues[host.worker_of(shared->range)]->read(
-      shared->range, std::move(reader), shared->start, shared->end, *shared->through,
-      [shared](Status status) {
+      shared->account, shared->range, std::move(reader), shared->start, shared->end,
+      *shared->through, [shared](Status status) {
         if (!status) {
           host::ReadPermit refusal;
           refusal.status = std::move(status);
@@ -75,9 +76,12 @@ bool is_free(const host::ReadPermit& permit, std::string_view key) {
          reader->descriptor().owns(key);
 }
 
-void await_locks(const NodeServiceContext& context, GroupId range, const host::ReadPermit& permit,
-                 std::string start, std::string end, Callback<void(host::ReadPermit)> done) {
-  check_locks({context, range, std::move(start), std::move(end), std::move(done)}, permit);
+void await_locks(const NodeServiceContext& context, admission::Account account, GroupId range,
+                 const host::ReadPermit& permit, std::string start, std::string end,
+                 Callback<void(host::ReadPermit)> done) {
+  check_locks(
+      {context, std::move(account), range, std::move(start), std::move(end), std::move(done)},
+      permit);
 }
 
 }  // namespace multiraft::service

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "admission/account.h"
 #include "base/task.h"
 #include "host/results.h"
 #include "multiraft/types.h"
@@ -31,7 +32,8 @@ bool is_free(const host::ReadPermit& permit, std::string_view key);
 /// Calls `done` on this thread with a permit for a state in which the present locks of [start, end)
 /// are gone; at once if there are none. Its status is kConflict if the range does not own the span,
 /// whose locks are then elsewhere.
-void await_locks(const NodeServiceContext& context, GroupId range, const host::ReadPermit& permit,
-                 std::string start, std::string end, Callback<void(host::ReadPermit)> done);
+void await_locks(const NodeServiceContext& context, admission::Account account, GroupId range,
+                 const host::ReadPermit& permit, std::string start, std::string end,
+                 Callback<void(host::ReadPermit)> done);
 
 }  // namespace multiraft::service

@@ -11,8 +11,9 @@
 
 namespace multiraft::service {
 
-void NodeService::write_in_turn(GroupId range, SharedBytes command, WriteDone done) {
-  auto enqueue = [this, range, command = std::move(command),
+void NodeService::write_in_turn(Account account, GroupId range, SharedBytes command,
+                                WriteDone done) {
+  auto enqueue = [this, account = std::move(account), range, command = std::move(command),
                   done = std::move(done)](const host::ReadPermit& permit) mutable {
     // Without a leader the queue here will do: the host waits for one.
     const NodeId leader = permit.leader.node();
@@ -28,21 +29,23 @@ void NodeService::write_in_turn(GroupId range, SharedBytes command, WriteDone do
     };
     if (!permit.status) return written({permit.status, {}, {}, {}, {}});
     context_.lock_queues[context_.host->worker_of(range)]->write(
-        range, kv::reader_of(*permit.state_machine), std::move(command), std::move(written));
+        std::move(account), range, kv::reader_of(*permit.state_machine), std::move(command),
+        std::move(written));
   };
   context_.host->read(range, host::ReadMode::kLocal, std::move(enqueue));
 }
 
 /// Only the log gives it one moment at which none of its keys is locked.
-NodeService::WriteDone NodeService::or_through_log(GroupId range, SharedBytes command,
-                                                   WriteDone done) {
-  return [this, range, command = std::move(command),
+NodeService::WriteDone NodeService::or_through_log(Account account, GroupId range,
+                                                   SharedBytes command, WriteDone done) {
+  return [this, account = std::move(account), range, command = std::move(command),
           done = std::move(done)](Reply<WriteAnswer> reply) mutable {
     if (!reply.is_ok() || reply.value().outcome.code != kv::ResultCode::kLocked) {
       return done(std::move(reply));
     }
     write_in_turn(
-        range, std::move(command), [done = std::move(done)](Reply<WriteAnswer> logged) mutable {
+        std::move(account), range, std::move(command),
+        [done = std::move(done)](Reply<WriteAnswer> logged) mutable {
           Error* const error = std::get_if<Error>(&logged.result);
           if (error != nullptr && error->code == StatusCode::kUnknownOutcome) {
             *error = {StatusCode::kUnavailable, "the range has not answered in time: try again"};

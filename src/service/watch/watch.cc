@@ -111,9 +111,14 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
       const size_t left = rest.size();
       ChangeHistory::next(rest, change);
       full = bytes >= bytes_max && change.revision != after_;
+      const bool is_wanted = !full && change.revision > from_ && matches(change.key);
+      if (is_wanted && batch.changes.size() >= kBatchChangesMax) {
+        full = true;
+        batch.ends_within_entry = change.revision == after_;
+      }
       if (full) break;
       at_ += left - rest.size();
-      if (change.revision <= from_ || !matches(change.key)) continue;
+      if (!is_wanted) continue;
       after_ = change.revision;
       bytes += change.key.size() + change.value.size();
       batch.changes.push_back(change);
@@ -123,7 +128,7 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
   busy_ = !batch.changes.empty();
   if (request_.confirm && busy_) {
     batch.progress = true;
-    batch.through = after_;
+    batch.through = kv::Revision(after_.value - (batch.ends_within_entry ? 1 : 0));
   }
   if (full) return State::kOpen;
   if (request_.split_at) {

@@ -44,6 +44,9 @@ class Watch final : ChangeListener {
   /// A client that reads more slowly than the group is written loses its watch when it is this far
   /// behind.
   static constexpr size_t kBehindBytesMax = limits::kMiB;
+  /// Only the deletion of a span has more changes in one entry. Each of its watchers would
+  /// otherwise hold a list of all of them.
+  static constexpr size_t kBatchChangesMax = 2 * limits::kTransactionItemsMax;
 
   /// Null if the history does not begin early enough. `wake` is called when next() has more, but
   /// never during a call.
@@ -60,7 +63,8 @@ class Watch final : ChangeListener {
   };
   struct Batch {
     std::vector<kv::Change> changes;
-    bool progress = false;  ///< A sign of life is due.
+    bool ends_within_entry = false;  ///< More changes with the last revision follow.
+    bool progress = false;           ///< A sign of life is due.
     /// For the sign of life: all changes up to here were delivered. nullopt: the state has not
     /// reached the index that the client asked for, and may never do so.
     std::optional<kv::Revision> through;
@@ -68,7 +72,8 @@ class Watch final : ChangeListener {
     std::optional<kv::Revision> reached;
     std::vector<std::shared_ptr<const void>> owners;  ///< Memory that `changes` points to.
   };
-  /// Returns the next changes in log order, up to the end of the index that reaches `bytes_max`.
+  /// Returns the next changes in log order, up to the end of the index that reaches `bytes_max`,
+  /// but at most kBatchChangesMax.
   /// Call it when the client has received the earlier ones.
   State next(size_t bytes_max, Batch& batch);
   /// The watch delivers the changes after this revision.

@@ -77,6 +77,20 @@ TEST_F(WatchTest, Changes_ComeInOrder_OfTheKeysAskedFor) {
   EXPECT_THAT(next(*some), IsEmpty());
 }
 
+TEST_F(WatchTest, LargeEntry_ComesInPieces_WithoutAPositionInsideIt) {
+  const auto all = watch({.key = "k", .prefix = true, .from = {}, .confirm = true});
+  std::vector<std::pair<std::string, std::string>> deleted(2 * Watch::kBatchChangesMax, {"k", ""});
+  deleted.emplace_back("other", "");
+  write(deleted);
+  for (const bool is_last : {false, true}) {
+    Watch::Batch batch;
+    ASSERT_EQ(all->next(SIZE_MAX, batch), Watch::State::kOpen);
+    EXPECT_EQ(batch.changes.size(), Watch::kBatchChangesMax);
+    EXPECT_EQ(batch.ends_within_entry, !is_last);
+    EXPECT_EQ(batch.through, kv::Revision(is_last ? 1 : 0));
+  }
+}
+
 TEST_F(WatchTest, FromAnIndexOfThePast_AllBehindItCome) {
   for (int i = 0; i < 5; ++i) write({{"k", std::to_string(i)}});
   EXPECT_THAT(next(*watch({"", true, kv::Revision(3)})),

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "admission/testing/callers.h"
 #include "base/coverage.h"
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
@@ -54,7 +55,7 @@ std::weak_ptr<Backups::Save> Backups::begin() {
     fetch_next(save);
   };
   asked.post([&asked, done = if_alive(lifetime_, std::move(was_cut))](service::Service&) mutable {
-    asked.router(0).cut({}, std::move(done));
+    asked.router(0).cut(asked.router(0).local_caller(), std::move(done));
   });
   return save;
 }
@@ -73,11 +74,11 @@ void Backups::fetch_next(const std::shared_ptr<Save>& save) {
     read(std::make_unique<Reading>(
         Reading{save, cut, std::get<service::BackupAnswer>(std::move(reply.result))}));
   };
-  keeper.post(
-      [cut, done = if_alive(lifetime_, std::move(opened))](service::Service& service) mutable {
-        service.administration().backup(
-            {}, cut.range, {cut.node, cut.view}, [] {}, std::move(done));
-      });
+  keeper.post([cut,
+               done = if_alive(lifetime_, std::move(opened))](service::Service& service) mutable {
+    service.administration().backup(
+        admission::testing::new_caller(), cut.range, {cut.node, cut.view}, [] {}, std::move(done));
+  });
 }
 
 void Backups::read(std::unique_ptr<Reading> reading) {

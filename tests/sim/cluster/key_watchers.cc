@@ -56,7 +56,7 @@ void KeyWatchers::connect(Client& client) {
     node.router(client.worker)
         .watches()
         .open(
-            {}, client.spec,
+            node.router(client.worker).local_caller(), client.spec,
             [this, &client, attempt] {
               if (attempt == client.attempt) read(client);
             },

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "admission/testing/callers.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "placement_rules.h"
@@ -98,7 +99,8 @@ bool Operators::found_cluster() {
         machines_.violate("REFUSED: group " + to_string(group) + ": " + status.to_string());
     };
     machines_.node(1).post([group, nodes = some_nodes(), answered](service::Service& service) {
-      service.create_group({}, group, nodes, as_status<service::Done>(answered));
+      service.create_group(admission::testing::new_caller(), group, nodes,
+                           as_status<service::Done>(answered));
     });
   }
   return machines_.wait([&] { return made == settings_.groups; }, limit_ns) &&
@@ -165,7 +167,8 @@ void Operators::ask_to_remove(GroupId group, uint64_t id) {
   has_shrunk_a_range_ |= is_range_group(group);
   ask("remove node " + std::to_string(id) + " from group " + to_string(group),
       [group, id](service::Service& service, Done done) {
-        service.remove_member({}, group, NodeId(id), as_status<service::Done>(std::move(done)));
+        service.remove_member(admission::testing::new_caller(), group, NodeId(id),
+                              as_status<service::Done>(std::move(done)));
       });
 }
 
@@ -178,7 +181,7 @@ void Operators::change(const std::string& what, service::Change change, bool for
   const service::ChangeOptions options{5 * settings_.election_ns(), force};
   ask(force ? what + " by force" : what,
       [change = std::move(change), options](service::Service& service, Done done) {
-        service.administration().change({}, change, options,
+        service.administration().change(admission::testing::new_caller(), change, options,
                                         as_status<service::ChangeAnswer>(std::move(done)));
       });
 }
@@ -280,8 +283,9 @@ void Operators::ask_for_probations() {
       }
     }
   };
-  machines_.node(leader).post(
-      [take](service::Service& service) { service.administration().explain_placement({}, take); });
+  machines_.node(leader).post([take](service::Service& service) {
+    service.administration().explain_placement(admission::testing::new_caller(), take);
+  });
 }
 
 void Operators::transfer(GroupId group, uint64_t to) {

@@ -153,13 +153,16 @@ void RangeClients::call(Walk& walk, keyspace::Router& router) {
   const Request& request = walk.request;
   switch (request.kind) {
     case Request::Kind::kRead:
-      return router.read({}, request.key, request.mode, then(walk, &RangeClients::was_read));
+      return router.read(router.local_caller(), request.key, request.mode,
+                         then(walk, &RangeClients::was_read));
     case Request::Kind::kScan:
-      return router.scan({}, request.span, request.mode, then(walk, &RangeClients::take_page));
+      return router.scan(router.local_caller(), request.span, request.mode,
+                         then(walk, &RangeClients::take_page));
     case Request::Kind::kCount:
-      return router.scan({}, request.span, request.mode, then(walk, &RangeClients::counted));
+      return router.scan(router.local_caller(), request.span, request.mode,
+                         then(walk, &RangeClients::counted));
     case Request::Kind::kDeleteRange:
-      return router.erase({}, request.span.start, request.span.end, "",
+      return router.erase(router.local_caller(), request.span.start, request.span.end, "",
                           then(walk, &RangeClients::erased));
     case Request::Kind::kBatch:
       return call_batch(walk, router);
@@ -167,10 +170,11 @@ void RangeClients::call(Walk& walk, keyspace::Router& router) {
     case Request::Kind::kTransaction: {
       // A copy, because the walk may end during the call.
       const keyspace::ClientCommand command(SharedBytes::copy_of(request.command));
-      return router.transact({}, command.view()->transaction, then(walk, &RangeClients::written));
+      return router.transact(router.local_caller(), command.view()->transaction,
+                             then(walk, &RangeClients::written));
     }
     default:
-      return router.write({}, request.key, SharedBytes::copy_of(request.command),
+      return router.write(router.local_caller(), request.key, SharedBytes::copy_of(request.command),
                           then(walk, &RangeClients::written));
   }
 }
@@ -189,7 +193,7 @@ void RangeClients::call_batch(Walk& walk, keyspace::Router& router) {
   }
   // Shows whether the operations on one key keep their order. It is in no history.
   operations.push_back({Kind::kGet, operations.front().key});
-  router.batch({}, std::move(operations),
+  router.batch(router.local_caller(), std::move(operations),
                [this, &walk](const keyspace::BatchAnswer& answer) { take_batch(walk, answer); });
 }
 

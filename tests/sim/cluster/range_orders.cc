@@ -33,8 +33,9 @@ void RangeOrders::split_anywhere() {
       machines_.violate("WRONG: a split is answered with a range that begins elsewhere");
     }
   };
-  node.host().executor(0).post(
-      [&node, key, answered] { node.router(0).split({}, {key}, /*sticky_seconds=*/0, answered); });
+  node.host().executor(0).post([&node, key, answered] {
+    node.router(0).split(node.router(0).local_caller(), {key}, /*sticky_seconds=*/0, answered);
+  });
 }
 
 bool RangeOrders::has_many_ranges() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iostream>
 
+#include "admission/testing/callers.h"
 #include "kv/command.h"
 #include "registry/machine.h"
 
@@ -316,9 +317,11 @@ bool SimCluster::create_group(uint64_t through, GroupId group, const std::vector
   const std::vector<NodeId> members(ids.begin(), ids.end());
   return ask(through, [&](SimNode& n, Callback<void(Status)> done) {
     n.post([group, members, done = std::move(done)](service::Service& service) mutable {
-      service.create_group({}, group, members, [done = std::move(done)](const auto& reply) mutable {
-        done(reply.is_ok() ? Status::ok() : Status(reply.error().code, reply.error().detail));
-      });
+      service.create_group(
+          admission::testing::new_caller(), group, members,
+          [done = std::move(done)](const auto& reply) mutable {
+            done(reply.is_ok() ? Status::ok() : Status(reply.error().code, reply.error().detail));
+          });
     });
   });
 }
@@ -326,7 +329,7 @@ bool SimCluster::create_group(uint64_t through, GroupId group, const std::vector
 bool SimCluster::remove_member(uint64_t through, GroupId group, uint64_t id) {
   return ask(through, [&](SimNode& n, Callback<void(Status)> done) {
     n.post([group, id, done = std::move(done)](service::Service& service) mutable {
-      service.remove_member({}, group, NodeId(id),
+      service.remove_member(admission::testing::new_caller(), group, NodeId(id),
                             [done = std::move(done)](const auto& reply) mutable {
                               // kNotFound: the request repeats one that has succeeded already.
                               if (reply.is_ok() || reply.error().code == StatusCode::kNotFound)

@@ -11,10 +11,10 @@
 #include <string>
 #include <utility>
 
+#include "admission/controller.h"
 #include "etcd/store/store.h"
 #include "host/testing/sim_hosts.h"
 #include "kv/reader_of.h"
-#include "service/cold_reads.h"
 
 namespace multiraft::etcd::testing {
 
@@ -87,8 +87,8 @@ class SimMember final : public mvcc::Machine, public host::testing::FailingListe
             const StoresOptions& options) {
     host::NodeHost& host = hosts.host(i);
     env::Environment& env = hosts.machine(i);
-    cold_reads_.emplace(host.pool(), env.clock(), host.executor(0), 5 * env::kSecond);
-    node_ = {NodeId(i + 1), &host, &*cold_reads_, {}, SimHosts::kElectionNs, 5 * env::kSecond};
+    admission_.emplace(host.pool(), env.clock(), std::vector{&host.executor(0)});
+    node_ = {NodeId(i + 1), &host, &*admission_, {}, SimHosts::kElectionNs, 5 * env::kSecond};
     context.reset(new Context{env, host.executor(0), host, node_, options,
                               std::make_shared<SharedStoreState>(options.bytes_max), i + 1});
     host.inspect(SimHosts::kGroup, [&](const host::ReadPermit& permit) {
@@ -125,7 +125,7 @@ class SimMember final : public mvcc::Machine, public host::testing::FailingListe
   int snapshots = 0;
 
  private:
-  std::optional<service::ColdReads> cold_reads_;
+  std::optional<admission::Controller> admission_;
   StoresNode node_;
 };
 

@@ -1,0 +1,115 @@
+#include "service/txn/lock_queue.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+
+#include "admission/testing/callers.h"
+#include "env/sim/sim_environment.h"
+#include "kv/testing/keyspace_ranges.h"
+
+namespace multiraft::service {
+namespace {
+
+/// One range, in which the key "stuck" is locked. Proposals are never answered.
+class LockQueueTest : public ::testing::Test {
+ protected:
+  static constexpr size_t kLockBytes = limits::kMiB;
+
+  LockQueueTest() { ranges_.run("stuck", step_for({"stuck"})); }
+
+  static SharedBytes step_for(const std::vector<std::string>& keys, bool begins = true) {
+    kv::Step step{.kind = begins ? kv::Step::Kind::kBegin : kv::Step::Kind::kLock,
+                  .id = {keys.front(), kv::Revision(begins ? 0 : 1)},
+                  .waits = true};
+    for (const std::string& key : keys) step.part.then.push_back({kv::Operation::Kind::kPut, key});
+    return kv::encode_step(step);
+  }
+  static std::vector<std::string> thousand_keys(int number) {
+    std::vector<std::string> keys(1'000, std::to_string(number) + "/");
+    for (size_t i = 0; i < keys.size(); ++i) keys[i] += std::to_string(i);
+    return keys;
+  }
+  void write(const admission::Account& account, SharedBytes command) {
+    executor_->run_and_wait([&] {
+      queue_.write(account, ranges_.id_of("a"), ranges_["a"].reader(), std::move(command),
+                   [this](const host::WriteResult& result) { ++ended_[result.status.code()]; });
+    });
+  }
+  void read_stuck(const admission::Account& account, size_t times) {
+    executor_->run_and_wait([&] {
+      for (size_t i = 0; i < times; ++i) {
+        queue_.read(account, ranges_.id_of("a"), ranges_["a"].reader(), "stuck",
+                    kv::key_after("stuck"), kv::Revision(UINT64_MAX),
+                    [this](const Status& status) { ++ended_[status.code()]; });
+      }
+    });
+  }
+
+  env::SimEnvironment env_;
+  std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
+  kv::TxnTables tables_;
+  kv::testing::KeyspaceRanges ranges_{kv::testing::EngineKind::kMemory,
+                                      {nullptr, nullptr, &tables_}};
+  size_t proposed_ = 0;
+  LockQueue queue_{*executor_, env_.clock(), std::make_shared<LockBudget>(tables_, kLockBytes),
+                   [this](GroupId, const SharedBytes&, const LockQueue::Written&) { ++proposed_; },
+                   [](NodeId, env::MonotonicTime) { return false; }};
+  const admission::Account account_ = admission::testing::new_account();
+  std::map<StatusCode, size_t> ended_;
+};
+
+TEST_F(LockQueueTest, StuckKeyWithAFullQueue_AffectsNoOtherKey) {
+  read_stuck(account_, 2 * LockQueue::kWaitingMax);
+  EXPECT_EQ(ended_[StatusCode::kOverloaded],
+            2 * LockQueue::kWaitingMax - LockQueue::kWaitingPerKeyMax);
+  write(account_, step_for({"free"}));
+  EXPECT_EQ(proposed_, 1U);
+}
+
+TEST_F(LockQueueTest, Waiters_AreChargedForTheirKeys_UntilTheirClientHasGone) {
+  const admission::Account account =
+      admission::testing::new_account(admission::Tenants().anonymous(), {}, limits::kMiB);
+  for (int i = 0; i < 20; ++i) {
+    std::vector<std::string> keys = thousand_keys(i);
+    keys.emplace_back("stuck");
+    write(account, step_for(keys));
+  }
+  read_stuck(account, 1);
+  EXPECT_EQ(ended_[StatusCode::kOverloaded], 14U);
+  account.end();
+  env_.advance(100 * env::kMillisecond);
+  EXPECT_EQ(ended_[StatusCode::kCancelled], 6U);
+  EXPECT_EQ(ended_[StatusCode::kUnavailable], 1U);
+  EXPECT_EQ(account.memory()->used(), 0U);
+  EXPECT_EQ(proposed_, 0U);
+}
+
+TEST_F(LockQueueTest, LargeTransactions_LeaveLocksToRunningAndToSmallOnes) {
+  for (int i = 0; i < 10; ++i) write(account_, step_for(thousand_keys(i)));
+  EXPECT_EQ(proposed_, 3U);
+  for (int i = 10; i < 20; ++i) write(account_, step_for(thousand_keys(i), /*begins=*/false));
+  EXPECT_EQ(proposed_, 6U);
+  write(account_, step_for({"small"}));
+  EXPECT_EQ(proposed_, 7U);
+  env_.run_until_idle();
+  EXPECT_EQ(ended_[StatusCode::kOverloaded], 14U);
+}
+
+TEST_F(LockQueueTest, LocksOfTheReplicas_CountAgainstTheBudget) {
+  for (int i = 0; i < 3; ++i) ranges_.run("a", step_for(thousand_keys(i)));
+  write(account_, step_for(thousand_keys(3)));
+  EXPECT_EQ(proposed_, 0U);
+}
+
+TEST_F(LockQueueTest, Expiry_WaitsForItsLockedKey) {
+  const std::vector<kv::ExpiringKey> expiring{{kv::WallTime(1), "stuck"}};
+  write(account_, kv::encode_expire(expiring));
+  env_.advance(env::kSecond);
+  EXPECT_EQ(proposed_, 0U);
+  EXPECT_TRUE(ended_.empty());
+}
+
+}  // namespace
+}  // namespace multiraft::service
