@@ -1,0 +1,125 @@
+"""Legal requests that are expensive: the node stays within its memory, and keeps its promises."""
+
+import collections
+import concurrent.futures
+import contextlib
+import socket
+import threading
+
+import pytest
+from clock import SANITIZED
+from harness import STEADY, eventually
+from test_budgets import MEMORY_MIB, peak_mib, request_bytes
+from test_router import split
+
+pytestmark = pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
+
+MIB = 1 << 20
+
+
+def put(key, **options):
+    return {"put": {"key": key, "value": "", **options}}
+
+
+def get(key):
+    return {"get": {"key": key}}
+
+
+@pytest.fixture
+def node(new_cluster):
+    flags = [*STEADY, f"-memory_mb={MEMORY_MIB}", "-placement=off", "-split_ops=0"]
+    made = new_cluster(flags=flags).start(1)[1]
+    split(made, "m")
+    yield made
+    assert peak_mib(made) < 1.25 * MEMORY_MIB
+
+
+def send(stack, node, data):
+    client = stack.enter_context(socket.create_connection((node.address, node.api_port), 60))
+    client.sendall(data)
+    return stack.enter_context(client.makefile("rb"))
+
+
+def statuses_of(node, transactions):
+    """Sends all transactions before it reads any response."""
+    requests = [request_bytes("POST", "/v1/txn", {"then": each}) for each in transactions]
+    with contextlib.ExitStack() as stack:
+        responses = [send(stack, node, data) for data in requests]
+        return collections.Counter(int(response.readline().split()[1]) for response in responses)
+
+
+def fill(node, keys):
+    for first in range(0, len(keys), 500):
+        body = {"then": [put(key) for key in keys[first : first + 500]]}
+        assert node.ask("POST", "/v1/txn", body, again=(429, 503, 504)).status == 200
+
+
+def expect_all_is_released(node):
+    eventually(lambda: node.metric("multiraft_transaction_lock_bytes") == 0, "no lock is left")
+    charged = 'multiraft_tenant_memory_bytes{tenant="anonymous"}'
+    eventually(lambda: node.metric(charged) == 0, "no memory is charged")
+
+
+def test_DeletionOfManyLongKeys_NeedsLittleMemory(node):
+    fill(node, [f"k/{n:06}".ljust(4096, "x") for n in range(25_000)])
+    before = peak_mib(node)
+    assert node.request("DELETE", "/v1/kv?prefix=k/", timeout=60).status == 204
+    assert peak_mib(node) - before < 64
+    assert node.request("GET", "/v1/kv?prefix=k/&count_only=true").json()["count"] == 0
+
+
+@pytest.mark.parametrize("home_bytes", [8, 4096])
+def test_ManyTransactionsWithManyLocks_CompleteOrAreRefused(node, home_bytes):
+    statuses = statuses_of(
+        node,
+        [
+            [put(f"a{n}".ljust(home_bytes, "x")), *(get(f"z{n}/{k}") for k in range(1023))]
+            for n in range(800)
+        ],
+    )
+    assert statuses[200] > 0 and statuses[429] > 0 and set(statuses) <= {200, 429, 503}
+    expect_all_is_released(node)
+    applied = node.request("GET", "/v1/kv?prefix=a&count_only=true").json()["count"]
+    assert applied == statuses[200], "a refused transaction was applied"
+
+
+def test_ValuesThatWaitingTransactionsHaveRead_AreCharged(node):
+    for n in range(200):
+        assert node.ask("PUT", f"/v1/kv/a{n}", b"v" * 4 * MIB, again=(429, 503)).status == 204
+    statuses = statuses_of(node, [[get(f"a{n}"), put("z")] for n in range(200)])
+    assert statuses[200] > 0 and statuses[429] > 0
+    expect_all_is_released(node)
+
+
+def test_ManyWatchersOfALargeDeletion_HoldOnlyPiecesOfIt(node):
+    fill(node, [f"k/{n:08}" for n in range(100_000)])
+    with contextlib.ExitStack() as stack:
+        watch = request_bytes("GET", "/v1/watch?prefix=")
+        streams = [send(stack, node, watch) for _ in range(200)]
+        assert all(b" 200 " in stream.readline() for stream in streams)
+        assert node.request("DELETE", "/v1/kv?prefix=k/", timeout=60).status == 204
+        deletions = (line for line in streams[0] if line.startswith(b"data: {\"key\""))
+        for n, line in zip(range(100_000), deletions, strict=False):
+            assert b'"k/%08d"' % n in line
+        assert n == 99_999
+
+
+def test_KeyThatTransactionsLockAllTheTime_Expires(node):
+    assert node.request("PUT", "/v1/kv/a/lease?ttl=2", b"v").status == 204
+    has_ended = threading.Event()
+
+    def use_the_lease(client):
+        body = {"compare": [{"key": "a/lease", "exists": True}], "then": [put(f"z{client}")]}
+        while not has_ended.is_set():
+            answer = node.request("POST", "/v1/txn", body, timeout=60)
+            if answer.status == 200 and not answer.json()["succeeded"]:
+                has_ended.set()
+
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        clients = [pool.submit(use_the_lease, client) for client in range(16)]
+        try:
+            eventually(has_ended.is_set, "a transaction finds that the lease has expired")
+        finally:
+            has_ended.set()
+        for client in clients:
+            client.result()
