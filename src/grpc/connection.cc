@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/lifetime.h"
 #include "grpc/request_head.h"
+#include "grpc/stall_detector.h"
 
 namespace multiraft::grpc {
 namespace {
@@ -27,11 +28,6 @@ constexpr size_t kFrameHeadBytes = 9;
 constexpr size_t kQueuedFramesMax = 1024;
 /// nghttp2 keeps a record for each stream that a priority names. gRPC has no use for them.
 constexpr size_t kPrioritiesMax = 256;
-/// A call is reset if its client has taken nothing of a response at this many checks in a row.
-constexpr int64_t kStallCheckNs = 10 * env::kSecond;
-constexpr int kStalledChecksMax = 6;
-/// A stream that is still open may hold this much for any time, so a slow watcher keeps its watch.
-constexpr size_t kStalledStreamBytesMax = size_t{256} * 1024;
 
 std::string_view text_of(const uint8_t* bytes, size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
@@ -94,8 +90,7 @@ class Http2Connection final : public Connection,
     RequestHead head;
     uint64_t body_bytes = 0;
     size_t withheld_bytes = 0;  ///< Received, but not yet returned to the client's window.
-    uint64_t taken_at_last_check = 0;
-    int stalled_checks = 0;
+    StallDetector stall;
     bool has_head = false;
     bool is_half_closed = false;
     bool is_answered = false;  ///< The head of the answer is submitted.
@@ -434,26 +429,19 @@ class Http2Connection final : public Connection,
 
   void check_stalls_later() {
     if (stall_timer_ != 0 || is_closed_) return;
-    stall_timer_ = context_.executor.run_at(context_.clock.now() + kStallCheckNs,
+    stall_timer_ = context_.executor.run_at(context_.clock.now() + StallDetector::kIntervalNs,
                                             if_alive(weak_from_this(), [this] { check_stalls(); }));
   }
 
   void check_stalls() {
     stall_timer_ = 0;
     for (auto& [id, stream] : streams_) {
-      const ServedCall& call = *stream.call;
-      const bool has_moved =
-          std::exchange(stream.taken_at_last_check, call.taken_bytes()) != call.taken_bytes();
-      const bool holds_memory = call.unsent_bytes() > (call.outcome() ? 0 : kStalledStreamBytesMax);
-      stream.stalled_checks = holds_memory && !has_moved ? stream.stalled_checks + 1 : 0;
-      if (!holds_memory || stream.is_gone) continue;
-      if (stream.stalled_checks < kStalledChecksMax) {
-        check_stalls_later();
-      } else {
-        drop(id, stream);
-        schedule();
-      }
+      if (stream.is_gone) continue;
+      const StallDetector::State state = stream.stall.check(*stream.call);
+      if (state == StallDetector::State::kWaiting) check_stalls_later();
+      if (state == StallDetector::State::kStalled) drop(id, stream);
     }
+    schedule();
   }
 
   bool has_output_space() {
