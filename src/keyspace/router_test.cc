@@ -115,12 +115,13 @@ class RouterTest : public ::testing::Test {
   }
   Written put(const std::string& key, const std::string& value = "v", std::string_view token = {}) {
     return await<Written>([&](auto done) {
-      gateway().write(kClient, key, kv::encode_put(key, value, {.token = token}), done);
+      gateway().write(gateway().local_caller(), key, kv::encode_put(key, value, {.token = token}),
+                      done);
     });
   }
   Routed<service::ReadAnswer> get(const std::string& key) {
     return await<Routed<service::ReadAnswer>>(
-        [&](auto done) { gateway().read(kClient, key, {}, done); });
+        [&](auto done) { gateway().read(gateway().local_caller(), key, {}, done); });
   }
   Written transact(Router& router, const kv::Transaction& transaction) {
     return await<Written>([&](auto done) { router.transact(kClient, transaction, done); });
@@ -132,10 +133,11 @@ class RouterTest : public ::testing::Test {
   }
   Routed<EraseAnswer> erase(const std::string& start, const std::string& token) {
     return await<Routed<EraseAnswer>>(
-        [&](auto done) { gateway().erase(kClient, start, "", token, done); });
+        [&](auto done) { gateway().erase(gateway().local_caller(), start, "", token, done); });
   }
   BatchAnswer batch(const std::vector<kv::Operation>& operations) {
-    return await<BatchAnswer>([&](auto done) { gateway().batch(kClient, operations, done); });
+    return await<BatchAnswer>(
+        [&](auto done) { gateway().batch(gateway().local_caller(), operations, done); });
   }
   template <class T>
   static StatusCode code_of(const Routed<T>& reply) {
@@ -257,7 +259,7 @@ TEST_F(RouterTest, TooManyRequestsForOneNode_AreRefused_AndStopEndsTheOthers) {
   node(2).link = Link::kHangs;
   std::vector<StatusCode> codes;
   for (int i = 0; i < 3; ++i) {
-    gateway().write(kClient, "k", kv::encode_put("k", "v"),
+    gateway().write(gateway().local_caller(), "k", kv::encode_put("k", "v"),
                     [&](const Written& reply) { codes.push_back(code_of(reply)); });
   }
   env_.run_until_idle();
@@ -394,7 +396,7 @@ TEST_F(RouterTest, Split_IsAnsweredWhenTheIndexHereHasIt) {
     node(1).cluster.set_ranges({{GroupId(kRange), 2, "", "m"}, {GroupId(kRange + 1), 2, "m", ""}});
   });
   const auto answer = await<Routed<std::vector<service::KeyRange>>>([&](auto done) {
-    gateway().split(kClient, {"m", "m"}, 0, done);
+    gateway().split(gateway().local_caller(), {"m", "m"}, 0, done);
   });
   ASSERT_EQ(answer.value().size(), 1U);
   EXPECT_EQ(answer.value()[0].id, GroupId(kRange + 1));

@@ -1,4 +1,4 @@
-// Applying an entry needs bounded memory, whatever the stored data.
+// Applying an entry and scanning keys have a bounded cost, whatever the stored data.
 
 #include "admission/apply_cost.h"
 
@@ -37,21 +37,23 @@ class CountingFeed final : public ChangeFeed {
   Revision through_;
 };
 
+Transaction puts_of(const std::vector<std::string>& keys) {
+  Transaction all;
+  for (const std::string& key : keys) all.then.push_back({Operation::Kind::kPut, key});
+  return all;
+}
+
+std::vector<std::string> keys_from(size_t first, size_t count, size_t key_bytes) {
+  std::vector<std::string> keys(count);
+  for (size_t i = 0; i < count; ++i) {
+    keys[i] = "k" + std::to_string(1'000'000 + first + i);
+    keys[i].resize(key_bytes, 'x');
+  }
+  return keys;
+}
+
 class ApplyCostTest : public ::testing::Test {
  protected:
-  static Transaction puts_of(const std::vector<std::string>& keys) {
-    Transaction all;
-    for (const std::string& key : keys) all.then.push_back({Operation::Kind::kPut, key});
-    return all;
-  }
-  static std::vector<std::string> keys_from(size_t first, size_t count, size_t key_bytes) {
-    std::vector<std::string> keys(count);
-    for (size_t i = 0; i < count; ++i) {
-      keys[i] = "k" + std::to_string(1'000'000 + first + i);
-      keys[i].resize(key_bytes, 'x');
-    }
-    return keys;
-  }
   void fill(size_t count, size_t key_bytes) {
     for (size_t i = 0; i < count; i += 512) {
       ranges_.run("k", encode_transaction(puts_of(keys_from(i, 512, key_bytes))));
@@ -119,33 +121,50 @@ TEST_F(ApplyCostTest, FinishOfLargeValues_CountsThem) {
             4U);
 }
 
-TEST_F(ApplyCostTest, ScanOverScatteredDeletions_LeavesTheWorker) {
-  fill(10'240, 8);
+/// All rows stay in the memtable, so no scan needs the disk.
+class ScanCostTest : public ::testing::Test {
+ protected:
+  ScanCostTest() {
+    RocksOptions options;
+    options.directory = directory_.path();
+    engine_ = std::move(*make_rocksdb_engine(options));
+    machine_ = testing::open_group(*engine_);
+  }
+  void run(const SharedBytes& command) { testing::run(*engine_, *machine_, {command}); }
+  void fill(size_t count) {
+    for (size_t i = 0; i < count; i += 512) run(encode_transaction(puts_of(keys_from(i, 512, 8))));
+  }
+
+  testing::TempDir directory_;
+  std::unique_ptr<KvEngine> engine_;
+  std::unique_ptr<KvStateMachine> machine_;
+};
+
+TEST_F(ScanCostTest, ScanOverScatteredDeletions_LeavesTheWorker) {
+  fill(10'240);
   for (size_t i = 0; i < 10'000; i += 500) {
-    ranges_.run("k", encode_delete_range(keys_from(i + 1, 1, 8)[0], keys_from(i + 500, 1, 8)[0]));
+    run(encode_delete_range(keys_from(i + 1, 1, 8)[0], keys_from(i + 500, 1, 8)[0]));
   }
   const admission::Meter meter;
-  EXPECT_EQ(ranges_["k"].scan({.tier = ReadTier::kCached}).status().code(),
-            StatusCode::kUnavailable);
+  EXPECT_EQ(machine_->scan({.tier = ReadTier::kCached}).status().code(), StatusCode::kUnavailable);
   EXPECT_GT(meter.cost(), 2'000 * admission::kRowCost);
-  EXPECT_EQ(ranges_["k"].scan({})->count, 260U);
+  EXPECT_EQ(machine_->scan({})->count, 260U);
 }
 
-TEST_F(ApplyCostTest, ScanUnderARangeTombstone_IsCharged_AndTheNextOneLeavesTheWorker) {
-  fill(20'480, 8);
-  ranges_.run("k", encode_delete_range("k", keys_from(20'400, 1, 8)[0]));
+TEST_F(ScanCostTest, ScanUnderARangeTombstone_IsCharged_AndTheNextOneLeavesTheWorker) {
+  fill(20'480);
+  run(encode_delete_range("k", keys_from(20'400, 1, 8)[0]));
   const admission::Meter meter;
-  EXPECT_EQ(ranges_["k"].scan({.tier = ReadTier::kCached})->count, 80U);
+  EXPECT_EQ(machine_->scan({.tier = ReadTier::kCached})->count, 80U);
   EXPECT_GT(meter.cost(), 10'000 * admission::kRowCost);
-  EXPECT_EQ(ranges_["k"].scan({.tier = ReadTier::kCached}).status().code(),
-            StatusCode::kUnavailable);
+  EXPECT_EQ(machine_->scan({.tier = ReadTier::kCached}).status().code(), StatusCode::kUnavailable);
 }
 
-TEST_F(ApplyCostTest, ScanThatItsMeterStops_ReturnsNoPartialResult) {
-  fill(1'024, 8);
+TEST_F(ScanCostTest, ScanThatItsMeterStops_ReturnsNoPartialResult) {
+  fill(1'024);
   const auto never = [](admission::Cost) { return false; };
   const admission::Meter meter(never);
-  EXPECT_EQ(ranges_["k"].scan({.count_only = true}).status().code(), StatusCode::kUnavailable);
+  EXPECT_EQ(machine_->scan({.count_only = true}).status().code(), StatusCode::kUnavailable);
 }
 
 }  // namespace

@@ -283,9 +283,8 @@ void Operators::ask_for_probations() {
       }
     }
   };
-  machines_.node(leader).post([take](service::Service& service) {
-    service.administration().explain_placement(admission::testing::new_caller(), take);
-  });
+  machines_.node(leader).post(
+      [take](service::Service& service) { service.administration().explain_placement({}, take); });
 }
 
 void Operators::transfer(GroupId group, uint64_t to) {

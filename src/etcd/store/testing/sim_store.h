@@ -142,7 +142,7 @@ class SimStoreTest : public ::testing::Test {
     for (SimMember& member : members_) {
       const std::shared_ptr<SharedStoreState> shared_state = member.context->shared_state;
       member.close();
-      EXPECT_EQ(shared_state->memory.used(), 0U);
+      EXPECT_EQ(shared_state->memory->used(), 0U);
     }
   }
 
