@@ -3,6 +3,10 @@ if(MULTIRAFT_TESTS AND NOT MR_SANITIZED AND NOT MULTIRAFT_INSTRUMENTED)
   add_test(NAME install_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${PROJECT_BINARY_DIR})
   set_tests_properties(install_test PROPERTIES TIMEOUT 900 PROCESSORS 2
                        RESOURCE_LOCK ephemeral_ports)
+endif()
+
+# Packages are never made from a debug build, which is not fortified.
+if(TEST install_test AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_test(NAME packages_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest
                                       ${CMAKE_CURRENT_SOURCE_DIR}/test_packages.py)
   # Both install from the build directory, and write its list of installed files.
