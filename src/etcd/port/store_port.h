@@ -14,7 +14,7 @@
 
 #include "admission/scheduler.h"
 #include "base/lifetime.h"
-#include "etcd/port/admission.h"
+#include "etcd/port/rate_limit.h"
 #include "etcd/port/relay.h"
 #include "etcd/port/shared_port_state.h"
 #include "grpc/connection.h"

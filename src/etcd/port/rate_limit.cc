@@ -1,4 +1,4 @@
-#include "etcd/port/admission.h"
+#include "etcd/port/rate_limit.h"
 
 #include <algorithm>
 #include <utility>
