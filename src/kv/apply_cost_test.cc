@@ -102,12 +102,22 @@ TEST_F(ApplyCostTest, LocksWithALongHome_ShareIt_AlsoAfterARestart) {
   for (int start = 0; start < 2; ++start) {
     const TxnTable& locks = *ranges_["k"].reader()->transactions();
     EXPECT_EQ(locks.lock_of(keys.front())->holder, locks.lock_of(keys.back())->holder);
-    EXPECT_EQ(tables_.memory_bytes(), keys.size() * lock_memory(keys.front()));
+    EXPECT_EQ(tables_.memory_bytes(), keys.size() * lock_memory(keys.front()) + holder_memory(id));
     ranges_.restart();
   }
   ranges_.run(
       "k", encode_step({.kind = Step::Kind::kFinish, .id = id, .decision = {false, {{"k", "l"}}}}));
   EXPECT_EQ(tables_.memory_bytes(), 0U);
+}
+
+TEST_F(ApplyCostTest, SingleLocksWithLongHomes_AreCountedWithTheirHomes) {
+  const std::vector<std::string> keys = keys_from(0, 100, 10);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const TxnId id{std::string(limits::kKeyBytesMax, 'h'), Revision(1 + i)};
+    ranges_.run("k",
+                encode_step({.kind = Step::Kind::kLock, .id = id, .part = puts_of({keys[i]})}));
+  }
+  EXPECT_GT(tables_.memory_bytes(), keys.size() * limits::kKeyBytesMax);
 }
 
 TEST_F(ApplyCostTest, FinishOfLargeValues_CountsThem) {

@@ -173,7 +173,8 @@ Result<Outcome> StepRunner::lock() {
     // results true until the commit.
     const LockRow row{holder, dry_run.effects_on(key)};
     rows_.put(Space::kTransactions, lock_row_key(key), ValueHead(revision_), encode_lock_row(row));
-    added.locks.emplace(key, Lock{shared_holder, revision_, row.value_bytes(), row.changes()});
+    added.locks.emplace(
+        key, Lock{shared_holder, revision_, row.value_bytes(), row.changes(), added.locks.empty()});
   }
   if (begins) {
     rows_.put(Space::kTransactions, record_row_key(holder.id), ValueHead(revision_),

@@ -96,8 +96,10 @@ Status TxnRows::add(const Record& row) {
   if (row.key == lock_row_key(key)) {
     const std::optional<LockRow> lock = decode_lock_row(stored->value);
     if (!lock || key.empty()) return damaged_txn_row();
-    locks[std::move(key)] = {share(lock->holder, stored->revision), stored->revision,
-                             lock->value_bytes(), lock->changes()};
+    const size_t holders_before = loaded_holders.size();
+    std::shared_ptr<const Holder> holder = share(lock->holder, stored->revision);
+    locks[std::move(key)] = {std::move(holder), stored->revision, lock->value_bytes(),
+                             lock->changes(), loaded_holders.size() > holders_before};
     return Status::ok();
   }
   const std::optional<RecordRow> record = decode_record_row(stored->value);

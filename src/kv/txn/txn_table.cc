@@ -14,10 +14,14 @@ auto entries_between(Map& map, std::string_view start, std::string_view end) {
   return std::pair(first, end.empty() ? map.end() : map.lower_bound(std::max(start, end)));
 }
 
+size_t memory_of(std::string_view key, const Lock& lock) {
+  return lock_memory(key) + (lock.counts_holder ? holder_memory(lock.holder->id) : 0);
+}
+
 size_t memory_of(const TxnRows& rows) {
   size_t bytes = 0;
   for (const auto& record : rows.records) bytes += record_memory(record.first);
-  for (const auto& lock : rows.locks) bytes += lock_memory(lock.first);
+  for (const auto& [key, lock] : rows.locks) bytes += memory_of(key, lock);
   return bytes;
 }
 
@@ -178,7 +182,7 @@ void TxnTable::remove_lock(std::string_view key) {
   // Readers see the old value until the engine has committed this entry. They must keep waiting for
   // the lock until then, so it stays in `visible_` until settle().
   if (found->second.changes) visible_.emplace(key, found->second.revision);
-  set_memory(memory_bytes_ - lock_memory(key));
+  set_memory(memory_bytes_ - memory_of(key, found->second));
   rows_.locks.erase(found);
   has_released_ = true;
 }

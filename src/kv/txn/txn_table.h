@@ -32,12 +32,14 @@ struct Lock {
   /// Shared by the locks of one entry, because it contains the home key, which may be long.
   std::shared_ptr<const Holder> holder;
   Revision revision;
-  uint32_t value_bytes = 0;  ///< The most that one of the branches writes.
-  bool changes = false;      ///< One of the branches changes the key.
+  uint32_t value_bytes = 0;    ///< The most that one of the branches writes.
+  bool changes = false;        ///< One of the branches changes the key.
+  bool counts_holder = false;  ///< Its memory includes the holder's. Set in one lock of each entry.
 };
 
-/// Estimates of the memory that a table needs. A record also stands for the holders of the locks.
+/// Estimates of the memory that a node needs. Its sweeper keeps another copy of each id.
 inline size_t lock_memory(std::string_view key) { return 128 + key.size(); }
+inline size_t holder_memory(const TxnId& id) { return 128 + 2 * id.home.size(); }
 inline size_t record_memory(const TxnId& id) { return 256 + 3 * id.home.size(); }
 
 struct Fence {

@@ -11,8 +11,8 @@
 
 namespace multiraft::service {
 
-/// One per node. Thread-safe. It counts the locks of all replicas here, whoever leads them, and the
-/// steps that this node has proposed and not yet applied.
+/// One per node. Thread-safe. It counts the locks of all replicas on this node, both leaders and
+/// followers, and the steps that this node has proposed and not yet applied.
 class LockBudget {
  public:
   /// `tables` must outlive this object.

@@ -128,7 +128,7 @@ void LockQueue::name_keys(Writer& writer) {
     writer.asked = writer.asked + -(int64_t{step->age_ms} * env::kMillisecond);
     if (step->kind == kv::Step::Kind::kLock) writer.id = step->id;
     writer.keys = kv::keys_of(step->part);
-    writer.lock_bytes = kv::record_memory(step->id);
+    writer.lock_bytes = kv::holder_memory(step->id) + (writer.id ? 0 : kv::record_memory(step->id));
     for (const std::string_view key : writer.keys) writer.lock_bytes += kv::lock_memory(key);
     return;
   }
