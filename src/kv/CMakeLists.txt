@@ -15,7 +15,7 @@ mr_module(kv
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
           rocks/idempotency_cache.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
-          rocks/sorted_keys.cc
+          rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission PkgConfig::ISAL multiraft::rocksdb)

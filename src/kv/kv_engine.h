@@ -193,6 +193,8 @@ struct RocksOptions {
   int background_jobs_max = 2;                    ///< Threads that flush and compact; at least 2.
   int open_files_max = 512;
   size_t table_bytes_target = 32 * limits::kMiB;  ///< Size of a table file.
+  /// A command of a store keeps this much of its changes in memory, and the rest in `staging/`.
+  size_t store_buffer_bytes = 8 * limits::kMiB;
   /// Receives RocksDB's warnings on any of its threads, also on threads that write. Must not block.
   /// This replaces RocksDB's own log file, which could block on a disk that hangs.
   std::function<void(std::string_view)> on_warning;

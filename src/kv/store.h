@@ -17,6 +17,9 @@
 
 namespace multiraft::kv {
 
+/// Key -> new row; empty if the row is removed.
+using RowChanges = absl::btree_map<std::string, std::string>;
+
 /// The rows of a store in one state. No row is empty. For one thread.
 /// kUnavailable: the replica is being removed; or, with ReadTier::kCached, the disk would be needed
 /// or too much has been read for a worker.
@@ -30,10 +33,16 @@ class StoreRows {
   virtual Result<std::string_view> find(std::string_view key) = 0;
   /// Visits the rows in [start, end) in the order of their keys.
   virtual Status scan(std::string_view start, std::string_view end, Visit visit) = 0;
-};
 
-/// Key -> new row; empty if the row is removed.
-using RowChanges = absl::btree_map<std::string, std::string>;
+  /// A command whose changes take more memory than this must pass them to spill().
+  virtual size_t buffer_bytes_max() const { return SIZE_MAX; }
+  /// Takes over changes of the running command, which find() and scan() then include. Ends the
+  /// validity of found rows, and must not be called during a scan. After kUnavailable the engine
+  /// runs the command again, with rows that can do this.
+  virtual Status spill(const RowChanges& /*changes*/) {
+    return {StatusCode::kUnavailable, "too many changes for the memory"};
+  }
+};
 
 /// Rows as they are after some changes. Those may grow between calls, but not during a scan.
 class ChangedRows final : public StoreRows {
@@ -41,6 +50,7 @@ class ChangedRows final : public StoreRows {
   ChangedRows(StoreRows& below, const RowChanges& changes) : below_(below), changes_(changes) {}
   Result<std::string_view> find(std::string_view key) override;
   Status scan(std::string_view start, std::string_view end, Visit visit) override;
+  size_t buffer_bytes_max() const override { return below_.buffer_bytes_max(); }
 
  private:
   StoreRows& below_;
@@ -51,6 +61,9 @@ class ChangedRows final : public StoreRows {
 struct StoreEffect {
   virtual ~StoreEffect() = default;
   RowChanges rows;
+  /// The changes that StoreRows::spill() has taken belong to the effect, and precede `rows`.
+  /// Otherwise they are discarded.
+  bool has_spilled_rows = false;
   size_t removed_bytes = 0;  ///< Size of the rows that are removed.
   size_t other_bytes = 0;    ///< Memory that the derived class holds.
 };

@@ -245,6 +245,7 @@ class RocksEngine final : public KvEngine {
 
   rocksdb::DB& db() { return *db_; }
   const rocksdb::Options& rocks_options() const { return rocks_options_; }
+  size_t store_buffer_bytes() const { return options_.store_buffer_bytes; }
   FlushTracker& tracker() { return listener_->tracker(); }
   ExpiryIndex& expiry() { return *expiry_; }
   GarbageCollector& garbage() { return *garbage_; }

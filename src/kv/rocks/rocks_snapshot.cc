@@ -9,11 +9,11 @@
 #include <absl/cleanup/cleanup.h>
 #include <rocksdb/iterator.h>
 #include <rocksdb/snapshot.h>
-#include <rocksdb/sst_file_writer.h>
 
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/rocks/rocks_engine.h"
+#include "kv/rocks/staged_tables.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::kv {
@@ -81,73 +81,6 @@ class RocksCursor final : public RecordCursor {
   bool ended_ = false;
 };
 
-/// The table files that will replace a state.
-class Replacement {
- public:
-  explicit Replacement(RocksEngine& engine) : engine_(engine) {}
-  ~Replacement() {
-    writer_.reset();
-    engine_.remove_files(paths_);
-  }
-  Replacement(const Replacement&) = delete;
-  Replacement& operator=(const Replacement&) = delete;
-
-  /// Keys must be sorted. Starts a new file when the current one is large enough.
-  Status add(const std::string& key, std::string_view value) {
-    if (writer_ != nullptr &&
-        writer_->FileSize() >= engine_.rocks_options().target_file_size_base) {
-      MR_COVERAGE("kv: restore into several files");
-      MR_RETURN_IF_ERROR(end_file());
-    }
-    MR_RETURN_IF_ERROR(begin_file());
-    return put(key, value);
-  }
-  /// Replaces the state; the last step. Removes the rows in the old spans. `in_memtable`: some of
-  /// them are not flushed. The ingestion would flush them too, but block all writers meanwhile.
-  Status install(const std::string& position_key, const std::string& position,
-                 const std::vector<KeySpan>& old_spans, bool in_memtable) {
-    MR_RETURN_IF_ERROR(end_file());
-    // Use separate files: one from the positions up to a tablet would overlap with all
-    // groups.
-    MR_RETURN_IF_ERROR(begin_file());
-    MR_RETURN_IF_ERROR(put(position_key, position));
-    MR_RETURN_IF_ERROR(end_file());
-    for (const KeySpan& span : old_spans) {
-      MR_RETURN_IF_ERROR(begin_file());
-      const rocksdb::Status erased = writer_->DeleteRange(to_slice(span.begin), to_slice(span.end));
-      MR_RETURN_IF_ERROR(from_rocks(erased, "write " + paths_.back()));
-      MR_RETURN_IF_ERROR(end_file());
-    }
-    if (in_memtable) MR_RETURN_IF_ERROR(engine_.flush());
-    MR_RETURN_IF_ERROR(engine_.ingest(paths_));
-    paths_.clear();
-    return Status::ok();
-  }
-
- private:
-  Status put(const std::string& key, std::string_view value) {
-    return from_rocks(writer_->Put(key, to_slice(value)), "write " + paths_.back());
-  }
-  /// Tables cannot be empty, so something must be written next.
-  Status begin_file() {
-    if (writer_ != nullptr) return Status::ok();
-    paths_.push_back(engine_.staging_path());
-    writer_ =
-        std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), engine_.rocks_options());
-    return from_rocks(writer_->Open(paths_.back()), "create " + paths_.back());
-  }
-  Status end_file() {
-    if (writer_ == nullptr) return Status::ok();
-    const rocksdb::Status status = writer_->Finish();
-    writer_.reset();
-    return from_rocks(status, "write " + paths_.back());
-  }
-
-  RocksEngine& engine_;
-  std::unique_ptr<rocksdb::SstFileWriter> writer_;
-  std::vector<std::string> paths_;
-};
-
 class RocksWriter final : public SnapshotWriter {
  public:
   RocksWriter(std::shared_ptr<RocksState> state, LogIndex index, Term term)
@@ -172,7 +105,7 @@ class RocksWriter final : public SnapshotWriter {
   bool expires_ = false;
   TxnRows locks_;
   SnapshotDecoder decoder_;
-  Replacement replacement_;
+  StagedTables replacement_;
 };
 
 Status RocksWriter::finish() {
@@ -199,7 +132,7 @@ Status RocksWriter::finish() {
     erasure.add(*old);
   }
   const bool in_memtable = state_->has_unflushed();
-  Replacement no_rows(engine);
+  StagedTables no_rows(engine);
   state_->locks->expect(locks_);
   // From now on readers ask the database where the state is.
   ++state_->moves;

@@ -15,6 +15,7 @@
 #include "kv/rocks/expiry_cursor.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_rows.h"
+#include "kv/rocks/rocks_store.h"
 #include "kv/snapshot_stream.h"
 #include "kv/txn/step_runner.h"
 
@@ -367,7 +368,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   }
   if (is_store_command(commands.front().data)) {
     const bool is_readable = descriptor_.kind == RangeDescriptor::Kind::kStore && !is_pending();
-    return applier_.store().prefetch(commands, is_readable ? state_ : nullptr);
+    return applier_.store().prefetch(commands, is_readable ? state_ : nullptr, spilling_of(state_));
   }
   Wanted wanted;
   absl::flat_hash_map<std::string_view, size_t> sizes;  // Including values too large to keep.

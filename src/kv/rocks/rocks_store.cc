@@ -1,12 +1,20 @@
-// The rows of a store: committed ones for readers, and with a worker's batch for apply().
+// The rows of a store: committed ones for readers, and with a worker's batch for apply(). A command
+// with many changes spills them to files, which are ingested together with its position.
 
+#include "kv/rocks/rocks_store.h"
+
+#include <absl/cleanup/cleanup.h>
 #include <rocksdb/iterator.h>
 
 #include <utility>
 
+#include "base/assert.h"
+#include "base/progress.h"
 #include "kv/read_allowance.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_rows.h"
+#include "kv/rocks/sorted_runs.h"
+#include "kv/rocks/staged_tables.h"
 #include "kv/store.h"
 
 namespace multiraft::kv {
@@ -33,6 +41,8 @@ class CommittedStoreRows final : public StoreRows {
     return Status::ok();
   }
   void open(TabletId tablet) { prefix_.emplace(tablet, Space::kData); }
+  const StatePosition& position() const { return view_.at(); }
+  size_t buffer_bytes_max() const override { return state_.engine.store_buffer_bytes(); }
 
   Result<std::string_view> find(std::string_view key) override {
     if (!prefix_ || !valid_key(key)) return std::string_view();
@@ -78,7 +88,114 @@ class CommittedStoreRows final : public StoreRows {
   rocksdb::PinnableSlice found_;
 };
 
-/// For commands that prefetch() could not run.
+class SpillingStoreRows final : public SpillingRows {
+ public:
+  explicit SpillingStoreRows(RocksState& state)
+      : state_(state), committed_(state, ReadTier::kAny) {}
+
+  Status open() { return committed_.open(); }
+
+  Result<std::string_view> find(std::string_view key) override {
+    if (!runs_) return committed_.find(key);
+    const Result<std::optional<std::string_view>> changed = runs_->find(key);
+    if (!changed) return changed.status();
+    if (*changed) return **changed;
+    return committed_.find(key);
+  }
+
+  Status scan(std::string_view start, std::string_view end, Visit visit) override {
+    if (!runs_) return committed_.scan(start, end, visit);
+    SortedRuns::Cursor change = runs_->walk(start, end);
+    bool continues = true;
+    const auto visit_changes_before = [&](std::string_view key) {
+      for (; continues && change.valid() && change.key() < key; change.next()) {
+        if (!change.row().empty()) continues = visit(change.key(), change.row());
+      }
+      continues = continues && change.status().is_ok();
+    };
+    MR_RETURN_IF_ERROR(committed_.scan(start, end, [&](std::string_view key, std::string_view row) {
+      visit_changes_before(key);
+      if (continues && !(change.valid() && change.key() == key)) continues = visit(key, row);
+      return continues;
+    }));
+    visit_changes_before(end);
+    return change.status();
+  }
+
+  size_t buffer_bytes_max() const override { return committed_.buffer_bytes_max(); }
+  bool has_spilled() const override { return runs_.has_value(); }
+
+  Status spill(const RowChanges& changes) override {
+    if (state_.closed) return closed_status();
+    if (!runs_) runs_.emplace(state_.engine);
+    return runs_->add(changes);
+  }
+
+  Status install(const Command& entry) override {
+    StatePosition position = committed_.position();
+    MR_ASSERT(entry.index.value == position.position.index.value + 1);
+    position.position.index = entry.index;
+    position.position.term = entry.term;
+    StagedTables tables(state_.engine);
+    const Result<uint64_t> tombstone_bytes = write_tables(position, tables);
+    if (!tombstone_bytes) return tombstone_bytes.status();
+    runs_.reset();
+
+    // As for a snapshot, the group can be neither removed nor opened again meanwhile.
+    const MutexLock install(state_.install_mutex);
+    state_.installing = true;
+    const absl::Cleanup lower_flag = [this] { state_.installing = false; };
+    if (state_.closed) return closed_status();
+    // The files are durable at once, so the effects of all earlier commands must be flushed first.
+    // The state's applied and durable indexes stay behind until apply() has reported the command.
+    //
+    // `committed_` still holds a snapshot of the database, and that matters: without any, RocksDB
+    // gives sequence number 0 to a file that overlaps nothing, and a reader that begins during the
+    // ingestion would see that file but not the others.
+    MR_RETURN_IF_ERROR(
+        tables.install(state_.position_key, encode_position(position), {}, state_.has_unflushed()));
+    state_.engine.garbage().deleted(*tombstone_bytes);
+    return Status::ok();
+  }
+
+ private:
+  /// Writes the rows as apply() would. Returns the size of the tombstones among them.
+  Result<uint64_t> write_tables(const StatePosition& position, StagedTables& tables) const {
+    const TabletPrefix prefix(position.tablet, Space::kData);
+    const ValueHead head(position.position.revision());
+    // The index of a file is built in memory, and with long keys it is as large as all of them,
+    // however well the file is compressed.
+    const uint64_t key_bytes_max = state_.engine.rocks_options().target_file_size_base / 2;
+    uint64_t key_bytes = 0;
+    uint64_t tombstone_bytes = 0;
+    std::string key;
+    std::string stored;
+    SortedRuns::Cursor change = runs_->walk();
+    for (; change.valid(); change.next()) {
+      Progress::note();
+      if (state_.closed) return closed_status();
+      key.assign(prefix.view()).append(change.key());
+      if (change.row().empty()) {
+        tombstone_bytes += change.key().size() + kTombstoneBytes;
+        MR_RETURN_IF_ERROR(tables.erase(key));
+      } else {
+        MR_RETURN_IF_ERROR(tables.add(key, stored.assign(head.view()).append(change.row())));
+      }
+      key_bytes += key.size();
+      if (key_bytes < key_bytes_max) continue;
+      key_bytes = 0;
+      MR_RETURN_IF_ERROR(tables.end_file());
+    }
+    MR_RETURN_IF_ERROR(change.status());
+    return tombstone_bytes;
+  }
+
+  RocksState& state_;
+  CommittedStoreRows committed_;
+  std::optional<SortedRuns> runs_;
+};
+
+/// For commands that prefetch() could not run. All of their changes stay in memory.
 class AppliedStoreRows final : public StoreRows {
  public:
   AppliedStoreRows(const RocksState& state, PendingRows& pending, TabletId tablet)
@@ -125,6 +242,15 @@ Result<std::unique_ptr<StoreRows>> RocksState::store_rows(ReadTier tier) const {
   auto rows = std::make_unique<CommittedStoreRows>(*this, tier);
   MR_RETURN_IF_ERROR(rows->open());
   return std::unique_ptr<StoreRows>(std::move(rows));
+}
+
+StoreRunner::Spilling spilling_of(const std::shared_ptr<RocksState>& state) {
+  const MutexLock lock(state->mutex);
+  return {state->applied.position.index, [state]() -> Result<std::unique_ptr<SpillingRows>> {
+            auto rows = std::make_unique<SpillingStoreRows>(*state);
+            MR_RETURN_IF_ERROR(rows->open());
+            return std::unique_ptr<SpillingRows>(std::move(rows));
+          }};
 }
 
 std::unique_ptr<StoreRows> RocksRows::store_rows() {

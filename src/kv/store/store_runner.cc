@@ -38,30 +38,67 @@ struct StoreRunner::Prepared {
     std::unique_ptr<StoreEffect> effect;  ///< Null if the command is not to be run.
   };
 
-  /// Stops at an error, and when the effects take too much memory.
+  /// Runs on the rows that readers see. A command with too many changes ends the run.
+  void read_and_run(const StoreMachine& machine, const StoreInterest& interest,
+                    std::span<const Command> commands, const KvReader& reader, ReadTier tier) {
+    if (const auto rows = reader.store_rows(tier)) run(machine, interest, commands, **rows);
+    is_ready = true;
+  }
+  /// The first command may have any number of changes.
+  void run_and_install(const StoreMachine& machine, const StoreInterest& interest,
+                       std::span<const Command> commands, const Spilling& spilling) {
+    if (const Result<std::unique_ptr<SpillingRows>> rows = spilling.open()) {
+      run(machine, interest, commands.first(1), **rows);
+      if (!items.empty() && (*rows)->has_spilled()) {
+        install(commands.front(), **rows);
+      } else if (!items.empty()) {
+        run(machine, interest, commands, **rows);
+      }
+    }
+    is_ready = true;
+  }
+  void install(const Command& entry, SpillingRows& rows) {
+    StoreEffect& effect = *items.front().effect;
+    if (!effect.has_spilled_rows) return;
+    Status status = rows.spill(std::exchange(effect.rows, {}));
+    if (status) status = rows.install(entry);
+    if (status) return;
+    // If the state is unchanged, apply() runs the command again in memory. That may be too much for
+    // the node, but apply() cannot wait, and stopping the node because its disk is full is worse.
+    items.clear();
+    const StatusCode code = status.code();
+    if (code != StatusCode::kNoSpace && code != StatusCode::kOverloaded &&
+        code != StatusCode::kUnavailable) {
+      failure = std::move(status);
+    }
+  }
+  /// Continues after the commands that have items. Stops at an error, and when the effects take too
+  /// much memory.
   void run(const StoreMachine& machine, const StoreInterest& interest,
-           std::span<const Command> commands, const KvReader& reader, ReadTier tier) {
-    const Result<std::unique_ptr<StoreRows>> below = reader.store_rows(tier);
+           std::span<const Command> commands, StoreRows& below) {
     RowChanges changes;
     size_t bytes = 0;
     CommandView view;
-    for (const Command& command : commands) {
-      if (!below || !is_store_command(command.data) || bytes > AnswerBudget::kBytesMax) break;
+    for (const Command& command : commands.subspan(items.size())) {
+      if (!is_store_command(command.data)) break;
+      if (!items.empty() && items.back().effect != nullptr) {
+        const StoreEffect& previous = *items.back().effect;
+        bytes += memory_of(previous);
+        if (bytes > AnswerBudget::kBytesMax) break;
+        for (const auto& change : previous.rows) changes[change.first] = change.second;
+      }
       if (decode_command(command.data, view) != ResultCode::kApplied ||
           is_too_late(command, view)) {
         items.push_back({command.index, nullptr});
         continue;
       }
-      ChangedRows rows(**below, changes);
-      Result<std::unique_ptr<StoreEffect>> effect = machine.run(view.value, rows, interest);
+      // ChangedRows cannot spill, because the effects of the earlier commands are not written yet.
+      ChangedRows changed(below, changes);
+      Result<std::unique_ptr<StoreEffect>> effect =
+          machine.run(view.value, items.empty() ? below : changed, interest);
       if (!effect) break;
-      bytes += memory_of(**effect);
-      if (&command != &commands.back() && bytes <= AnswerBudget::kBytesMax) {
-        for (const auto& change : (*effect)->rows) changes[change.first] = change.second;
-      }
       items.push_back({command.index, std::move(*effect)});
     }
-    is_ready = true;
   }
   /// How many effects there are from this command on; 0 if it has none.
   size_t skip_to(LogIndex index) {
@@ -72,6 +109,7 @@ struct StoreRunner::Prepared {
 
   std::vector<Item> items;
   size_t next = 0;
+  Status failure;  ///< Of an installation that may or may not have changed the state.
   std::atomic<bool> is_ready = false;
 };
 
@@ -81,15 +119,23 @@ Status StoreRunner::check(std::string_view command) const {
 }
 
 StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
-                                             std::shared_ptr<const KvReader> applied) {
+                                             std::shared_ptr<const KvReader> applied,
+                                             Spilling spilling) {
   const auto ready = [&] { return prepared_ ? prepared_->skip_to(commands.front().index) : 0; };
   if (ready() > 0) return {nullptr, std::min(ready(), commands.size())};
+  // A replica that starts over asks again while its former task may still install the command.
+  if (prepared_ && !prepared_->is_ready && prepared_.use_count() > 1) return {nullptr, 0};
   forget();
   if (machine_ == nullptr || applied == nullptr) return {nullptr, 1};
   const StoreInterest interest = machine_->interest(group_);
   prepared_ = std::make_shared<Prepared>();
-  prepared_->run(*machine_, interest, commands, *applied, ReadTier::kCached);
+  prepared_->read_and_run(*machine_, interest, commands, *applied, ReadTier::kCached);
   if (ready() > 0) return {nullptr, ready()};
+  // The host first applies the entries without a command that precede this one. Applying them after
+  // an installation would move the stored position back.
+  if (spilling.open && commands.front().index.value != spilling.applied.value + 1) {
+    return {nullptr, 0};
+  }
 
   MR_COVERAGE("kv: commands of a store run on the pool");
   std::vector<Command> cold;
@@ -103,8 +149,9 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   prepared_ = std::make_shared<Prepared>();
   // After an error apply() meets it again, and reports it.
   Task run = [prepared = prepared_, machine = machine_, interest, applied = std::move(applied),
-              cold = std::move(cold), copies = std::move(copies)] {
-    prepared->run(*machine, interest, cold, *applied, ReadTier::kAny);
+              cold = std::move(cold), copies = std::move(copies), spilling = std::move(spilling)] {
+    if (spilling.open) return prepared->run_and_install(*machine, interest, cold, spilling);
+    prepared->read_and_run(*machine, interest, cold, *applied, ReadTier::kAny);
   };
   // Only the task learns how many effects fit into memory. The next call announces the others.
   return {std::move(run), 1};
@@ -112,6 +159,7 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
 
 Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& command,
                                       RangeDescriptor& descriptor, RowStore& rows) {
+  if (prepared_ && prepared_->is_ready) MR_RETURN_IF_ERROR(prepared_->failure);
   std::unique_ptr<StoreEffect> effect;
   const size_t ready = prepared_ ? prepared_->skip_to(entry.index) : 0;
   if (ready > 0) effect = std::move(prepared_->items[prepared_->next].effect);
