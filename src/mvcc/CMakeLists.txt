@@ -5,4 +5,4 @@ mr_module(mvcc
   DEPS mr_etcd_api mr_kv
   PRIVATE_DEPS absl::inlined_vector)
 
-mr_test(mvcc_test SOURCES model_test.cc store_test.cc DEPS mr_mvcc mr_kv_testing)
+mr_test(mvcc_test SOURCES model_test.cc spill_test.cc store_test.cc DEPS mr_mvcc mr_kv_testing)

@@ -24,16 +24,23 @@ void end_lease(Writer& writer, const LeaseRow& row) {
   const int64_t id = row.lease.id;
   writer.set_row(lease_key(id), {}, lease_key(id).size() + encode_lease(row).size());
   --writer.meta().leases;
-  std::vector<std::string> keys;
-  writer.state().for_each_key_of(id, [&](std::string_view key) {
-    keys.emplace_back(key);
-    return true;
-  });
-  for (const std::string& key : keys) {
-    const Head head = writer.state().newest(key);
-    // The index of attached keys disagrees with the key itself only if rows are damaged.
-    if (!head.exists() || head.lease != id) writer.state().refuse(etcd_api::kDamaged);
-    writer.erase(key, head);
+  // Rows must not be written during a scan, so the keys are collected first, one piece at a time.
+  for (std::string from; writer.state().ok();) {
+    std::vector<std::string> keys;
+    size_t bytes = 0;
+    const auto take = [&](std::string_view key) {
+      bytes += sizeof(std::string) + keys.emplace_back(key).size();
+      return bytes < kPieceBytesMax;
+    };
+    writer.state().for_each_key_of(id, take, from);
+    for (const std::string& key : keys) {
+      const Head head = writer.state().newest(key);
+      // The index of attached keys disagrees with the key itself only if rows are damaged.
+      if (!head.exists() || head.lease != id) writer.state().refuse(etcd_api::kDamaged);
+      writer.erase(key, head);
+    }
+    if (bytes < kPieceBytesMax) break;
+    from = keys.back() + '\0';
   }
   writer.end_revision();
   writer.note({id});

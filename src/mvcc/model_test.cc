@@ -206,6 +206,8 @@ class StoreModel : public ::testing::TestWithParam<uint64_t> {
 TEST_P(StoreModel, RandomRequests_GetTheAnswersOfThePlainModel) {
   silent_.wanted = {};
   for (TestReplica* replica : {&asking_, &silent_}) {
+    // With the last seeds RocksDB spills after every row, or after a few.
+    if (GetParam() >= 7) replica->set_buffer_bytes((GetParam() - 7) * 300);
     replica->one(encode_configure({}, kSettings, 1));
   }
   for (int step = 0; step < 250 && !HasFailure(); ++step) {
@@ -234,7 +236,7 @@ TEST_P(StoreModel, RandomRequests_GetTheAnswersOfThePlainModel) {
   EXPECT_EQ(asking_.all_rows().size(), rows);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, StoreModel, ::testing::Range<uint64_t>(1, 7));
+INSTANTIATE_TEST_SUITE_P(Seeds, StoreModel, ::testing::Range<uint64_t>(1, 10));
 
 }  // namespace
 }  // namespace multiraft::mvcc::testing

@@ -116,11 +116,12 @@ uint64_t State::for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey 
   return rows;
 }
 
-void State::for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit) {
+void State::for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit,
+                            std::string_view from) {
   const std::string prefix = attached_key(lease, {});
   // Ids are sorted as unsigned numbers, so the rows of lease -1 end where the table ends.
   const auto next = static_cast<int64_t>(static_cast<uint64_t>(lease) + 1);
-  scan(prefix, next == 0 ? table_end(Table::kAttached) : attached_key(next, {}),
+  scan(attached_key(lease, from), next == 0 ? table_end(Table::kAttached) : attached_key(next, {}),
        [&](std::string_view key, std::string_view) {
          return key.starts_with(prefix) && visit(key.substr(prefix.size()));
        });

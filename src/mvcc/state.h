@@ -30,6 +30,10 @@ class State {
   void refuse(etcd_api::Error error) {
     if (!error_) error_ = error;
   }
+  /// Ends the request with an error of the engine, if `status` is one.
+  void fail(Status status) {
+    if (status_.is_ok()) status_ = std::move(status);
+  }
   /// Lets the request go on, and returns what had ended it.
   etcd_api::Error take_error() { return std::exchange(error_, {}); }
   /// Refuses the request if nothing was decoded.
@@ -71,7 +75,9 @@ class State {
   /// Visits the keys of the span that exist at this revision, in order, until `visit` says no.
   /// Returns the number of rows looked at, which is the same on all replicas.
   uint64_t for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey visit);
-  void for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit);
+  /// Visits the keys of the lease in order, beginning at `from`.
+  void for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit,
+                       std::string_view from = {});
 
  private:
   Head head_at(Head head, int64_t revision);

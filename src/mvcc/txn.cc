@@ -30,6 +30,20 @@ constexpr uint64_t kRowsLookedAtMax = 20'000'000;
 /// Comparing a value counts as one row for each multiple of this size.
 constexpr uint64_t kComparedBytesPerRow = 256;
 
+/// Successive keys that are to be deleted, with their newest versions.
+struct Piece {
+  void add(std::string_view key, const Head& head) {
+    keys.emplace_back(key, head);
+    bytes += sizeof keys.back() + key.size();
+  }
+  bool is_full() const { return bytes >= kPieceBytesMax; }
+
+  std::vector<std::pair<std::string, Head>> keys{};
+  size_t bytes = 0;
+};
+// A single key must not fill a piece, because its span has no end up to which to continue.
+static_assert(kPieceBytesMax > 2 * etcd_api::kKeyBytesMax);
+
 /// Executes one request. Responses are null where this node does not answer.
 class Operations {
  public:
@@ -141,26 +155,40 @@ void Operations::put(const PutRequest& request, PutResponse* response) {
 
 void Operations::delete_range(const DeleteRangeRequest& request, DeleteRangeResponse* response) {
   MR_ASSERT(writer_ != nullptr);
-  // Rows must not be written during a scan, so the keys are collected first.
-  std::vector<std::pair<std::string, Head>> found;
+  // Rows must not be written during a scan, so the keys are collected first, one piece at a time.
+  // The first scan continues to the end of the range, so that a deletion beyond the limits is
+  // refused before it has written anything.
+  const auto span = etcd_api::KeySpan::of(request);
+  const int64_t revision = now();
+  Piece piece;
+  size_t count = 0;
   size_t bytes = 0;
-  const auto take = [&](std::string_view key, const Head& head) {
-    found.emplace_back(key, head);
+  look_at(state_.for_each_key(span, revision, [&](std::string_view key, const Head& head) {
+    if (!piece.is_full()) piece.add(key, head);
     bytes += 2 * key.size();  // In the history, and in the row of the key.
-    if (found.size() > kChangedKeysMax || bytes > kChangedBytesMax) {
+    if (++count > kChangedKeysMax || bytes > kChangedBytesMax) {
       state_.refuse(etcd_api::kTooManyKeys);
     }
     return true;
-  };
-  look_at(state_.for_each_key(etcd_api::KeySpan::of(request), now(), take));
-  for (const std::pair<std::string, Head>& each : found) {
-    if (response != nullptr && request.prev_kv()) {
-      writer_->read_for_answer([&] { answer_with(each.second, *response->add_prev_kvs()); });
+  }));
+  while (state_.ok()) {
+    for (const std::pair<std::string, Head>& each : piece.keys) {
+      if (response != nullptr && request.prev_kv()) {
+        writer_->read_for_answer([&] { answer_with(each.second, *response->add_prev_kvs()); });
+      }
+      writer_->erase(each.first, each.second);
     }
-    writer_->erase(each.first, each.second);
+    if (!piece.is_full()) break;
+    const std::string from = piece.keys.back().first + '\0';
+    piece = {};
+    state_.for_each_key({from, span.range_end}, revision,
+                        [&](std::string_view key, const Head& head) {
+                          piece.add(key, head);
+                          return !piece.is_full();
+                        });
   }
   if (response == nullptr) return;
-  response->set_deleted(static_cast<int64_t>(found.size()));
+  response->set_deleted(static_cast<int64_t>(count));
   response->mutable_header()->set_revision(now());
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
 #include "base/progress.h"
@@ -14,13 +15,19 @@ namespace {
 constexpr size_t kLeaseKeyBytesMax = size_t{64} << 20;
 /// Beyond this, watchers read the events from the history.
 constexpr size_t kEventBytesMax = size_t{16} << 20;
+/// The memory of a buffered row besides its bytes: two strings, their allocations and the tree.
+constexpr size_t kRowOverheadBytes = 128;
 /// The value has no meaning, but an empty value would remove the row.
 constexpr std::string_view kAttachedRow = "\1";
 
 }  // namespace
 
 Writer::Writer(kv::StoreRows& rows, const AnswerMemory& memory, Applied& out)
-    : out_(out), rows_(rows, out.rows), state_(rows_, &memory), before_(state_.meta) {}
+    : out_(out),
+      below_(rows),
+      rows_(rows, out.rows),
+      state_(rows_, &memory),
+      before_(state_.meta) {}
 
 void Writer::read_for_answer(absl::FunctionRef<void()> read) {
   if (!state_.ok() || answer_lost_) return;
@@ -103,7 +110,7 @@ void Writer::add_event(const Version& version, const Head& old) {
   // the command. Instead we drop all of its events, and the watchers read them from the history.
   if (!state_.take_error() && event_bytes_ <= kEventBytesMax) return;
   out_.interest.events = false;
-  out_.events = {};
+  out_.events = std::vector<mvccpb::Event>();
   event_bytes_ = 0;
 }
 
@@ -121,7 +128,13 @@ void Writer::set_row(std::string key, std::string row, size_t old_bytes) {
   if (!row.empty()) used += key.size() + row.size();
   if (row.empty()) out_.removed_bytes += old_bytes;
   changed_bytes_ += key.size() + row.size();
+  buffered_bytes_ += key.size() + row.size() + kRowOverheadBytes;
   out_.rows.insert_or_assign(std::move(key), std::move(row));
+  if (buffered_bytes_ <= below_.buffer_bytes_max() || !state_.ok()) return;
+  state_.fail(below_.spill(out_.rows));
+  out_.has_spilled_rows = true;
+  out_.rows.clear();
+  buffered_bytes_ = 0;
 }
 
 void Writer::set_fixed_row(std::string key, std::string row, bool existed) {
@@ -134,11 +147,12 @@ Status Writer::finish() {
   MR_RETURN_IF_ERROR(state_.status());
   out_.revision_before = before_.revision;
   if (state_.error()) {
-    // Changes are only buffered until now. Dropping them makes a refused command atomic, however
-    // far it had got, which is why the steps of a command may continue after a refusal.
+    // Changes are only buffered or spilled until now. Dropping them makes a refused command atomic,
+    // however far it had got, which is why the steps of a command may continue after a refusal.
     out_.answer = {state_.error()};
     out_.meta = before_;
     out_.rows.clear();
+    out_.has_spilled_rows = false;
     out_.removed_bytes = 0;
     out_.leases.clear();
     out_.events.clear();

@@ -1,5 +1,6 @@
 #pragma once
-// Collects what one command changes. Later reads of the command see it.
+// Collects what one command changes. Later reads of the command see it. Changes that do not fit
+// into the engine's buffer are handed to it early (kv::StoreRows::spill()).
 
 #include <absl/functional/function_ref.h>
 
@@ -14,6 +15,8 @@ namespace multiraft::mvcc {
 
 inline constexpr uint32_t kChangedKeysMax = 1'000'000;
 inline constexpr size_t kChangedBytesMax = size_t{512} << 20;
+/// A command collects keys that take this much memory, changes them, and then looks for more.
+inline constexpr size_t kPieceBytesMax = size_t{1} << 20;
 
 /// Rows must not be written during a scan.
 class Writer {
@@ -58,11 +61,13 @@ class Writer {
   void add_event(const Version& version, const Head& old);
 
   Applied& out_;
+  kv::StoreRows& below_;
   kv::ChangedRows rows_;
   State state_;
   const Meta before_;
   uint32_t changes_ = 0;  ///< In the open revision.
   size_t changed_bytes_ = 0;
+  size_t buffered_bytes_ = 0;  ///< At least the memory of `out_.rows`.
   size_t event_bytes_ = 0;
   /// Nothing else is applied to the store while its response is read, and nobody can cancel that.
   /// This takes a few seconds, and is enough for the previous versions of all changed keys.

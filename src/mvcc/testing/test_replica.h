@@ -4,6 +4,7 @@
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <string>
@@ -69,6 +70,24 @@ class TestReplica final : public Machine {
     engine.reset();
     open();
   }
+  /// Restarts RocksDB with this limit for the changes that a command keeps in memory.
+  void set_buffer_bytes(size_t bytes) {
+    buffer_bytes_ = bytes;
+    restart();
+  }
+  /// Loses power, with everything that was not synced, and starts again.
+  void crash() {
+    disk_->lose_power();
+    machine.reset();
+    engine.reset();
+    disk_->cut_unsynced(0);
+    disk_ = std::make_unique<kv::testing::FaultyDisk>();
+    open();
+  }
+  kv::testing::FaultyDisk& disk() { return *disk_; }
+  bool has_staged_files() const {
+    return !std::filesystem::is_empty(directory_.path() + "/staging");
+  }
   /// `at_once`: in a single apply(), without prefetch().
   std::vector<Applied> submit(const std::vector<SharedBytes>& payloads, bool at_once = false) {
     std::vector<Command> commands;
@@ -121,15 +140,21 @@ class TestReplica final : public Machine {
 
  private:
   void open() {
-    engine = kv::testing::make_engine(kind_, directory_.path(), disk_,
-                                      {.changes = feed_, .stores = this});
+    kv::RocksOptions options = kv::testing::small_rocks(directory_.path());
+    options.listeners = {.changes = feed_, .stores = this};
+    options.env = disk_->env();
+    options.store_buffer_bytes = buffer_bytes_;
+    engine = kind_ == kv::testing::EngineKind::kMemory
+                 ? kv::make_memory_engine(options.listeners)
+                 : std::move(*kv::make_rocksdb_engine(options));
     machine = kv::testing::open_group(*engine);
   }
 
   const kv::testing::EngineKind kind_;
   kv::ChangeFeed* const feed_;
   kv::testing::TempDir directory_;
-  kv::testing::FaultyDisk disk_;
+  std::unique_ptr<kv::testing::FaultyDisk> disk_ = std::make_unique<kv::testing::FaultyDisk>();
+  size_t buffer_bytes_ = kv::RocksOptions().store_buffer_bytes;
   std::vector<Applied> reported_;
 
  public:
