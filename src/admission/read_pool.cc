@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 
 namespace multiraft::admission {
 namespace {
@@ -18,7 +19,8 @@ void ReadPool::run(Account account, Task read, Callback<void(const Status&)> don
   const Tenant& tenant = added->account.tenant();
   {
     const MutexLock lock(mutex_);
-    if (new_reads_.size_of(tenant.id()) + long_reads_.size_of(tenant.id()) < kWaitingPerTenantMax) {
+    if (new_reads_.size_of(tenant.id()) + long_reads_.size_of(tenant.id()) <
+        limit_of("pool reads", kWaitingPerTenantMax)) {
       ++count_;
       added->arrival = clock_.now();
       new_reads_.push(tenant.id(), added);

@@ -1,14 +1,16 @@
 #include "admission/scheduler.h"
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 
 namespace multiraft::admission {
 
 bool Scheduler::try_run(absl::FunctionRef<void()> work) {
-  if (!waiting_.empty() || used_ >= kCostPerTurn) return false;
+  if (!waiting_.empty() || used_ >= limit_of("cost of a turn", kCostPerTurn, kRowCost))
+    return false;
   measure(work);
   // The count is reset only when it has reached the limit, so that light traffic needs no task.
-  if (used_ >= kCostPerTurn) schedule_turn();
+  if (used_ >= limit_of("cost of a turn", kCostPerTurn, kRowCost)) schedule_turn();
   return true;
 }
 
@@ -38,7 +40,7 @@ void Scheduler::next_turn() {
   is_scheduled_ = false;
   used_ = 0;
   const env::MonotonicTime now = clock_.now();
-  while (!waiting_.empty() && used_ < kCostPerTurn) {
+  while (!waiting_.empty() && used_ < limit_of("cost of a turn", kCostPerTurn, kRowCost)) {
     Waiting next = waiting_.pop();
     Status status;
     if (next.account.has_ended()) {
@@ -50,7 +52,8 @@ void Scheduler::next_turn() {
     }
     waiting_.charge(next.flow, measure([&] { next.work(status); }));
   }
-  if (!waiting_.empty() || used_ >= kCostPerTurn) schedule_turn();
+  if (!waiting_.empty() || used_ >= limit_of("cost of a turn", kCostPerTurn, kRowCost))
+    schedule_turn();
 }
 
 }  // namespace multiraft::admission

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/range_caller.h"
 
@@ -70,7 +71,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
   void run_queued() {
     // A response may arrive during run(). The loop then continues, so the stack does not grow.
     if (std::exchange(is_starting_, true)) return;
-    while (!queued_.empty() && reading_ < kReadingPartsMax) {
+    while (!queued_.empty() && reading_ < limit_of("reading parts", kReadingPartsMax)) {
       Part part = std::move(queued_.front());
       queued_.pop_front();
       if (is_full_) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/small_limits.h"
 #include "env/clock.h"
 #include "service/service.h"
 
@@ -31,7 +32,7 @@ class RouteCache {
   }
   void add(GroupId range, const std::vector<service::MemberAddress>& members,
            env::MonotonicTime now) {
-    if (routes_.size() >= kRoutesMax) routes_.clear();
+    if (routes_.size() >= limit_of("routes", kRoutesMax)) routes_.clear();
     routes_[range.value] = {members, now + kLifeNs};
   }
   /// Puts the leader first, which saves writes a hop.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "base/small_limits.h"
 
 namespace multiraft::nodes {
 namespace {
@@ -44,7 +45,7 @@ bool LeaderTable::learn(const LeaderHint& hint, env::MonotonicTime now) {
     if (known.leader && --led_[known.leader.value] == 0) led_.erase(known.leader.value);
     found->second = {hint, now};
   } else {
-    if (size_ >= kHintsMax) return false;
+    if (size_ >= limit_of("gossiped leaders", kHintsMax)) return false;
     ++size_;
     hints.emplace(hint.group.value, Known{hint, now});
   }

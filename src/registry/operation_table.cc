@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "base/range_groups.h"
+#include "base/small_limits.h"
 #include "registry/operation.h"
 
 namespace multiraft::registry {
@@ -95,7 +96,7 @@ void OperationTable::put(OperationRecord record) {
     records.insert(records.begin() + static_cast<std::ptrdiff_t>(at), std::move(shared));
   }
   running_ += records[at]->is_running() ? 1 : 0;
-  if (records.size() - running_ > kEndedMax) {
+  if (records.size() - running_ > limit_of("ended operations", kEndedMax, 2)) {
     const auto oldest = std::find_if(records.begin(), records.end(),
                                      [](const auto& each) { return !each->is_running(); });
     records.erase(oldest);

@@ -4,10 +4,12 @@
 #include <iterator>
 #include <utility>
 
+#include "base/small_limits.h"
+
 namespace multiraft::service {
 
 void RangeHints::add(KeyRange range, env::MonotonicTime now) {
-  if (hints_.size() >= kHintsMax) hints_.clear();
+  if (hints_.size() >= limit_of("range hints", kHintsMax)) hints_.clear();
   auto first = hints_.upper_bound(range.start);
   if (first != hints_.begin() && std::prev(first)->second.range.contains(range.start)) --first;
   const auto last = range.end.empty() ? hints_.end() : hints_.lower_bound(range.end);

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/txn/txn_table.h"
@@ -136,7 +137,9 @@ void ExpirySweeper::queue(GroupId group, const std::vector<kv::ExpiredKey>& lock
     return std::pair(key.at, key.key) > queued.cursor;
   });
   const auto first = static_cast<size_t>(after_cursor - locked.begin());
-  for (size_t i = 0; i < locked.size() && queued.keys.size() < kQueuedPerGroupMax; ++i) {
+  for (size_t i = 0;
+       i < locked.size() && queued.keys.size() < limit_of("queued expiries", kQueuedPerGroupMax);
+       ++i) {
     // Every group gets one place, whatever the others have taken.
     if (queued_keys_ >= kQueuedMax && !queued.keys.empty()) break;
     const kv::ExpiredKey& key = locked[(first + i) % locked.size()];

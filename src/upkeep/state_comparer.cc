@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/small_limits.h"
 #include "kv/command.h"
 #include "registry/command.h"
 #include "upkeep/verdict.h"
@@ -142,7 +143,7 @@ void StateComparer::take(GroupId group, LogIndex index, std::unique_ptr<kv::Stat
   // wrong state the majority. It does not vote until the registry knows that it is a copy.
   if (!is_enabled() || new_copies_.contains(group)) return;
   MR_ASSERT(waiting_.size() <= kStatesWaitingMax);
-  if (waiting_.size() == kStatesWaitingMax) {
+  if (waiting_.size() == limit_of("states to compare", kStatesWaitingMax)) {
     // This node asks for another checkpoint when it has time for it. Only once per round, because
     // that one may find other members busy in turn.
     if (repeated_.insert(group).second) due_.push_back(group);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "cluster/common/ask.h"
 
 namespace multiraft::cluster {
@@ -103,7 +104,7 @@ void JoinServer::on_request(NodeId from, std::string_view payload, Respond respo
   if (!request) return refuse(request.status().message());
   if (request->node != from)
     return refuse("the request names another node than the one that sent it");
-  if (in_progress_ >= kInProgressMax) {
+  if (in_progress_ >= limit_of("joins", kInProgressMax)) {
     return respond(StatusCode::kOk, encode(try_again_later("too many nodes are joining at once")));
   }
   ++in_progress_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "base/sorted_ids.h"
 
 namespace multiraft::cluster {
@@ -98,7 +99,9 @@ void RemovalWatcher::on_notice(GroupId group, ReplicaId replica) {
 void RemovalWatcher::ask() { inquire(registry::kRegistryGroup, context_.registry_replica); }
 
 void RemovalWatcher::inquire(GroupId group, ReplicaId replica) {
-  if (gone_ || replica == raft::kNoReplica || asking_.size() >= kInquiriesMax) return;
+  if (gone_ || replica == raft::kNoReplica ||
+      asking_.size() >= limit_of("inquiries", kInquiriesMax))
+    return;
   auto inquiry = std::make_shared<Inquiry>();
   inquiry->group = group;
   inquiry->replica = replica;
@@ -193,7 +196,8 @@ void RemovalWatcher::gone(MembershipStatus verdict) {
 
 void RemovalNotices::on_stray(GroupId group, NodeId node, ReplicaId from) {
   // Limits the number of tasks during a flood of such messages, which are repeated anyway.
-  if (waiting_.fetch_add(1, std::memory_order_relaxed) >= kStraysWaitingMax) {
+  if (std::cmp_greater_equal(waiting_.fetch_add(1, std::memory_order_relaxed),
+                             limit_of("strays", kStraysWaitingMax))) {
     waiting_.fetch_sub(1, std::memory_order_relaxed);
     return;
   }
@@ -224,7 +228,7 @@ void RemovalNotices::on_registry_change(const registry::RegistryView& before,
 
 void RemovalNotices::send(GroupId group, NodeId node, ReplicaId replica) {
   const env::MonotonicTime now = context_.now();
-  if (told_.size() >= kToldMax) told_.clear();
+  if (told_.size() >= limit_of("notified strays", kToldMax)) told_.clear();
   auto [entry, first] = told_.try_emplace(replica.value, now);
   if (!first && now - entry->second < kTellAgainNs) return;
   entry->second = now;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/small_limits.h"
 #include "cluster/members/leader_hints.h"
 
 namespace multiraft::cluster {
@@ -32,7 +33,7 @@ void AdminOperations::remove_member(GroupId group, NodeId node, Callback<void(St
 
 void AdminOperations::begin(const registry::RegistryCommand& command, GroupId group, For what,
                             Callback<void(Status)> done) {
-  if (waiting_.size() >= kWaitingMax) {
+  if (waiting_.size() >= limit_of("waiting operators", kWaitingMax, 2)) {
     return done(Status(StatusCode::kOverloaded,
                        "too many changes are being made at once; try again after a moment"));
   }

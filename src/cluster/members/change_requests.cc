@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/quorum_check.h"
@@ -40,7 +41,7 @@ ChangeRequests::RequestPtr ChangeRequests::admit(int64_t wait_ns, Done done) {
   auto request = std::make_shared<Request>();
   request->deadline = context_.now() + wait_ns;
   request->done = std::move(done);
-  const bool full = waiting_.size() >= kRequestsWaitingMax;
+  const bool full = waiting_.size() >= limit_of("change requests", kRequestsWaitingMax, 2);
   waiting_.push_back(request);
   if (!full) return request;
   refuse(request, Status(StatusCode::kOverloaded,

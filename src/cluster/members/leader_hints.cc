@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "cluster/common/ask.h"
 
 namespace multiraft::cluster {
@@ -84,7 +85,7 @@ void LeaderHints::answered(GroupId group, uint64_t round, NodeId leader) {
     hint.leader = {};
   }
   for (auto& done : std::exchange(hint.waiting, {})) done(hint.leader);
-  if (hints_.size() <= kHintsMax) return;
+  if (hints_.size() <= limit_of("leader hints", kHintsMax)) return;
   std::erase_if(hints_, [](const auto& entry) { return entry.second.waiting.empty(); });
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/former_leader.h"
 #include "cluster/members/leader_fitness.h"
@@ -72,7 +73,7 @@ void MembershipReconciler::enqueue(GroupId group) {
 }
 
 void MembershipReconciler::pump() {
-  while (running_ < kParallelMax && !queue_.empty()) {
+  while (running_ < limit_of("membership changes", kParallelMax) && !queue_.empty()) {
     const GroupId group = queue_.front();
     queue_.pop_front();
     work_.at(group).state = GroupWork::State::kRunning;

@@ -6,6 +6,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "base/small_limits.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/former_leader.h"
@@ -95,7 +96,7 @@ bool is_superseded(const registry::RegistryView& view, GroupId range, ReplicaId 
 
 void RangeDivider::split(GroupId range, std::string key, Callback<void(Status)> done) {
   Work& work = work_[range];
-  if (work.orders.size() >= kOrdersMax) {
+  if (work.orders.size() >= limit_of("split orders", kOrdersMax)) {
     return done(Status(StatusCode::kOverloaded, "too many splits of this range are waiting"));
   }
   work.orders.push_back({std::move(key), context_.now() + kOrderNs, std::move(done)});

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "etcd_api/validation.h"
 
 namespace multiraft::etcd {
@@ -134,7 +135,8 @@ void Watchers::advance(int64_t revision, EventPage& page, bool has_previous) {
   // their older events first, and will find these in the history.
   std::vector<WatcherPtr> matched;
   size_t matches = 0;
-  for (uint32_t i = 0; i < page.size() && matches <= kMatchesMax; ++i) {
+  for (uint32_t i = 0; i < page.size() && matches <= limit_of("watcher matches", kMatchesMax);
+       ++i) {
     index_.for_each_at(page[i].kv().key(), [&](const WatcherPtr& watcher) {
       if (watcher->is_behind_ || page.revision(i) < watcher->next_) return;
       if (!watcher->terms.filter.wants_kind(is_deletion(page[i]))) return;
@@ -143,7 +145,7 @@ void Watchers::advance(int64_t revision, EventPage& page, bool has_previous) {
       ++matches;
     });
   }
-  if (matches > kMatchesMax) {
+  if (matches > limit_of("watcher matches", kMatchesMax)) {
     for (const WatcherPtr& watcher : matched) watcher->matches_ = {};
     return skip_to(revision);
   }
@@ -263,7 +265,8 @@ std::vector<WatcherPtr> Watchers::choose_readers() {
   const auto reach = static_cast<int64_t>(mvcc::HistoryRequest().changes_max);
   std::vector<WatcherPtr> readers;
   std::list<WatcherPtr> passed;
-  while (!queue_.empty() && readers.size() + passed.size() < kReadersMax) {
+  while (!queue_.empty() &&
+         readers.size() + passed.size() < limit_of("history readers", kReadersMax)) {
     WatcherPtr watcher = std::move(queue_.front());
     queue_.pop_front();
     if (watcher->sink_ == nullptr) continue;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "base/small_limits.h"
 #include "multiraft/status.h"
 #include "raft/raft.h"
 
@@ -15,11 +16,11 @@ namespace multiraft::host {
 /// Limits of one worker; see base/limits.h.
 struct AdmissionLimits {
   size_t writes = limits::kPendingWritesPerWorkerMax;
-  size_t writes_of_group = limits::kPendingWritesPerGroupMax;
+  size_t writes_of_group = limit_of("writes of a group", limits::kPendingWritesPerGroupMax, 4);
   size_t write_bytes = limits::kPendingWriteBytesPerWorkerMax;
   size_t write_bytes_of_group = limits::kPendingWriteBytesPerGroupMax;
   size_t reads = limits::kWaitingReadsPerWorkerMax;
-  size_t reads_of_group = limits::kWaitingReadsPerGroupMax;
+  size_t reads_of_group = limit_of("reads of a group", limits::kWaitingReadsPerGroupMax, 4);
   size_t uncommitted_bytes = limits::kUncommittedBytesPerWorkerMax;
   size_t uncommitted_bytes_of_group = limits::kUncommittedBytesMax;
   size_t inflight_bytes = limits::kInflightBytesPerWorkerMax;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 
 namespace multiraft::host {
 namespace {
@@ -24,7 +25,7 @@ void append(std::vector<PendingRead>& to, std::vector<PendingRead> reads) {
 
 std::vector<ReadQueue::Round> ReadQueue::start_rounds(env::MonotonicTime now) {
   std::vector<Round> started;
-  if (rounds_.size() >= kRoundsMax) return started;
+  if (rounds_.size() >= limit_of("read rounds", kRoundsMax)) return started;
   std::vector<PendingRead> gathered = std::exchange(gathered_, {});
   for (const raft::ReadMode mode : {raft::ReadMode::kLease, raft::ReadMode::kConfirmed}) {
     const auto fits = [mode](const PendingRead& read) { return read.mode == mode; };

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "host/replica/replica.h"
 #include "raft/conf_change.h"
 #include "raft/entry_checksum.h"
@@ -86,7 +87,7 @@ Status Replica::recover() {
   config.message_bytes_max = limits::kMessageBytesMax;
   config.committed_bytes_per_ready_max = limits::kCommittedBytesPerReadyMax;
   config.uncommitted_bytes_max = limits::kUncommittedBytesMax;
-  config.inflight_messages_max = limits::kInflightMessagesMax;
+  config.inflight_messages_max = limit_of("appends in flight", limits::kInflightMessagesMax);
   config.inflight_bytes_max = limits::kInflightBytesMax;
   config.shared_window = &services_.admission().window();
   config.disable_proposal_forwarding = true;

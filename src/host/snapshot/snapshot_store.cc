@@ -9,6 +9,7 @@
 
 #include "base/coverage.h"
 #include "base/limits.h"
+#include "base/small_limits.h"
 
 namespace multiraft::host {
 namespace {
@@ -277,7 +278,7 @@ void SnapshotStore::on_snapshot(NodeId, const wire::SnapshotHeader& header, Answ
     answer(Status(StatusCode::kConflict, "it was replaced by another snapshot of the group"));
   }
   if (has_place(header.group)) return admit(header, std::move(done));
-  if (line_.size() >= limits::kSnapshotStreamsMax) {
+  if (line_.size() >= limit_of("waiting snapshots", limits::kSnapshotStreamsMax)) {
     done(Status(StatusCode::kOverloaded,
                 "too many snapshots are already waiting to arrive at this node"));
     return;
@@ -288,7 +289,8 @@ void SnapshotStore::on_snapshot(NodeId, const wire::SnapshotHeader& header, Answ
 
 bool SnapshotStore::has_place(GroupId group) const {
   return incoming_.contains(group.value) ||
-         incoming_.size() + asking_ < limits::kSnapshotsReceivingMax;
+         incoming_.size() + asking_ <
+             limit_of("snapshots received", limits::kSnapshotsReceivingMax);
 }
 
 void SnapshotStore::next_in_line() {

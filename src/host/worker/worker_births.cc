@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "host/worker/worker.h"
 
 namespace multiraft::host {
@@ -113,7 +114,7 @@ bool Worker::is_unborn(GroupId group) {
 /// them. But if the flush here takes long, another member may be able to serve it.
 void Worker::hold_until_born(GroupId group, Task request) {
   std::vector<Task>& held = starting_.requests[group];
-  if (held.size() == kHeldRequestsMax) return request();
+  if (held.size() == limit_of("requests for newborns", kHeldRequestsMax)) return request();
   if (held.empty()) after(options().heartbeat_ns, group, &Worker::release_held);
   held.push_back(std::move(request));
 }

@@ -6,6 +6,7 @@
 
 #include "base/coverage.h"
 #include "base/limits.h"
+#include "base/small_limits.h"
 #include "host/worker/worker.h"
 
 namespace multiraft::host {
@@ -26,7 +27,8 @@ class ReaderSource final : public transport::ChunkSource {
 }  // namespace
 
 bool Worker::may_send_snapshot() const {
-  return node_.snapshots_sending.load(std::memory_order_relaxed) < limits::kSnapshotsSendingMax;
+  return node_.snapshots_sending.load(std::memory_order_relaxed) <
+         limit_of("snapshots sent", limits::kSnapshotsSendingMax);
 }
 
 void Worker::request_flush(StateMachineEngine& engine) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/small_limits.h"
 #include "keyspace/txn/ending.h"
 #include "keyspace/txn/sweeper.h"
 
@@ -52,7 +53,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
 
   void send_open() {
     if (std::exchange(is_sending_, true)) return;
-    while (!open_.empty() && under_way_ < kCutStepsMax) {
+    while (!open_.empty() && under_way_ < limit_of("cut steps", kCutStepsMax)) {
       const kv::Step step = std::move(open_.back());
       open_.pop_back();
       // After a failure no more ranges are fenced, but the known fences are still lifted.

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "keyspace/txn/ending.h"
 #include "keyspace/txn/questions.h"
 
@@ -65,7 +66,8 @@ void Sweeper::examine_due() {
   // An examination may end during the call. The loop then continues, so the stack does not grow.
   if (std::exchange(is_examining_, true)) return;
   const env::MonotonicTime now = ranges_.clock.now();
-  for (; left_to_pass_ > 0 && under_way_.size() < kAtOnce; --left_to_pass_) {
+  for (; left_to_pass_ > 0 && under_way_.size() < limit_of("swept transactions", kAtOnce);
+       --left_to_pass_) {
     auto next = cursor_ ? seen_.upper_bound(*cursor_) : seen_.begin();
     if (next == seen_.end()) next = seen_.begin();
     auto& [name, seen] = *next;

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "base/small_limits.h"
+
 namespace multiraft::keyspace {
 
 Transactions::Attempt Transactions::start(uint64_t number) {
   {
     const MutexLock lock(running_->mutex);
-    if (running_->numbers.size() >= kAttemptsMax) return nullptr;
+    if (running_->numbers.size() >= limit_of("attempts", kAttemptsMax, 2)) return nullptr;
     running_->numbers.insert(number);
   }
   return {new uint64_t(number), [running = running_](const uint64_t* ended) {

@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/limits.h"
+#include "base/small_limits.h"
 #include "keyspace/watch/poll_messages.h"
 
 namespace multiraft::keyspace {
@@ -48,7 +49,7 @@ std::optional<WatchUpdates> HeldAnswers::hold(SharedBytes answer,
   if (is_uncounted) uncounted_ = held;
   if (!held->changes.empty()) {
     std::erase_if(recent_, [](const auto& each) { return each.expired(); });
-    if (recent_.size() == kRecentAnswersMax) recent_.pop_back();
+    if (recent_.size() == limit_of("held responses", kRecentAnswersMax)) recent_.pop_back();
     recent_.push_front(held);
   }
   return WatchUpdates{std::move(*parts), {held}};

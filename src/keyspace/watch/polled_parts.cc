@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/small_limits.h"
 #include "keyspace/watch/poll_messages.h"
 #include "keyspace/watch/poll_server.h"
 
@@ -48,7 +49,8 @@ bool PolledParts::next(size_t bytes_max, WatchUpdates& updates) {
 void PolledParts::poll(size_t bytes_max) {
   asks_for_changes_ = bytes_max > 0;
   Poll poll{session_, ++sent_, asks_for_changes_ ? kPollBytes : 0, std::exchange(removed_, {}), {}};
-  for (; !added_.empty() && poll.added.size() < kAddedPerPollMax; added_.pop_front()) {
+  for (; !added_.empty() && poll.added.size() < limit_of("parts per poll", kAddedPerPollMax);
+       added_.pop_front()) {
     poll.added.push_back(std::move(added_.front()));
   }
   hub_.peers.ask(node_, encode_poll(poll), kPollTimeoutNs,

@@ -4,6 +4,8 @@
 
 #include "nodes/gossip/swim.h"
 
+#include "base/small_limits.h"
+
 namespace multiraft::nodes::gossip {
 namespace {
 
@@ -143,7 +145,8 @@ void Swim::nack(uint64_t sequence) {
 void Swim::relay(env::MonotonicTime now, const Message& request, const env::Address& asker) {
   constexpr size_t kRelaysMax = 1'024;
   const auto address = env::Address::parse(request.address);
-  if (!address || address->port == 0 || relays_.size() >= kRelaysMax) return;
+  if (!address || address->port == 0 || relays_.size() >= limit_of("relayed probes", kRelaysMax))
+    return;
   Relay relay;
   relay.sequence = next_sequence_++;
   relay.asker = asker;

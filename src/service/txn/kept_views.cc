@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/small_limits.h"
+
 namespace multiraft::service {
 
 uint64_t KeptViews::keep(uint64_t cut, GroupId range, std::unique_ptr<SnapshotReader> view) {
   const MutexLock lock(mutex_);
-  if (!cuts_.contains(cut) && cuts_.size() >= kCutsMax) {
+  if (!cuts_.contains(cut) && cuts_.size() >= limit_of("kept cuts", kCutsMax)) {
     // Cuts that have failed are never read, so they go first.
     cuts_.erase(std::min_element(cuts_.begin(), cuts_.end(), [](const auto& a, const auto& b) {
       return std::tie(a.second.is_read, a.second.used) < std::tie(b.second.is_read, b.second.used);

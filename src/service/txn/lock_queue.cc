@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "kv/txn/txn_table.h"
 
 namespace multiraft::service {
@@ -48,7 +49,8 @@ host::WriteResult not_proposed(Status why) {
 
 Status LockQueue::admit_waiting(const admission::Account& account, size_t in_range,
                                 size_t on_key) const {
-  if (on_key < kWaitingPerKeyMax && in_range < kWaitingPerRangeMax &&
+  if (on_key < limit_of("waiters per key", kWaitingPerKeyMax) &&
+      in_range < limit_of("waiters per range", kWaitingPerRangeMax) &&
       (waiting_ < kWaitingMax || in_range < kFewWaiting)) {
     return Status::ok();
   }

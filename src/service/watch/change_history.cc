@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 
 namespace multiraft::service {
 namespace {
@@ -41,7 +42,7 @@ void HistoryBudget::enqueue(Sealed block) {
 
 void HistoryBudget::shrink(const ChangeHistory& writer) {
   std::optional<Sealed> own;
-  while (used() > limits_.bytes_per_node) {
+  while (used() > limit_of("history bytes", limits_.bytes_per_node, 2 * kBlockBytesMin)) {
     Sealed oldest;
     {
       const MutexLock lock(mutex_);
@@ -122,7 +123,8 @@ void ChangeHistory::publish(kv::Revision applied) {
     end_.applied = applied;
     const HistoryLimits& limits = budget_->limits();
     while (blocks_.size() > 1 &&
-           (changes_ - blocks_.front()->published.changes >= limits.changes_per_group ||
+           (changes_ - blocks_.front()->published.changes >=
+                limit_of("changes in a history", limits.changes_per_group) ||
             bytes_ - blocks_.front()->published.bytes >= limits.bytes_per_group)) {
       drop_front();
     }

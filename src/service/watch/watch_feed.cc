@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "multiraft/state_machine.h"
 
 namespace multiraft::service {
@@ -20,7 +21,7 @@ constexpr uint64_t kBreakRevisions = uint64_t{1} << 31;
 void GroupFeed::add_annex(Annex annex) {
   const MutexLock lock(mutex_);
   annexes_.push_back(std::move(annex));
-  if (annexes_.size() <= kAnnexesMax) return;
+  if (annexes_.size() <= limit_of("annexes", kAnnexesMax)) return;
   // The two oldest become one, whose earlier changes nobody has.
   annexes_[1] = {std::min(annexes_[0].start, annexes_[1].start), {}, annexes_[1].at, nullptr};
   annexes_.erase(annexes_.begin());
@@ -43,7 +44,7 @@ void GroupFeed::release_annexes() {
 
 void GroupFeed::add_child(Child child) {
   const MutexLock lock(mutex_);
-  if (children_.size() == kChildrenMax) children_.erase(children_.begin());
+  if (children_.size() == limit_of("children", kChildrenMax)) children_.erase(children_.begin());
   children_.push_back(std::move(child));
 }
 
