@@ -24,6 +24,8 @@ inline constexpr size_t kIdempotencyKeyBytesMax = 128;
 inline constexpr size_t kIdempotencyKeysMax = 10'000;
 inline constexpr uint32_t kIdempotencySeconds = 3'600;
 inline constexpr size_t kIdempotencyBytesMax = 64 * kMiB;
+/// Keys that are more recent than this are kept beyond kIdempotencyKeysMax, while memory lasts.
+inline constexpr uint32_t kIdempotencyRecentSeconds = 12;
 
 // Identities. ReplicaId packs the node into 32 bits; its two topmost values name local threads.
 inline constexpr uint64_t kNodeIdMax = 0xffff'fffe;

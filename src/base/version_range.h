@@ -25,7 +25,7 @@ inline std::string to_string(const VersionRange& range) {
 
 /// The versions that this program supports (docs/adr/0016-the-cluster-version.md). A new kind of
 /// command, or a new meaning of an old one, takes the next number as the new `max`.
-inline constexpr VersionRange kSupportedVersions{1, 3};
+inline constexpr VersionRange kSupportedVersions{1, 4};
 
 /// Tells the operator what to do with a node whose program does not support the cluster's version.
 std::string version_conflict(NodeId node, const VersionRange& versions, uint32_t cluster_version);

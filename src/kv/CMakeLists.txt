@@ -13,7 +13,7 @@ mr_module(kv
           rocks/rocks_witnesses.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
-          rocks/idempotency_cache.cc
+          idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
@@ -35,7 +35,7 @@ mr_test(kv_test
           rocks/rocks_space_test.cc rocks/rocks_verify_test.cc rocks/write_pressure_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)
 
-mr_test(kv_idempotency_test SOURCES idempotency_test.cc DEPS mr_kv_testing)
+mr_test(kv_idempotency_test SOURCES idempotency_test.cc stamp_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc

@@ -34,8 +34,10 @@ class AnswerBudget {
       if (executed == nullptr) {
         bytes_ = kBytesMax;
       } else if (const IdempotencyTable::Entry* entry = executed->find(command.options.token)) {
-        bytes_ += entry->answer_bytes;
+        bytes_ += entry->answer_bytes();
       }
+      // It may delete thousands of rows.
+      if (executed != nullptr && executed->overdue(command.time)) bytes_ += kBytesMax / 4;
     }
     if (command.kind == CommandKind::kPut) note_put(command.value);
     if (command.kind == CommandKind::kLoad) put_bytes_max_ = limits::kValueBytesMax;

@@ -13,7 +13,6 @@
 #include "base/coverage.h"
 #include "kv/range_merge.h"
 #include "kv/row_keys.h"
-#include "kv/snapshot_format.h"
 #include "kv/txn/step_runner.h"
 
 namespace multiraft::kv {
@@ -69,15 +68,17 @@ bool holds(const Compare& compare, const Present& present) {
   MR_UNREACHABLE("compare kind");
 }
 
-/// The bytes that identify a request: the payload without the time that the leader has appended.
-std::string_view request_of(std::string_view payload, const CommandView& command) {
-  return command.time ? payload.substr(0, payload.size() - sizeof(uint64_t)) : payload;
-}
-
 /// The key in the row that remembers the request.
 std::string_view key_of(const CommandView& command) {
   return command.kind == CommandKind::kTransaction ? remembering_key(command.transaction)
                                                    : command.key;
+}
+
+KeyedRequest keyed_request(const Command& entry, const CommandView& command,
+                           const RangeDescriptor& descriptor) {
+  // The time that the leader has appended is not part of the request.
+  const std::string_view request = entry.data.substr(0, entry.data.size() - sizeof(WallTime));
+  return {command, key_of(command), fingerprint_of(request), descriptor, entry.index};
 }
 
 template <class Items>
@@ -430,111 +431,36 @@ Result<Outcome> run_reads(const Transaction& transaction, Revision revision, Fin
   return outcome;
 }
 
-Status IdempotencyLoader::add(const Record& record) {
-  const std::optional<StoredValue> stored = decode_stored(record.stored);
-  const std::optional<std::string_view> token = token_of_row(record.key);
-  if (!stored || !token) return damaged_row();
-  const std::optional<Execution> execution = decode_execution(stored->value);
-  if (!execution) return damaged_row();
-  if (!execution->time) {
-    merged_at_ = std::max(merged_at_, stored->revision);
-    return Status::ok();
-  }
-  entries_.push_back({std::string(record.key), token->size(), execution->answer.data.size(),
-                      stored->revision, execution->time});
-  return Status::ok();
-}
-
-Status share_merge_mark(const RangeDescriptor& descriptor, std::string_view key, RowStore& rows) {
-  const Result<Present> mark =
-      present_of(rows.find(Space::kIdempotency, merge_mark_row(descriptor.start)));
-  if (!mark) return mark.status();
-  const std::string contents = encode_execution(kMergeMark);
-  if (*mark && (*mark)->value == contents) {
-    rows.put(Space::kIdempotency, merge_mark_row(key), ValueHead((*mark)->revision), contents);
-  }
-  return Status::ok();
-}
-
-const IdempotencyTable* Applier::executed() {
-  if (!executed_) executed_ = lent_.lock();
-  return executed_.get();
-}
-
-std::shared_ptr<const IdempotencyTable> Applier::lend_executed() {
-  if (executed_) lent_ = executed_;
-  return std::exchange(executed_, nullptr);
-}
-
-Status Applier::load(RowStore& rows) {
-  IdempotencyLoader loader;
-  MR_RETURN_IF_ERROR(
-      rows.for_each(Space::kIdempotency, [&](const Record& record) { return loader.add(record); }));
-  set_executed(loader.take());
-  return Status::ok();
-}
-
-void Applier::drop_oldest(Revision at, RowStore& rows) {
-  rows.erase(Space::kIdempotency, executed_->oldest().row, at);
-  executed_->drop_oldest();
-}
-
-/// If a command with this idempotency key was executed before: its answer, if it was the same one.
-Result<std::optional<ApplyResult>> Applier::recall(const CommandView& command, uint64_t fingerprint,
-                                                   RowStore& rows) {
-  if (executed() == nullptr) MR_RETURN_IF_ERROR(load(rows));
-  const ApplyResult other_request{static_cast<uint64_t>(ResultCode::kOtherRequest), {}};
-  // The library accepts any bytes as a key, and this one could replace the mark.
-  if (executed_->has_mark() && command.options.token == kMergeMarkToken) {
-    return std::optional(other_request);
-  }
-  const IdempotencyTable::Entry* entry = executed_->find(command.options.token);
-  if (!entry) return std::optional<ApplyResult>();
-  // Two ranges that have merged may both have known the token, for different keys.
-  Result<std::string_view> row =
-      rows.find(Space::kIdempotency, idempotency_row(key_of(command), command.options.token));
-  if (row && row->empty()) row = rows.find(Space::kIdempotency, entry->row);
-  if (!row) return row.status();
-  const std::optional<StoredValue> stored = decode_stored(*row);
-  std::optional<Execution> former = stored ? decode_execution(stored->value) : std::nullopt;
-  if (!former) return damaged_row();
-  if (former->fingerprint == fingerprint) return std::optional(std::move(former->answer));
-  return std::optional(other_request);
-}
-
-/// Executes a command with an idempotency key, unless that was done before.
-Status Applier::apply_once(std::string_view payload, const CommandView& command, Revision revision,
-                           LogIndex index, RowStore& rows, ApplyResult& result) {
-  if (executed() == nullptr) MR_RETURN_IF_ERROR(load(rows));
-  while (executed_->overdue(command.time)) drop_oldest(revision, rows);
-  const uint64_t fingerprint = crc64(request_of(payload, command));
-  Result<std::optional<ApplyResult>> former = recall(command, fingerprint, rows);
+/// Executes a command with an idempotency key, unless that may have been done before.
+Result<ApplyResult> Applier::apply_once(const KeyedRequest& request, RowStore& rows) {
+  Result<std::optional<ApplyResult>> former = idempotency_.begin(request, rows);
   if (!former) return former.status();
-  if (*former) {
-    result = std::move(**former);
-    return Status::ok();
-  }
+  if (*former) return std::move(**former);
   Outcome outcome;
-  MR_RETURN_IF_ERROR(Runner(rows, command, revision).run(outcome));
-  result = encode_outcome(outcome, index);
-  remember(command, fingerprint, std::move(outcome), revision, index, rows);
-  return Status::ok();
+  MR_RETURN_IF_ERROR(Runner(rows, request.command, request.revision()).run(outcome));
+  ApplyResult result = encode_outcome(outcome, request.index);
+  idempotency_.remember(request, std::move(outcome), rows);
+  return result;
 }
 
-void Applier::remember(const CommandView& command, uint64_t fingerprint, Outcome outcome,
-                       Revision revision, LogIndex index, RowStore& rows) {
-  const std::string_view token = command.options.token;
-  outcome.replayed = true;
-  const Execution execution{command.time, fingerprint, encode_outcome(outcome, index)};
-  const size_t answer_bytes = execution.answer.data.size();
-  while (executed_->displaced_by(answer_bytes)) drop_oldest(revision, rows);
-  std::string row = idempotency_row(key_of(command), token);
-  rows.put(Space::kIdempotency, row, ValueHead(revision), encode_execution(execution));
-  executed_->add({std::move(row), token.size(), answer_bytes, revision, command.time});
+/// The command may be a retry of one that was executed before the range was split, or before its
+/// keys were locked. It then gets its first response instead of a refusal.
+Result<ApplyResult> Applier::refuse(ResultCode why, const Command& entry,
+                                    const CommandView& command, const RangeDescriptor& descriptor,
+                                    RowStore& rows) {
+  const ApplyResult refusal{static_cast<uint64_t>(why), {}};
+  if (command.options.token.empty() || !descriptor.owns(key_of(command))) return refusal;
+  // Replicas of 0.2.0 may apply the same entry, and they refuse it.
+  if (why == ResultCode::kLocked && !command.stamp) return refusal;
+  const Result<std::optional<ApplyResult>> former =
+      idempotency_.recall(keyed_request(entry, command, descriptor), rows);
+  if (!former) return former.status();
+  return former->value_or(refusal);
 }
 
-Result<ApplyResult> Applier::apply_step(CommandView& command, const RangeDescriptor& descriptor,
-                                        LogIndex index, RowStore& rows) {
+Result<ApplyResult> Applier::apply_step(const CommandView& command,
+                                        const RangeDescriptor& descriptor, LogIndex index,
+                                        RowStore& rows) {
   if (descriptor.kind != RangeDescriptor::Kind::kRange) {
     return ApplyResult{static_cast<uint64_t>(ResultCode::kBadCommand), {}};
   }
@@ -548,10 +474,8 @@ Result<ApplyResult> Applier::apply_step(CommandView& command, const RangeDescrip
   if (!is_once) return is_once.status();
   if (*is_once) {
     // The same row as for a transaction of one range, so that it does not matter where borders are.
-    command.key = step.id.home;
-    if (executed() == nullptr) MR_RETURN_IF_ERROR(load(rows));
-    while (executed_->overdue(command.time)) drop_oldest(revision, rows);
-    Result<std::optional<ApplyResult>> former = recall(command, step.fingerprint, rows);
+    const KeyedRequest request{command, step.id.home, step.fingerprint, descriptor, index};
+    Result<std::optional<ApplyResult>> former = idempotency_.begin(request, rows);
     if (!former) return former.status();
     if (former->has_value()) {
       const Result<Outcome> aborted = runner.abort();
@@ -560,7 +484,7 @@ Result<ApplyResult> Applier::apply_step(CommandView& command, const RangeDescrip
     }
     Outcome answer = *decode_outcome({0, SharedBytes::copy_of(step.answer)}, index);
     answer.revision = revision;
-    remember(command, step.fingerprint, std::move(answer), revision, index, rows);
+    idempotency_.remember(request, std::move(answer), rows);
   }
   const Result<Outcome> outcome = runner.run();
   if (!outcome) return outcome.status();
@@ -577,12 +501,8 @@ Result<ResultCode> Applier::merge(const Command& entry, const CommandView& comma
   const Result<RangeDescriptor> right = rows.take_rows(command.merge);
   if (!right) return right.status();
   absorb(*right, index, descriptor);
-  if (is_keeping_absorb(entry.data)) {
-    const Revision revision = descriptor.revision_at(index);
-    rows.erase(Space::kIdempotency, merge_mark_row(right->start), revision);
-    rows.put(Space::kIdempotency, merge_mark_row(descriptor.start), ValueHead(revision),
-             encode_execution(kMergeMark));
-  }
+  MR_RETURN_IF_ERROR(join_idempotency_marks(descriptor, right->start, is_keeping_absorb(entry.data),
+                                            descriptor.revision_at(index), rows));
   forget();
   return ResultCode::kApplied;
 }
@@ -621,18 +541,13 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = {static_cast<uint64_t>(*ran), {}};
       continue;
     }
-    if (descriptor.kind != RangeDescriptor::Kind::kExplicit && !is_owned(view, descriptor)) {
-      results[i] = {static_cast<uint64_t>(ResultCode::kNotInRange), {}};
-      // The range may have divided after it executed the request, which is sent again.
-      if (view.options.token.empty() || !descriptor.owns(key_of(view))) continue;
-      Result<std::optional<ApplyResult>> former =
-          recall(view, crc64(request_of(command.data, view)), rows);
-      if (!former) return former.status();
-      if (*former) results[i] = std::move(**former);
-      continue;
-    }
-    if (locks != nullptr && !locks->empty() && meets_lock(*locks, view)) {
-      results[i] = {static_cast<uint64_t>(ResultCode::kLocked), {}};
+    const bool is_foreign =
+        descriptor.kind != RangeDescriptor::Kind::kExplicit && !is_owned(view, descriptor);
+    if (is_foreign || (locks != nullptr && !locks->empty() && meets_lock(*locks, view))) {
+      const ResultCode why = is_foreign ? ResultCode::kNotInRange : ResultCode::kLocked;
+      Result<ApplyResult> result = refuse(why, command, view, descriptor, rows);
+      if (!result) return result.status();
+      results[i] = std::move(*result);
       continue;
     }
     if (view.kind == CommandKind::kClaim) {
@@ -649,9 +564,12 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       continue;
     }
     if (!view.options.token.empty()) {
-      MR_RETURN_IF_ERROR(apply_once(command.data, view, revision, command.index, rows, results[i]));
+      Result<ApplyResult> result = apply_once(keyed_request(command, view, descriptor), rows);
+      if (!result) return result.status();
+      results[i] = std::move(*result);
       continue;
     }
+    if (view.stamp) MR_RETURN_IF_ERROR(idempotency_.note_load(view, descriptor, revision, rows));
     Outcome outcome;
     MR_RETURN_IF_ERROR(Runner(rows, view, revision).run(outcome));
     results[i] = encode_outcome(outcome, command.index);

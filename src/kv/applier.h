@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "kv/command.h"
-#include "kv/idempotency.h"
+#include "kv/idempotency_keeper.h"
 #include "kv/outcome.h"
 #include "kv/range_descriptor.h"
 #include "kv/record.h"
@@ -60,20 +60,6 @@ class RowStore {
   virtual void report(std::unique_ptr<StoreEffect> /*effect*/) {}
 };
 
-/// Builds the table of executed requests from the rows of a group.
-class IdempotencyLoader {
- public:
-  Status add(const Record& record);
-  IdempotencyTable take() { return IdempotencyTable(std::move(entries_), merged_at_); }
-
- private:
-  std::vector<IdempotencyTable::Entry> entries_;
-  Revision merged_at_;
-};
-
-/// Before a split at `key`: if the range has the mark of a merge, the upper half gets one too.
-Status share_merge_mark(const RangeDescriptor& descriptor, std::string_view key, RowStore& rows);
-
 /// Applies the commands of one group.
 class Applier {
  public:
@@ -82,18 +68,10 @@ class Applier {
   /// `descriptor` says which keys the group owns. Commands may change it.
   Status apply(std::span<const Command> commands, RangeDescriptor& descriptor, RowStore& rows,
                std::span<ApplyResult> results);
-  /// Null if it is not loaded. The next command with an idempotency key loads it.
-  const IdempotencyTable* executed();
-  void set_executed(IdempotencyTable table) {
-    executed_ = std::make_shared<IdempotencyTable>(std::move(table));
-  }
-  /// Hands the table over, if it was used since the last call. The applier goes on with it for as
-  /// long as it exists, and then loads it again from committed rows. So keep it until the commit.
-  std::shared_ptr<const IdempotencyTable> lend_executed();
+  IdempotencyKeeper& idempotency() { return idempotency_; }
   /// Call this after the state was replaced.
   void forget() {
-    executed_.reset();
-    lent_.reset();
+    idempotency_.reset();
     store_.forget();
   }
   /// Index of the last applied command if that was a checkpoint; otherwise 0.
@@ -102,21 +80,16 @@ class Applier {
   const StoreRunner& store() const { return store_; }
 
  private:
-  Status load(RowStore& rows);
-  void drop_oldest(Revision at, RowStore& rows);
-  Result<std::optional<ApplyResult>> recall(const CommandView& command, uint64_t fingerprint,
-                                            RowStore& rows);
   Result<ResultCode> merge(const Command& entry, const CommandView& command,
                            RangeDescriptor& descriptor, RowStore& rows);
-  Status apply_once(std::string_view payload, const CommandView& command, Revision revision,
-                    LogIndex index, RowStore& rows, ApplyResult& result);
-  void remember(const CommandView& command, uint64_t fingerprint, Outcome outcome,
-                Revision revision, LogIndex index, RowStore& rows);
-  Result<ApplyResult> apply_step(CommandView& command, const RangeDescriptor& descriptor,
+  Result<ApplyResult> apply_once(const KeyedRequest& request, RowStore& rows);
+  /// The result of a command that cannot be executed now.
+  Result<ApplyResult> refuse(ResultCode why, const Command& entry, const CommandView& command,
+                             const RangeDescriptor& descriptor, RowStore& rows);
+  Result<ApplyResult> apply_step(const CommandView& command, const RangeDescriptor& descriptor,
                                  LogIndex index, RowStore& rows);
 
-  std::shared_ptr<IdempotencyTable> executed_;
-  std::weak_ptr<IdempotencyTable> lent_;
+  IdempotencyKeeper idempotency_;
   LogIndex checkpoint_;
   StoreRunner store_;
 };

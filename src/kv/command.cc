@@ -139,8 +139,9 @@ bool puts_something(const Transaction& transaction) {
 std::string_view result_code_name(uint64_t code) {
   static constexpr auto kNames = std::to_array<std::string_view>(
       {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
-       "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED"});
-  static_assert(kNames.size() == static_cast<size_t>(ResultCode::kEnded) + 1);
+       "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED", "FORGOTTEN",
+       "RESPONSE_DROPPED"});
+  static_assert(kNames.size() == static_cast<size_t>(kLastResultCode) + 1);
   return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
 }
 
@@ -339,6 +340,7 @@ bool is_checkpoint(std::string_view payload) {
 }
 
 bool takes_time(std::string_view command) {
+  if (is_stamped(command)) return true;
   return command.size() > 2 && command[1] > static_cast<char>(CommandKind::kDelete) &&
          static_cast<uint8_t>(command[2]) == kTimed;
 }
@@ -398,6 +400,7 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
+  if (is_stamped(payload)) return kStampsVersion;
   if (encoded_kind(payload) > kLastOfVersion2) return 3;
   return encoded_kind(payload) >= kFirstOfVersion2 ? 2 : 1;
 }

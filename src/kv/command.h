@@ -12,6 +12,7 @@
 // proposes it appends its own.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,6 +26,10 @@
 namespace multiraft::kv {
 
 inline constexpr uint8_t kCommandVersion = 1;
+/// The same commands with a Stamp.
+inline constexpr uint8_t kStampedCommandVersion = 2;
+/// The cluster version from which they may be proposed.
+inline constexpr uint32_t kStampsVersion = 4;
 
 enum class CommandKind : uint8_t {
   kPut = 1,
@@ -58,8 +63,14 @@ enum class ResultCode : uint64_t {
   kStaleRange = 8,  ///< The range has another version than the command expects: nothing changed.
   kLocked = 9,      ///< A transaction across ranges holds one of the keys: nothing changed.
   kFenced = 10,     ///< For a step: a backup keeps new locks out for a moment.
-  kEnded = 11,      ///< A step has no such record or fence; a store command is too late.
+  /// A step has no such record or fence; a store command is too late; a lookup has found nothing.
+  kEnded = 11,
+  /// The group cannot tell whether an earlier attempt was applied: nothing changed.
+  /// Outcome::revision is a time that the group would accept as Stamp::first_attempt.
+  kForgotten = 12,
+  kResponseDropped = 13,  ///< An earlier attempt was applied, but its results are no longer kept.
 };
+inline constexpr ResultCode kLastResultCode = ResultCode::kResponseDropped;
 
 /// "APPLIED", "NOT_FOUND", ...; "UNKNOWN_CODE" for a number that is no ResultCode.
 std::string_view result_code_name(uint64_t code);
@@ -167,6 +178,18 @@ struct Load {
 /// Revisions leave space for the index of the log.
 inline constexpr Revision kLoadFloorMax{uint64_t{1} << 61};
 
+/// Accompanies a command that has an idempotency key, so that the group never mistakes a request
+/// that it has forgotten for a new one (idempotency_horizon.h). A stamped kLoad ignores the fields.
+struct Stamp {
+  /// Chosen before the first attempt, and the same in every attempt of the request.
+  WallTime first_attempt;
+  /// Identifies the request if this command is only a part of it, or a lookup. Otherwise 0.
+  uint64_t fingerprint = 0;
+  bool only_looks_up = false;  ///< Returns the stored response, and never executes the command.
+  bool saves_memory = false;   ///< The group keeps no more than limits::kIdempotencyKeysMax keys.
+  friend bool operator==(const Stamp&, const Stamp&) = default;
+};
+
 /// A decoded command. Views point into the payload. Unused fields of its kind are empty.
 struct CommandView {
   CommandKind kind = CommandKind::kPut;
@@ -182,6 +205,7 @@ struct CommandView {
   Load load{};                          ///< kLoad.
   Term last_term{};                     ///< kStore.
   WallTime time;                        ///< The leader's, if the command takes the time.
+  std::optional<Stamp> stamp{};
 };
 
 /// 1 .. kKeyBytesMax bytes, any values.
@@ -238,6 +262,17 @@ inline bool is_store_command(std::string_view payload) {
 bool takes_time(std::string_view command);
 /// Makes the payload of the entry for a command that takes the time.
 SharedBytes with_time(std::string_view command, WallTime time);
+
+// The next five functions take a command to which the leader has not appended its time yet.
+bool has_idempotency_key(std::string_view command);
+bool is_stamped(std::string_view command);
+/// The command must have an idempotency key, or be a kLoad. An earlier stamp is replaced.
+SharedBytes with_stamp(std::string_view command, const Stamp& stamp);
+std::optional<Stamp> stamp_of(std::string_view command);
+/// Identifies the content of a request. It does not depend on a stamp.
+uint64_t fingerprint_of(std::string_view command);
+/// A command that returns the stored response to a request whose first key is `key`.
+SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp stamp);
 
 /// True if the command may need additional disk space, because it puts something.
 bool grows(std::string_view payload);

@@ -47,11 +47,17 @@ class Decoder {
     timed_ = in_.u8();
     token_bytes_ = in_.u8();
     // The time is always the last field, and the value ends before it.
-    if (timed_ != kTimed || in_.remaining() < kTimeBytes) return;
-    ByteReader tail(payload.substr(payload.size() - kTimeBytes));
+    const bool has_stamp = is_stamped(payload);
+    const size_t tail_bytes = kTimeBytes + (has_stamp ? kStampBytes : 0);
+    if (has_stamp && in_.remaining() < tail_bytes) in_.fail();
+    if ((timed_ != kTimed && !has_stamp) || in_.remaining() < tail_bytes) return;
+    ByteReader tail(payload.substr(payload.size() - tail_bytes));
+    if (has_stamp) out_.stamp = decode_stamp(tail.bytes(kStampBytes));
     out_.time = WallTime(tail.u64());
-    in_ = ByteReader(payload.substr(0, payload.size() - kTimeBytes));
+    in_ = ByteReader(payload.substr(0, payload.size() - tail_bytes));
     in_.u32();
+    const bool needs_stamp = token_bytes_ > 0 || out_.kind == CommandKind::kLoad;
+    if (has_stamp && !(out_.stamp && out_.time && needs_stamp)) in_.fail();
   }
 
   ResultCode write();
@@ -229,6 +235,7 @@ ResultCode view_step(std::string_view payload, CommandView& out) {
   out.options.token = step->token;
   out.transaction = std::move(step->part);
   out.time = step->time;
+  out.stamp = step->stamp;
   return ResultCode::kApplied;
 }
 
@@ -240,6 +247,7 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
   if (!is_known(payload)) return ResultCode::kUnknownCommand;
   out.options = {};
   out.time = {};
+  out.stamp.reset();
   out.value = {};
   out.kind = kind_of(payload);
   switch (out.kind) {

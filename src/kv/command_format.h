@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "kv/command.h"
@@ -13,6 +14,8 @@ namespace multiraft::kv {
 // All kinds begin with version u8 and kind u8. A put or delete without options continues with key
 // size u16, key, value. All others continue with flags u8 and token size u8.
 inline constexpr size_t kTimeBytes = 8;
+/// A stamp follows all other fields of its command, and precedes the time.
+inline constexpr size_t kStampBytes = 8 + 8 + 1;
 
 // Besides the values of CommandKind, the second byte has three variants that only the encoding
 // knows. Puts and deletes with options are separate, so that those without stay small.
@@ -42,10 +45,17 @@ inline CommandKind kind_of(std::string_view payload) {
 /// The payload must have at least two bytes.
 inline bool is_known(std::string_view payload) {
   const CommandKind kind = kind_of(payload);
+  if (is_stamped(payload)) {
+    const CommandKind encoded = encoded_kind(payload);
+    return (encoded >= kPutWithOptions && encoded <= CommandKind::kTransaction) ||
+           encoded == CommandKind::kLoad || encoded == CommandKind::kStep;
+  }
   return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind >= CommandKind::kPut &&
          (kind <= kLastOfVersion2 || kind == CommandKind::kStep || kind == CommandKind::kStore);
 }
 
+/// nullopt if the bytes are not exactly one stamp.
+std::optional<Stamp> decode_stamp(std::string_view bytes);
 /// True if any put of the transaction has a time to live.
 bool has_ttl(const Transaction& transaction);
 /// True if the ids are sorted and unique, as in configurations.

@@ -146,7 +146,7 @@ IdempotencyTable table_of(size_t count, Revision merged_at) {
   std::vector<IdempotencyTable::Entry> entries;
   for (size_t i = 1; i <= count; ++i) {
     const std::string token = std::to_string(i);
-    entries.push_back({token, token.size(), 9, Revision(i), WallTime(1)});
+    entries.emplace_back(token, token.size(), Revision(i), Execution{WallTime(1), 0, {}});
   }
   return {std::move(entries), merged_at};
 }

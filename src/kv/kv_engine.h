@@ -173,6 +173,8 @@ class KvEngine : public StateMachineEngine {
   /// seconds. `urgent`: the disk is nearly full. May take long, unless `cancelled` is set. Any
   /// thread.
   virtual void reclaim(bool /*urgent*/, std::atomic<bool>& /*cancelled*/) {}
+  /// True if the tables of idempotency keys should shrink (Stamp::saves_memory). Any thread.
+  virtual bool is_short_of_idempotency_memory() const { return false; }
   virtual KvEngineStats stats() const = 0;
 };
 

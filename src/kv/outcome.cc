@@ -51,6 +51,10 @@ ApplyResult encode_outcome(const Outcome& outcome, LogIndex index) {
   return {code, SharedBytes::copy_of(data)};
 }
 
+bool has_succeeded(const ApplyResult& result) {
+  return !result.data.empty() && (static_cast<uint8_t>(result.data.view()[0]) & kSucceeded) != 0;
+}
+
 Result<Outcome> decode_outcome(const ApplyResult& result, LogIndex index) {
   Outcome outcome = plain_outcome(static_cast<ResultCode>(result.code), index);
   if (result.data.empty()) return outcome;

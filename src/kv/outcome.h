@@ -41,5 +41,7 @@ struct Outcome {
 ApplyResult encode_outcome(const Outcome& outcome, LogIndex index);
 /// `index` is that of the entry. kInternal if the data is malformed. Values share its buffer.
 Result<Outcome> decode_outcome(const ApplyResult& result, LogIndex index);
+/// Outcome::succeeded, without decoding the results.
+bool has_succeeded(const ApplyResult& result);
 
 }  // namespace multiraft::kv

@@ -70,6 +70,8 @@ inline std::optional<std::string_view> token_of_row(std::string_view row) {
 
 /// Takes the place of the token in the row that marks a merge (idempotency.h).
 inline constexpr std::string_view kMergeMarkToken = "\xff merge mark";
+/// The same for the row that says which requests may have been forgotten (idempotency_horizon.h).
+inline constexpr std::string_view kHorizonToken = "\xff horizon";
 
 inline constexpr size_t kRowKeyBytesMax =
     2 * limits::kKeyBytesMax + 2 + limits::kIdempotencyKeyBytesMax;

@@ -310,7 +310,7 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
          !is_merge_step(commands[covered].data) && !is_store_command(commands[covered].data)) {
     const std::string_view command = commands[covered++].data;
     if (decode_command(command, view) == ResultCode::kApplied) {
-      answers.add(view, applier_.executed(), stored_bytes);
+      answers.add(view, applier_.idempotency().table(), stored_bytes);
     }
     if (is_checkpoint(command) || is_split(command)) break;
   }
@@ -377,7 +377,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
                        offspring_descriptor(descriptor, split, command.index)};
     const std::optional<FrozenRange> no_neighbour;
     MemoryRows rows(*state_, nullptr, no_neighbour);
-    MR_RETURN_IF_ERROR(share_merge_mark(descriptor, split.key, rows));
+    MR_RETURN_IF_ERROR(share_idempotency_marks(descriptor, split.key, rows));
     child->rows = state_->rows.split_off(split.key);
     state_->locks->drop_from(split.key);
     state_->locks->settle();

@@ -3,6 +3,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <atomic>
 #include <cstddef>
 #include <list>
 #include <memory>
@@ -24,12 +25,16 @@ class IdempotencyCache {
   /// thread that changes the table.
   void keep(GroupId group, std::shared_ptr<const IdempotencyTable> table);
   void drop(GroupId group);
+  /// True if the tables that are in use approach the limit. Their groups should then forget keys,
+  /// because tables that displace each other would be built again all the time.
+  bool is_short() const { return is_short_.load(std::memory_order_relaxed); }
 
  private:
   struct Kept {
     GroupId group;
     std::shared_ptr<const IdempotencyTable> table;
     size_t bytes = 0;
+    WallTime used_at;
   };
   using List = std::list<Kept>;
 
@@ -37,6 +42,7 @@ class IdempotencyCache {
   void remove(GroupId group, List& freed) MR_REQUIRES(mutex_);
 
   const size_t bytes_max_;
+  std::atomic<bool> is_short_{false};
   Mutex mutex_;
   List by_use_ MR_GUARDED_BY(mutex_);  ///< The most recent one is last.
   absl::flat_hash_map<GroupId, List::iterator> by_group_ MR_GUARDED_BY(mutex_);

@@ -207,7 +207,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     if (prefetched.at == before) {
       prefetched_ = std::move(prefetched.rows);
       listed = std::move(prefetched.spans);
-      if (prefetched.executed) applier_.set_executed(std::move(*prefetched.executed));
+      if (prefetched.executed) applier_.idempotency().set_table(std::move(*prefetched.executed));
     }
   }
   MR_ASSERT_MSG(last_index > before, "applied twice");
@@ -230,7 +230,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   }
   MR_RETURN_IF_ERROR(batch.failure);
   admission::ApplyCost::count_buffered(batch.rows.bytes() - bytes_before);
-  if (auto executed = applier_.lend_executed()) state_->executed = std::move(executed);
+  if (auto executed = applier_.idempotency().lend_table()) state_->executed = std::move(executed);
   if (rows.expires_first() &&
       (!state_->expires_first || rows.expires_first() < state_->expires_first)) {
     state_->expires_first = rows.expires_first();
@@ -297,7 +297,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
     MR_RETURN_IF_ERROR(batch.failure);
     const std::optional<StatePosition> no_neighbour;
     RocksRows rows(*state_, batch, prefetched_, layout_, no_neighbour);
-    batch.failure = share_merge_mark(descriptor_, split.key, rows);
+    batch.failure = share_idempotency_marks(descriptor_, split.key, rows);
     MR_RETURN_IF_ERROR(batch.failure);
     child.position = {kOffspringIndex, kOffspringTerm,
                       offspring_descriptor(descriptor_, split, command.index)};
@@ -381,7 +381,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
       if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);
     });
     const bool has_token = !view.options.token.empty();
-    const IdempotencyTable* executed = has_token ? applier_.executed() : nullptr;
+    const IdempotencyTable* executed = has_token ? applier_.idempotency().table() : nullptr;
     wanted.answers.add(view, executed, [&](std::string_view key) { return sizes[key]; });
     if (view.kind == CommandKind::kStep) {
       wanted.answers.add_effects(effect_bytes(*state_->locks, commands[covered - 1].data));

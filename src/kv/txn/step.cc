@@ -95,7 +95,7 @@ SharedBytes encode_step(const Step& step) {
      step.kind);
   out.bytes(step.token);
   step_fields(io, step, part_bytes, decision);
-  return SharedBytes::copy_of(bytes);
+  return step.stamp ? with_stamp(bytes, *step.stamp) : SharedBytes::copy_of(bytes);
 }
 
 std::optional<Step> decode_step(std::string_view payload) {
@@ -116,6 +116,10 @@ std::optional<Step> decode_step(std::string_view payload) {
     std::optional<Decision> decoded = decode_decision(decision);
     if (!decoded) return std::nullopt;
     step.decision = std::move(*decoded);
+  }
+  if (is_stamped(payload)) {
+    step.stamp = decode_stamp(in.bytes(kStampBytes));
+    if (!step.stamp || step.token.empty()) return std::nullopt;
   }
   if (flags == kTimed && in.remaining() > 0) step.time = WallTime(in.u64());
   if (!in.complete() || flags != (step_takes_time(step) ? kTimed : 0) || !is_well_formed(step)) {

@@ -56,7 +56,8 @@ struct Step {
     /// the locks, whether the comparisons hold, and the results of `then` and then of `otherwise`.
     kLock = 2,
     /// The transaction happens at this entry. kEnded unless the record is there. If `token` is
-    /// known, aborts and answers as before. Otherwise decision_of() says what is left to finish.
+    /// known or may have been forgotten, aborts and responds as to any such retry.
+    /// Otherwise decision_of() says what is left to finish.
     kCommit = 3,
     /// Removes a pending record, and its locks in this range. kEnded if there is no record;
     /// decision_of() if it has committed.
@@ -84,6 +85,7 @@ struct Step {
   uint64_t fingerprint = 0;
   std::string_view answer{};  ///< The data of an encoded Outcome.
   WallTime time{};            ///< The leader's, once it is in the log.
+  std::optional<Stamp> stamp{};
 
   bool takes_locks() const { return kind == Kind::kBegin || kind == Kind::kLock; }
   /// The key by which the step finds its range.

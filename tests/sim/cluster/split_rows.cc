@@ -22,9 +22,10 @@ Rows rows_of(StateMachine& machine) {
   Rows rows;
   kv::SnapshotDecoder decoder(machine.applied_index(), machine.applied_term());
   const auto keep = [&rows](const kv::Record& record) {
-    // A merge adds this row, and a split copies it.
+    // A merge rewrites these rows, and a split copies them.
     if (record.space == kv::Space::kIdempotency &&
-        kv::token_of_row(record.key) == kv::kMergeMarkToken) {
+        (kv::token_of_row(record.key) == kv::kMergeMarkToken ||
+         kv::token_of_row(record.key) == kv::kHorizonToken)) {
       return Status::ok();
     }
     rows.emplace(std::pair(record.space, record.key), record.stored);

@@ -1,0 +1,275 @@
+#include "kv/idempotency_keeper.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/small_limits.h"
+#include "kv/applier.h"
+#include "kv/row_keys.h"
+#include "kv/stored_value.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// A table that has grown in a burst shrinks by this many keys per command, so that no single
+/// command has to delete all of them.
+constexpr size_t kDisplacedPerCommandMax = 8;
+
+using Response = std::optional<ApplyResult>;
+
+Status damaged_idempotency_row() {
+  return {StatusCode::kCorruption, "a stored idempotency key does not decode"};
+}
+
+Response response_of(ResultCode code) { return ApplyResult{static_cast<uint64_t>(code), {}}; }
+
+std::string horizon_row(std::string_view start) { return idempotency_row(start, kHorizonToken); }
+
+Result<std::optional<StoredValue>> find_row(std::string_view key, RowStore& rows) {
+  const Result<std::string_view> row = rows.find(Space::kIdempotency, key);
+  if (!row) return row.status();
+  if (row->empty()) return std::optional<StoredValue>();
+  std::optional<StoredValue> stored = decode_stored(*row);
+  if (!stored) return damaged_idempotency_row();
+  return stored;
+}
+
+Result<std::optional<Horizon>> read_horizon(std::string_view start, RowStore& rows) {
+  const Result<std::optional<StoredValue>> stored = find_row(horizon_row(start), rows);
+  if (!stored) return stored.status();
+  return *stored ? Horizon::decode((*stored)->value) : std::nullopt;
+}
+
+/// A deletion of keys in several ranges has one part in each. A retry may meet other boundaries, so
+/// each part is stored with the fingerprint of the whole request and with the key where it ended.
+/// The retry continues from there, and so follows the parts of the first attempt.
+bool is_part_of_deletion(const CommandView& command) {
+  return command.kind == CommandKind::kDeleteRange && command.stamp &&
+         command.stamp->fingerprint != 0;
+}
+
+void attach_end(std::string_view end, Outcome& outcome) {
+  outcome.results.assign(1, {.value = SharedBytes::copy_of(end)});
+}
+
+uint64_t whole_fingerprint(const KeyedRequest& request) {
+  const std::optional<Stamp>& stamp = request.command.stamp;
+  return stamp && stamp->fingerprint != 0 ? stamp->fingerprint : request.fingerprint;
+}
+
+}  // namespace
+
+Status IdempotencyLoader::add(const Record& record) {
+  const std::optional<StoredValue> stored = decode_stored(record.stored);
+  const std::optional<std::string_view> token = token_of_row(record.key);
+  if (!stored || !token || !valid_token(*token) || record.key.size() > kRowKeyBytesMax) {
+    return damaged_idempotency_row();
+  }
+  const std::optional<Execution> execution = decode_execution(stored->value);
+  if (!execution) return damaged_idempotency_row();
+  if (execution->time) {
+    entries_.emplace_back(record.key, token->size(), stored->revision, *execution);
+  } else if (*token != kHorizonToken) {
+    merged_at_ = std::max(merged_at_, stored->revision);
+  }
+  return Status::ok();
+}
+
+// -- Loading.
+
+const IdempotencyTable* IdempotencyKeeper::table() {
+  if (!table_) table_ = lent_.lock();
+  return table_.get();
+}
+
+std::shared_ptr<const IdempotencyTable> IdempotencyKeeper::lend_table() {
+  if (table_) lent_ = table_;
+  return std::exchange(table_, nullptr);
+}
+
+Status IdempotencyKeeper::load_horizon(const RangeDescriptor& descriptor, RowStore& rows) {
+  if (has_read_horizon_) return Status::ok();
+  const Result<std::optional<Horizon>> stored = read_horizon(descriptor.start, rows);
+  if (!stored) return stored.status();
+  horizon_ = stored_horizon_ = *stored;
+  has_read_horizon_ = true;
+  return Status::ok();
+}
+
+Status IdempotencyKeeper::load(const RangeDescriptor& descriptor, RowStore& rows) {
+  if (table() == nullptr) {
+    IdempotencyLoader loader;
+    MR_RETURN_IF_ERROR(rows.for_each(Space::kIdempotency,
+                                     [&](const Record& record) { return loader.add(record); }));
+    set_table(loader.take());
+  }
+  return load_horizon(descriptor, rows);
+}
+
+void IdempotencyKeeper::store_horizon(const RangeDescriptor& descriptor, Revision revision,
+                                      RowStore& rows) {
+  if (horizon_ == stored_horizon_) return;
+  rows.put(Space::kIdempotency, horizon_row(descriptor.start), ValueHead(revision),
+           horizon_->encode());
+  stored_horizon_ = horizon_;
+}
+
+// -- Recognizing a retry.
+
+Result<Response> IdempotencyKeeper::find_response(const KeyedRequest& request, RowStore& rows) {
+  const CommandView& command = request.command;
+  const std::string_view token = command.options.token;
+  // The library accepts any bytes as a key, and these could replace the mark or the horizon.
+  if ((table_->has_mark() && token == kMergeMarkToken) || (horizon_ && token == kHorizonToken)) {
+    return response_of(ResultCode::kOtherRequest);
+  }
+  const IdempotencyTable::Entry* entry = table_->find(token);
+  if (!entry) return Response();
+  // Two ranges that have merged may both have known the token, for different keys.
+  Result<std::optional<StoredValue>> stored = find_row(idempotency_row(request.key, token), rows);
+  const bool has_other_key = stored && !*stored;
+  if (has_other_key) stored = find_row(entry->row(), rows);
+  if (!stored) return stored.status();
+  std::optional<Execution> former = *stored ? decode_execution((*stored)->value) : std::nullopt;
+  if (!former) return damaged_idempotency_row();
+  if (former->fingerprint != whole_fingerprint(request)) {
+    // Without a stamp, a part of a deletion is stored with its own fingerprint.
+    if (former->fingerprint == request.fingerprint) return Response(std::move(former->answer));
+    return response_of(ResultCode::kOtherRequest);
+  }
+  if (!is_part_of_deletion(command)) return Response(std::move(former->answer));
+  if (has_other_key) return Response();
+  Result<Outcome> outcome = decode_outcome(former->answer, LogIndex());
+  if (!outcome) return damaged_idempotency_row();
+  // If the response names no end, one range has executed the whole request without a stamp.
+  if (outcome->results.empty()) attach_end({}, *outcome);
+  return Response(encode_outcome(*outcome, LogIndex()));
+}
+
+Result<Response> IdempotencyKeeper::recall(const KeyedRequest& request, RowStore& rows) {
+  MR_RETURN_IF_ERROR(load(request.descriptor, rows));
+  Result<Response> response = find_response(request, rows);
+  const CommandView& command = request.command;
+  if (!response || *response || !command.stamp) return response;
+  const Horizon horizon = horizon_.value_or(Horizon());
+  if (!horizon.admits(command.stamp->first_attempt, command.time)) {
+    MR_COVERAGE("kv: a request may have been forgotten");
+    const Outcome refusal{.code = ResultCode::kForgotten,
+                          .revision = Revision(horizon.fresh_time(command.time).value)};
+    return Response(encode_outcome(refusal, request.index));
+  }
+  return command.stamp->only_looks_up ? response_of(ResultCode::kEnded) : Response();
+}
+
+Result<Response> IdempotencyKeeper::begin(const KeyedRequest& request, RowStore& rows) {
+  MR_RETURN_IF_ERROR(load(request.descriptor, rows));
+  const WallTime now = request.command.time;
+  if (!horizon_ && request.command.stamp) {
+    // What the group has forgotten so far was older than what it remembers.
+    horizon_.emplace();
+    if (table_->size() >= limit_of("idempotency keys", limits::kIdempotencyKeysMax))
+      horizon_->forget(table_->oldest().time, now);
+  }
+  if (horizon_) horizon_->notice_clock(now);
+  const size_t overdue_max = horizon_ ? limits::kIdempotencyKeysMax : SIZE_MAX;
+  for (size_t i = 0; i < overdue_max && table_->overdue(now); ++i) drop_oldest(request, rows);
+  store_horizon(request.descriptor, request.revision(), rows);
+  return recall(request, rows);
+}
+
+// -- Remembering and forgetting.
+
+void IdempotencyKeeper::drop_oldest(const KeyedRequest& request, RowStore& rows) {
+  const IdempotencyTable::Entry& oldest = table_->oldest();
+  if (horizon_) horizon_->forget(oldest.time, request.command.time);
+  rows.erase(Space::kIdempotency, oldest.row(), request.revision());
+  table_->drop_oldest();
+}
+
+void IdempotencyKeeper::make_room(const KeyedRequest& request, size_t answer_bytes,
+                                  RowStore& rows) {
+  if (!horizon_) {
+    while (table_->displaced_by(answer_bytes)) drop_oldest(request, rows);
+    return;
+  }
+  const CommandView& command = request.command;
+  const bool saves_memory = command.stamp && command.stamp->saves_memory;
+  for (size_t i = 0;
+       i < kDisplacedPerCommandMax && table_->has_too_many(command.time, saves_memory); ++i) {
+    drop_oldest(request, rows);
+  }
+  while (table_->has_too_many_results(answer_bytes)) {
+    MR_COVERAGE("kv: the results of a response are dropped");
+    const std::pair<const IdempotencyTable::Entry&, Execution> dropped = table_->drop_results();
+    rows.put(Space::kIdempotency, dropped.first.row(), ValueHead(dropped.first.revision),
+             encode_execution(dropped.second));
+  }
+  store_horizon(request.descriptor, request.revision(), rows);
+}
+
+void IdempotencyKeeper::remember(const KeyedRequest& request, Outcome outcome, RowStore& rows) {
+  const CommandView& command = request.command;
+  outcome.replayed = true;
+  if (is_part_of_deletion(command)) attach_end(command.end, outcome);
+  // The horizon must reach the time of the stamp when this request is forgotten.
+  const WallTime time = std::max(command.time, command.stamp.value_or(Stamp()).first_attempt);
+  const Execution execution{time, whole_fingerprint(request),
+                            encode_outcome(outcome, request.index)};
+  make_room(request, execution.answer.data.size(), rows);
+  const std::string row = idempotency_row(request.key, command.options.token);
+  rows.put(Space::kIdempotency, row, ValueHead(request.revision()), encode_execution(execution));
+  table_->add({row, command.options.token.size(), request.revision(), execution});
+}
+
+Status IdempotencyKeeper::note_load(const CommandView& command, const RangeDescriptor& descriptor,
+                                    Revision revision, RowStore& rows) {
+  // A range that has not claimed its keys yet has no place for the row.
+  if (descriptor.kind == RangeDescriptor::Kind::kRange && descriptor.version == 0) {
+    return Status::ok();
+  }
+  MR_RETURN_IF_ERROR(load_horizon(descriptor, rows));
+  if (!horizon_) horizon_.emplace();
+  horizon_->note_load(command.load.floor, command.time);
+  store_horizon(descriptor, revision, rows);
+  return Status::ok();
+}
+
+// -- Splits and merges.
+
+Status share_idempotency_marks(const RangeDescriptor& descriptor, std::string_view key,
+                               RowStore& rows) {
+  for (const std::string_view token : {kMergeMarkToken, kHorizonToken}) {
+    const Result<std::optional<StoredValue>> mark =
+        find_row(idempotency_row(descriptor.start, token), rows);
+    if (!mark) return mark.status();
+    if (!*mark) continue;
+    const std::string contents((*mark)->value);
+    // Otherwise it is a request with this idempotency key, which stays where it is.
+    if (contents == encode_execution(kMergeMark) || Horizon::decode(contents)) {
+      rows.put(Space::kIdempotency, idempotency_row(key, token), ValueHead((*mark)->revision),
+               contents);
+    }
+  }
+  return Status::ok();
+}
+
+Status join_idempotency_marks(const RangeDescriptor& left, std::string_view right_start,
+                              bool keeps_inherited, Revision revision, RowStore& rows) {
+  if (keeps_inherited) {
+    rows.erase(Space::kIdempotency, merge_mark_row(right_start), revision);
+    rows.put(Space::kIdempotency, merge_mark_row(left.start), ValueHead(revision),
+             encode_execution(kMergeMark));
+  }
+  Result<std::optional<Horizon>> joined = read_horizon(right_start, rows);
+  if (!joined || !*joined) return joined.status();
+  const Result<std::optional<Horizon>> own = read_horizon(left.start, rows);
+  if (!own) return own.status();
+  if (*own) (*joined)->merge(**own);
+  rows.erase(Space::kIdempotency, horizon_row(right_start), revision);
+  rows.put(Space::kIdempotency, horizon_row(left.start), ValueHead(revision), (*joined)->encode());
+  return Status::ok();
+}
+
+}  // namespace multiraft::kv
