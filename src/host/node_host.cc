@@ -100,8 +100,7 @@ class NodeHostImpl final : public NodeHost {
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
            env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override;
   bool is_silent(uint32_t worker, NodeId node) const override {
-    return node_.workers[worker]->liveness()->silent_ticks(node) >=
-           node_.options.election_ns / node_.options.heartbeat_ns;
+    return node_.workers[worker]->is_silent(node);
   }
   void drain(int64_t timeout_ns, env::Executor& reply_on, Callback<void()> done) override;
   void stop() override;

@@ -126,6 +126,29 @@ void RequestTable::expire(env::MonotonicTime now, const TakeBack& take_back) {
   }
 }
 
+void RequestTable::leave_former_leaders(env::MonotonicTime now, int64_t patience_ns,
+                                        const std::function<Leader(GroupId, NodeId)>& leader,
+                                        const TakeBack& take_back) {
+  const auto is_left = [&](Pending& pending) {
+    const Leader state = pending.write ? leader(pending.group, pending.node) : Leader::kUnchanged;
+    if (state != Leader::kReplaced) {
+      pending.replaced_at.reset();
+      return state == Leader::kLost;
+    }
+    if (!pending.replaced_at) pending.replaced_at = now;
+    return now - *pending.replaced_at >= patience_ns;
+  };
+  for (auto& [id, pending] : extract_if(is_left)) {
+    MR_COVERAGE("forwarded write stops waiting for a former leader");
+    if (take_back(pending.node, id)) {
+      again_(pending.group, std::move(*pending.write));
+    } else {
+      end(std::move(pending), {StatusCode::kUnknownOutcome,
+                               "the leader was lost before it responded: the outcome is unknown"});
+    }
+  }
+}
+
 void RequestTable::fail_all() {
   drop_if([](const Pending&) { return true; },
           "this node is shutting down: the outcome is unknown");

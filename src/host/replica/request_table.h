@@ -56,6 +56,17 @@ class RequestTable {
   /// returns true if it was never sent: then it certainly had no effect.
   using TakeBack = std::function<bool(NodeId node, uint64_t id)>;
   void expire(env::MonotonicTime now, const TakeBack& take_back);
+  /// What the replica here knows about the node to which a write was forwarded.
+  enum class Leader : uint8_t {
+    kUnchanged,
+    kReplaced,  ///< Another node leads. This one will respond soon, unless it is cut off.
+    kLost,      ///< It is silent, and the replica no longer regards it as the leader.
+  };
+  /// Stops waiting for leaders that are lost, or that were replaced `patience_ns` ago. A write that
+  /// was never sent is tried again, and the others end with an unknown outcome.
+  void leave_former_leaders(env::MonotonicTime now, int64_t patience_ns,
+                            const std::function<Leader(GroupId, NodeId)>& leader,
+                            const TakeBack& take_back);
   void fail_all();
   bool empty() const { return pending_.empty(); }
 
@@ -64,6 +75,7 @@ class RequestTable {
     NodeId node;
     GroupId group;
     env::MonotonicTime deadline;
+    std::optional<env::MonotonicTime> replaced_at;
     std::optional<PendingWrite> write;
     Callback<void(Result<SharedBytes>)> question;
   };

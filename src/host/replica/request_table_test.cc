@@ -151,6 +151,32 @@ TEST_F(ForwardingTest, Expire_OfAWriteThatWasNeverSent_WasNotApplied) {
   EXPECT_TRUE(forwarding_.empty());
 }
 
+TEST_F(ForwardingTest, LostLeader_IsLeftAtOnce_AndOnlyAnUnsentWriteIsTriedAgain) {
+  const uint64_t sent = forwarding_.add_write(GroupId(1), NodeId(2), make());
+  forwarding_.add_write(GroupId(1), NodeId(2), make());
+  forwarding_.add_write(GroupId(1), NodeId(3), make());
+  const auto leader = [](GroupId, NodeId node) {
+    return node == NodeId(2) ? RequestTable::Leader::kLost : RequestTable::Leader::kUnchanged;
+  };
+  forwarding_.leave_former_leaders({1}, 100, leader,
+                                   [sent](NodeId, uint64_t id) { return id != sent; });
+  ASSERT_EQ(results_.size(), 1u);
+  EXPECT_EQ(results_[0].status.code(), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(again_, 1u);
+  EXPECT_FALSE(forwarding_.empty());
+}
+
+TEST_F(ForwardingTest, ReplacedLeader_GetsTimeToRespond) {
+  forwarding_.add_write(GroupId(1), NodeId(2), make());
+  const auto replaced = [](GroupId, NodeId) { return RequestTable::Leader::kReplaced; };
+  forwarding_.leave_former_leaders({1}, 100, replaced, was_sent);
+  forwarding_.leave_former_leaders({100}, 100, replaced, was_sent);
+  EXPECT_TRUE(results_.empty());
+  forwarding_.leave_former_leaders({101}, 100, replaced, was_sent);
+  ASSERT_EQ(results_.size(), 1u);
+  EXPECT_EQ(results_[0].status.code(), StatusCode::kUnknownOutcome);
+}
+
 TEST_F(ForwardingTest, Refused_IsAnsweredAndNotTriedAgain) {
   const uint64_t id = forwarding_.add_write(GroupId(1), NodeId(2), make());
   forwarding_.refused(id, {StatusCode::kOverloaded, "too much waits"});

@@ -233,8 +233,7 @@ void Worker::tick() {
       for (Replica* replica : replicas_.in_order()) replicas_.resume_ticks(*replica);
     }
     log_trimmer_.tick(replicas_, *log_, now());
-    requests_.expire(now(),
-                     [this](NodeId node, uint64_t id) { return transport_->take_back(node, id); });
+    end_hopeless_requests();
   }
   if (now() - schedule_.tick_time() > heartbeat_ns) {
     // This thread, or the whole machine, was paused. The clock of the leases should show that, but

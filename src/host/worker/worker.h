@@ -150,6 +150,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
     schedule_.activate(replica);
   }
   const raft::NodeLiveness* liveness() const override { return &liveness_; }
+  /// True if the node has sent no pulse for an election timeout.
+  bool is_silent(NodeId node) const;
   void send(GroupId group, raft::Message message) override;
   void forward(GroupId group, NodeId leader, PendingWrite write) override;
   void run_later(GroupId group, ReplicaId replica, int64_t delay_ns,
@@ -237,6 +239,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void run_answers();
   void note_pause(env::MonotonicTime since);
   void tick();
+  /// Ends the requests to other nodes that are overdue, or that wait for a former leader.
+  void end_hopeless_requests();
 
   // Messages.
   void deliver(NodeId from, wire::GroupMessage message);

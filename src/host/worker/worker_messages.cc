@@ -200,6 +200,27 @@ void Worker::forward(GroupId group, NodeId leader, PendingWrite write) {
   }
 }
 
+void Worker::end_hopeless_requests() {
+  if (requests_.empty()) return;
+  const auto take_back = [this](NodeId node, uint64_t id) {
+    return transport_->take_back(node, id);
+  };
+  requests_.expire(now(), take_back);
+  const auto state_of_leader = [this](GroupId group, NodeId node) {
+    using Leader = RequestTable::Leader;
+    const Replica* const replica = replicas_.find(group);
+    const NodeId leader = replica != nullptr ? replica->known_leader().node() : NodeId();
+    if (leader == node) return Leader::kUnchanged;
+    if (is_silent(node)) return Leader::kLost;
+    return leader ? Leader::kReplaced : Leader::kUnchanged;
+  };
+  requests_.leave_former_leaders(now(), options().election_ns, state_of_leader, take_back);
+}
+
+bool Worker::is_silent(NodeId node) const {
+  return liveness_.silent_ticks(node) >= options().election_ns / options().heartbeat_ns;
+}
+
 void Worker::on_response(NodeId from, wire::Response response) {
   const uint32_t asker = worker_of_request(response.id);
   if (asker == index_) {
