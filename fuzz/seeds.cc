@@ -336,6 +336,14 @@ void keyspace_seeds() {
   add("split", Kind::kSplit, service::Done());
   reply.result = service::Error{StatusCode::kWrongNode, "text", {{NodeId(2), ":1"}}, "no_owner"};
   put(kCorpus, "error", 1, keyspace::encode_reply(reply));
+  request.kind = Kind::kErase;
+  request.group = GroupId(7);
+  request.stamp = kv::Stamp{kv::WallTime(1'000), 5};
+  put(kCorpus, "envelope", 0, keyspace::encode_request(request, "user:ada"));
+  request = {.kind = Kind::kWrite};
+  request.command =
+      kv::with_stamp(kv::encode_put("k", "v", {{}, 0, "once"}), {kv::WallTime(1'000)});
+  put(kCorpus, "stamped_write", 0, keyspace::encode_request(request));
   request.kind = Kind::kStep;
   request.command = kv::encode_step({.id = {"a", kv::Revision(7)}});
   put(kCorpus, "step", 0, keyspace::encode_request(request));

@@ -18,7 +18,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const SharedBytes bytes = SharedBytes::copy_of(input.rest());
   if (selector == 0) {
     const Result<keyspace::RangeRequest> request = keyspace::decode_request(bytes);
-    MR_ASSERT(request ? keyspace::encode_request(*request) == bytes
+    MR_ASSERT(request ? keyspace::encode_request(*request, request->tenant) == bytes
                       : request.status().code() == StatusCode::kInvalidArgument);
     return 0;
   }

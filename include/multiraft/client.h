@@ -9,6 +9,9 @@
 // write of keys below /v1 with an Idempotency-Key, is also repeated if a server breaks, hangs for
 // its share of the time, or a proxy answers 5xx. Other writes are then kUnknownOutcome; so is every
 // failure of a write after one attempt of it was in doubt.
+//
+// Such a write also gets an Idempotency-Time, unless it has one, so that no retry is applied twice.
+// The client asks GET /livez for the cluster's time if it has not seen it in the last minute.
 
 #include <absl/functional/any_invocable.h>
 
@@ -35,6 +38,9 @@ struct Request {
   std::string content_type;  ///< Content type of `body`; empty if there is none.
   /// False: return the first answer, even if it asks to come back later (429, 503).
   bool retry = true;
+  /// For a write of keys below /v1: adds a random Idempotency-Key if the cluster can make retries
+  /// safe, which needs cluster version 4.
+  bool adds_idempotency_key = false;
 };
 
 struct Response {

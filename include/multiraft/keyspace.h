@@ -46,6 +46,9 @@ struct KeyWriteOptions {
   /// A write with the same idempotency key gets the first result and is not applied again, so it
   /// can be repeated after kUnknownOutcome. Empty: none.
   std::string idempotency_key{};
+  /// With an idempotency key: what Keyspace::now() returned before the first attempt. A retry that
+  /// the group may have forgotten then fails with kUnknownOutcome. With 0, it is applied again.
+  uint64_t first_attempt = 0;
 };
 
 struct KeyOperation {
@@ -83,6 +86,7 @@ struct KeyTransaction {
   std::vector<KeyOperation> then{};
   std::vector<KeyOperation> otherwise{};
   std::string idempotency_key{};  ///< See KeyWriteOptions.
+  uint64_t first_attempt = 0;     ///< See KeyWriteOptions.
 };
 
 struct KeyTransactionResult {
@@ -134,6 +138,9 @@ class Keyspace {
  public:
   /// This object and its watches may outlive `host`.
   explicit Keyspace(NodeHost& host);
+
+  /// The cluster's time, for KeyWriteOptions::first_attempt. 0 until all nodes are upgraded.
+  Result<uint64_t> now() const;
 
   // -- One key.
 

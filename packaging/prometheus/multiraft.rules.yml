@@ -155,3 +155,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has bad security files, and would not start again'
           description: 'multiraftctl health names the file and the cause'
+      - alert: MultiraftKeyLocked
+        expr: >-
+          multiraft_transaction_oldest_lock_seconds > 30
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A key on {{ $labels.instance }} has been locked for {{ $value | humanizeDuration }}'
+          description: 'The range with the first key of its transaction is probably down; multiraftctl range show lists the locks'

@@ -24,9 +24,11 @@ class Accounts {
 
   /// For a client without credentials, or for the program that embeds the node.
   Account for_client() const { return {anonymous_, {}}; }
-  Account for_user(std::string_view name);
-  /// For a request that another node has forwarded.
-  Account for_peer(Deadline deadline = {}) const { return {peers_, deadline}; }
+  Account for_user(std::string_view name, Deadline deadline = {});
+  /// For a request that another node has forwarded. `tenant` is its name_for_peer() there.
+  Account for_peer(Deadline deadline = {}, std::string_view tenant = {});
+  /// The name under which another node charges the request. Empty for anonymous clients.
+  std::string_view name_for_peer(const Account& account) const;
   const Account& background() const { return background_; }
 
  private:
@@ -34,6 +36,7 @@ class Accounts {
   const std::shared_ptr<Supply> memory_;
   const std::shared_ptr<Share> anonymous_;
   const std::shared_ptr<Share> peers_;
+  const std::shared_ptr<Share> background_share_;
   const Account background_;
   std::map<std::string, std::shared_ptr<Share>, std::less<>> users_;
   size_t prune_at_ = 0;

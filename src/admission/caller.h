@@ -1,6 +1,7 @@
 #pragma once
 // Who has sent a request.
 
+#include <cstdint>
 #include <memory>
 
 #include "admission/account.h"
@@ -21,6 +22,9 @@ struct Caller {
   /// Null: everything is allowed. That is a node, the program that embeds one, or a client of a
   /// cluster that asks for no credentials.
   std::shared_ptr<const auth::User> user = nullptr;
+  /// For a write with an idempotency key: the time that its client sends with every attempt, in
+  /// milliseconds since 1970. 0: the client sends none.
+  uint64_t first_attempt_ms = 0;
 };
 
 }  // namespace multiraft

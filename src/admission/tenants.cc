@@ -13,7 +13,7 @@ std::shared_ptr<Tenant> Tenants::find(const std::string& name) {
   const bool has_label = labels_.size() < kLabelsMax || labels_.contains(name);
   std::shared_ptr<Usage>& usage = labels_[has_label ? name : "other"];
   if (usage == nullptr) usage = std::make_shared<Usage>();
-  auto tenant = std::make_shared<Tenant>(++last_id_, usage);
+  auto tenant = std::make_shared<Tenant>(++last_id_, name, usage);
   known = tenant;
   return tenant;
 }

@@ -38,10 +38,15 @@ struct Usage {
 /// Thread-safe.
 class Tenant {
  public:
-  Tenant(uint64_t id, std::shared_ptr<Usage> usage) : id_(id), usage_(std::move(usage)) {}
+  static constexpr std::string_view kUserPrefix = "user:";
+
+  Tenant(uint64_t id, std::string name, std::shared_ptr<Usage> usage)
+      : id_(id), name_(std::move(name)), usage_(std::move(usage)) {}
 
   /// Queues order tenants by this number and not by address, so that a simulation is repeatable.
   uint64_t id() const { return id_; }
+  /// The same on every node.
+  const std::string& name() const { return name_; }
   Usage& usage() const { return *usage_; }
   void count_denial(Resource resource) const {
     usage_->denials[static_cast<size_t>(resource)].fetch_add(1, std::memory_order_relaxed);
@@ -49,6 +54,7 @@ class Tenant {
 
  private:
   const uint64_t id_;
+  const std::string name_;
   const std::shared_ptr<Usage> usage_;
 };
 
@@ -65,12 +71,12 @@ class Tenants {
   static constexpr size_t kLabelsMax = 128;
 
   std::shared_ptr<Tenant> of_user(std::string_view name) {
-    return find("user:" + std::string(name));
+    return find(std::string(Tenant::kUserPrefix).append(name));
   }
   std::shared_ptr<Tenant> of_store(GroupId group) { return find("store:" + to_string(group)); }
   /// Clients without credentials, and the program that embeds the node.
   std::shared_ptr<Tenant> anonymous() { return find("anonymous"); }
-  /// The requests that other nodes forward.
+  /// The requests that other nodes forward without naming a tenant.
   std::shared_ptr<Tenant> peers() { return find("peers"); }
   /// The work that the node starts itself.
   std::shared_ptr<Tenant> background() { return find("background"); }

@@ -204,10 +204,37 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   Problem problem = problem_by_code(error, retry_is_safe);
   problem.outcome_unknown = problem.status == 500 || problem.status == 504;
   if (!error.reason.empty()) problem.code = error.reason;
+  if (error.reason == "idempotency_key_expired") {
+    problem.title = "The group no longer remembers the idempotency key";
+    problem.retryable = false;
+  } else if (error.reason == "response_expired") {
+    problem.title = "The request was applied, but its response is no longer kept";
+    problem.retryable = false;
+    problem.was_applied = true;
+  }
   problem.leader = leader;
   problem.members = error.members;
   problem.operation = error.operation;
   return problem;
+}
+
+bool denies_earlier_attempts(const Problem& problem) {
+  // These are responses that the group has stored, or that the first attempt got as well.
+  const bool is_verdict = problem.status == 412 || problem.status == 413 || problem.status == 422;
+  return !problem.outcome_unknown && !is_verdict;
+}
+
+Problem refusal_of_retry(Problem problem) {
+  problem.outcome_unknown = true;
+  if (!problem.retryable) return problem;
+  Problem unknown =
+      problem_by_code({StatusCode::kUnknownOutcome,
+                       "an earlier attempt may have been applied, and this one was refused (" +
+                           std::string(problem.code) + "): " + problem.detail},
+                      /*retry_is_safe=*/true);
+  unknown.outcome_unknown = true;
+  unknown.leader = problem.leader;
+  return unknown;
 }
 
 std::string problem_text(const Problem& problem, const ProblemContext& context) {
@@ -218,7 +245,9 @@ std::string problem_text(const Problem& problem, const ProblemContext& context) 
   body["detail"] = problem.detail;
   body["code"] = problem.code;
   if (context.changes_something) {
-    body["outcome"] = problem.outcome_unknown ? "unknown" : "not_applied";
+    body["outcome"] = problem.was_applied       ? "applied"
+                      : problem.outcome_unknown ? "unknown"
+                                                : "not_applied";
   }
   body["retryable"] = problem.retryable;
   if (context.group) body["group"] = group_id_json(*context.group);

@@ -20,6 +20,7 @@ struct Problem {
   std::string detail;            ///< What happened in this case, and what to do. Valid UTF-8.
   bool retryable = false;        ///< The same request may succeed later, and repeating it is safe.
   bool outcome_unknown = false;  ///< For writes: it may have been applied.
+  bool was_applied = false;      ///< For writes: it certainly was, but its response is gone.
   NodeId leader = {};            ///< Zero: unknown.
   std::vector<service::MemberAddress> members = {};  ///< Other nodes to ask.
   uint64_t operation = 0;                            ///< The operation that prevents this one.
@@ -55,6 +56,11 @@ Problem overloaded(std::string detail);
 Problem protocol_problem(http::ProtocolError error, std::string_view detail);
 /// `retry_is_safe`: the request changes nothing, like a read.
 Problem status_problem(const service::Error& error, NodeId leader, bool retry_is_safe);
+
+/// True if the problem says "not applied" although no group has looked at the idempotency key.
+bool denies_earlier_attempts(const Problem& problem);
+/// The same problem for a retry, whose earlier attempt may have been applied.
+Problem refusal_of_retry(Problem problem);
 
 /// The request that a problem answers.
 struct ProblemContext {

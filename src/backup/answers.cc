@@ -103,6 +103,20 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) 
   return RangeAnswer{GroupId(*id), key(range, "start"), key(range, "end")};
 }
 
+Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range) {
+  const auto answer = get(client, "/v1/ranges/" + to_string(range));
+  if (!answer) return answer.status();
+  LockedKeys locked{range, 0, {}};
+  const json::value* locks = field(*answer, "locks");
+  if (locks == nullptr) return locked;
+  locked.count = number(*locks, "count").value_or(0);
+  if (const json::value* oldest = field(*locks, "oldest");
+      oldest != nullptr && oldest->is_array()) {
+    for (const json::value& lock : oldest->as_array()) locked.oldest.push_back(key(lock, "key"));
+  }
+  return locked;
+}
+
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
   std::vector<KeptRange> kept;
   const auto cluster = get(client, "/v1/cluster");

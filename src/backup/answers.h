@@ -51,4 +51,11 @@ struct PlacementAnswer {
 Result<PlacementAnswer> ask_placement(client::Client& client);
 Result<ClusterId> ask_cluster(client::Client& client);
 
+struct LockedKeys {
+  GroupId range;
+  uint64_t count = 0;
+  std::vector<std::string> oldest;  ///< A node lists only the first few.
+};
+Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range);
+
 }  // namespace multiraft::backup

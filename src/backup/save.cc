@@ -137,7 +137,8 @@ Status Saver::save_ranges() {
     const Result<RangeAnswer> range = ask_ranges(client_, key);
     if (!range) return range.status();
     StateReader reader;
-    const auto saved = save(range->group, "range-" + std::to_string(parts.size() + 1), reader);
+    const auto saved =
+        save_range(range->group, "range-" + std::to_string(parts.size() + 1), reader);
     if (!saved) {
       MR_RETURN_IF_ERROR(leave_out(range->group, saved.status()));
       parts.push_back({std::exchange(key, range->end), false});
@@ -179,6 +180,24 @@ Status Saver::save_ranges() {
     parts.push_back({std::exchange(key, borders.end)});
     if (key.empty()) return Status::ok();
   }
+}
+
+/// A key stays locked while the range that decides about its transaction is down. A partial backup
+/// must not lose the other keys of the range because of that.
+Result<std::optional<StateSummary>> Saver::save_range(GroupId range, const std::string& name,
+                                                      StateReader& reader) {
+  auto saved = save(range, name, reader);
+  if (saved || saved.status().code() != StatusCode::kUnavailable || extent_ == Extent::kWhole) {
+    return saved;
+  }
+  Result<LockedKeys> locked = ask_for_locks(client_, range);
+  if (!locked || locked->count == 0) return saved;
+  view_ = "locked=skip";
+  auto without_locks = save(range, name, reader);
+  view_.clear();
+  if (!without_locks) return saved;  // Older nodes do not know the parameter.
+  undecided_.push_back(std::move(*locked));
+  return without_locks;
 }
 
 Status Saver::drop_last_file() {

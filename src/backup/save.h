@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backup/answers.h"
 #include "backup/archive.h"
@@ -41,6 +42,9 @@ class Saver {
   };
   /// kAlreadyExists: the directory holds something. After another error it holds no backup.
   Result<Archive> run(Extent extent);
+  /// After a run for kReachable: the keys that were saved with their earlier values, because the
+  /// transactions that hold their locks could not be decided.
+  const std::vector<LockedKeys>& undecided() const { return undecided_; }
 
  private:
   /// Its summary; nothing where the group has been deleted.
@@ -54,6 +58,8 @@ class Saver {
   Status save_keyspace();
   Status save_cut(const std::vector<KeptRange>& ranges);
   Status save_ranges();
+  Result<std::optional<StateSummary>> save_range(GroupId range, const std::string& name,
+                                                 StateReader& reader);
   /// Lists the group as missing if that is allowed; otherwise returns the error.
   Status leave_out(GroupId group, const Status& why);
   Status drop_last_file();
@@ -65,10 +71,11 @@ class Saver {
   const Progress progress_;
   Extent extent_ = Extent::kWhole;
   Archive archive_;
+  std::vector<LockedKeys> undecided_;
   uint64_t bytes_saved_ = 0;
   uint64_t reported_ = 0;  ///< Bytes.
   bool asks_for_forwarding_ = false;
-  std::string view_;  ///< The KeptRange::query for fetch(), or empty.
+  std::string view_;  ///< The query for fetch(), such as a KeptRange::query; or empty.
 };
 
 }  // namespace multiraft::backup

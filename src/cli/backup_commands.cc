@@ -93,7 +93,15 @@ Exit run_save(Session& session, const Arguments& arguments) {
   const auto saved = saver.run(arguments.has("partial") ? Extent::kReachable : Extent::kWhole);
   if (!saved) return explain_remote(session, saved.status());
   show(session, *saved);
-  return saved->missing.empty() ? Exit::kOk : Exit::kUnhealthy;
+  for (const backup::LockedKeys& locked : saver.undecided()) {
+    std::string keys;
+    for (const std::string& key : locked.oldest) keys += " " + client::percent_encode(key);
+    session.complain("range " + to_string(locked.range) + " has " + std::to_string(locked.count) +
+                     " locked keys whose transactions cannot be decided now. They are saved with "
+                     "their earlier values. The oldest are:" +
+                     keys);
+  }
+  return saved->missing.empty() && saver.undecided().empty() ? Exit::kOk : Exit::kUnhealthy;
 }
 
 Exit run_inspect(Session& session, const Arguments& arguments) {

@@ -13,6 +13,9 @@
 namespace multiraft::client {
 namespace {
 
+constexpr const char* kKeyField = "Idempotency-Key";
+constexpr const char* kTimeField = "Idempotency-Time";
+
 bool changes_nothing(const Request& request) {
   return request.method == "GET" || request.method == "HEAD";
 }
@@ -26,11 +29,20 @@ bool remembers_idempotency_keys(std::string_view path) {
   return path.starts_with("/kv/") || path == "/kv" || path == "/txn";
 }
 
+bool has_field(const Request& request, const char* name) {
+  return std::ranges::any_of(request.fields, [name](const Field& field) {
+    return strcasecmp(field.name.c_str(), name) == 0;
+  });
+}
+
 bool is_applied_once(const Request& request) {
-  return remembers_idempotency_keys(request.target) &&
-         std::ranges::any_of(request.fields, [](const Field& field) {
-           return strcasecmp(field.name.c_str(), "Idempotency-Key") == 0;
-         });
+  return remembers_idempotency_keys(request.target) && has_field(request, kKeyField);
+}
+
+bool needs_cluster_time(const Request& request) {
+  return !changes_nothing(request) && remembers_idempotency_keys(request.target) &&
+         (request.adds_idempotency_key || has_field(request, kKeyField)) &&
+         !has_field(request, kTimeField);
 }
 
 bool is_authorization(const Field& field) {
@@ -42,7 +54,8 @@ bool asks_for_later(int status) { return status == 429 || status == 503; }
 /// True for the answers that a group remembers under an idempotency key: they hold for every
 /// attempt of the call. Any other refusal only speaks of the attempt that it answers.
 bool is_verdict(const Response& response) {
-  return response.status / 100 == 2 || (response.status == 412 && is_not_applied(response));
+  return response.status / 100 == 2 || (response.status == 412 && is_not_applied(response)) ||
+         problem_code(response) == "response_expired";
 }
 
 std::string describe_refusal(const Response& response) {
@@ -76,7 +89,29 @@ Caller::~Caller() {
 
 void Caller::call(Request request, BodySink sink, Done done) {
   MR_ASSERT(!done_);
+  deadline_ = env_.clock().now() + times_.call_ns;
+  if (!needs_cluster_time(request) || cluster_time_.is_known()) {
+    return begin(std::move(request), std::move(sink), std::move(done));
+  }
+  Request probe;
+  probe.target = "/livez";
+  probe.retry = request.retry;
+  begin(std::move(probe), nullptr,
+        [this, request = std::move(request), sink = std::move(sink),
+         done = std::move(done)](const Result<Response>& response) mutable {
+          if (!response) return done(response.status());
+          if (response->status == 200) cluster_time_.note_probe();
+          begin(std::move(request), std::move(sink), std::move(done));
+        });
+}
+
+void Caller::begin(Request request, BodySink sink, Done done) {
   request_ = std::move(request);
+  sets_first_attempt_ = needs_cluster_time(request_) && cluster_time_.now_ms() != 0;
+  if (sets_first_attempt_ && !has_field(request_, kKeyField)) {
+    request_.fields.push_back(
+        {kKeyField, std::to_string(env_.random_u64()) + "-" + std::to_string(env_.random_u64())});
+  }
   target_ = request_.target;
   authorization_ = credentials_.token.empty() ? "" : "Bearer " + credentials_.token;
   for (const Field& field : request_.fields) {
@@ -84,7 +119,6 @@ void Caller::call(Request request, BodySink sink, Done done) {
   }
   sink_ = std::move(sink);
   done_ = std::move(done);
-  deadline_ = env_.clock().now() + times_.call_ns;
   is_repeatable_ = changes_nothing(request_) || is_applied_once(request_);
   doubt_.clear();
   deferral_.reset();
@@ -123,6 +157,14 @@ void Caller::set_authorization(const env::Address& address) {
   request_.fields.push_back({"Authorization", authorization_});
 }
 
+/// The time stays the same from the first attempt that may have been applied. Until then it is
+/// renewed, so that a long outage does not make the request too old for its group.
+void Caller::set_first_attempt() {
+  if (!sets_first_attempt_ || !doubt_.empty()) return;
+  std::erase_if(request_.fields, [](const Field& field) { return field.name == kTimeField; });
+  request_.fields.push_back({kTimeField, std::to_string(cluster_time_.now_ms())});
+}
+
 void Caller::ask(const env::Address& address) {
   set_authorization(address);
   if (connection_ && connection_->is_open() && connected_to_ == address) return send();
@@ -141,6 +183,7 @@ void Caller::ask(const env::Address& address) {
 }
 
 void Caller::send() {
+  set_first_attempt();
   sent_at_ = env_.clock().now();
   BodySink sink;
   if (sink_) sink = [this](std::string_view bytes) { return sink_(bytes); };
@@ -154,6 +197,7 @@ void Caller::on_answer(Result<Response> response) {
   }
   if (!response) return on_no_answer(response.status().message());
   response->endpoint = connected_to_.to_string();
+  cluster_time_.learn(*response);
   const int status = response->status;
   if (status == 307 || status == 308) return follow_redirect(std::move(*response));
 

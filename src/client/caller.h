@@ -11,6 +11,7 @@
 #include "base/backoff.h"
 #include "base/lifetime.h"
 #include "client/access.h"
+#include "client/cluster_time.h"
 #include "client/connection.h"
 #include "env/env.h"
 #include "multiraft/client.h"
@@ -44,6 +45,8 @@ class Caller {
   static constexpr int64_t kPauseMinNs = 50 * env::kMillisecond;
   static constexpr int64_t kPauseMaxNs = 1 * env::kSecond;
 
+  void begin(Request request, BodySink sink, Done done);
+  void set_first_attempt();
   int64_t time_left() const;
   int64_t attempt_ns() const;
   void begin_round();
@@ -66,6 +69,8 @@ class Caller {
   const Credentials credentials_;
   size_t preferred_ = 0;  ///< The endpoint that answered last, or the one after a failure.
 
+  ClusterTime cluster_time_{env_.clock()};
+
   std::unique_ptr<Connection> connection_;
   env::Address connected_to_;
 
@@ -77,6 +82,7 @@ class Caller {
   Done done_;
   env::MonotonicTime deadline_;
   bool is_repeatable_ = false;
+  bool sets_first_attempt_ = false;  ///< The client chooses the Idempotency-Time.
   std::string doubt_;  ///< Not empty once an attempt of a write may have been applied: why.
   std::optional<Response> refusal_;   ///< Of this round; the result if no endpoint does better.
   std::optional<Response> deferral_;  ///< The last answer that has asked to try again later.

@@ -52,6 +52,8 @@ class ScriptedServer {
   void close_all() { streams_.clear(); }
 
   std::vector<std::string> requests;
+  size_t probes = 0;         ///< GET /livez, which is not among `requests`.
+  std::string probe_fields;  ///< Of the response to it.
   size_t connections = 0;
   int64_t delay_ns = 0;  ///< Before each answer.
 
@@ -90,8 +92,14 @@ class ScriptedServer {
 
   void reply(size_t id) {
     Peer& peer = streams_[id];
-    requests.push_back(std::exchange(peer.received, {}));
-    peer.sent = answers_[std::min(requests.size(), answers_.size()) - 1];
+    std::string request = std::exchange(peer.received, {});
+    if (request.starts_with("GET /livez ")) {
+      ++probes;
+      peer.sent = answer(200, "", probe_fields);
+    } else {
+      requests.push_back(std::move(request));
+      peer.sent = answers_[std::min(requests.size(), answers_.size()) - 1];
+    }
     if (peer.sent == kBreak) {
       streams_.erase(id);
       return;
@@ -213,6 +221,45 @@ TEST_F(CallerTest, WriteWithAnIdempotencyKey_IsRepeated) {
   request.fields.push_back({"Idempotency-Key", "once"});
   EXPECT_EQ(call(std::move(request))->status, 204);
   EXPECT_EQ(second.requests.size(), 1u);
+}
+
+std::string field_in(const std::string& request, const std::string& name) {
+  const size_t line = request.find("\r\n" + name + ": ");
+  if (line == std::string::npos) return {};
+  const size_t value = line + name.size() + 4;
+  return request.substr(value, request.find('\r', value) - value);
+}
+
+TEST_F(CallerTest, TimeOfTheFirstAttempt_IsTheClusters_AndIsFixedOnceAnAttemptIsInDoubt) {
+  ScriptedServer& first = serve("a", {problem(503), ScriptedServer::kSilence});
+  ScriptedServer& second = serve("b", {problem(503), answer(204)});
+  first.probe_fields = "Multiraft-Time: 7000000\r\n";
+  connect_to({"a", "b"});
+  EXPECT_EQ(call(put_once())->status, 204);
+  ASSERT_EQ(first.requests.size(), 2u);
+  const uint64_t refused = std::stoull(field_in(first.requests[0], "Idempotency-Time"));
+  const std::string in_doubt = field_in(first.requests[1], "Idempotency-Time");
+  EXPECT_EQ(refused, 7'000'000u);
+  EXPECT_GT(std::stoull(in_doubt), refused);
+  EXPECT_EQ(field_in(second.requests.back(), "Idempotency-Time"), in_doubt);
+  EXPECT_EQ(call(put_once())->status, 204);
+  EXPECT_EQ(first.probes + second.probes, 1u);
+}
+
+TEST_F(CallerTest, IdempotencyKey_IsAddedOnlyIfTheClusterOffersItsTime) {
+  ScriptedServer& server = serve("a", {answer(204)});
+  Request request = put();
+  request.adds_idempotency_key = true;
+  for (const char* fields : {"", "Multiraft-Time: 7000000\r\n"}) {
+    server.probe_fields = fields;
+    connect_to({"a"});
+    EXPECT_EQ(call(request)->status, 204);
+  }
+  EXPECT_EQ(call(request)->status, 204);
+  EXPECT_EQ(server.requests[0].find("Idempotency"), std::string::npos);
+  EXPECT_NE(field_in(server.requests[1], "Idempotency-Key"), "");
+  EXPECT_NE(field_in(server.requests[1], "Idempotency-Key"),
+            field_in(server.requests[2], "Idempotency-Key"));
 }
 
 TEST_F(CallerTest, ReadWithoutAnAnswer_IsRepeatedElsewhere) {

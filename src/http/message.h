@@ -40,6 +40,8 @@ struct RequestHead {
   std::string_view accept;         ///< If there are several lines, the last one.
   std::string_view last_event_id;  ///< From a client that continues an event stream.
   std::optional<std::string_view> idempotency_key;
+  std::optional<std::string_view> idempotency_time;
+  std::optional<std::string_view> idempotency_retry;
   bool has_date_condition = false;  ///< If-Unmodified-Since.
   bool has_content_range = false;   ///< The body is only a part of something.
   bool has_content_coding = false;  ///< Content-Encoding names one, such as gzip.

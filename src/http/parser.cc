@@ -205,6 +205,11 @@ class Parser final : public http::basic_parser<true> {
       if (head_.idempotency_key) return refuse("more than one Idempotency-Key field", error);
       head_.idempotency_key = value;
     }
+    if (boost::beast::iequals(name, "Idempotency-Time")) {
+      if (head_.idempotency_time) return refuse("more than one Idempotency-Time field", error);
+      head_.idempotency_time = value;
+    }
+    if (boost::beast::iequals(name, "Idempotency-Retry")) head_.idempotency_retry = value;
   }
 
   bool is_within_input(const char* at) const {

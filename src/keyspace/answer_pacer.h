@@ -35,6 +35,9 @@ class AnswerPacer {
   void pace(NodeId to, size_t bytes, Send send);
   /// Gives up what waits, and all that would wait later.
   void stop();
+  /// True if large answers are on their way or waiting, so that memory will become free.
+  bool is_sending() const { return !lanes_.empty(); }
+  bool has_waiting() const { return !waiting_.empty(); }
 
  private:
   struct Lane {

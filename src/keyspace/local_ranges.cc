@@ -100,6 +100,7 @@ service::Error cross_range_error() {
 
 std::optional<service::KeyRange> find_range(const service::RangeDirectory& ranges,
                                             const RangeRequest& request) {
+  if (request.group) return service::KeyRange{request.group, 0, {}, {}};
   if (request.kind == RangeRequest::Kind::kSplit) return indexed_range(ranges, request.key);
   if (!is_for_span(request)) return ranges.find(request.key);
   const service::ScanQuery& span = request.span;

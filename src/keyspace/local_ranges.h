@@ -57,9 +57,9 @@ void execute_here(service::Service& service, const Caller& caller, const service
                           request.options, std::move(done));
     case RangeRequest::Kind::kErase: {
       const service::ScanQuery part = span_up_to(border_within(range, request), request.span);
-      return service.write(caller, range.id,
-                           kv::encode_delete_range(part.start, part.end, request.token),
-                           std::move(done));
+      SharedBytes command = kv::encode_delete_range(part.start, part.end, request.token);
+      if (request.stamp) command = kv::with_stamp(command, *request.stamp);
+      return service.write(caller, range.id, std::move(command), std::move(done));
     }
     case RangeRequest::Kind::kSplit:
       if (range.start == request.key) {

@@ -20,13 +20,16 @@ bool changes_something(const RangeRequest& request) {
   return request.kind != Kind::kRead && request.kind != Kind::kScan;
 }
 
-/// True if a second execution has no effect of its own.
+/// True if a second execution has no effect of its own. An idempotency key alone is not enough,
+/// because the group may have forgotten it by the time that the request is resent.
 bool is_idempotent(const RangeRequest& request) {
-  if (request.kind == Kind::kWrite) {
-    const ClientCommand command(request.command);
-    return command.view() != nullptr && !command.view()->options.token.empty();
-  }
-  return request.kind == Kind::kSplit || !request.token.empty() || !changes_something(request);
+  if (request.kind == Kind::kTransaction && !request.writes) return true;
+  return request.kind == Kind::kSplit || request.is_stamped() || !changes_something(request);
+}
+
+bool is_forgotten(const RangeReply& reply) {
+  const auto* written = std::get_if<service::WriteAnswer>(&reply.value());
+  return written != nullptr && written->outcome.code == kv::ResultCode::kForgotten;
 }
 
 /// True if the node has not executed the request, and another one may.
@@ -51,8 +54,8 @@ bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& ans
 /// Like RemoteRanges::execute(), on the connection that also carries Raft's messages. The other end
 /// is Router::serve().
 void execute_on_wire(Peers& peers, NodeId node, const RangeRequest& request,
-                     Callback<void(Result<RangeReply>)> done) {
-  peers.ask(node, encode_request(request), kRemoteTimeoutNs,
+                     std::string_view tenant, Callback<void(Result<RangeReply>)> done) {
+  peers.ask(node, encode_request(request, tenant), kRemoteTimeoutNs,
             [kind = request.kind, done = std::move(done)](Result<SharedBytes> bytes) mutable {
               if (!bytes) return done(bytes.status());
               // A value waits for its client, and must not keep a whole frame alive.
@@ -92,7 +95,9 @@ RangeCaller::RangeCaller(const RouterContext& context, const RouterOptions& the_
 RangeCaller::~RangeCaller() = default;
 
 void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat, Done done) {
-  const Retry retry(options.patience_ns);
+  Retry retry(options.patience_ns);
+  // Otherwise a write that has waited for the whole request timeout would wait once more.
+  if (request.is_stamped()) (void)retry.has_time(clock.now());
   begin_round(CallPtr(new Call{caller, std::move(request), repeat, std::move(done), retry}));
 }
 
@@ -131,6 +136,7 @@ void RangeCaller::begin_round(CallPtr call) {
 void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
   if (reply.is_ok()) return finish(std::move(call), std::move(reply));
   const service::Error& error = reply.error();
+  if (may_resend(*call, error)) return resend(std::move(call), std::move(reply));
   const bool is_split = call->request.kind == Kind::kSplit;
   if (error.code == StatusCode::kWrongNode && !call->caller.forwarded) {
     // Only the leader splits, so a split may be sent away although the range is here.
@@ -167,9 +173,10 @@ void RangeCaller::ask_next(CallPtr call) {
   if (lifetime_.ended()) return fail(std::move(call), stopping_error());
   const std::optional<service::MemberAddress> member = call->members.next(peers);
   if (!member) return end_round(std::move(call));
-  // Steps exist only once all nodes are upgraded, even if the registry here does not show it yet.
-  const bool has_wire =
-      call->request.kind == Kind::kStep || peers.cluster_version() >= kKeysOnWireVersion;
+  // Steps and routed requests for explicit groups exist only once all nodes are upgraded, even if
+  // the registry here does not show it yet.
+  const bool has_wire = call->request.kind == Kind::kStep || call->request.group ||
+                        peers.cluster_version() >= kKeysOnWireVersion;
   if (!has_wire && fallback_ == nullptr) {
     return fail(std::move(call),
                 {StatusCode::kUnsupported,
@@ -203,8 +210,10 @@ void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool 
     lost(std::move(answered), reply.status());
   });
   const auto execute = [&](const RangeRequest& request) {
-    if (has_wire) return execute_on_wire(peers, member.node, request, std::move(done));
-    fallback_->execute(member, sent.range, request, std::move(done));
+    if (!has_wire) return fallback_->execute(member, sent.range, request, std::move(done));
+    std::string_view tenant = accounts->name_for_peer(sent.caller.account);
+    if (!tenant.empty() && peers.cluster_version() < kv::kStampsVersion) tenant = {};
+    execute_on_wire(peers, member.node, request, tenant, std::move(done));
   };
   const std::string border = border_within(sent.range, sent.request);
   if (border.empty()) return execute(sent.request);
@@ -234,6 +243,7 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
                                   "too many bytes of answers are waiting for their clients"});
   }
   const service::Error& error = reply.error();
+  if (may_resend(*call, error)) return resend(std::move(call), std::move(reply));
   if (error.code != StatusCode::kWrongNode && !is_refusal(error.code)) {
     return finish(std::move(call), std::move(reply));
   }
@@ -303,6 +313,19 @@ void RangeCaller::leave_silent_nodes() {
 
 // -- Between rounds.
 
+bool RangeCaller::may_resend(const Call& call, const service::Error& error) {
+  return error.code == StatusCode::kUnknownOutcome && error.reason.empty() &&
+         call.request.is_stamped();
+}
+
+/// The group has lost its leader while it had the request.
+void RangeCaller::resend(CallPtr call, RangeReply reply) {
+  MR_COVERAGE("write with an unknown outcome is resent");
+  call->in_doubt = true;
+  call->failure = std::move(reply);
+  end_round(std::move(call));
+}
+
 /// The range itself has refused the request, so asking its other members would not help.
 void RangeCaller::refused(CallPtr call, RangeReply reply) {
   if (call->repeat != Repeat::kAll) return finish(std::move(call), std::move(reply));
@@ -365,18 +388,14 @@ void RangeCaller::fail(CallPtr call, service::Error error) {
 }
 
 void RangeCaller::finish(CallPtr call, RangeReply reply) {
-  // Any other error would tell the client that nothing was applied.
-  if (call->in_doubt && !reply.is_ok()) {
+  // Any other error or refusal would tell the client that nothing was applied.
+  if (call->in_doubt && reply.is_ok()) {
+    if (is_forgotten(reply)) reply.result = idempotency_key_expired_error();
+  } else if (call->in_doubt && reply.error().code != StatusCode::kUnknownOutcome) {
     reply.result =
         service::Error{StatusCode::kUnknownOutcome,
                        "the request may have been applied by a node that has not answered; " +
                            reply.error().detail};
-  } else if (call->in_doubt && call->request.kind == Kind::kErase &&
-             std::get<service::WriteAnswer>(reply.value()).outcome.code ==
-                 kv::ResultCode::kOtherRequest) {
-    // The "other request" may be the first attempt, made when the range had other borders.
-    reply.result = service::Error{StatusCode::kUnknownOutcome,
-                                  "the range has changed while its keys were being removed"};
   }
   // The node that has executed the request may know newer borders.
   if (reply.border.empty()) reply.border = border_within(call->range, call->request);

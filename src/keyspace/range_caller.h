@@ -1,5 +1,6 @@
 #pragma once
-// Takes one request to one range, wherever that is. Every verb of the router is made of such calls.
+// Takes one request to one range or explicit group, wherever that is. Every verb of the router is
+// made of such calls.
 
 #include <cstddef>
 #include <cstdint>
@@ -34,6 +35,7 @@ class RangeCaller : public RouterContext {
   RangeCaller(const RouterContext& context, const RouterOptions& the_options);
   ~RangeCaller();
 
+  /// A write of a client goes through call_once() (exactly_once.h) instead.
   void call(const Caller& caller, RangeRequest request, Repeat repeat, Done done);
   /// Runs `task` after the next pause of `retry`, or at stop(). False if it is time to give up.
   bool pause(Retry& retry, Task task);
@@ -43,6 +45,7 @@ class RangeCaller : public RouterContext {
   uint64_t new_number() { return options.random + next_id_++; }
   void set_fallback(RemoteRanges* fallback) { fallback_ = fallback; }
   void stop();
+  bool is_stopped() const { return lifetime_.ended(); }
 
   const RouterOptions options;
   Counter forwards;
@@ -67,6 +70,8 @@ class RangeCaller : public RouterContext {
   void answered_there(CallPtr call, RangeReply reply);
   /// The member has not answered. `why` is as RemoteRanges::execute() describes it.
   void lost(CallPtr call, const Status& why);
+  static bool may_resend(const Call& call, const service::Error& error);
+  void resend(CallPtr call, RangeReply reply);
   void refused(CallPtr call, RangeReply reply);
   void end_round(CallPtr call);
   void look_for_silence_later();
@@ -110,13 +115,9 @@ Routed<T> reply_as(RangeReply&& reply) {
           std::move(reply.range)};
 }
 
-/// Calls the range for a request that was allowed, and repeats it as its caller needs.
-template <class T>
-void call_range(RangeCaller& ranges, const Caller& caller, RangeRequest&& request,
-                Router::Done<T> done) {
-  ranges.call(
-      service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
-      [done = std::move(done)](RangeReply reply) mutable { done(reply_as<T>(std::move(reply))); });
+/// For a reply to a write that is ok.
+inline const kv::Outcome& outcome_of(const RangeReply& reply) {
+  return std::get<service::WriteAnswer>(reply.value()).outcome;
 }
 
 }  // namespace multiraft::keyspace

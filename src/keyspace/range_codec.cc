@@ -6,6 +6,7 @@
 
 #include "base/field_codec.h"
 #include "base/limits.h"
+#include "base/range_groups.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::keyspace {
@@ -22,6 +23,9 @@ constexpr size_t kCursorBytesMax = limits::kKeyBytesMax + 1;
 constexpr int64_t kAnyStaleness = -1;
 /// Enough for the fields around a command or a value, with borders of usual length.
 constexpr size_t kUsualHeadBytes = 128;
+/// Begins a request that has an envelope. No kind of request or question has this number.
+constexpr uint8_t kEnvelopeOperation = 25;
+constexpr size_t kTenantBytesMax = 256;
 
 /// Copies a large tail only once.
 SharedBytes joined(std::string_view head, std::string_view tail) {
@@ -51,6 +55,35 @@ void option_fields(Io& io, T& options) {
     io.require(options.consistency <= service::Consistency::kLocal &&
                staleness_ns >= kAnyStaleness);
   }
+}
+
+/// What cluster version 4 adds to a request. It comes before the kind, and only if it is needed.
+struct Envelope {
+  GroupId group;
+  std::string_view tenant;
+  kv::WallTime first_attempt;  ///< Of RangeRequest::stamp; 0: there is none.
+  uint64_t fingerprint = 0;
+
+  bool is_empty() const { return !group && tenant.empty() && !first_attempt; }
+};
+
+template <class Io, MaybeConst<Envelope> T>
+void envelope_fields(Io& io, T& envelope) {
+  io(envelope.group, envelope.tenant, envelope.first_attempt, envelope.fingerprint);
+  io.require(!envelope.is_empty() && envelope.tenant.size() <= kTenantBytesMax);
+  io.require(!is_range_group(envelope.group));
+  io.require(envelope.first_attempt || envelope.fingerprint == 0);
+}
+
+/// False if the envelope does not fit the kind of the request.
+bool open_envelope(const Envelope& envelope, RangeRequest& request) {
+  request.group = envelope.group;
+  request.tenant = envelope.tenant;
+  if (envelope.first_attempt) {
+    request.stamp = kv::Stamp{envelope.first_attempt, envelope.fingerprint};
+    if (request.kind != Kind::kErase || request.token.empty()) return false;
+  }
+  return !request.group || (request.kind != Kind::kSplit && request.kind != Kind::kStep);
 }
 
 /// What lies between the kind and the command or key, which take the rest of the message.
@@ -158,16 +191,22 @@ RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
   io(code, revision);
   Result<kv::Outcome> outcome =
       kv::decode_outcome({code, shared_part(bytes, take_rest(io.in))}, revision);
-  io.require(outcome && code <= static_cast<uint8_t>(kv::ResultCode::kEnded));
+  io.require(outcome && code <= static_cast<uint8_t>(kv::kLastResultCode));
   return service::WriteAnswer{outcome ? std::move(*outcome) : kv::Outcome()};
 }
 
 }  // namespace
 
-SharedBytes encode_request(const RangeRequest& request) {
+SharedBytes encode_request(const RangeRequest& request, std::string_view tenant) {
   std::string head;
   ByteWriter out(head);
   FieldEncoder io(out);
+  const kv::Stamp stamp = request.stamp.value_or(kv::Stamp());
+  const Envelope envelope{request.group, tenant, stamp.first_attempt, stamp.fingerprint};
+  if (!envelope.is_empty()) {
+    io(kEnvelopeOperation);
+    envelope_fields(io, envelope);
+  }
   io(request.kind);
   request_fields(io, request);
   if (ends_with_command(request.kind)) return joined(head, request.command);
@@ -178,6 +217,11 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   ByteReader in(bytes);
   FieldDecoder io(in);
   RangeRequest request;
+  Envelope envelope;
+  if (bytes.view().starts_with(static_cast<char>(kEnvelopeOperation))) {
+    in.u8();
+    envelope_fields(io, envelope);
+  }
   request.kind = static_cast<Kind>(in.u8());
   request_fields(io, request);
   if (ends_with_command(request.kind)) {
@@ -188,6 +232,7 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   } else {
     io.require(request.kind == Kind::kScan || request.kind == Kind::kErase);
   }
+  io.require(open_envelope(envelope, request));
   if (!in.complete()) return Status(StatusCode::kInvalidArgument, "a malformed request for keys");
   return request;
 }

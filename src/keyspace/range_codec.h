@@ -5,9 +5,12 @@
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
 
+#include <string_view>
+
 namespace multiraft::keyspace {
 
-SharedBytes encode_request(const RangeRequest& request);
+/// `tenant` becomes RangeRequest::tenant. It must be empty below kv::kStampsVersion.
+SharedBytes encode_request(const RangeRequest& request, std::string_view tenant = {});
 /// kInvalidArgument unless it is a request that a client could have made.
 Result<RangeRequest> decode_request(const SharedBytes& bytes);
 

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "base/range_groups.h"
+
 namespace multiraft::keyspace {
 namespace {
 
@@ -50,6 +52,26 @@ TEST(RangeCodec, Requests_HaveTheDocumentedBytes) {
   EXPECT_EQ(bytes(Kind::kScan), "04" + options + "0300000001000001000000610100000062");
   EXPECT_EQ(bytes(Kind::kErase), "05010000007401000000610100000062");
   EXPECT_EQ(bytes(Kind::kSplit), "066b");
+}
+
+TEST(RangeCodec, Envelope_HasTheDocumentedBytes_AndMustFitItsRequest) {
+  RangeRequest request = request_with(Kind::kErase);
+  const std::string plain = hex_of(encode_request(request));
+  request.group = GroupId(7);
+  request.stamp = kv::Stamp{kv::WallTime(8), 9};
+  const SharedBytes bytes = encode_request(request, "u");
+  EXPECT_EQ(hex_of(bytes), "190700000000000000010000007508000000000000000900000000000000" + plain);
+  const Result<RangeRequest> decoded = decode_request(bytes);
+  ASSERT_TRUE(decoded.is_ok());
+  EXPECT_EQ(decoded->group, request.group);
+  EXPECT_EQ(decoded->stamp, request.stamp);
+  EXPECT_EQ(decoded->tenant, "u");
+
+  request.kind = Kind::kRead;
+  EXPECT_FALSE(decode_request(encode_request(request)).is_ok());
+  request.stamp.reset();
+  request.group = kFirstRangeGroup;
+  EXPECT_FALSE(decode_request(encode_request(request)).is_ok());
 }
 
 TEST(RangeCodec, Replies_HaveTheDocumentedBytes) {

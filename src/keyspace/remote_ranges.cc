@@ -9,11 +9,20 @@ namespace multiraft::keyspace {
 
 std::string_view known_reason(std::string_view name) {
   for (const std::string_view known :
-       {service::kRangeMoved, service::kAtLeader, kNoOwner, kCrossRange,
-        std::string_view("too_stale"), std::string_view("range_too_large")}) {
+       {service::kRangeMoved, service::kAtLeader, kNoOwner, kCrossRange, kIdempotencyKeyExpired,
+        std::string_view("too_stale"), service::kRangeTooLarge}) {
     if (name == known) return known;
   }
   return {};
+}
+
+service::Error idempotency_key_expired_error() {
+  return {StatusCode::kUnknownOutcome,
+          "the group cannot tell whether an earlier attempt was applied, because it does not "
+          "remember the idempotency keys from the time of the first attempt. This attempt has "
+          "changed nothing: read the keys to find out what happened",
+          {},
+          kIdempotencyKeyExpired};
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {

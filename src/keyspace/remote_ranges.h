@@ -2,6 +2,7 @@
 // What one range can execute in one step, and the way to a range on another node.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -19,6 +20,14 @@ inline constexpr std::string_view kNoOwner = "no_owner";
 /// kConflict: the keys of a transaction are in several ranges.
 inline constexpr std::string_view kCrossRange = "cross_range";
 
+// -- Values of service::Error::reason with kUnknownOutcome. A further retry gets the same error.
+/// The group no longer remembers the requests from the time of the first attempt.
+inline constexpr std::string_view kIdempotencyKeyExpired = "idempotency_key_expired";
+/// An earlier attempt was applied, but the group no longer has the values that it returned.
+inline constexpr std::string_view kResponseExpired = "response_expired";
+
+service::Error idempotency_key_expired_error();
+
 /// The static text of a reason that another node has named; empty if requests for keys have no
 /// such.
 std::string_view known_reason(std::string_view name);
@@ -30,7 +39,8 @@ struct Routed : service::Reply<T> {
 };
 
 /// A request names keys, never a range: each node that gets it looks the range up itself. One for a
-/// span of keys is executed only as far as that range reaches.
+/// span of keys is executed only as far as that range reaches. An explicit group is named, and is
+/// treated as a range that has all keys.
 struct RangeRequest {
   /// The numbers are sent between nodes.
   enum class Kind : uint8_t {
@@ -52,6 +62,13 @@ struct RangeRequest {
   std::string lowest_key{};
   std::string highest_key{};
   bool writes = false;
+  // -- These reach other nodes only from kv::kStampsVersion on.
+  GroupId group{};                   ///< An explicit group; 0: the sharded keyspace.
+  std::optional<kv::Stamp> stamp{};  ///< For kErase. Other kinds have it in their command.
+  std::string tenant{};              ///< In a request from another node: whose it is.
+
+  /// True if the group would refuse this request rather than apply it twice.
+  bool is_stamped() const { return stamp || (kind != Kind::kStep && kv::is_stamped(command)); }
 };
 
 /// `command` is the encoded transaction.

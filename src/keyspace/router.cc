@@ -4,9 +4,8 @@
 
 #include <utility>
 
-#include "keyspace/answer_pacer.h"
-#include "keyspace/range_caller.h"
-#include "keyspace/range_codec.h"
+#include "keyspace/exactly_once.h"
+#include "keyspace/peer_server.h"
 #include "keyspace/txn/questions.h"
 #include "keyspace/txn/sweeper.h"
 #include "keyspace/watch/poll_messages.h"
@@ -14,21 +13,14 @@
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
-namespace {
-
-Status no_room_for_answer() {
-  return {StatusCode::kUnknownOutcome,
-          "too many bytes of answers are waiting to be sent: try again after a moment"};
-}
-
-}  // namespace
 
 Router::Router(service::Service& service, Peers& peers, env::Executor& executor, env::Clock& clock,
                const std::shared_ptr<MemoryBudget>& budget, const RouterOptions& options)
     : context_{service, peers,  executor,
                clock,   budget, std::make_shared<admission::Accounts>(options.tenants, budget)},
       ranges_(std::make_unique<RangeCaller>(context_, options)),
-      pacer_(std::make_unique<AnswerPacer>(context_)),
+      groups_(*ranges_),
+      server_(std::make_unique<PeerServer>(*ranges_)),
       watches_(std::make_unique<Watches>(context_, options.random)) {}
 
 Router::~Router() = default;
@@ -37,7 +29,7 @@ void Router::write(const Caller& caller, std::string key, SharedBytes command,
                    Done<service::WriteAnswer> done) {
   const auto keys = auth::Interval::key(auth::Role::kWriter, key);
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
-  call_range(
+  call_range<service::WriteAnswer>(
       *ranges_, caller,
       {.kind = RangeRequest::Kind::kWrite, .key = std::move(key), .command = std::move(command)},
       std::move(done));
@@ -47,9 +39,14 @@ void Router::read(const Caller& caller, std::string key, const service::ReadOpti
                   Done<service::ReadAnswer> done) {
   const auto keys = auth::Interval::key(auth::Role::kReader, key);
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
-  call_range(*ranges_, caller,
-             {.kind = RangeRequest::Kind::kRead, .key = std::move(key), .options = options},
-             std::move(done));
+  call_range<service::ReadAnswer>(
+      *ranges_, caller,
+      {.kind = RangeRequest::Kind::kRead, .key = std::move(key), .options = options},
+      std::move(done));
+}
+
+uint64_t Router::time_for_retries_ms() const {
+  return has_stamps(peers()) ? wall_time_of(clock()).value : 0;
 }
 
 bool Router::can_coordinate() const {
@@ -68,37 +65,7 @@ void Router::serve(NodeId from, const SharedBytes& request,
   if (Transactions* shared = ranges_->options.transactions; shared && is_question(request)) {
     return done(answer_question(*shared, wall_time_of(clock()), request));
   }
-  Result<RangeRequest> decoded = decode_request(request);
-  if (!decoded) return done(decoded.status());
-  const Caller caller{.account = accounts().for_peer({.at = clock().now() + kRemoteTimeoutNs}),
-                      .forwarded = true};
-  ranges_->call(
-      caller, std::move(*decoded), RangeCaller::Repeat::kNothing,
-      [this, account = caller.account, from, done = std::move(done)](RangeReply reply) mutable {
-        answer(account, from, std::move(reply), std::move(done));
-      });
-}
-
-void Router::answer(const admission::Account& account, NodeId to, RangeReply reply,
-                    Callback<void(Result<SharedBytes>)> done) {
-  const size_t bytes = reply.is_ok() ? value_bytes(reply.value()) : 0;
-  if (bytes < AnswerPacer::kPacedBytesMin) return done(encode_reply(reply));
-  // The values of reads and scans are counted already.
-  std::shared_ptr<const MemoryCharge> charge;
-  if (std::holds_alternative<service::WriteAnswer>(reply.value())) {
-    charge = MemoryCharge::take(account.memory(), bytes);
-    if (!charge) return done(no_room_for_answer());
-  }
-  pacer_->pace(to, bytes,
-               [reply = std::move(reply), charge, done = std::move(done)](bool may_send) mutable {
-                 if (!may_send) {
-                   done(no_room_for_answer());
-                   return SharedBytes();
-                 }
-                 SharedBytes encoded = encode_reply(reply);
-                 done(encoded);
-                 return encoded;
-               });
+  server_->serve(from, request, std::move(done));
 }
 
 void Router::set_fallback(RemoteRanges* fallback) {
@@ -109,7 +76,7 @@ void Router::set_fallback(RemoteRanges* fallback) {
 void Router::stop() {
   if (sweeper_) sweeper_->stop();
   ranges_->stop();
-  pacer_->stop();
+  server_->stop();
   watches_->stop();
 }
 

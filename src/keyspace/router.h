@@ -7,8 +7,9 @@
 // (kv/command.h).
 //
 // An error means that nothing was applied, except kUnknownOutcome and the codes of internal errors.
-// A write that may have been applied is repeated only if it has an idempotency key. Once it was in
-// doubt, it ends with its result or with kUnknownOutcome.
+// A write that may have been applied is resent only if it has an idempotency key and the cluster
+// has stamps (exactly_once.h). Once it was in doubt, it ends with its result or with
+// kUnknownOutcome.
 //
 // A request is refused whole, with service::kForbidden, unless its user may touch all its keys.
 // Other nodes trust the parts that they get. A request for several ranges stops between two of them
@@ -30,6 +31,7 @@
 #include "base/memory_budget.h"
 #include "env/clock.h"
 #include "env/executor.h"
+#include "keyspace/group_router.h"
 #include "keyspace/peers.h"
 #include "keyspace/remote_ranges.h"
 #include "keyspace/retry.h"
@@ -42,7 +44,7 @@ struct RangeCut;
 
 namespace multiraft::keyspace {
 
-class AnswerPacer;
+class PeerServer;
 class RangeCaller;
 class Sweeper;
 class Transactions;
@@ -150,6 +152,8 @@ class Router {
   void split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
              Done<std::vector<service::KeyRange>> done);
 
+  /// The keys of explicit groups.
+  GroupRouter& groups() { return groups_; }
   /// Streams of changes (watch/watches.h).
   Watches& watches() const { return *watches_; }
 
@@ -172,6 +176,8 @@ class Router {
   env::Clock& clock() const { return context_.clock; }
   const std::shared_ptr<MemoryBudget>& budget() const { return context_.budget; }
   admission::Accounts& accounts() const { return *context_.accounts; }
+  /// What a client sends as Caller::first_attempt_ms. 0 while the cluster has no stamps.
+  uint64_t time_for_retries_ms() const;
   /// For a request of the program that runs the node.
   Caller local_caller() const { return {accounts().for_client()}; }
 
@@ -181,12 +187,11 @@ class Router {
 
  private:
   bool can_coordinate() const;
-  void answer(const admission::Account& account, NodeId to, RangeReply reply,
-              Callback<void(Result<SharedBytes>)> done);
 
   const RouterContext context_;
   const std::unique_ptr<RangeCaller> ranges_;
-  const std::unique_ptr<AnswerPacer> pacer_;
+  GroupRouter groups_;
+  const std::unique_ptr<PeerServer> server_;
   const std::unique_ptr<Watches> watches_;
   std::unique_ptr<Sweeper> sweeper_;
 };

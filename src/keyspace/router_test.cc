@@ -204,7 +204,7 @@ TEST_F(RouterTest, ReadAtAFrozenNode_GoesOnOnceThatIsSilent) {
   EXPECT_THAT(asked_, ElementsAre(2, 3, 3));
 }
 
-TEST_F(RouterTest, WriteInDoubt_IsRepeatedOnlyWithAnIdempotencyKey) {
+TEST_F(RouterTest, WriteInDoubt_IsResentOnlyWithAStamp) {
   add_range(kRange, "", "", {2, 3});
   node(2).link = Link::kLosesAnswers;
   EXPECT_EQ(code_of(put("plain")), StatusCode::kUnknownOutcome);
@@ -212,12 +212,16 @@ TEST_F(RouterTest, WriteInDoubt_IsRepeatedOnlyWithAnIdempotencyKey) {
   EXPECT_EQ(code_of(transact(gateway(), transaction)), StatusCode::kUnknownOutcome);
   EXPECT_EQ(code_of(erase("x", "")), StatusCode::kUnknownOutcome);
   EXPECT_EQ(count_of(batch(transaction.then), StatusCode::kUnknownOutcome), 1U);
+  EXPECT_EQ(code_of(put("keyed", "v", "once")), StatusCode::kUnknownOutcome);
   EXPECT_THAT(node(3).cluster.calls(), ElementsAre());
+  cluster_version_ = kv::kStampsVersion;
+  EXPECT_EQ(code_of(put("plain")), StatusCode::kUnknownOutcome);
   EXPECT_TRUE(put("keyed", "v", "once").is_ok());
   EXPECT_EQ(node(3).cluster.value_of(kRange, "keyed"), "v");
 }
 
 TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
+  cluster_version_ = kv::kStampsVersion;
   add_range(kRange, "", "", {2, 3});
   node(2).link = Link::kLosesAnswers;
   for (const StatusCode refusal :
@@ -226,6 +230,64 @@ TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
     EXPECT_EQ(code_of(put("k", "v", "once")), StatusCode::kUnknownOutcome);
     EXPECT_EQ(code_of(get("k")), refusal);
   }
+}
+
+TEST_F(RouterTest, StampedWrite_IsResentAfterItsGroupHasLostItsLeader) {
+  cluster_version_ = kv::kStampsVersion;
+  for (const uint64_t member : {1U, 2U}) {
+    const std::string key = member == 1 ? "a" : "z";
+    add_range(kRange + member, member == 1 ? "" : "m", member == 1 ? "m" : "", {member});
+    node(member).cluster.fail_with(service::Error{StatusCode::kUnknownOutcome, "lost", {}});
+    EXPECT_EQ(code_of(put(key)), StatusCode::kUnknownOutcome);
+    after(env::kSecond, [this, member] { node(member).cluster.fail_with(std::nullopt); });
+    EXPECT_EQ(code_of(put(key, "v", "once")), StatusCode::kOk);
+  }
+}
+
+TEST_F(RouterTest, TimeOfAClient_IsRefusedUntilAllNodesKnowStamps) {
+  add_range(kRange, "", "", {2});
+  EXPECT_EQ(gateway().time_for_retries_ms(), 0U);
+  Caller caller = gateway().local_caller();
+  caller.first_attempt_ms = 1;
+  const auto written = await<Written>([&](auto done) {
+    gateway().write(caller, "k", kv::encode_put("k", "v", {.token = "once"}), done);
+  });
+  EXPECT_EQ(code_of(written), StatusCode::kUnsupported);
+  EXPECT_THAT(asked_, ElementsAre());
+}
+
+TEST_F(RouterTest, ExplicitGroup_FollowsTheSameRules) {
+  constexpr GroupId kGroup(7);
+  cluster_version_ = kv::kStampsVersion;
+  for (const uint64_t member : {2U, 3U}) node(member).cluster.add_group(kGroup.value);
+  node(1).cluster.add_elsewhere(kGroup.value, {{NodeId(2), ""}, {NodeId(3), ""}});
+  const auto write = [&](const Caller& caller) {
+    return await<service::Reply<service::WriteAnswer>>([&](auto done) {
+      gateway().groups().write(caller, kGroup, "k", kv::encode_put("k", "v", {.token = "once"}),
+                               done);
+    });
+  };
+  EXPECT_EQ(write({.account = kClient.account, .forwarded = true}).error().code,
+            StatusCode::kWrongNode);
+  freeze(2);
+  const env::MonotonicTime began = env_.clock().now();
+  EXPECT_TRUE(write(gateway().local_caller()).is_ok());
+  EXPECT_LE(env_.clock().now() - began, env::kSecond + kSilenceLookNs);
+  EXPECT_EQ(node(3).cluster.value_of(kGroup.value, "k"), "v");
+}
+
+TEST_F(RouterTest, ForwardedRequest_IsChargedToItsUser_OnceAllNodesKnowTenants) {
+  const RouterOptions options;
+  nodes_[2] = std::make_unique<TestNode>(*this, options);
+  add_range(kRange, "", "", {2});
+  const auto knows_user = [&] {
+    const Caller ada{gateway().accounts().for_user("ada")};
+    await<Routed<service::ReadAnswer>>([&](auto done) { gateway().read(ada, "k", {}, done); });
+    return std::ranges::count(options.tenants->stats(), "user:ada", &admission::TenantStats::label);
+  };
+  EXPECT_EQ(knows_user(), 0);
+  cluster_version_ = kv::kStampsVersion;
+  EXPECT_EQ(knows_user(), 1);
 }
 
 TEST_F(RouterTest, RangeThatIsBeingSetUpHere_IsWaitedFor) {

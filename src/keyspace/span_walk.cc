@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "keyspace/range_caller.h"
+#include "keyspace/exactly_once.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -19,10 +19,10 @@ class SpanWalk : public std::enable_shared_from_this<SpanWalk> {
       : scope_(std::move(scope)), request_(std::move(request)), on_reply_(std::move(on_reply)) {}
 
   void next() {
-    scope_.ranges.call(scope_.caller, request_, RangeCaller::repeat_for(scope_.caller),
-                       [self = shared_from_this()](RangeReply reply) {
-                         self->on_reply_(*self, std::move(reply));
-                       });
+    call_once(scope_.ranges, scope_.caller, request_,
+              [self = shared_from_this()](RangeReply reply) {
+                self->on_reply_(*self, std::move(reply));
+              });
   }
   void go_on_at(std::string border) {
     has_advanced_ = true;
@@ -75,8 +75,8 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
                    Done<EraseAnswer> done) {
   const auth::Interval keys{auth::Role::kWriter, start, end};
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
-  auto on_reply = [all_replayed = true, done = std::move(done)](SpanWalk& walk,
-                                                                RangeReply reply) mutable {
+  auto on_reply = [end, all_replayed = true, done = std::move(done)](SpanWalk& walk,
+                                                                     RangeReply reply) mutable {
     if (auto* error = std::get_if<service::Error>(&reply.result)) {
       // Earlier ranges have deleted their keys, so the error must not claim that nothing happened.
       if (walk.has_advanced()) {
@@ -88,8 +88,13 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
       }
       return done({{std::move(*error), reply.position}, std::move(reply.range)});
     }
-    const kv::Outcome& outcome = std::get<service::WriteAnswer>(reply.value()).outcome;
+    const kv::Outcome& outcome = outcome_of(reply);
     all_replayed = all_replayed && outcome.replayed;
+    // The boundaries may have changed since the first attempt, which says where its part ended.
+    if (outcome.replayed && !outcome.results.empty()) {
+      const std::string_view part_end = outcome.results.front().value;
+      reply.border = part_end == end ? std::string_view() : part_end;
+    }
     const bool is_other = outcome.code == kv::ResultCode::kOtherRequest;
     if (!is_other && !reply.border.empty()) return walk.go_on_at(std::move(reply.border));
     const EraseAnswer answer{is_other ? outcome.code : kv::ResultCode::kApplied, all_replayed};
@@ -99,6 +104,10 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
   RangeRequest part{.kind = RangeRequest::Kind::kErase,
                     .span = {std::move(start), std::move(end)},
                     .token = std::move(token)};
+  if (!part.token.empty()) {
+    const SharedBytes whole = kv::encode_delete_range(part.span.start, part.span.end, part.token);
+    part.stamp = kv::Stamp{{}, kv::fingerprint_of(whole)};
+  }
   std::make_shared<SpanWalk>(std::move(scope), std::move(part), std::move(on_reply))->next();
 }
 

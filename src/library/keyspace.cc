@@ -110,10 +110,16 @@ Result<kv::Outcome> outcome_of(Result<service::WriteAnswer> answer) {
   return std::move(answer->outcome);
 }
 
-Result<kv::Outcome> route_write(const Gate& gate, std::string_view key,
-                                const SharedBytes& command) {
+Caller caller_of(const Router& router, uint64_t first_attempt) {
+  Caller caller = router.local_caller();
+  caller.first_attempt_ms = first_attempt;
+  return caller;
+}
+
+Result<kv::Outcome> route_write(const Gate& gate, std::string_view key, const SharedBytes& command,
+                                uint64_t first_attempt) {
   return outcome_of(route<service::WriteAnswer>(gate, kWrites, [&](Router& router, auto done) {
-    router.write(router.local_caller(), std::string(key), command, std::move(done));
+    router.write(caller_of(router, first_attempt), std::string(key), command, std::move(done));
   }));
 }
 
@@ -136,6 +142,12 @@ Keyspace::Keyspace(NodeHost& host) {
     gate_ = embedded->keyspace_gate();
 }
 
+Result<uint64_t> Keyspace::now() const {
+  return library::route<uint64_t>(gate_, library::kReads, [](keyspace::Router& router, auto done) {
+    done({{router.time_for_retries_ms()}});
+  });
+}
+
 Result<std::optional<KeyValue>> Keyspace::get(std::string_view key, Consistency consistency) const {
   MR_RETURN_IF_ERROR(library::check_key(key));
   const auto answer = library::route<service::ReadAnswer>(
@@ -154,7 +166,8 @@ Result<uint64_t> Keyspace::put(std::string_view key, std::string_view value,
   const Result<kv::WriteOptions> how = library::write_options(key, options);
   if (!how) return how.status();
   MR_RETURN_IF_ERROR(library::check_value(value));
-  const auto outcome = library::route_write(gate_, key, kv::encode_put(key, value, *how));
+  const auto outcome =
+      library::route_write(gate_, key, kv::encode_put(key, value, *how), options.first_attempt);
   if (!outcome) return outcome.status();
   return outcome->revision.value;
 }
@@ -163,7 +176,8 @@ Result<bool> Keyspace::erase(std::string_view key, const KeyWriteOptions& option
   const Result<kv::WriteOptions> how = library::write_options(key, options);
   if (!how) return how.status();
   if (how->ttl_seconds != 0) return library::invalid("only a put has ttl_seconds");
-  const auto outcome = library::route_write(gate_, key, kv::encode_delete(key, *how));
+  const auto outcome =
+      library::route_write(gate_, key, kv::encode_delete(key, *how), options.first_attempt);
   if (!outcome) return outcome.status();
   return outcome->code == kv::ResultCode::kApplied;
 }
@@ -183,7 +197,8 @@ Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {
   MR_RETURN_IF_ERROR(kv::check_limits(transaction));
   const auto outcome = library::outcome_of(library::route<service::WriteAnswer>(
       gate_, library::kWrites, [&](keyspace::Router& router, auto done) {
-        router.transact(router.local_caller(), transaction, std::move(done));
+        router.transact(library::caller_of(router, given.first_attempt), transaction,
+                        std::move(done));
       }));
   if (!outcome) return outcome.status();
   KeyTransactionResult result{outcome->succeeded, {}};

@@ -39,6 +39,7 @@ std::string encode(const SelfReport& report) {
   for (size_t i = 0; i < ports; ++i) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
+  if (report.old_lock_s != 0) io(report.old_lock_s);
   return bytes;
 }
 
@@ -57,6 +58,7 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
     io(problem);
     io.require(problem.size() <= SelfReport::kStoreProblemBytesMax);
   }
+  if (in.remaining() >= sizeof report.old_lock_s) io(report.old_lock_s);
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);
   if (in.failed()) return std::nullopt;

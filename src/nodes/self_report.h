@@ -22,6 +22,8 @@ struct SelfReport {
   static constexpr size_t kLeaderlessMax = 4'096;
   static constexpr size_t kStoreProblemsMax = 8;
   static constexpr size_t kStoreProblemBytesMax = 1'024;
+  /// Ten times as long as the locks of a dead coordinator stay.
+  static constexpr uint64_t kOldLockSeconds = 30;
 
   uint64_t wall_ns = 0;    ///< The clock of its machine.
   uint64_t agreed_ns = 0;  ///< Its ClusterClock at the same moment; 0: that is not settled.
@@ -35,6 +37,8 @@ struct SelfReport {
   // -- Of each of these lists only the first kStoreProblemsMax are sent.
   std::vector<GroupId> full_stores = {};        ///< Stores that have used up their quota.
   std::vector<std::string> port_problems = {};  ///< Ports of stores that do not work, and why.
+  /// The age of the oldest lock in its replicas, if that is at least kOldLockSeconds. Otherwise 0.
+  uint64_t old_lock_s = 0;
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

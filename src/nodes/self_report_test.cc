@@ -42,6 +42,13 @@ TEST(SelfReport, ProblemsOfStores_AreSentUpToTheirLimit) {
   EXPECT_EQ(received, report);
 }
 
+TEST(SelfReport, OldLock_IsAppendedToTheFieldsOfOlderNodes) {
+  SelfReport report = sample_report();
+  report.old_lock_s = 31;
+  EXPECT_TRUE(encode(report).starts_with(encode(sample_report())));
+  EXPECT_EQ(decode_self_report(encode(report)), report);
+}
+
 TEST(SelfReport, FullList_SaysNothingOfLaterGroups) {
   SelfReport report;
   for (uint64_t i = 1; i <= SelfReport::kLeaderlessMax; ++i) report.leaderless.emplace_back(2 * i);

@@ -59,6 +59,11 @@ void send_error(http::Exchange& exchange, const service::Error& error, NodeId le
   exchange.finish();
 }
 
+void add_time(http::Exchange& exchange) {
+  const uint64_t now_ms = context_of(exchange).router.time_for_retries_ms();
+  if (now_ms != 0) exchange.response.add_header("Multiraft-Time", now_ms);
+}
+
 bool hold_bytes(http::Exchange& exchange, size_t bytes) {
   if (exchange.hold(bytes)) return true;
   MR_COVERAGE("write refused for the bytes that wait");

@@ -218,7 +218,10 @@ void show_openapi(Call& call) {
   call.exchange->finish();
 }
 
-void probe_live(Call& call) { send_text(*call.exchange, kTextType, "ok\n"); }
+void probe_live(Call& call) {
+  if (!call.head.idempotency_key) add_time(*call.exchange);  // Otherwise it is there already.
+  send_text(*call.exchange, kTextType, "ok\n");
+}
 
 /// "?verbose" returns one line per check, whatever the result is.
 void probe_ready(Call& call) {

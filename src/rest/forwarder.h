@@ -1,6 +1,6 @@
 #pragma once
-// Sends HTTP requests to other nodes: those for an explicit group that are not redirected, and
-// those of the router in a cluster whose nodes know no other way (remote/http_ranges.h).
+// Sends HTTP requests to other nodes: those of operators that are not redirected, and those for
+// keys in a cluster with older nodes, which the router cannot reach in its own way.
 
 #include <cstdint>
 #include <deque>
@@ -59,7 +59,7 @@ class Forwarder {
   /// Pending requests get no answer any more.
   void stop();
 
-  Counter forwards;  ///< Requests for explicit groups. The router counts its own.
+  Counter forwards;  ///< Without those that the router counts.
 
  private:
   struct Call {

@@ -60,14 +60,6 @@ bool was_written(http::Exchange& exchange, const kv::Outcome& outcome);
 void on_written(http::Exchange& exchange, const service::WriteAnswer& answer);
 void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer);
 
-/// Sends a command to its group, where it may wait for a leader. Its memory is counted meanwhile.
-template <auto on_value>
-void write_to_group(Call& call, SharedBytes command) {
-  if (!hold_bytes(*call.exchange, command.size())) return;
-  call.context.service.write(call.caller, call.path.group, std::move(command),
-                             answer_with<on_value>(std::move(call.exchange)));
-}
-
 // -- Several keys (v1_range_handlers.cc).
 void v1_keys(Call& call);
 void run_transaction(Call& call);

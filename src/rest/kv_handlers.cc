@@ -60,6 +60,8 @@ bool was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
     case kv::ResultCode::kLocked:
     case kv::ResultCode::kFenced:
     case kv::ResultCode::kEnded:
+    case kv::ResultCode::kForgotten:  // The router turns these two into errors.
+    case kv::ResultCode::kResponseDropped:
       break;
   }
   const auto code = static_cast<uint64_t>(outcome.code);
@@ -118,8 +120,8 @@ void original_key(Call& call) {
   if (call.head.method == http::Method::kDelete) return write_key(call, call.context.key, {});
   service::ReadOptions options;
   if (!begin_read(call, options)) return;
-  call.context.service.read(call.caller, call.path.group, call.context.key, options,
-                            answer_with<on_read>(std::move(call.exchange)));
+  call.context.router.groups().read(call.caller, call.path.group, call.context.key, options,
+                                    answer_with<on_read>(std::move(call.exchange)));
 }
 
 void on_written(http::Exchange& exchange, const service::WriteAnswer& answer) {

@@ -60,6 +60,10 @@ void send_backup(Call& call) {
     wrong = call.query.take_number("keeper", 1, limits::kNodeIdMax, view.node.value);
   if (wrong.empty() && (view.number == 0) != !view.node)
     wrong = "give both \"view\" and \"keeper\", as POST /v1/ranges/cut names them";
+  if (const std::string* locked = call.query.find("locked")) {
+    view.skips_locks = true;
+    if (*locked != "skip") wrong = "\"locked\" must be skip";
+  }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   // The exchange owns the stream that owns the backup, so it is there whenever that wakes it.
   Task wake = [stream = &*call.exchange] { stream->resume(); };
@@ -87,7 +91,7 @@ void send_backup(Call& call) {
 
 void load_backup(Call& call) {
   kv::CommandView command;
-  if (!kv::is_load(call.body) ||
+  if (!kv::is_load(call.body) || kv::is_stamped(call.body) ||
       kv::decode_command(call.body, command) != kv::ResultCode::kApplied) {
     return send_problem(
         *call.exchange,

@@ -45,6 +45,8 @@ void RequestState::clear() {
   route = nullptr;
   user.reset();
   is_forwarded = false;
+  first_attempt_ms = 0;
+  is_retry = false;
   account.reset();
   group.reset();
   term = {};
@@ -83,6 +85,12 @@ void add_range(http::Exchange& exchange, const service::KeyRange& range) {
 }
 
 void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
+  if (state_of(exchange).is_retry && api::denies_earlier_attempts(problem)) {
+    if (has_retry_after(problem.status)) {
+      exchange.response.add_header("Retry-After", kRetryAfterSeconds);
+    }
+    return fill_problem(exchange, api::refusal_of_retry(problem));
+  }
   http::Response& response = exchange.response;
   response.status = problem.status;
   response.content_type = api::kProblemType;

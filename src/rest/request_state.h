@@ -21,9 +21,11 @@ struct Context;
 struct Route;
 
 struct RequestState final : http::HandlerState {
-  const Route* route = nullptr;               ///< Null: the request has none.
-  std::shared_ptr<const auth::User> user;     ///< As in Caller.
-  bool is_forwarded = false;                  ///< As in Caller.
+  const Route* route = nullptr;            ///< Null: the request has none.
+  std::shared_ptr<const auth::User> user;  ///< As in Caller.
+  bool is_forwarded = false;               ///< As in Caller.
+  uint64_t first_attempt_ms = 0;           ///< As in Caller.
+  bool is_retry = false;  ///< The client says that an earlier attempt may have been applied.
   std::optional<admission::Account> account;  ///< Opened once the user is known.
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.
@@ -42,7 +44,8 @@ struct RequestState final : http::HandlerState {
     size_t prefix_bytes = 0;
   };
   Scan scan;
-  /// A copy of a request for a group, for sending it to a member. Null: the client is redirected.
+  /// A copy of a request for a group, for sending it to a member over HTTP. Null: the router
+  /// forwards the request, or the client is redirected.
   std::shared_ptr<client::Request> forward;
   // -- On a secure node (access/gate.h).
   AuditLog* audit = nullptr;  ///< Valid like `failures`.
@@ -51,7 +54,12 @@ struct RequestState final : http::HandlerState {
   std::shared_ptr<void> stream_check;  ///< The gate checks the credentials while this exists.
 
   /// Only for a request that was admitted.
-  Caller caller() const { return {.account = *account, .forwarded = is_forwarded, .user = user}; }
+  Caller caller() const {
+    return {.account = *account,
+            .forwarded = is_forwarded,
+            .user = user,
+            .first_attempt_ms = first_attempt_ms};
+  }
   void clear() override;
   void on_abandoned() override {
     if (account) account->end();

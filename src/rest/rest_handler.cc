@@ -97,6 +97,12 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
                            const http::RequestHead& head, std::string_view body, bool forwards) {
   RequestState& state = state_of(*exchange);
   state.context = &context_;
+  if (head.idempotency_key) add_time(*exchange);
+  if (path.family().subject == Subject::kGroupKeys) {
+    // Only a cluster with older nodes forwards keys over HTTP.
+    state.is_forwarded = !forwards || !context_.router.groups().forwards();
+    forwards = forwards && state.is_forwarded;
+  }
   if (forwards) {
     // The copy counts as memory until the group here, or another node, has taken the request.
     if (!exchange->hold(body.size())) {
@@ -138,6 +144,8 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
       return api::method_not_allowed(path.detail);
   }
   state_of(exchange).route = path.route;
+  // This comes before all refusals, because they depend on whether the request is a retry.
+  if (auto problem = take_retry_fields(head, state_of(exchange))) return problem;
   state_of(exchange).is_event_source =
       path.route->path.ends_with("/watch") && accepts_events(head.accept);
   if (auto problem = gate_ ? gate_->admit(exchange, path, head) : std::nullopt) return problem;

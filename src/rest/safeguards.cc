@@ -1,5 +1,6 @@
 #include "rest/safeguards.h"
 
+#include "api/text.h"
 #include "rest/etag.h"
 
 namespace multiraft::rest {
@@ -19,6 +20,28 @@ bool is_safe_to_repeat(const Route& route) {
 }
 
 }  // namespace
+
+std::optional<api::Problem> take_retry_fields(const http::RequestHead& head, RequestState& state) {
+  if (is_safe(head.method) || (!head.idempotency_time && !head.idempotency_retry)) {
+    return std::nullopt;
+  }
+  if (!head.idempotency_key || !head.idempotency_time) {
+    return api::bad_request(
+        "Idempotency-Time needs an Idempotency-Key, and Idempotency-Retry needs both of them");
+  }
+  if (!api::parse_number(*head.idempotency_time, state.first_attempt_ms) ||
+      state.first_attempt_ms == 0) {
+    return api::bad_request(
+        "Idempotency-Time must be the time of the first attempt in milliseconds since 1970, as in "
+        "the Multiraft-Time header of GET /livez");
+  }
+  const std::string_view retry = head.idempotency_retry.value_or("false");
+  if (retry != "true" && retry != "false") {
+    return api::bad_request("Idempotency-Retry must be true or false");
+  }
+  state.is_retry = retry == "true";
+  return std::nullopt;
+}
 
 std::optional<api::Problem> unobeyed_safeguard(const Route& route, const http::RequestHead& head) {
   const bool has_conditions = !head.if_match.empty() || !head.if_none_match.empty();

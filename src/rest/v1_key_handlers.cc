@@ -34,10 +34,10 @@ void write_listed(Call& call, std::string_view key, SharedBytes command,
   using Answer = service::WriteAnswer;
   if (!hold_bytes(*call.exchange, command.size())) return;
   if (call.path.has_group) {
-    const auto send = [&service = call.context.service, caller = call.caller,
-                       group = call.path.group](SharedBytes attempt,
-                                                Callback<void(service::Reply<Answer>)> done) {
-      service.write(caller, group, std::move(attempt), std::move(done));
+    const auto send = [&groups = call.context.router.groups(), caller = call.caller,
+                       group = call.path.group, name = std::string(key)](
+                          SharedBytes attempt, Callback<void(service::Reply<Answer>)> done) {
+      groups.write(caller, group, name, std::move(attempt), std::move(done));
     };
     return write_if_listed<service::Reply<Answer>>(
         std::move(command), std::move(others), send, call.caller.account,
@@ -120,8 +120,8 @@ void v1_key(Call& call) {
     return call.context.router.read(call.caller, key, options,
                                     answer_routed_with<on_read_v1>(std::move(call.exchange)));
   }
-  call.context.service.read(call.caller, call.path.group, key, options,
-                            answer_with<on_read_v1>(std::move(call.exchange)));
+  call.context.router.groups().read(call.caller, call.path.group, key, options,
+                                    answer_with<on_read_v1>(std::move(call.exchange)));
 }
 
 void write_key(Call& call, std::string_view key, std::string_view value) {
@@ -149,13 +149,16 @@ void write_key(Call& call, std::string_view key, std::string_view value) {
   SharedBytes command =
       deletes ? kv::encode_delete(key, options) : kv::encode_put(key, value, options);
   if (!others.empty()) return write_listed(call, key, std::move(command), std::move(others));
+  if (!hold_bytes(*call.exchange, command.size())) return;
+  keyspace::GroupRouter& groups = call.context.router.groups();
   if (call.path.family().counted_as == RouteClass::kKeyValue) {
-    return write_to_group<on_written>(call, std::move(command));
+    return groups.write(call.caller, call.path.group, key, std::move(command),
+                        answer_with<on_written>(std::move(call.exchange)));
   }
   if (call.path.has_group) {
-    return write_to_group<on_written_v1>(call, std::move(command));
+    return groups.write(call.caller, call.path.group, key, std::move(command),
+                        answer_with<on_written_v1>(std::move(call.exchange)));
   }
-  if (!hold_bytes(*call.exchange, command.size())) return;
   call.context.router.write(call.caller, std::string(key), std::move(command),
                             answer_routed_with<on_written_v1>(std::move(call.exchange)));
 }

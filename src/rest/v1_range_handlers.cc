@@ -109,8 +109,9 @@ void v1_keys(Call& call) {
     (void)call.query.take_bytes("prefix", prefix);  // take_scan() has checked it.
     state.scan = {query.reverse, query.keys_only, query.count_only, prefix ? prefix->size() : 0};
     if (!call.path.has_group) return scan_keyspace(call, std::move(query), options);
-    return call.context.service.scan(call.caller, call.path.group, std::move(query), options,
-                                     answer_with<on_page>(std::move(call.exchange)));
+    return call.context.router.groups().scan(call.caller, call.path.group, std::move(query),
+                                             options,
+                                             answer_with<on_page>(std::move(call.exchange)));
   }
   KeyBounds range;
   kv::WriteOptions options;
@@ -121,7 +122,9 @@ void v1_keys(Call& call) {
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   if (!call.path.has_group) return erase_keyspace(call, std::move(range), options.token);
-  write_to_group<on_written>(call, kv::encode_delete_range(range.start, range.end, options.token));
+  call.context.router.groups().erase(call.caller, call.path.group, std::move(range.start),
+                                     std::move(range.end), std::string(options.token),
+                                     answer_with<on_written>(std::move(call.exchange)));
 }
 
 void run_transaction(Call& call) {
@@ -133,19 +136,14 @@ void run_transaction(Call& call) {
     return send_problem(*call.exchange, *problem);
   }
   request.transaction.token = options.token;
+  // The command is no longer than its JSON.
+  if (!hold_bytes(*call.exchange, call.body.size())) return;
   if (!call.path.has_group) {
-    // The command is no longer than its JSON.
-    if (!hold_bytes(*call.exchange, call.body.size())) return;
     return call.context.router.transact(
         call.caller, request.transaction,
         answer_routed_with<on_transaction>(std::move(call.exchange)));
   }
-  SharedBytes command = kv::encode_transaction(request.transaction);
-  if (request.transaction.writes() || !options.token.empty()) {
-    return write_to_group<on_transaction>(call, std::move(command));
-  }
-  if (!hold_bytes(*call.exchange, command.size())) return;
-  call.context.service.read_transaction(call.caller, call.path.group, std::move(command),
+  call.context.router.groups().transact(call.caller, call.path.group, request.transaction,
                                         answer_with<on_transaction>(std::move(call.exchange)));
 }
 

@@ -92,6 +92,8 @@ struct BackupAnswer {
 struct KeptView {
   NodeId node;
   uint64_t number = 0;  ///< 0: none.
+  /// Without a view: locked keys are saved with their earlier values, instead of being waited for.
+  bool skips_locks = false;
 };
 
 struct RecoveryAnswer {

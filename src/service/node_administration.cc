@@ -451,9 +451,10 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
   };
   if (view.number != 0) return read({});
   context_.read_trusted(group, host::ReadMode::kLinearizable,
-                        [this, account = caller.account, group,
+                        [this, account = caller.account, group, waits = !view.skips_locks,
                          read = std::move(read)](const host::ReadPermit& permit) mutable {
-                          if (!permit.status || !is_range_group(group)) return read(permit);
+                          if (!permit.status || !is_range_group(group) || !waits)
+                            return read(permit);
                           // A transaction that was acknowledged may still be waiting under its
                           // locks.
                           kv::RangeDescriptor keys =

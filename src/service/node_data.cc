@@ -43,8 +43,22 @@ Error range_too_large(GroupId range) {
   Error error{StatusCode::kOverloaded,
               "the range accepts no more data until it is split: GET /v1/ranges/" +
                   to_string(range) + " shows what it is waiting for"};
-  error.reason = "range_too_large";
+  error.reason = kRangeTooLarge;
   return error;
+}
+
+SharedBytes saving_memory(const SharedBytes& command) {
+  kv::Stamp stamp = kv::stamp_of(command).value_or(kv::Stamp());
+  stamp.saves_memory = true;
+  return kv::with_stamp(command, stamp);
+}
+
+/// A backup brings no idempotency keys. The stamp makes the group refuse the retries of requests
+/// from before the restore, which would otherwise pass for new ones.
+SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command) {
+  if (view.cluster_version() < kv::kStampsVersion || view.store(group) != nullptr) return command;
+  SharedBytes stamped = kv::with_stamp(command, {});
+  return stamped.size() + sizeof(kv::WallTime) <= limits::kProposalBytesMax ? stamped : command;
 }
 
 size_t bytes_of(const ScanAnswer& answer) {
@@ -84,14 +98,20 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   if (is_closed_store(*context_.controller, group, kv::is_load(command.view()))) {
     return done({is_a_store(group)});
   }
-  // Commands that every supported version has need no check of the registry.
-  if (const uint32_t needed = kv::version_needed(command.view()); needed > kSupportedVersions.min) {
+  if (kv::is_stamped(command)) {
+    // The router that has stamped it has seen the cluster version, although this node may not have.
+    if (context_.is_short_of_idempotency_memory()) command = saving_memory(command);
+  } else if (const uint32_t needed = kv::version_needed(command.view());
+             needed > kSupportedVersions.min) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
       return done({Error{StatusCode::kUnsupported,
                          "this needs cluster version " + std::to_string(needed) +
                              ", and the cluster is at " + std::to_string(version) +
                              ": upgrade all nodes first"}});
     }
+  }
+  if (kv::is_load(command.view())) {
+    command = stamped_load(*context_.controller->view(), group, std::move(command));
   }
   if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
     return done({range_too_large(group)});

@@ -76,6 +76,7 @@ std::vector<std::string> reported_problems(const nodes::ReportTable& reports,
   NameList workers;
   NameList stopped;
   NameList clocks;
+  NameList locks;
   for (const registry::NodeRecord& node : view.nodes()) {
     const auto entry = reports.find(node.id);
     if (!entry) continue;
@@ -83,6 +84,9 @@ std::vector<std::string> reported_problems(const nodes::ReportTable& reports,
     if (entry->report.engine_stalled) engines.add(node.id);
     if (entry->report.worker_stalled) workers.add(node.id);
     if (entry->report.replicas_stopped > 0) stopped.add(node.id);
+    if (const uint64_t age_s = entry->report.old_lock_s; age_s != 0) {
+      locks.add(node.id, " (" + std::to_string(age_s) + " s)");
+    }
     if (const int64_t error_ns = entry->clock_error_ns; error_ns != 0) {
       clocks.add(node.id, " (" + std::to_string(std::abs(error_ns) / env::kSecond) +
                               (error_ns > 0 ? " s ahead)" : " s behind)"));
@@ -97,6 +101,9 @@ std::vector<std::string> reported_problems(const nodes::ReportTable& reports,
                  "Restart them if this lasts");
   stopped.report(problems, "nodes with replicas that have stopped",
                  "Their logs say why; see docs/operate/failures.md");
+  locks.report(problems, "nodes with keys that a transaction has locked for a long time",
+               "Bring back the range with the transaction's first key; GET /v1/ranges/ID lists "
+               "the locks of a range");
   clocks.report(problems, "nodes whose clock differs from the cluster's time",
                 "Set the clocks: see \"Clocks\" in docs/operate/monitor.md");
   add_store_problems(reports, view, problems);

@@ -59,6 +59,8 @@ inline constexpr std::string_view kRangeMoved = "range_moved";
 /// Value of Error::reason if the grants of the caller do not allow the request. Nothing was
 /// applied.
 inline constexpr std::string_view kForbidden = "forbidden";
+/// With kOverloaded: the range accepts no more data until it is split.
+inline constexpr std::string_view kRangeTooLarge = "range_too_large";
 /// With kWrongNode: the range is here, but the request must wait for locked keys at its leader.
 inline constexpr std::string_view kAtLeader = "at_leader";
 

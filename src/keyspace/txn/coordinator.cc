@@ -7,13 +7,16 @@
 // - If a copy got no response, only the record can tell. Without it the outcome is unknown.
 
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "keyspace/exactly_once.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/txn/attempt.h"
 #include "keyspace/txn/ending.h"
+#include "keyspace/txn/questions.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::keyspace {
@@ -21,9 +24,10 @@ namespace {
 
 class Coordination : public std::enable_shared_from_this<Coordination> {
  public:
-  Coordination(RangeCaller& ranges, std::shared_ptr<Plan> plan,
-               Router::Done<service::WriteAnswer> done)
+  Coordination(RangeCaller& ranges, const Caller& caller, std::shared_ptr<Plan> plan,
+               RangeCaller::Done done)
       : ranges_(ranges),
+        first_attempt_(caller.first_attempt_ms),
         shared_(*ranges.options.transactions),
         plan_(std::move(plan)),
         done_(std::move(done)),
@@ -92,6 +96,13 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       answer = kv::encode_outcome(outcome_, LogIndex()).data;
       step.fingerprint = kv::crc64(plan_->bytes);
       step.answer = answer;
+      // No earlier attempt of this node can commit any more, so its own time may be a new one.
+      if (first_attempt_) {
+        step.stamp = kv::Stamp{first_attempt_};
+      } else if (has_stamps(ranges_.peers)) {
+        step.stamp =
+            kv::Stamp{std::exchange(accepted_time_, {}).value_or(wall_time_of(ranges_.clock))};
+      }
     }
     commit_ = kv::encode_step(step);
     if (commit_.size() + sizeof(kv::WallTime) > limits::kProposalBytesMax) {
@@ -136,11 +147,20 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     MR_ASSERT(attempt_ != nullptr);
     MR_ASSERT(attempt_->id().has_value());
     const kv::Outcome& answer = outcome_of(reply);
-    // The home range knew the idempotency key, and has aborted this attempt instead of committing.
-    if (answer.replayed || answer.code == kv::ResultCode::kOtherRequest) {
+    // The home range has aborted the attempt, so no copy of this commit was applied.
+    if (answer.code == kv::ResultCode::kForgotten && !first_attempt_) {
+      is_unsure_ = false;
+      accepted_time_ = kv::WallTime(answer.revision.value);
       release(nullptr);
-      ++shared_.completed;
-      return done_(reply_as<service::WriteAnswer>(std::move(reply)));
+      return again(stamp_refused_error());
+    }
+    // It knew the idempotency key, or may have known it, and has aborted instead of committing.
+    if (answer.replayed || answer.code == kv::ResultCode::kOtherRequest ||
+        answer.code == kv::ResultCode::kForgotten ||
+        answer.code == kv::ResultCode::kResponseDropped) {
+      release(nullptr);
+      ++(answer.code == kv::ResultCode::kForgotten ? shared_.unknown : shared_.completed);
+      return done_(without_stamp_results(std::move(reply)));
     }
     if (std::optional<kv::Decision> decision = kv::decision_of(answer)) {
       MR_COVERAGE("transaction commits across ranges");
@@ -186,7 +206,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   void succeed(const RangeReply& reply) {
     ++shared_.completed;
     outcome_.revision = outcome_of(reply).revision;
-    done_({{service::WriteAnswer{std::move(outcome_)}, reply.position}, reply.range});
+    done_({{{RangeAnswer(service::WriteAnswer{std::move(outcome_)}), reply.position}, reply.range},
+           {}});
   }
 
   void refuse_size() {
@@ -194,7 +215,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     ++shared_.failed;
     kv::Outcome outcome;
     outcome.code = kv::ResultCode::kTooLarge;
-    done_({{service::WriteAnswer{std::move(outcome)}}});
+    done_({{{RangeAnswer(service::WriteAnswer{std::move(outcome)})}}, {}});
   }
 
   void fail(service::Error error) {
@@ -202,13 +223,15 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (is_unsure_) {
       error = {StatusCode::kUnknownOutcome, "the transaction may have committed; " + error.detail};
     }
-    done_({{std::move(error)}});
+    done_(failed_reply(std::move(error)));
   }
 
   RangeCaller& ranges_;
+  const kv::WallTime first_attempt_;           ///< The client's; 0: it has sent none.
+  std::optional<kv::WallTime> accepted_time_;  ///< Named by the home range when it refused a stamp.
   Transactions& shared_;
   const std::shared_ptr<Plan> plan_;
-  Router::Done<service::WriteAnswer> done_;
+  RangeCaller::Done done_;
   Retry retry_;
   bool in_order_ = false;
   std::shared_ptr<Attempt> attempt_;  ///< From the end of its first phase until it is released.
@@ -218,37 +241,56 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   bool is_unsure_ = false;  ///< A commit has got no answer.
 };
 
-void coordinate(RangeCaller& ranges, const admission::Account& account, SharedBytes command,
-                Router::Done<service::WriteAnswer> done) {
-  auto plan = std::make_shared<Plan>(account, std::move(command), ranges.clock.now());
-  Result<admission::Charge> memory = account.charge(plan->memory_bytes());
-  if (!memory) {
-    ++ranges.options.transactions->failed;
-    return done({{service::Error{memory.status().code(), memory.status().message()}}});
-  }
-  plan->memory = std::move(*memory);
-  std::make_shared<Coordination>(ranges, std::move(plan), std::move(done))->start();
+bool is_too_large(const RangeReply& reply) {
+  return reply.is_ok() && outcome_of(reply).code == kv::ResultCode::kTooLarge &&
+         !outcome_of(reply).replayed;
 }
 
-/// A transaction that is too large never reaches its commit, where the idempotency key is looked
-/// up. But it may be a retry of one that was applied when the values were smaller. The home range
-/// is therefore asked for a stored response before the refusal is returned.
-Router::Done<service::WriteAnswer> look_up_if_too_large(RangeCaller& ranges, const Caller& caller,
-                                                        RangeRequest request,
-                                                        Router::Done<service::WriteAnswer> done) {
+/// An overloaded node takes no further work, and an error with a reason is the home range's
+/// verdict.
+bool may_have_stored_response(const RangeReply& reply) {
+  if (reply.is_ok()) return is_too_large(reply);
+  const service::Error& error = reply.error();
+  if (error.code == StatusCode::kOverloaded) return error.reason == service::kRangeTooLarge;
+  return error.code != StatusCode::kUnknownOutcome || error.reason.empty();
+}
+
+/// A transaction that fails before its commit has not had its idempotency key looked up. But it may
+/// be a retry of one that was applied when the values were smaller or all ranges were available.
+RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& caller,
+                                        RangeRequest request, RangeCaller::Done done) {
   return [&ranges, caller, request = std::move(request),
-          done = std::move(done)](Routed<service::WriteAnswer> refusal) mutable {
-    if (!refusal.is_ok() || refusal.value().outcome.code != kv::ResultCode::kTooLarge) {
-      return done(std::move(refusal));
+          done = std::move(done)](RangeReply failure) mutable {
+    if (has_stamps(ranges.peers) && may_have_stored_response(failure)) {
+      return prefer_stored_response(ranges, caller, request, std::move(failure), std::move(done));
     }
-    call_range<service::WriteAnswer>(ranges, caller, std::move(request),
-                                     [refusal = std::move(refusal), done = std::move(done)](
-                                         Routed<service::WriteAnswer> stored) mutable {
-                                       const bool is_new =
-                                           !stored.is_ok() && stored.error().reason == kCrossRange;
-                                       done(is_new ? std::move(refusal) : std::move(stored));
-                                     });
+    if (!is_too_large(failure)) return done(std::move(failure));
+    // Without stamps, only the transaction itself can ask. The home range will not execute it.
+    call_once(ranges, caller, std::move(request),
+              [failure = std::move(failure), done = std::move(done)](RangeReply stored) mutable {
+                const bool is_new = !stored.is_ok() && stored.error().reason == kCrossRange;
+                done(is_new ? std::move(failure) : std::move(stored));
+              });
   };
+}
+
+void coordinate(RangeCaller& ranges, const Caller& caller, SharedBytes command,
+                RangeCaller::Done done) {
+  auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());
+  Result<admission::Charge> memory = caller.account.charge(plan->memory_bytes());
+  if (!memory) {
+    ++ranges.options.transactions->failed;
+    return done(failed_reply({memory.status().code(), memory.status().message()}));
+  }
+  plan->memory = std::move(*memory);
+  if (!plan->transaction.token.empty()) {
+    if (caller.first_attempt_ms != 0 && !has_stamps(ranges.peers)) {
+      return done(failed_reply(no_stamps_error()));
+    }
+    done = look_up_after_failure(
+        ranges, caller, transaction_request(plan->transaction, plan->bytes), std::move(done));
+  }
+  std::make_shared<Coordination>(ranges, caller, std::move(plan), std::move(done))->start();
 }
 
 }  // namespace
@@ -258,29 +300,32 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   if (auto refused = service::authorize(caller, kFirstRangeGroup, transaction)) {
     return done({{*refused}});
   }
+  const Caller allowed = service::authorized(caller);
+  RangeCaller::Done respond = [done = std::move(done)](RangeReply reply) mutable {
+    done(reply_as<service::WriteAnswer>(std::move(reply)));
+  };
   SharedBytes command = kv::encode_transaction(transaction);
   RangeRequest request = transaction_request(transaction, command);
   // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
-  const bool has_several_keys = request.lowest_key != request.highest_key;
+  if (request.lowest_key == request.highest_key) {
+    return call_once(*ranges_, allowed, std::move(request), std::move(respond));
+  }
   // Sending the request to its first range would only look up the idempotency key. The commit does
   // that too, so a transaction that is known to cross ranges skips this round trip.
-  if (!request.token.empty() && has_several_keys) {
+  if (!request.token.empty()) {
     const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
     if (range && crosses(*range, request) && can_coordinate()) {
-      return coordinate(
-          *ranges_, caller.account, std::move(command),
-          look_up_if_too_large(*ranges_, caller, std::move(request), std::move(done)));
+      return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
     }
   }
-  ranges_->call(service::authorized(caller), std::move(request), RangeCaller::repeat_for(caller),
-                [this, account = caller.account, has_several_keys, command = std::move(command),
-                 done = std::move(done)](RangeReply reply) mutable {
-                  const bool is_cross_range = !reply.is_ok() && reply.error().reason == kCrossRange;
-                  if (is_cross_range && has_several_keys && can_coordinate()) {
-                    return coordinate(*ranges_, account, std::move(command), std::move(done));
-                  }
-                  done(reply_as<service::WriteAnswer>(std::move(reply)));
-                });
+  call_once(*ranges_, allowed, std::move(request),
+            [this, allowed, command = std::move(command),
+             respond = std::move(respond)](RangeReply reply) mutable {
+              if (!reply.is_ok() && reply.error().reason == kCrossRange && can_coordinate()) {
+                return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
+              }
+              respond(std::move(reply));
+            });
 }
 
 }  // namespace multiraft::keyspace

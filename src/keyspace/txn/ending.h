@@ -16,10 +16,6 @@ void send_step(RangeCaller& ranges, const admission::Account& account, std::stri
 /// step is background work, because it frees locks whether or not a client still waits.
 void deliver_step(RangeCaller& ranges, const kv::Step& step, RangeCaller::Done done);
 
-/// For a reply that is ok.
-inline const kv::Outcome& outcome_of(const RangeReply& reply) {
-  return std::get<service::WriteAnswer>(reply.value()).outcome;
-}
 /// True if the step that got this error may have been applied.
 bool leaves_doubt(const service::Error& error);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -233,8 +234,29 @@ void MergedWatch::interrupted(PartAt at) {
 
 std::optional<service::Error> MergedWatch::next(size_t bytes_max, ChangeBatch& batch) {
   read_sources(std::max<size_t>(bytes_max, 1), batch);
+  if (error_) take_last_positions();
   batch.progress = is_progress_due();
   return error_;
+}
+
+/// Parts without changes report their positions only every few seconds. Those on this node can be
+/// asked without waiting.
+void MergedWatch::take_last_positions() {
+  const auto here = sources_.find(hub_->service.node());
+  if (here == sources_.end() || std::exchange(has_last_positions_, true)) return;
+  WatchUpdates updates;
+  here->second.parts->report_positions();
+  here->second.parts->next(SIZE_MAX, updates);
+  std::set<PartId> behind;  // Their changes are not delivered any more.
+  for (const PartUpdate& update : updates.parts) {
+    if (!update.changes.empty()) behind.insert(update.id);
+    const auto found = attempts_.find(update.id);
+    if (found == attempts_.end() || behind.contains(update.id)) continue;
+    Part& part = found->second->second;
+    if (!part.is_open || part.is_mid_entry || update.through <= part.position) continue;
+    part.position = update.through;
+    has_unreported_updates_ = true;
+  }
 }
 
 WatchPosition MergedWatch::position() const {
@@ -355,7 +377,8 @@ void MergedWatch::join_with_next(PartAt left) {
 
 bool MergedWatch::is_progress_due() {
   // A position cannot describe half of an entry, so none is reported until the rest is delivered.
-  if (!has_unreported_updates_ || mid_entry_ > 0) return false;
+  // If the watch ends before that, the client continues with the whole entry.
+  if (!has_unreported_updates_ || (mid_entry_ > 0 && !error_)) return false;
   if (parts_.size() > kPartsReportedAtOnceMax && !error_) {
     const env::MonotonicTime now = hub_->clock.now();
     if (now < next_report_) {

@@ -89,6 +89,7 @@ class MergedWatch final : public ChangeStream {
   size_t take(const PartUpdate& update, ChangeBatch& batch);
   void leave(NodeId node);
   void join_with_next(PartAt left);
+  void take_last_positions();
   bool is_progress_due();
   void answer_if_open();
 
@@ -106,6 +107,7 @@ class MergedWatch final : public ChangeStream {
   NodeId last_read_;       ///< Sources take turns, so that a busy one cannot starve the others.
   size_t never_open_ = 0;  ///< Number of parts.
   size_t mid_entry_ = 0;   ///< Likewise.
+  bool has_last_positions_ = false;
   bool has_unreported_updates_ = true;
   env::MonotonicTime next_report_{INT64_MIN};
   bool will_report_ = false;

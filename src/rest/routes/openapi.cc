@@ -28,7 +28,7 @@ namespace json = boost::json;
 /// Any answer may have these header fields.
 constexpr std::string_view kFieldsOfAnswers =
     "X-Request-Id Multiraft-Served-By Multiraft-Group Multiraft-Range Multiraft-Term "
-    "Multiraft-Index Multiraft-Leader";
+    "Multiraft-Index Multiraft-Leader Multiraft-Time";
 constexpr std::string_view kFieldsOfProblems =
     "Allow ETag Idempotency-Replayed Location Retry-After WWW-Authenticate";
 
@@ -148,7 +148,10 @@ class OpenApiWriter {
       add("If-Match", "header");
       add("If-None-Match", "header");
     }
-    if (route.remembers_idempotency_key()) add("Idempotency-Key", "header");
+    if (route.remembers_idempotency_key()) {
+      each_word("Idempotency-Key Idempotency-Time Idempotency-Retry",
+                [&](std::string_view name) { add(name, "header"); });
+    }
     each_word(reads, [&](std::string_view name) { add(name, "header"); });
     return list;
   }

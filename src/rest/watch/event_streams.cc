@@ -41,6 +41,12 @@ void append_id(std::string& out, std::string_view id) {
   out.append("id: ").append(id).append("\n");
 }
 
+http::BodyPiece progress_event(std::string_view id) {
+  std::string text;
+  append_id(text, id);
+  return {SharedBytes::copy_of(text.append(kProgressEvent)), nullptr};
+}
+
 /// A client resumes after the id of the last event that it got, so only the last change of an entry
 /// may have the entry's index. The others get the index before it, and not none: multiraftctl and
 /// the nodes of cluster version 2 skip a change without an id.
@@ -83,11 +89,12 @@ const http::BodyPiece* LastEvent::find_or_make(const service::Watch::Batch& batc
 http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
                                           std::vector<http::BodyPiece>& pieces) {
   service::Watch::Batch batch;
+  const std::optional<kv::Revision> position_before = watch_->position();
   service::Watch::State state = watch_->next(bytes_max, batch);
   // The client continues on another member. If that has restarted, it lacks older history.
-  if (closing && batch.reached) {
+  if (closing && watch_->position() > batch.through) {
     batch.progress = true;
-    batch.through = batch.reached;
+    batch.through = watch_->position();
   }
   const bool goes_on = !closing && state == service::Watch::State::kOpen;
   if (batch.changes.size() == 1 && !batch.progress && goes_on) {
@@ -106,6 +113,7 @@ http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
   if (!events) {
     MR_COVERAGE("watch ended: too many bytes wait for other clients");
     state = service::Watch::State::kLagging;
+    if (position_before) pieces.push_back(progress_event(to_string(*position_before)));
   } else if (!events->bytes.empty()) {
     pieces.push_back(std::move(*events));
   }
@@ -140,9 +148,8 @@ http::BodyStream::State MergedStream::next(size_t bytes_max, bool closing,
   if (std::exchange(is_new_, false)) {
     // After a break a client without a position would begin again, and miss what lies between.
     const keyspace::WatchPosition position = changes_->position();
-    std::string text;
-    append_id(text, is_one_range_ ? to_string(position.begin()->second) : position_text(position));
-    pieces.push_back({SharedBytes::copy_of(text.append(kProgressEvent)), nullptr});
+    pieces.push_back(progress_event(is_one_range_ ? to_string(position.begin()->second)
+                                                  : position_text(position)));
   }
   if (closing) changes_->report_position();
   if (!batch_) is_last_batch_ = changes_->next(bytes_max, batch_.emplace()).has_value();

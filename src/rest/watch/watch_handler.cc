@@ -137,7 +137,7 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, 1, is_range ? GroupId() : group};
   if (request.from) spec.from[spec.start] = *request.from;
   const bool asks_others = is_range ? !call.caller.forwarded : watches_.uses_node_connections();
-  const bool redirects = !is_range && state_of(*call.exchange).forward == nullptr;
+  const bool redirects = !is_range && call.caller.forwarded && !state_of(*call.exchange).forward;
   Task wake = resumer_of(*call.exchange);
   service_.watch(
       call.caller, group, std::move(request), std::move(wake),

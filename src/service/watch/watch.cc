@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "kv/kv_engine.h"
 
 namespace multiraft::service {
@@ -78,13 +79,25 @@ bool Watch::fell_behind(ChangeHistory::Offset end) const {
 }
 
 Watch::State Watch::next(size_t bytes_max, Batch& batch) {
-  const State state = read_next(bytes_max, batch);
-  if (!request_.is_whole || request_.is_whole()) return state;
-  // After a split both halves continue from the same revision, independently. Nothing later may
-  // be sent: a client that continues after an event of one half would miss changes of the other.
-  MR_COVERAGE("service: watch ends because its range has divided");
-  batch = {};
-  return State::kLagging;
+  State state = read_next(bytes_max, batch);
+  if (request_.is_whole && !request_.is_whole()) {
+    // After a split both halves continue from the same revision, independently. Nothing later may
+    // be sent: a client that continues after an event of one half would miss changes of the other.
+    MR_COVERAGE("service: watch ends because its range has divided");
+    batch = {};
+    state = State::kLagging;
+  } else if (batch.reached) {
+    position_ = batch.reached;
+  } else if (!batch.changes.empty()) {
+    const uint64_t last = batch.changes.back().revision.value;
+    position_ = kv::Revision(last - (batch.ends_within_entry ? 1 : 0));
+  }
+  // The client's last event may be much older, and no longer in any history.
+  if (state != State::kOpen && position_ > batch.through) {
+    batch.progress = true;
+    batch.through = position_;
+  }
+  return state;
 }
 
 Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
@@ -112,7 +125,7 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
       ChangeHistory::next(rest, change);
       full = bytes >= bytes_max && change.revision != after_;
       const bool is_wanted = !full && change.revision > from_ && matches(change.key);
-      if (is_wanted && batch.changes.size() >= kBatchChangesMax) {
+      if (is_wanted && batch.changes.size() >= limit_of("changes per batch", kBatchChangesMax)) {
         full = true;
         batch.ends_within_entry = change.revision == after_;
       }

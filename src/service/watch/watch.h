@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -78,6 +79,8 @@ class Watch final : ChangeListener {
   State next(size_t bytes_max, Batch& batch);
   /// The watch delivers the changes after this revision.
   kv::Revision from() const { return from_; }
+  /// All changes up to here were delivered. A watch that ends reports it in its last batch.
+  std::optional<kv::Revision> position() const { return position_; }
 
  private:
   Watch(std::shared_ptr<GroupFeed> feed, WatchRequest request, env::Executor& executor,
@@ -100,6 +103,7 @@ class Watch final : ChangeListener {
   ChangeHistory::Offset seen_ = 0;  ///< The end of the history that at_ must still reach.
   bool busy_ = false;               ///< The last call returned something.
   bool progress_due_ = true;
+  std::optional<kv::Revision> position_;
   env::TimerId timer_ = 0;
 };
 

@@ -1,0 +1,74 @@
+#include "keyspace/group_router.h"
+
+#include <utility>
+
+#include "keyspace/exactly_once.h"
+
+namespace multiraft::keyspace {
+
+using Kind = RangeRequest::Kind;
+
+bool GroupRouter::forwards() const { return has_stamps(ranges_.peers); }
+
+// A request that may go to no other node and cannot be resent has nothing to be routed. The most
+// frequent ones therefore go straight to the service.
+
+void GroupRouter::write(const Caller& caller, GroupId group, std::string_view key,
+                        SharedBytes command, Done<service::WriteAnswer> done) {
+  if (caller.forwarded && !kv::has_idempotency_key(command)) {
+    return ranges_.service.write(caller, group, std::move(command), std::move(done));
+  }
+  const auto keys = auth::Interval::key(auth::Role::kWriter, key);
+  if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
+  call_range<service::WriteAnswer>(ranges_, caller,
+                                   {.kind = Kind::kWrite,
+                                    .key = std::string(key),
+                                    .command = std::move(command),
+                                    .group = group},
+                                   std::move(done));
+}
+
+void GroupRouter::read(const Caller& caller, GroupId group, std::string key,
+                       const service::ReadOptions& options, Done<service::ReadAnswer> done) {
+  if (caller.forwarded) {
+    return ranges_.service.read(caller, group, std::move(key), options, std::move(done));
+  }
+  const auto keys = auth::Interval::key(auth::Role::kReader, key);
+  if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
+  call_range<service::ReadAnswer>(
+      ranges_, caller,
+      {.kind = Kind::kRead, .key = std::move(key), .options = options, .group = group},
+      std::move(done));
+}
+
+void GroupRouter::scan(const Caller& caller, GroupId group, service::ScanQuery query,
+                       const service::ReadOptions& options, Done<service::ScanAnswer> done) {
+  const auth::Interval keys{auth::Role::kReader, query.start, query.end};
+  if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
+  call_range<service::ScanAnswer>(
+      ranges_, caller,
+      {.kind = Kind::kScan, .span = std::move(query), .options = options, .group = group},
+      std::move(done));
+}
+
+void GroupRouter::erase(const Caller& caller, GroupId group, std::string start, std::string end,
+                        std::string token, Done<service::WriteAnswer> done) {
+  const auth::Interval keys{auth::Role::kWriter, start, end};
+  if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
+  call_range<service::WriteAnswer>(ranges_, caller,
+                                   {.kind = Kind::kErase,
+                                    .span = {std::move(start), std::move(end)},
+                                    .token = std::move(token),
+                                    .group = group},
+                                   std::move(done));
+}
+
+void GroupRouter::transact(const Caller& caller, GroupId group, const kv::Transaction& transaction,
+                           Done<service::WriteAnswer> done) {
+  if (auto refused = service::authorize(caller, group, transaction)) return done({*refused});
+  RangeRequest request = transaction_request(transaction, kv::encode_transaction(transaction));
+  request.group = group;
+  call_range<service::WriteAnswer>(ranges_, caller, std::move(request), std::move(done));
+}
+
+}  // namespace multiraft::keyspace

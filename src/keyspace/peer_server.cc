@@ -1,0 +1,104 @@
+#include "keyspace/peer_server.h"
+
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/small_limits.h"
+#include "keyspace/range_codec.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+constexpr int64_t kResumeLookNs = env::kMillisecond;
+
+Status no_room_for_answer() {
+  return {StatusCode::kUnknownOutcome,
+          "too many bytes of answers are waiting to be sent: try again after a moment"};
+}
+
+}  // namespace
+
+void PeerServer::serve(NodeId from, const SharedBytes& request, Done done) {
+  Result<RangeRequest> decoded = decode_request(request);
+  if (!decoded) return done(decoded.status());
+  const admission::Deadline deadline{.at = ranges_.clock.now() + kRemoteTimeoutNs};
+  const bool reads =
+      decoded->kind == RangeRequest::Kind::kRead || decoded->kind == RangeRequest::Kind::kScan;
+  Forwarded forwarded{from, ranges_.accounts->for_peer(deadline, decoded->tenant),
+                      reads ? request : SharedBytes(), std::move(done)};
+  // It must not keep a whole frame alive while it waits for a leader or a lock.
+  forwarded.read = std::move(forwarded.read).trimmed();
+  execute(std::move(forwarded), std::move(*decoded), /*is_postponed=*/false);
+}
+
+void PeerServer::execute(Forwarded forwarded, RangeRequest request, bool is_postponed) {
+  const Caller caller{.account = forwarded.account, .forwarded = true};
+  ranges_.call(caller, std::move(request), RangeCaller::Repeat::kNothing,
+               [this, is_postponed, forwarded = std::move(forwarded)](RangeReply reply) mutable {
+                 const bool may_pass = !reply.is_ok() && !forwarded.read.empty() &&
+                                       reply.error().code == StatusCode::kOverloaded &&
+                                       (pacer_.is_sending() || !postponed_.empty());
+                 if (may_pass && postponed_.size() < limit_of("postponed reads", kPostponedMax)) {
+                   postpone(std::move(forwarded), std::move(reply));
+                 } else {
+                   respond(std::move(forwarded), std::move(reply));
+                 }
+                 if (is_postponed) is_resuming_ = false;
+                 resume_later();
+               });
+}
+
+void PeerServer::postpone(Forwarded forwarded, RangeReply refusal) {
+  MR_COVERAGE("forwarded read waits for memory");
+  if (forwarded.gives_up_at == env::MonotonicTime()) {
+    forwarded.gives_up_at = forwarded.account.wait_until(ranges_.clock.now());
+  }
+  forwarded.refusal = std::move(refusal);
+  postponed_.push_back(std::move(forwarded));
+}
+
+void PeerServer::resume_later() {
+  if (postponed_.empty() || std::exchange(is_resuming_, true)) return;
+  ranges_.later(kResumeLookNs, [this] { resume(); });
+}
+
+void PeerServer::resume() {
+  const env::MonotonicTime now = ranges_.clock.now();
+  while (!postponed_.empty() && (ranges_.is_stopped() || postponed_.front().gives_up_at <= now)) {
+    Forwarded late = std::move(postponed_.front());
+    postponed_.pop_front();
+    late.done(encode_reply(late.refusal));
+  }
+  if (postponed_.empty() || pacer_.has_waiting()) {
+    is_resuming_ = false;
+    return resume_later();
+  }
+  Forwarded next = std::move(postponed_.front());
+  postponed_.pop_front();
+  Result<RangeRequest> request = decode_request(next.read);
+  execute(std::move(next), std::move(*request), /*is_postponed=*/true);
+}
+
+void PeerServer::respond(Forwarded forwarded, RangeReply reply) {
+  Done& done = forwarded.done;
+  const size_t bytes = reply.is_ok() ? value_bytes(reply.value()) : 0;
+  if (bytes < AnswerPacer::kPacedBytesMin) return done(encode_reply(reply));
+  // The values of reads and scans are counted already.
+  std::shared_ptr<const MemoryCharge> charge;
+  if (std::holds_alternative<service::WriteAnswer>(reply.value())) {
+    charge = MemoryCharge::take(forwarded.account.memory(), bytes);
+    if (!charge) return done(no_room_for_answer());
+  }
+  pacer_.pace(forwarded.from, bytes,
+              [reply = std::move(reply), charge, done = std::move(done)](bool may_send) mutable {
+                if (!may_send) {
+                  done(no_room_for_answer());
+                  return SharedBytes();
+                }
+                SharedBytes encoded = encode_reply(reply);
+                done(encoded);
+                return encoded;
+              });
+}
+
+}  // namespace multiraft::keyspace

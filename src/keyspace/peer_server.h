@@ -1,0 +1,52 @@
+#pragma once
+// Executes the requests for keys that the routers of other nodes send.
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+
+#include "keyspace/answer_pacer.h"
+#include "keyspace/range_caller.h"
+
+namespace multiraft::keyspace {
+
+/// A node stops reading from its clients while their responses use up its memory. It cannot stop
+/// reading from another node, so the reads of such a burst find no memory. They wait here instead,
+/// without their values, and run again one by one as the earlier responses leave.
+///
+/// One per router, used on its thread.
+class PeerServer {
+ public:
+  using Done = Callback<void(Result<SharedBytes>)>;
+
+  static constexpr size_t kPostponedMax = 1'024;
+
+  explicit PeerServer(RangeCaller& ranges) : ranges_(ranges), pacer_(ranges) {}
+
+  void serve(NodeId from, const SharedBytes& request, Done done);
+  /// Call it after RangeCaller::stop().
+  void stop() { pacer_.stop(); }
+
+ private:
+  struct Forwarded {
+    NodeId from;
+    admission::Account account;
+    SharedBytes read;  ///< The request, if it may be postponed.
+    Done done;
+    env::MonotonicTime gives_up_at{};
+    RangeReply refusal{};
+  };
+
+  void execute(Forwarded forwarded, RangeRequest request, bool is_postponed);
+  void postpone(Forwarded forwarded, RangeReply refusal);
+  void resume_later();
+  void resume();
+  void respond(Forwarded forwarded, RangeReply reply);
+
+  RangeCaller& ranges_;
+  AnswerPacer pacer_;
+  std::deque<Forwarded> postponed_;
+  bool is_resuming_ = false;  ///< A postponed read is running, or a timer is set for the next one.
+};
+
+}  // namespace multiraft::keyspace
