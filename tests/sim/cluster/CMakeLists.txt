@@ -14,7 +14,7 @@ mr_binary(multiraft_sim
           node_judge.cc operators.cc range_clients.cc range_judge.cc range_orders.cc
           range_schedules.cc replica_moves.cc requests.cc schedules.cc settings.cc voter_judge.cc
           watchers.cc wiretap.cc world.cc write_probe.cc placement_rules.cc
-          answer_judge.cc serial_judge.cc backups.cc
+          answer_judge.cc serial_judge.cc backups.cc shrunk_limits.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
   DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.

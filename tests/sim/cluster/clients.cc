@@ -1,6 +1,7 @@
 #include "clients.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "base/coverage.h"
 #include "kv/command.h"
@@ -66,7 +67,62 @@ void Clients::ask(uint64_t client) {
     operation.call_ns = request.call.ns;
   }
   const Request& waiting = waiting_[number] = std::move(request);
-  waiting.is_read() ? read(number, waiting) : write(number, waiting);
+  if (!waiting.is_routed) return waiting.is_read() ? read(number, waiting) : write(number, waiting);
+  SimNode& asked = machines_.node(node);
+  const auto worker = static_cast<uint32_t>(random_.below(asked.settings().workers));
+  asked.host().executor(worker).post(
+      [this, number, &asked, worker] { route(number, asked.router(worker)); });
+}
+
+void Clients::route(uint64_t number, keyspace::Router& router) {
+  const auto found = waiting_.find(number);
+  if (found == waiting_.end()) return;
+  const Request request = found->second;  // A copy, because the request may end during the call.
+  keyspace::GroupRouter& groups = router.groups();
+  Caller caller = router.local_caller();
+  caller.forwarded = !groups.forwards();
+  const auto view = machines_.node(request.node).controller().view();
+  const registry::GroupRecord* const record = view->group(request.group);
+  if (record != nullptr && !record->member_on(NodeId(request.node))) {
+    MR_COVERAGE("sim: request through a node without the group");
+  }
+  if (request.is_read()) {
+    return groups.read(caller, request.group, request.key, request.mode,
+                       std::bind_front(&Clients::routed_read_ended, this, number));
+  }
+  const SharedBytes command = SharedBytes::copy_of(request.command);
+  auto done = std::bind_front(&Clients::routed_write_ended, this, number);
+  if (request.kind != Request::Kind::kTransaction) {
+    return groups.write(caller, request.group, request.key, command, done);
+  }
+  groups.transact(caller, request.group, keyspace::ClientCommand(command).view()->transaction,
+                  done);
+}
+
+void Clients::routed_write_ended(uint64_t number,
+                                 const service::Reply<service::WriteAnswer>& reply) {
+  const auto found = waiting_.find(number);
+  if (found == waiting_.end()) return;
+  if (!reply.is_ok()) {
+    return finish(number, leaves_doubt(reply.error()) ? Outcome::kUnknown : Outcome::kFail);
+  }
+  if (reply.value().outcome.code == kv::ResultCode::kOtherRequest) {
+    machines_.violate("WRONG: an idempotency key that was used once is taken for used twice");
+  }
+  requests_.settle(found->second, reply.value().outcome);
+  finish(number, Outcome::kOk);
+}
+
+void Clients::routed_read_ended(uint64_t number, const service::Reply<service::ReadAnswer>& reply) {
+  const auto found = waiting_.find(number);
+  if (found == waiting_.end()) return;
+  if (!reply.is_ok()) return finish(number, Outcome::kFail);
+  Request& request = found->second;
+  std::optional<std::string>& value = request.operations.front().value;
+  if (reply.value().value) value = reply.value().value->view();
+  report(request,
+         machines_.agreement().shown(request.group, request.key, reply.position.index, value));
+  finish(number, Outcome::kOk);
 }
 
 void Clients::write(uint64_t number, const Request& request) {
@@ -195,10 +251,11 @@ void Clients::process_ended(uint64_t node) {
 void Clients::check_deadlines() {
   // The time limit, measured by the slowest clock that a machine may have, plus a reserve.
   const int64_t limit_ns = 2 * settings_.request_timeout_ns() + 2 * settings_.election_ns();
+  const int64_t routed_limit_ns = 2 * (keyspace::Retry::kPatienceNs + keyspace::kRemoteTimeoutNs);
   for (const auto& [number, request] : waiting_) {
     if (machines_.frozen(request.node)) continue;
     const env::MonotonicTime since = std::max(request.call, machines_.disturbed_at(request.node));
-    if (machines_.now() - since <= limit_ns) continue;
+    if (machines_.now() - since <= (request.is_routed ? routed_limit_ns : limit_ns)) continue;
     machines_.violate("UNANSWERED: node " + std::to_string(request.node) + " was asked " +
                       std::to_string((machines_.now() - request.call) / env::kMillisecond) +
                       " ms ago to " + (request.is_read() ? "read" : "write") + " in group " +
@@ -207,18 +264,31 @@ void Clients::check_deadlines() {
   }
 }
 
-bool Clients::all_expired(const registry::RegistryView& registry, std::string& missing) const {
+Clients::ExpiringKeys Clients::expiring_keys(const registry::RegistryView& registry) const {
+  ExpiringKeys keys;
   for (const GroupId group : groups_) {
     if (!registry.group(group)) continue;  // It was deleted.
     const GroupModel* const model = machines_.agreement().model(group);
     if (model == nullptr || model->changes().empty()) continue;
     for (const auto& [key, value] : model->content_at(model->changes().back().index)) {
-      if (!key.starts_with(kExpiringPrefix)) continue;
-      missing = key + " of group " + to_string(group);
-      return false;
+      if (key.starts_with(kExpiringPrefix)) keys.emplace(group, key, value);
     }
   }
+  return keys;
+}
+
+bool Clients::have_expired(const ExpiringKeys& keys, const registry::RegistryView& registry,
+                           std::string& missing) const {
+  for (const auto& left : expiring_keys(registry)) {
+    if (!keys.contains(left)) continue;
+    missing = std::get<1>(left) + " of group " + to_string(std::get<0>(left));
+    return false;
+  }
   return true;
+}
+
+bool Clients::all_expired(const registry::RegistryView& registry, std::string& missing) const {
+  return have_expired(expiring_keys(registry), registry, missing);
 }
 
 std::string Clients::judge() const {

@@ -7,10 +7,13 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "histories.h"
+#include "keyspace/router.h"
 #include "machines.h"
 #include "requests.h"
 
@@ -32,6 +35,12 @@ class Clients {
   void check_deadlines();
   bool idle() const { return waiting_.empty(); }
 
+  /// The keys with a time to live that exist now, each with its group and its value.
+  using ExpiringKeys = std::set<std::tuple<GroupId, std::string, std::string>>;
+  ExpiringKeys expiring_keys(const registry::RegistryView& registry) const;
+  /// True if none of these values is left; otherwise `missing` names one.
+  bool have_expired(const ExpiringKeys& keys, const registry::RegistryView& registry,
+                    std::string& missing) const;
   /// True if no key with a time to live is left; otherwise `missing` names one.
   bool all_expired(const registry::RegistryView& registry, std::string& missing) const;
   /// Checks the recorded histories. Returns an empty string if they are linearizable.
@@ -44,6 +53,9 @@ class Clients {
   uint64_t choose_node(GroupId group);
   void write(uint64_t number, const Request& request);
   void read(uint64_t number, const Request& request);
+  void route(uint64_t number, keyspace::Router& router);
+  void routed_write_ended(uint64_t number, const service::Reply<service::WriteAnswer>& reply);
+  void routed_read_ended(uint64_t number, const service::Reply<service::ReadAnswer>& reply);
   void written(uint64_t number, const host::WriteResult& result);
   void was_read(uint64_t number, const host::ReadPermit& permit);
   /// Fills in what a read returned. False if it returned nothing that can be checked.

@@ -26,6 +26,12 @@ constexpr const char* kRequiredPoints[] = {
     "sim: answers to heartbeats arrive late and out of order",
     "sim: partition while a node has not applied two changes",
     "sim: quorum of a commit checked",
+    // Exactly once.
+    "forwarded write stops waiting for a former leader",
+    "write with an unknown outcome is resent",
+    "write gets a later stamp",
+    "sim: retry is too old",
+    "sim: request through a node without the group",
     // Stores.
     "sim: a lease of the store ends",
     "sim: a transaction of the store succeeds",

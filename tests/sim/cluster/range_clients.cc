@@ -25,11 +25,6 @@ std::string_view key_of(const Operation& operation) {
   return std::string_view(operation.key).substr(operation.key.find('/') + 1);
 }
 
-bool leaves_doubt(const service::Error& error) {
-  return error.code == StatusCode::kUnknownOutcome || error.code == StatusCode::kInternal ||
-         error.code == StatusCode::kIoError || error.code == StatusCode::kCorruption;
-}
-
 }  // namespace
 
 RangeClients::RangeClients(Machines& machines, const Settings& settings)
@@ -149,6 +144,23 @@ keyspace::Router::Done<T> RangeClients::then(Walk& walk,
   };
 }
 
+Caller RangeClients::caller_for(Walk& walk, const keyspace::Router& router) {
+  constexpr double kWithoutTime = 0.25;
+  constexpr double kWrongClocks = 0.1;
+  constexpr uint64_t kClockErrorMsMax = 4'000;
+  const uint64_t now_ms = router.time_for_retries_ms();
+  if (walk.request.repeatable && !walk.maybe_applied && now_ms > kClockErrorMsMax &&
+      !random_.chance(kWithoutTime)) {
+    walk.first_attempt_ms = now_ms;
+    if (random_.chance(kWrongClocks)) {
+      walk.first_attempt_ms += random_.below(2 * kClockErrorMsMax) - kClockErrorMsMax;
+    }
+  }
+  Caller caller = router.local_caller();
+  caller.first_attempt_ms = walk.first_attempt_ms;
+  return caller;
+}
+
 void RangeClients::call(Walk& walk, keyspace::Router& router) {
   const Request& request = walk.request;
   switch (request.kind) {
@@ -162,7 +174,8 @@ void RangeClients::call(Walk& walk, keyspace::Router& router) {
       return router.scan(router.local_caller(), request.span, request.mode,
                          then(walk, &RangeClients::counted));
     case Request::Kind::kDeleteRange:
-      return router.erase(router.local_caller(), request.span.start, request.span.end, "",
+      return router.erase(caller_for(walk, router), request.span.start, request.span.end,
+                          request.repeatable ? "t" + std::to_string(walk.number) : "",
                           then(walk, &RangeClients::erased));
     case Request::Kind::kBatch:
       return call_batch(walk, router);
@@ -170,11 +183,12 @@ void RangeClients::call(Walk& walk, keyspace::Router& router) {
     case Request::Kind::kTransaction: {
       // A copy, because the walk may end during the call.
       const keyspace::ClientCommand command(SharedBytes::copy_of(request.command));
-      return router.transact(router.local_caller(), command.view()->transaction,
+      return router.transact(caller_for(walk, router), command.view()->transaction,
                              then(walk, &RangeClients::written));
     }
     default:
-      return router.write(router.local_caller(), request.key, SharedBytes::copy_of(request.command),
+      return router.write(caller_for(walk, router), request.key,
+                          SharedBytes::copy_of(request.command),
                           then(walk, &RangeClients::written));
   }
 }
@@ -269,7 +283,10 @@ void RangeClients::counted(Walk& walk, const Routed<service::ScanAnswer>& reply)
   finish(walk);
 }
 
-void RangeClients::erased(Walk& walk, const Routed<keyspace::EraseAnswer>&) {
+void RangeClients::erased(Walk& walk, const Routed<keyspace::EraseAnswer>& reply) {
+  if (reply.value().code == kv::ResultCode::kOtherRequest) {
+    violate(walk, "WRONG: the retry of a removal is taken for another request");
+  }
   for (const Operation& operation : walk.request.operations) {
     const std::string key(key_of(operation));
     if (!judge_of(walk).value(key, {}).empty()) {
@@ -319,6 +336,8 @@ void RangeClients::refused(Walk& walk, const service::Error& error) {
   machines_.say(walk.node, "refuses: " + error.detail);
   last_refusal_ = error.detail;
   if (error.reason == "range_too_large") MR_COVERAGE("sim: write to a full range refused");
+  if (error.reason == keyspace::kIdempotencyKeyExpired) MR_COVERAGE("sim: retry is too old");
+  if (error.reason == keyspace::kResponseExpired) MR_COVERAGE("sim: response is no longer kept");
   if (error.code == StatusCode::kWrongNode) violate(walk, "WRONG: the router sends a client away");
   if (error.reason == keyspace::kCrossRange &&
       machines_.node(walk.node).controller().view()->cluster_version() >= kv::kStepsVersion) {
@@ -328,10 +347,10 @@ void RangeClients::refused(Walk& walk, const service::Error& error) {
   finish(walk, walk.maybe_applied ? Outcome::kUnknown : Outcome::kFail);
 }
 
-/// Nobody says what became of it. A write with an idempotency key may be sent again.
+/// Nobody says what became of it. A write with an idempotency key and a time may be sent again.
 void RangeClients::lost(Walk& walk) {
   walk.maybe_applied = true;
-  if (!walk.request.repeatable || walk.retries++ == kRetriesMax) {
+  if (walk.first_attempt_ms == 0 || walk.retries++ == kRetriesMax) {
     return finish(walk, Outcome::kUnknown);
   }
   MR_COVERAGE("sim: write of unknown outcome is sent again");
@@ -424,6 +443,16 @@ void RangeClients::check_deadlines() {
                              std::to_string((machines_.now() - walk.sent) / env::kMillisecond) +
                              " ms ago for key \"" + walk.request.key + "\"");
   }
+}
+
+bool RangeClients::has_no_lock_from(env::MonotonicTime time, std::string& missing) {
+  const auto age_max_ms = static_cast<uint64_t>((machines_.now() - time) / env::kMillisecond);
+  for (const uint64_t node : machines_.serving()) {
+    const uint64_t age_ms = machines_.node(node).stats().transactions.oldest_lock_ms;
+    missing = "node " + std::to_string(node) + " has one of " + std::to_string(age_ms) + " ms";
+    if (age_ms > age_max_ms) return false;
+  }
+  return true;
 }
 
 bool RangeClients::transactions_have_ended(std::string& missing) {

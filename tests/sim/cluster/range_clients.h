@@ -41,6 +41,8 @@ class RangeClients {
   /// Sends again those that have failed. Otherwise `missing` says which one is left.
   bool probes_succeeded(std::string& missing);
 
+  /// True if all locks are newer than `time`. Otherwise `missing` says where an older one is.
+  bool has_no_lock_from(env::MonotonicTime time, std::string& missing);
   /// Otherwise `missing` says where a lock or a record is left.
   bool transactions_have_ended(std::string& missing);
 
@@ -59,6 +61,7 @@ class RangeClients {
     env::MonotonicTime sent;
     int retries = 0;  ///< Because the outcome was unknown.
     bool maybe_applied = false;
+    uint64_t first_attempt_ms = 0;  ///< 0: the client sends none, and so does not retry.
     std::optional<Probe> probe;
     Acknowledged before;
     std::map<std::string, std::string> scanned;
@@ -68,6 +71,7 @@ class RangeClients {
   void ask(uint64_t client);
   Walk& add_walk(uint64_t client, Request request);
   void send(Walk& walk, uint64_t node);
+  Caller caller_for(Walk& walk, const keyspace::Router& router);
   void note_way(const Walk& walk);
   uint64_t any_node();
 

@@ -91,7 +91,13 @@ Request Requests::draw(GroupId group, uint64_t number, bool repeatable) {
 
 Request Requests::draw_for_explicit_group(GroupId group, uint64_t number) {
   constexpr double kShare = 0.04;
-  if (!random_.chance(kShare)) return draw(group, number);
+  constexpr double kRouted = 0.3;
+  if (!random_.chance(kShare)) {
+    const bool is_routed = random_.chance(kRouted);
+    Request request = draw(group, number, is_routed && random_.chance(settings_.repeatable_writes));
+    request.is_routed = is_routed && request.kind != Kind::kScan;
+    return request;
+  }
   Request request;
   request.group = group;
   if (random_.chance(0.5)) {
@@ -125,6 +131,7 @@ Request Requests::draw_for_keyspace(uint64_t number) {
     draw_batch(request, number);
   } else if (random_.chance(kRemovals)) {
     request.kind = Kind::kDeleteRange;
+    request.repeatable = random_.chance(settings_.repeatable_writes);
     draw_span(request, OpKind::kWrite);
   } else {
     request = draw(kFirstRangeGroup, number, random_.chance(settings_.repeatable_writes));

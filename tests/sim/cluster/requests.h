@@ -44,10 +44,10 @@ struct Request {
   GroupId group;
   std::string key;
   env::MonotonicTime call;
-  LogIndex acknowledged;  ///< Highest acknowledged index at that time.
-  std::string command;    ///< Only for writes.
-  /// The command has an idempotency key, so it may be sent again after any answer.
-  bool repeatable = false;
+  LogIndex acknowledged;    ///< Highest acknowledged index at that time.
+  std::string command;      ///< Only for writes.
+  bool repeatable = false;  ///< It has an idempotency key.
+  bool is_routed = false;   ///< For an explicit group: it goes through the router of its node.
   host::ReadMode mode = host::ReadMode::kLinearizable;
   service::ScanQuery span;  ///< Of scans, counts and removals in the sharded keyspace.
   /// One operation for each key that the request touches.
@@ -55,6 +55,12 @@ struct Request {
 
   bool is_read() const { return kind == Kind::kRead || kind == Kind::kScan; }
 };
+
+/// True if a write that got this error from a router may have been applied.
+inline bool leaves_doubt(const service::Error& error) {
+  return error.code == StatusCode::kUnknownOutcome || error.code == StatusCode::kInternal ||
+         error.code == StatusCode::kIoError || error.code == StatusCode::kCorruption;
+}
 
 /// Draws requests at random. Conditions use values that clients were told earlier, so most of them
 /// hold unless another request comes in between.

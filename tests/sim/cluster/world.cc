@@ -12,6 +12,7 @@
 #include "placement_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
+#include "shrunk_limits.h"
 #include "store_clients.h"
 #include "voter_judge.h"
 #include "watchers.h"
@@ -146,6 +147,18 @@ class World {
     missing = "--trace says why";
     if (backups_.saved().empty() && !backups_.save_one(limit_ns))
       return stuck("no backup succeeds");
+    // The clients continue, so background work must make progress beside theirs.
+    const Clients::ExpiringKeys expiring = clients_.expiring_keys(*operators_.view());
+    const env::MonotonicTime settled_at = machines_.now();
+    if (!machines_.wait([&] { return range_clients_.has_no_lock_from(settled_at, missing); },
+                        limit_ns)) {
+      return stuck("a lock stays under load");
+    }
+    if (!machines_.wait(
+            [&] { return clients_.have_expired(expiring, *operators_.view(), missing); },
+            limit_ns)) {
+      return stuck("a key does not expire under load");
+    }
     clients_.end();
     range_clients_.end();
     key_watchers_.calm_down();
@@ -219,10 +232,14 @@ World* running_world = nullptr;
 }  // namespace
 
 RunResult run_seed(const Settings& settings, Trace trace) {
+  ShrunkLimits limits(settings.seed);
   World world(settings, std::move(trace));
   running_world = &world;
   RunResult result = world.run();
   running_world = nullptr;
+  if (const std::string shrunk = limits.describe(); !result.violation.empty() && !shrunk.empty()) {
+    result.violation += " [small limits: " + shrunk + "]";
+  }
   return result;
 }
 
