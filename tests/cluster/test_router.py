@@ -64,7 +64,9 @@ def test_RepeatedRemoval_GetsAFinalAnswer(four):
     assert [remove(node).headers["Idempotency-Replayed"] for node in four] == ["true"] * 2
     split(four[1], "x/t")
     wait_border(four, "x/t")
-    assert [remove(node).status for node in four] == [422] * 2
+    assert put(four[0], "x/z", b"later").status == 204
+    assert [remove(node).headers["Idempotency-Replayed"] for node in four] == ["true"] * 2
+    assert four[0].request("GET", "/v1/kv/x/z").body == b"later"
 
 
 def test_ExecutedTransaction_IsReplayedWhileItsRangeSplitsAndMerges(four):
