@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "base/crc32c.h"
+#include "env/whole_file.h"
 
 namespace multiraft::backup {
 namespace {
@@ -122,7 +123,8 @@ Result<Archive> read_archive(env::FileSystem& fs, const std::string& directory) 
                   directory + " holds no backup, or one that was interrupted: there is no " +
                       std::string(kListName) + " in it");
   }
-  auto text = fs.read_file(path);
+  constexpr size_t kListMibMax = 64;  // A line per group, of which there are at most 100,000.
+  auto text = env::read_whole_file(fs, path, kListMibMax);
   if (!text) return text.status();
   auto archive = decode_archive(*text);
   if (!archive) {

@@ -11,6 +11,8 @@ namespace multiraft::backup {
 namespace {
 
 constexpr size_t kReadBytes = 1 * limits::kMiB;
+/// The registry is the only state that is decoded as a whole.
+constexpr size_t kRegistryBytesMax = 256 * limits::kMiB;
 
 Status in_file(const std::string& path, const Status& status) {
   return {status.code(), path + ": " + status.message()};
@@ -25,6 +27,9 @@ Status StateReader::append(std::string_view bytes) {
 Status StateReader::take(std::string_view piece) {
   const StreamHeader& header = *stream_.header();
   if (header.group == registry::kRegistryGroup) {
+    if (piece.size() > kRegistryBytesMax - registry_bytes_.size()) {
+      return {StatusCode::kCorruption, "the registry is larger than 256 MiB"};
+    }
     registry_bytes_ += piece;
     return Status::ok();
   }

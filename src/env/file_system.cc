@@ -1,10 +1,16 @@
 #include "env/file_system.h"
 
+#include <algorithm>
+
+#include "env/whole_file.h"
+
 namespace multiraft::env {
 namespace {
 
 /// A pipe or a device has no size, and may never end.
 constexpr size_t kUnannouncedBytesMax = size_t{16} << 20;
+/// The largest file that a node reads whole holds a copy of the registry.
+constexpr size_t kWholeFileMibMax = 256;
 
 std::string parent_of(const std::string& path) {
   const size_t slash = path.find_last_of('/');
@@ -14,27 +20,37 @@ std::string parent_of(const std::string& path) {
 
 }  // namespace
 
-Result<std::string> FileSystem::read_file(const std::string& path) {
-  Result<std::unique_ptr<File>> file = open(path, OpenMode::kRead);
+Result<std::string> read_whole_file(FileSystem& fs, const std::string& path, size_t mib_max) {
+  Result<std::unique_ptr<File>> file = fs.open(path, OpenMode::kRead);
   if (!file) return file.status();
   Result<uint64_t> size = (*file)->size();
   if (!size) return size.status();
+  if (*size > mib_max << 20) {
+    return Status(StatusCode::kInvalidArgument,
+                  path + " is larger than " + std::to_string(mib_max) + " MiB");
+  }
+  const size_t bytes_max = std::min(mib_max << 20, *size + kUnannouncedBytesMax);
   // Reading one byte more than the size detects a file that grew; some files (/proc) have size 0.
   std::string content;
   size_t filled = 0;
-  for (size_t capacity = *size + 1;; capacity *= 2) {
-    content.resize(capacity < 512 ? 512 : capacity);
+  for (size_t capacity = std::max<size_t>(*size + 1, 512);; capacity *= 2) {
+    content.resize(std::min(capacity, bytes_max + 1));
     Result<size_t> n =
         (*file)->read_at(filled, std::span(content.data() + filled, content.size() - filled));
     if (!n) return n.status();
     filled += *n;
     if (filled < content.size()) break;
-    if (filled > *size + kUnannouncedBytesMax) {
-      return Status(StatusCode::kInvalidArgument, path + " has no end, or is far too long");
+    if (filled > bytes_max) {
+      return Status(StatusCode::kInvalidArgument, path + " has no end, or is larger than " +
+                                                      std::to_string(bytes_max >> 20) + " MiB");
     }
   }
   content.resize(filled);
   return content;
+}
+
+Result<std::string> FileSystem::read_file(const std::string& path) {
+  return read_whole_file(*this, path, kWholeFileMibMax);
 }
 
 Status FileSystem::write_file_atomically(const std::string& path, std::string_view content) {

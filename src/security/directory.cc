@@ -3,24 +3,21 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/limits.h"
 #include "base/typed_text.h"
+#include "env/whole_file.h"
 
 namespace multiraft::security {
 namespace {
 
 /// Enough for all public authorities.
-constexpr size_t kFileBytesMax = limits::kMiB;
+constexpr size_t kFileMibMax = 1;
 constexpr size_t kTokenBytesMax = 1'024;
 
 }  // namespace
 
 Result<std::string> read_credentials_file(env::FileSystem& fs, const std::string& path) {
-  Result<std::string> content = fs.read_file(path);
+  Result<std::string> content = env::read_whole_file(fs, path, kFileMibMax);
   if (!content) return Status(StatusCode::kInvalidArgument, content.status().message());
-  if (content->size() > kFileBytesMax) {
-    return Status(StatusCode::kInvalidArgument, path + " is larger than 1 MiB");
-  }
   return content;
 }
 

@@ -6,6 +6,7 @@
 
 #include "api/text.h"
 #include "base/typed_text.h"
+#include "env/whole_file.h"
 
 namespace multiraft::server {
 namespace {
@@ -40,7 +41,7 @@ Result<std::string> setting_value(env::FileSystem& fs, std::string_view name,
 }  // namespace
 
 Result<std::vector<Setting>> read_config_file(env::FileSystem& fs, const std::string& path) {
-  const Result<std::string> content = fs.read_file(path);
+  const Result<std::string> content = env::read_whole_file(fs, path, /*mib_max=*/1);
   if (!content) return misconfigured("-config: " + content.status().message());
   const Result<std::vector<TypedLine>> lines = typed_lines(*content);
   if (!lines) return misconfigured(path + ": " + lines.status().message());

@@ -16,6 +16,7 @@
 #include "base/commit.h"
 #include "base/limits.h"
 #include "base/typed_text.h"
+#include "env/whole_file.h"
 #include "http/uri.h"
 #include "placement/labels.h"
 #include "rest/openapi.h"
@@ -498,7 +499,7 @@ Status check_gossip(ServerOptions& o, env::FileSystem& fs) {
     MR_RETURN_IF_ERROR(read_address("gossip", address, o.gossip.emplace()));
   }
   if (const std::string path = absl::GetFlag(FLAGS_gossip_keys); !path.empty()) {
-    const auto text = fs.read_file(path);
+    const auto text = env::read_whole_file(fs, path, /*mib_max=*/1);
     if (!text) return usage("-gossip_keys: " + text.status().message());
     auto keys = nodes::gossip::parse_keys(*text);
     if (!keys) return usage("-gossip_keys: " + path + ": " + keys.status().message());
