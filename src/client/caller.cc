@@ -19,6 +19,7 @@ bool changes_nothing(const Request& request) {
 
 /// Only on these routes does every release remember an Idempotency-Key.
 bool remembers_idempotency_keys(std::string_view path) {
+  if (path.starts_with("/v1/kv?key_base64=")) return true;
   path = path.substr(0, path.find('?'));
   constexpr std::string_view kGroups = "/v1/groups/";
   if (!path.starts_with(kGroups)) return path.starts_with("/v1/kv/") || path == "/v1/txn";
@@ -48,7 +49,8 @@ bool is_verdict(const Response& response) {
 std::string describe_refusal(const Response& response) {
   const std::string_view code = problem_code(response);
   return "HTTP status " + std::to_string(response.status) +
-         (code.empty() ? ", which is not a node's answer" : " (" + std::string(code) + ")");
+         (code.empty() ? ", which comes from a proxy and not from a node"
+                       : " (" + std::string(code) + ")");
 }
 
 int64_t retry_after_ns(const Response& response) {
@@ -78,6 +80,7 @@ void Caller::call(Request request, BodySink sink, Done done) {
   MR_ASSERT(!done_);
   request_ = std::move(request);
   target_ = request_.target;
+  if (wants_forwarding_) stop_following_redirects();
   authorization_ = credentials_.token.empty() ? "" : "Bearer " + credentials_.token;
   for (const Field& field : request_.fields) {
     if (is_authorization(field)) authorization_ = field.value;
@@ -186,6 +189,10 @@ void Caller::on_no_answer(const std::string& why) {
 void Caller::follow_redirect(Response response) {
   auto location = parse_location(response.field("Location"));
   const bool is_https = credentials_.tls != nullptr;
+  // A proxy that terminates TLS passes on redirects to nodes that have none.
+  if (location && location->is_https != is_https && stop_following_redirects()) {
+    return begin_round();
+  }
   if (!location || location->is_https != is_https) return finish(std::move(response));
   if (++redirects_ > kRedirectsMax) {
     return ask_again_later(
@@ -196,12 +203,27 @@ void Caller::follow_redirect(Response response) {
   ask(location->address);
 }
 
+/// Lets nodes forward this request and later ones to a member of the group. False if that changes
+/// nothing about this request.
+bool Caller::stop_following_redirects() {
+  const size_t query = std::min(target_.find('?'), target_.size());
+  const auto has = [&](const char* text) { return target_.find(text, query) != target_.npos; };
+  const bool is_of_group = target_.starts_with("/v1/groups/");
+  if (!is_of_group || has("forward=1") || has("redirect=1")) return false;
+  target_ += query == target_.size() ? "?forward=1" : "&forward=1";
+  wants_forwarding_ = true;
+  return true;
+}
+
 /// Asks another server. The request was not applied by `failed`, or may safely be repeated.
 void Caller::ask_next(const env::Address& failed, std::string why) {
   failures_ += (failures_.empty() ? "" : "; ") + failed.to_string() + ": " + why;
   Status none(StatusCode::kUnavailable, "no server answers (" + failures_ + ")");
   // The server that sent the redirect may soon know that its target is down.
-  if (redirected_ && !refusal_) return ask_again_later(0, std::move(none));
+  if (redirected_ && !refusal_) {
+    stop_following_redirects();  // Or a proxy is our only way to the cluster.
+    return ask_again_later(0, std::move(none));
+  }
   prefer_next();
   if (time_left() <= 0 || ++asked_in_round_ >= endpoints_.size()) {
     if (refusal_) return finish(std::move(*refusal_));

@@ -53,6 +53,7 @@ class Caller {
   void on_answer(Result<Response> response);
   void on_no_answer(const std::string& why);
   void follow_redirect(Response response);
+  bool stop_following_redirects();
   void ask_next(const env::Address& failed, std::string why);
   void prefer_next();
   void on_deferral(Response response);
@@ -64,7 +65,8 @@ class Caller {
   const std::vector<env::Address> endpoints_;
   const Times times_;
   const Credentials credentials_;
-  size_t preferred_ = 0;  ///< The endpoint that answered last, or the one after a failure.
+  size_t preferred_ = 0;           ///< The endpoint that answered last, or the one after a failure.
+  bool wants_forwarding_ = false;  ///< The target of a redirect could not be reached.
 
   std::unique_ptr<Connection> connection_;
   env::Address connected_to_;

@@ -287,6 +287,27 @@ TEST_F(CallerTest, RedirectToADeadNode_FirstServerIsAskedAgain) {
   EXPECT_EQ(call(put())->endpoint, "a:9090");
 }
 
+TEST_F(CallerTest, RedirectThatCannotBeFollowed_IsReplacedByForwarding) {
+  const auto read = [this](std::string target) {
+    Request request;
+    request.target = std::move(target);
+    return call(std::move(request));
+  };
+  for (const std::string location : {"http://dead:9090/x", "https://b:9090/x"}) {
+    const std::string host = location.starts_with("https") ? "tls-proxy" : "proxy";
+    ScriptedServer& proxy =
+        serve(host, {answer(307, "", "Location: " + location + "\r\n"), answer(200)});
+    connect_to({host});
+    EXPECT_EQ(read("/v1/groups/7/kv?limit=1")->status, 200);
+    EXPECT_EQ(read("/v1/groups/7/members")->status, 200);
+    EXPECT_EQ(read("/v1/kv")->status, 200);
+    ASSERT_EQ(proxy.requests.size(), 4u);
+    EXPECT_TRUE(proxy.requests[1].starts_with("GET /v1/groups/7/kv?limit=1&forward=1 "));
+    EXPECT_TRUE(proxy.requests[2].starts_with("GET /v1/groups/7/members?forward=1 "));
+    EXPECT_TRUE(proxy.requests[3].starts_with("GET /v1/kv "));
+  }
+}
+
 TEST_F(CallerTest, RedirectsInACircle_End) {
   serve("a", {answer(307, "", "Location: http://a:9090/x\r\n")});
   connect_to({"a"});

@@ -19,9 +19,9 @@ namespace multiraft::client {
 class Connection {
  public:
   struct Limits {
-    int64_t answer_ns = 0;             ///< From the request to the head of the answer.
-    int64_t silence_ns = 0;            ///< Between two pieces of the answer.
-    size_t body_bytes_max = SIZE_MAX;  ///< For a body without a sink.
+    int64_t answer_ns = 0;                      ///< From the request to the head of the answer.
+    int64_t silence_ns = 0;                     ///< Between two pieces of the answer.
+    size_t body_bytes_max = size_t{128} << 20;  ///< For a body without a sink.
   };
   using Done = Callback<void(Result<Response>)>;
 

@@ -16,6 +16,12 @@ Result<env::Address> parse_endpoint(std::string_view text) {
   if (address.starts_with(kHttpScheme) || address.starts_with(kHttpsScheme)) {
     address.remove_prefix(address.find("//") + 2);
     if (address.ends_with('/')) address.remove_suffix(1);
+    // The URL of a proxy usually has no port.
+    const bool has_port = address.find(':') != std::string_view::npos && !address.ends_with(']');
+    if (!address.empty() && !has_port && address.find('/') == std::string_view::npos) {
+      return env::Address::parse(std::string(address) +
+                                 (text.starts_with(kHttpsScheme) ? ":443" : ":80"));
+    }
   }
   if (address.find('/') != std::string_view::npos) {
     return wrong(text, "has a path, but an endpoint is only HOST:PORT");

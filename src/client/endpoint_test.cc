@@ -17,6 +17,12 @@ TEST(Endpoint, HostAndPort_WithAndWithoutScheme) {
   EXPECT_EQ(*parse_endpoint(":9090"), (env::Address{"", 9090}));
 }
 
+TEST(Endpoint, UrlWithoutAPort_HasThatOfItsScheme) {
+  EXPECT_EQ(*parse_endpoint("http://db.example/"), (env::Address{"db.example", 80}));
+  EXPECT_EQ(*parse_endpoint("https://db.example"), (env::Address{"db.example", 443}));
+  EXPECT_EQ(*parse_endpoint("https://[::1]"), *parse_endpoint("[::1]:443"));
+}
+
 TEST(Endpoint, WhatIsNone_SaysWhatIsWrong) {
   EXPECT_NE(parse_endpoint("db:1/v1").status().message().find("path"), std::string::npos);
   for (const char* text : {"", "db", "db:x", "db:99999", "http://"}) {

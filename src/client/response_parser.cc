@@ -82,6 +82,10 @@ Status ResponseParser::feed(std::string_view bytes) {
     }
     if (error == http::error::need_more || used == 0) break;
   }
+  // Beast limits the head, but it waits without a limit for the end of a chunk's header or trailer.
+  if (!impl_->is_done() && unparsed_.size() > limits::kHttpHeaderBytesMax) {
+    return {StatusCode::kCorruption, "the answer is not valid HTTP: a chunk header is too long"};
+  }
   return Status::ok();
 }
 
