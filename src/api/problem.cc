@@ -86,11 +86,22 @@ Problem method_not_allowed(std::string_view allowed) {
               "allowed methods: " + std::string(allowed));
 }
 
-Problem cross_site() {
+Problem cross_site(std::string_view origin, std::string_view host) {
+  const size_t scheme = origin.find("://");
+  const std::string_view page = scheme == std::string_view::npos ? "" : origin.substr(scheme + 3);
+  if (page != host && http::is_valid_host(page) &&
+      http::host_without_port(page) == http::host_without_port(host)) {
+    return make(403, "cross_site", "The request comes from a page of another site",
+                "the page is at " + std::string(page) +
+                    ", but the Host header has another port: " + std::string(host) +
+                    "; if the page is behind a proxy of yours, let the proxy pass the Host header "
+                    "with its port (in nginx, $http_host instead of $host)");
+  }
   return make(403, "cross_site", "The request comes from a page of another site",
               "requests that change something are refused when a web page of another site sends "
               "them, as the Origin or Sec-Fetch-Site field of this one says; if the page is "
-              "behind a proxy of yours, add the proxy's host name to -allowed_hosts");
+              "behind a proxy of yours, let the proxy pass the Host header unchanged, and add the "
+              "proxy's host name to -allowed_hosts");
 }
 
 Problem unknown_host() {

@@ -30,7 +30,7 @@ Problem bad_request(std::string detail);
 Problem no_such_path(std::string detail);
 Problem method_not_allowed(std::string_view allowed);
 /// A page of another site made the browser send a write.
-Problem cross_site();
+Problem cross_site(std::string_view origin, std::string_view host);
 /// The body is compressed, or has another Content-Encoding.
 Problem unsupported_encoding();
 /// The Host field has a name that -allowed_hosts does not list.

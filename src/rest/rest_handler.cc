@@ -147,7 +147,7 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
   }
   if (hosts_.is_cross_site(head, exchange.peer().is_tls)) {
     MR_COVERAGE("write of another site's page refused");
-    return api::cross_site();
+    return api::cross_site(head.origin, head.host);
   }
   if (auto problem = unobeyed_safeguard(*path.route, head)) return problem;
   const bool is_v1 = path.route->path.starts_with("/v1/");
