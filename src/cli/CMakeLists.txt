@@ -7,13 +7,14 @@ mr_module(cli
           placement_commands.cc credentials.cc documents.cc security_commands.cc user_commands.cc
           suggestion.cc rows/line_reader.cc rows/row.cc rows/csv.cc rows/transfer.cc rows/export.cc
           rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc
+          key_request.cc
   DEPS mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings
                absl::time)
 target_link_libraries(mr_cli PRIVATE mr_commit)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
-mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli)
+mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)
 mr_test(cli_test
   SOURCES command_line_test.cc event_stream_test.cc node_metrics_test.cc output_test.cc
   DEPS mr_cli)

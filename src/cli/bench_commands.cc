@@ -45,7 +45,7 @@ class Bench {
         env_(env),
         thread_(env_.start_executor("bench")),
         random_(env_.random_u64()),
-        prefix_(session.keyspace() + "/kv/bench%2F"),
+        prefix_(session.keyspace() + "/kv/bench/"),
         value_(options.value_bytes, 'x') {
     thread_->run_and_wait([&] {
       started_ = env_.clock().now();

@@ -2,16 +2,21 @@
 
 namespace multiraft::cli {
 
-void EventStream::feed(std::string_view bytes) {
+bool EventStream::feed(std::string_view bytes) {
+  if (is_too_large_) return false;
+  const size_t searched = rest_.size();
   rest_.append(bytes);
   size_t begin = 0;
-  for (size_t end = rest_.find('\n'); end != std::string::npos; end = rest_.find('\n', begin)) {
+  for (size_t end = rest_.find('\n', searched); end != std::string::npos;
+       end = rest_.find('\n', begin)) {
     std::string_view line(rest_.data() + begin, end - begin);
     if (line.ends_with('\r')) line.remove_suffix(1);
     take_line(line);
     begin = end + 1;
   }
   rest_.erase(0, begin);
+  is_too_large_ = rest_.size() + event_.data.size() > kEventBytesMax;
+  return !is_too_large_;
 }
 
 void EventStream::take_line(std::string_view line) {

@@ -13,13 +13,20 @@ struct ServerEvent {
   std::string data;
 };
 
+inline constexpr const char* kEventIsTooLarge =
+    "the stream has an event that is too large; check the endpoint and any proxy before it";
+
 class EventStream {
  public:
   explicit EventStream(std::function<void(const ServerEvent&)> on_event)
       : on_event_(std::move(on_event)) {}
 
-  /// Calls on_event for each complete event.
-  void feed(std::string_view bytes);
+  /// Enough for a change with the largest key and value.
+  static constexpr size_t kEventBytesMax = size_t{50} << 20;
+
+  /// Calls on_event for each complete event. Returns false, now and from then on, once an event
+  /// exceeds kEventBytesMax.
+  bool feed(std::string_view bytes);
 
  private:
   void take_line(std::string_view line);
@@ -28,6 +35,7 @@ class EventStream {
   std::string rest_;  ///< An incomplete line.
   ServerEvent event_;
   bool has_data_ = false;
+  bool is_too_large_ = false;
 };
 
 }  // namespace multiraft::cli

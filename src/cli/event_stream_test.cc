@@ -30,5 +30,16 @@ TEST(EventStream, Events_InPiecesOfAnySize) {
   }
 }
 
+TEST(EventStream, EventAboveTheLimit_EndsTheStream) {
+  size_t events = 0;
+  EventStream stream([&](const ServerEvent&) { ++events; });
+  const std::string half = "data: " + std::string(EventStream::kEventBytesMax / 2, 'x') + "\n";
+  EXPECT_TRUE(stream.feed(half + "\n"));
+  EXPECT_TRUE(stream.feed(half));
+  EXPECT_FALSE(stream.feed(half));
+  EXPECT_FALSE(stream.feed("\n"));
+  EXPECT_EQ(events, 1u);
+}
+
 }  // namespace
 }  // namespace multiraft::cli

@@ -1,13 +1,16 @@
 #pragma once
 // Reads input files.
 
+#include <cstddef>
 #include <string>
+#include <string_view>
 
 #include "multiraft/status.h"
 
 namespace multiraft::cli {
 
-/// Reads a whole file; "-" means standard input.
-Result<std::string> read_input(const std::string& path);
+/// Reads a whole file; "-" means standard input. Stops with kTooLarge as soon as it has read more
+/// than `bytes_max`. For that message, `what` names the contents, as in "a value".
+Result<std::string> read_input(const std::string& path, size_t bytes_max, std::string_view what);
 
 }  // namespace multiraft::cli

@@ -8,8 +8,10 @@
 #include <thread>
 #include <utility>
 
+#include "base/limits.h"
 #include "cli/event_stream.h"
 #include "cli/input.h"
+#include "cli/key_request.h"
 #include "cli/rows/transfer.h"
 #include "cli/session.h"
 #include "client/problem.h"
@@ -37,8 +39,7 @@ std::string without_quotes(std::string_view etag) {
 
 client::Request key_request(std::string method, const Session& session,
                             const Arguments& arguments) {
-  return make_request(std::move(method),
-                      session.keyspace() + "/kv/" + client::percent_encode(arguments.text("KEY")));
+  return make_request(std::move(method), key_target(session.keyspace(), arguments.text("KEY")));
 }
 
 void add_parameter(std::string& target, std::string_view name, const std::string& value) {
@@ -83,7 +84,7 @@ Exit run_put(Session& session, const Arguments& arguments) {
   request.content_type = "application/octet-stream";
   request.body = arguments.text("VALUE");
   if (request.body == "-") {
-    auto input = read_input("-");
+    auto input = read_input("-", limits::kValueBytesMax, "a value");
     if (!input) return session.refuse_usage(input.status().message());
     request.body = std::move(*input);
   }
@@ -180,7 +181,7 @@ Exit run_scan(Session& session, const Arguments& arguments) {
 }
 
 Exit run_txn(Session& session, const Arguments& arguments) {
-  auto text = read_input(arguments.text("FILE"));
+  auto text = read_input(arguments.text("FILE"), limits::kHttpBodyBytesMax, "a transaction");
   if (!text) return session.refuse_usage(text.status().message());
   const Answer answer = session.call(make_post(session.keyspace() + "/txn", std::move(*text)));
   if (!answer) return answer.exit;
@@ -252,14 +253,16 @@ class WatchPosition {
 /// Runs until interrupted. If the stream breaks it continues at the same place, on any server.
 Exit run_watch(Session& session, const Arguments& arguments) {
   constexpr std::chrono::milliseconds kPause(200);
+  constexpr size_t kUnconfirmedBytesMax = 128 * limits::kMiB;
   std::string target = session.keyspace() + "/watch";
-  add_parameter(target, "prefix", arguments.text("PREFIX"));
+  add_key_parameter(target, "prefix", arguments.text("PREFIX"));
   const std::optional<uint64_t> from = parse_number(arguments.text("from-index"));
   if (arguments.has("from-index") && !from) return session.refuse_usage("--from-index is a number");
   if (from) add_parameter(target, "from_index", std::to_string(*from));
   WatchPosition position(from);
   std::string merged_id;  // Replaces `position` once the keys are in several ranges.
   bool has_begun = false;
+  bool is_outage_reported = false;
   for (;;) {
     client::Request request = make_request("GET", target);
     if (!merged_id.empty()) {
@@ -268,27 +271,38 @@ Exit run_watch(Session& session, const Arguments& arguments) {
       request.fields.push_back({"Last-Event-ID", std::to_string(*after)});
     }
     std::vector<ServerEvent> unconfirmed;  // They come again if the stream breaks.
+    size_t unconfirmed_bytes = 0;
     EventStream events([&](const ServerEvent& event) {
       has_begun = true;
+      is_outage_reported = false;
       if (event.id.empty() && (event.name == "put" || event.name == "delete")) {
         unconfirmed.push_back(event);
+        unconfirmed_bytes += sizeof event + event.data.size();
       } else if (!event.id.empty() && !parse_number(event.id)) {
         for (const ServerEvent& change : std::exchange(unconfirmed, {}))
           print_event(session, change);
+        unconfirmed_bytes = 0;
         merged_id = event.id;
       } else if (const ServerEvent indexed = with_own_index(event); position.take(indexed)) {
         print_event(session, indexed);
       }
     });
+    bool fits = true;
     auto response = session.client().call(std::move(request), [&](std::string_view bytes) {
-      events.feed(bytes);
-      return true;
+      fits = events.feed(bytes) && unconfirmed_bytes <= kUnconfirmedBytesMax;
+      return fits;
     });
-    const bool broke =
-        response ? response->status / 100 == 2 : position.is_known() || !merged_id.empty();
-    if (!broke) return session.judge(std::move(response)).exit;
+    if (!fits) return session.fail(Exit::kFailure, kEventIsTooLarge);
+    if (!is_stream(response)) {
+      const bool can_resume = position.is_known() || !merged_id.empty();
+      const bool waits = response ? has_begun && is_outage(response->status) : can_resume;
+      if (!waits) return session.judge(std::move(response)).exit;
+      if (!std::exchange(is_outage_reported, true)) session.report_outage(response);
+      std::this_thread::sleep_for(kPause);
+      continue;
+    }
     // Only with chunks can the end of a stream be distinguished from a broken connection.
-    if (response && response->field("Transfer-Encoding") == "chunked") position.end_in_order();
+    if (response->field("Transfer-Encoding") == "chunked") position.end_in_order();
     std::this_thread::sleep_for(kPause);
   }
 }

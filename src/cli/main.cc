@@ -7,12 +7,14 @@
 
 #include "cli/command_line.h"
 #include "cli/session.h"
+#include "env/posix/process.h"
 #include "multiraft/client.h"
 
 namespace multiraft::cli {
 namespace {
 
 int run(int argc, const char* const* argv) {
+  env::exit_when_resources_run_out(static_cast<int>(Exit::kFailure));
   std::signal(SIGPIPE, SIG_IGN);
   const CommandLine line = parse_command_line(argc, argv);
   if (line.command == nullptr) {

@@ -11,6 +11,7 @@
 
 #include "base/typed_text.h"
 #include "cli/credentials.h"
+#include "cli/key_request.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
@@ -76,14 +77,23 @@ Result<Session::Options> Session::read_options(const Arguments& arguments) {
 }
 
 Answer Session::call(client::Request request) {
-  if (request.method == "GET") return judge(client_->call(std::move(request)));
+  if (request.method == "GET") return judge(send(std::move(request)));
   // A write to an endpoint that hangs would end in doubt. A read can pass over it, and the client
   // then stays with the one that has answered.
   if (options_.client.endpoints.size() > 1 && !std::exchange(has_chosen_endpoint_, true)) {
     auto alive = client_->call(make_request("GET", "/livez"));
     if (!alive) return judge(std::move(alive));
   }
-  return conclude(client_->call(std::move(request)), /*is_write=*/true);
+  return conclude(send(std::move(request)), /*is_write=*/true);
+}
+
+Result<client::Response> Session::send(client::Request request) {
+  std::optional<std::string> older_target = with_key_in_path(request.target);
+  if (!older_target) return client_->call(std::move(request));
+  Result<client::Response> response = client_->call(request);
+  if (!response || !refuses_key_in_query(*response)) return response;
+  request.target = std::move(*older_target);
+  return client_->call(std::move(request));
 }
 
 Answer Session::judge(Result<client::Response> response) {
@@ -109,7 +119,7 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
 }
 
 Answer Session::read(client::Request request) {
-  Answer answer = judge(client_->call(std::move(request)));
+  Answer answer = judge(send(std::move(request)));
   if (answer && !answer.json().is_object()) {
     complain("the answer of " + answer.response.endpoint + " is not a valid JSON document");
     answer.exit = Exit::kFailure;
@@ -214,6 +224,17 @@ void Session::complain(std::string_view text) {
   std::fprintf(stderr, "multiraftctl: %s\n", printable_message(text).c_str());
 }
 
+void Session::report_outage(const Result<client::Response>& response) {
+  std::string why = response.status().message();
+  if (response) {
+    const std::string code(client::problem_code(*response));
+    why = response->endpoint + " returned HTTP status " + std::to_string(response->status) +
+          (code.empty() ? ", which comes from a proxy and not from a node" : " (" + code + ")");
+  }
+  show_progress("");
+  complain("the cluster is unavailable: " + why + "; waiting for it");
+}
+
 Exit Session::fail(Exit exit, std::string_view text) {
   complain(text);
   return exit;
@@ -248,6 +269,15 @@ bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
       std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n";
   if (!agreed) complain("nothing was changed");
   return agreed;
+}
+
+bool is_stream(const Result<client::Response>& response) {
+  return response && response->status / 100 == 2 &&
+         !response->field("Content-Type").starts_with("text/html");
+}
+
+bool is_outage(int http_status) {
+  return http_status >= 500 || http_status == 429 || http_status == 421;
 }
 
 Exit exit_of(int http_status) {

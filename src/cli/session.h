@@ -98,6 +98,8 @@ class Session {
   void show_item(const json::value& item);
   /// Writes "multiraftctl: TEXT" to stderr.
   void complain(std::string_view text);
+  /// For commands that wait through an outage: says what the failed request got, and that we retry.
+  void report_outage(const Result<client::Response>& response);
   /// Complains, and returns `exit`.
   Exit fail(Exit exit, std::string_view text);
   Exit refuse_usage(std::string_view text) { return fail(Exit::kUsage, text); }
@@ -110,6 +112,7 @@ class Session {
   bool is_confirmed(const Arguments& arguments, std::string_view plan);
 
  private:
+  Result<client::Response> send(client::Request request);
   Answer conclude(Result<client::Response> response, bool is_write);
   Exit explain(const client::Response& response, bool is_write);
 
@@ -119,6 +122,10 @@ class Session {
   bool has_chosen_endpoint_ = false;
 };
 
+/// True for a successful response to a watch, unless it is a proxy's page.
+bool is_stream(const Result<client::Response>& response);
+/// True if a node or a proxy cannot serve now, but may later.
+bool is_outage(int http_status);
 /// The exit status for an HTTP status.
 Exit exit_of(int http_status);
 /// Parses a decimal number; nullopt for any other text.

@@ -3,6 +3,7 @@
 #include <array>
 #include <utility>
 
+#include "base/limits.h"
 #include "cli/input.h"
 #include "cli/session.h"
 
@@ -38,7 +39,8 @@ Result<json::object> read_store_options(const Arguments& arguments) {
     store[field] = *number;
   }
   if (arguments.has("client-ca")) {
-    const Result<std::string> pem = read_input(arguments.text("client-ca"));
+    const Result<std::string> pem =
+        read_input(arguments.text("client-ca"), limits::kMiB, "a file of certificates");
     if (!pem) return pem.status();
     store["client_ca"] = *pem;
   }

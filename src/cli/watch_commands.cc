@@ -169,13 +169,17 @@ Exit follow_events(Session& session, const std::string& endpoint, std::string la
       if (data.is_object()) print_cluster_event(session, data);
       session.flush();
     });
+    bool fits = true;
     const auto response = client->call(std::move(request), [&](std::string_view bytes) {
-      events.feed(bytes);
-      return true;
+      fits = events.feed(bytes);
+      return fits;
     });
-    const bool answered = response && response->status / 100 == 2;
+    if (!fits) return session.fail(Exit::kFailure, kEventIsTooLarge);
+    const bool answered = is_stream(response);
     if (!answered && std::exchange(reachable, false)) {
-      session.complain(endpoint + " does not answer; waiting for it");
+      const std::string status =
+          response ? " (HTTP status " + std::to_string(response->status) + ")" : "";
+      session.complain(endpoint + " does not answer" + status + "; waiting for it");
     }
     reachable |= answered;
     std::this_thread::sleep_for(std::chrono::milliseconds(500));

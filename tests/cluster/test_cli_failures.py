@@ -194,6 +194,14 @@ def test_Command_ThatAnOldNodeDoesNotKnow_SaysToUpgrade():
     assert done.returncode == USAGE and "too old for this request: upgrade it" in done.stderr
 
 
+def test_KeyInTheQuery_ThatAnOldNodeRefuses_IsSentInThePath():
+    refusal = problem(400, "bad_request", detail='"key_base64" is not a query parameter')
+    done, requests = run("del /a", refusal, answer(200))
+    assert done.returncode == 0, done
+    assert [request.path for request in requests] == [
+        "/v1/groups/1/kv?key_base64=L2E", "/v1/groups/1/kv/%2Fa"]
+
+
 def test_Version_AsJson():
     version = json.loads(run("version -o json")[0].stdout)["version"]
     assert run("version")[0].stdout.startswith(f"multiraftctl {version} (commit ")

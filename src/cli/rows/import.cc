@@ -62,7 +62,7 @@ class ImportMark {
 
   /// Nullopt if the mark is for other rows or another place.
   std::optional<uint64_t> read() const {
-    const Result<std::string> text = read_input(path_);
+    const Result<std::string> text = read_input(path_, limits::kMiB, "a mark");
     if (!text || text->empty()) return 0;
     if (!text->starts_with(subject_)) return std::nullopt;
     return parse_number(text->substr(subject_.size())).value_or(0);
