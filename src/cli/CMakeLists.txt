@@ -1,12 +1,14 @@
 # multiraftctl. CLI11 is in command_line.cc only.
 mr_module(cli
-  PUBLIC command.h command_line.h documents.h event_stream.h manual.h output.h session.h
+  PUBLIC command.h command_line.h documents.h event_stream.h lock/signals.h manual.h output.h
+         session.h
   SOURCES backup_commands.cc bench_commands.cc change_commands.cc cluster_commands.cc command_line.cc
           event_stream.cc group_commands.cc input.cc key_commands.cc manual.cc node_metrics.cc output.cc
           range_commands.cc session.cc tool_commands.cc unsafe_commands.cc watch_commands.cc
           placement_commands.cc credentials.cc documents.cc security_commands.cc user_commands.cc
           suggestion.cc rows/line_reader.cc rows/row.cc rows/csv.cc rows/transfer.cc rows/export.cc
           rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc
+          lock/guard_process.cc lock/lock_watch.cc lock/process_tree.cc lock/signals.cc
           key_request.cc
   DEPS mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cli/command_line.h"
+#include "cli/lock/signals.h"
 #include "cli/session.h"
 #include "env/posix/process.h"
 #include "multiraft/client.h"
@@ -14,6 +15,7 @@ namespace multiraft::cli {
 namespace {
 
 int run(int argc, const char* const* argv) {
+  remember_inherited_signals();
   env::exit_when_resources_run_out(static_cast<int>(Exit::kFailure));
   std::signal(SIGPIPE, SIG_IGN);
   const CommandLine line = parse_command_line(argc, argv);

@@ -1,46 +1,33 @@
 """multiraftctl lock and elect."""
 
+import contextlib
 import itertools
 import json
 import os
-import pathlib
 import signal
 import subprocess
+import threading
 
 import pytest
-from harness import BIN, eventually
+from clock import RunningClock
+from harness import eventually
+from lockers import finish, is_running, launcher, parent_of
+from tcp_proxy import TcpProxy
 
 # Appends its token for as long as it lives, and does not stop when it is asked to.
 STUBBORN = 'trap "" TERM; while :; do echo $MULTIRAFT_LOCK_TOKEN $PPID >> "$0"; sleep 0.05; done'
 
+# Prints the pids of three descendants that ignore SIGTERM: one in its own process group, one in its
+# own session, and one that has also lost its parent.
+ESCAPING = """
+job='trap "" TERM; echo $$; exec sleep 120'
+timeout 120 sh -c "$job" &
+setsid sh -c "$job" &
+(setsid sh -c "$job" &)
+read line
+"""
 
-@pytest.fixture
-def ctl():
-    started = []
-
-    def start(cluster, *words):
-        endpoints = ",".join(node.url for node in cluster)
-        started.append(subprocess.Popen(
-            [BIN / "multiraftctl", "--endpoints", endpoints, *words], text=True,
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
-        return started[-1]
-
-    yield start
-    for process in started:
-        process.kill()
-        process.wait()
-
-
-def finish(process):
-    out, err = process.communicate(timeout=60)
-    return process.returncode, out, err
-
-
-def is_running(pid):
-    try:
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().split()[2] != "Z"
-    except OSError:
-        return False
+ctl = pytest.fixture(launcher, name="ctl")
 
 
 def test_the_command_gets_its_words_and_a_growing_token(cluster, ctl):
@@ -87,6 +74,104 @@ def test_children_end_with_the_lock(cluster, ctl, fault):
     eventually(lambda: not is_running(child), "the child ends")
 
 
+@pytest.mark.parametrize("fault, status", [
+    ("deleted", 4), ("overwritten", 4), ("holder-killed", -9), ("group-killed", -9),
+    ("guard-killed", 4), ("holder-frozen", 4), ("command-ended", 0),
+])
+def test_all_descendants_end_before_the_lock_passes_on(cluster, ctl, fault, status):
+    holder = ctl(cluster, "lock", fault, "--ttl", "5", "--", "sh", "-c", "echo $PPID" + ESCAPING,
+                 stdin=subprocess.PIPE, start_new_session=True)
+    guard, *descendants = (int(holder.stdout.readline()) for _ in range(4))
+    {
+        "deleted": lambda: finish(ctl(cluster, "del", fault)),
+        "overwritten": lambda: finish(ctl(cluster, "put", fault, "other", "--ttl", "1")),
+        "holder-killed": holder.kill,
+        "group-killed": lambda: os.killpg(holder.pid, signal.SIGKILL),
+        "guard-killed": lambda: os.kill(guard, signal.SIGKILL),
+        "holder-frozen": lambda: holder.send_signal(signal.SIGSTOP),
+        "command-ended": lambda: print(file=holder.stdin, flush=True),
+    }[fault]()
+    if fault in ("deleted", "overwritten"):
+        holder.wait(60)  # Here the next holder does not wait for the grace period.
+    assert finish(ctl(cluster, "lock", fault, "--", "true"))[0] == 0
+    assert [pid for pid in descendants if is_running(pid)] == []
+    holder.send_signal(signal.SIGCONT)
+    assert holder.wait(60) == status
+
+
+@pytest.mark.parametrize("command", [[], ["--", "sh", "-c", 'trap "" TERM; echo; sleep 600']],
+                         ids=["alone", "stubborn"])
+@pytest.mark.parametrize("change", [["del"], ["del", "--prefix"], ["put", "other"]], ids=" ".join)
+def test_a_loss_is_noticed_long_before_the_next_renewal(cluster, ctl, change, command):
+    holder = ctl(cluster, "lock", "lost", "--ttl", "1h", *command)
+    holder.stdout.readline()
+    with RunningClock() as clock:
+        assert finish(ctl(cluster, change[0], "lost", *change[1:]))[0] == 0
+        changed = clock.now()
+        status, _, err = finish(holder)
+        clock.expect_within("the holder ends", changed, 3)
+    assert (status, "lost" in err) == (4, True)
+    assert finish(ctl(cluster, "get", "lost"))[1] == ("other" if "put" in change else "")
+    finish(ctl(cluster, "del", "lost"))
+
+
+def test_the_deletion_of_its_group_ends_a_lock(cluster, ctl):
+    assert finish(ctl(cluster, "group", "create", "53", "2"))[0] == 0
+    holder = ctl(cluster, "-g", "53", "lock", "l", "--ttl", "1h")
+    assert holder.stdout.readline().strip().isdigit()
+    assert finish(ctl(cluster, "group", "delete", "53", "--yes"))[0] == 0
+    assert finish(holder)[0] == 4
+
+
+@pytest.fixture
+def waiter(ctl):
+    """Starts multiraftctl, and returns once it has found the lock taken and watches the key."""
+
+    def start(cluster, *words):
+        watches = threading.Event()
+
+        def passes(request):
+            if b"/watch" in request:
+                watches.set()
+            return True
+
+        proxy = proxies.enter_context(TcpProxy(cluster[1].api_port, lambda: passes))
+        process = ctl(cluster, "--endpoints", proxy.address, *words)
+        eventually(watches.is_set, "the waiter watches the key")
+        return process
+
+    with contextlib.ExitStack() as proxies:
+        yield start
+
+
+def test_waiters_and_listeners_outlast_an_outage(new_cluster, ctl, waiter):
+    cluster = new_cluster().start(1)
+    short = ("--timeout", "2")
+    leader = ctl(cluster, "elect", "e", "a:1", "--ttl", "10")
+    leader.stdout.readline()
+    listener = ctl(cluster, *short, "elect", "e", "--listen")
+    assert listener.stdout.readline() == "a:1\n"
+    standby = waiter(cluster, *short, "elect", "e", "b:2")
+    cluster[1].kill()
+    # The leader gives up after 6 s, which is far longer than the timeout of the others.
+    assert finish(leader)[0] == 4
+    assert finish(ctl(cluster, *short, "lock", "e"))[0] == 5, "it has never reached the cluster"
+    cluster[1].start().wait_ready()
+    assert standby.stdout.readline().strip().isdigit()
+    assert (listener.stdout.readline().strip() or listener.stdout.readline().strip()) == "b:2"
+    for process in (listener, standby):
+        process.terminate()
+        assert finish(process)[2].count("the cluster is unavailable") == 1
+
+
+def test_the_limit_of_wait_also_holds_in_an_outage(new_cluster, ctl, waiter):
+    cluster = new_cluster().start(1)
+    ctl(cluster, "lock", "w", "--ttl", "1h").stdout.readline()
+    limited = waiter(cluster, "lock", "w", "--wait", "5", "--", "true")
+    cluster[1].kill()
+    assert finish(limited)[0] == 5
+
+
 def test_listeners_learn_each_leader(cluster, ctl):
     listener = ctl(cluster, "elect", "e", "--listen")
     assert listener.stdout.readline() == "\n"
@@ -108,7 +193,8 @@ def test_two_commands_never_run_together(new_cluster, ctl, tmp_path):
 
     def passes_on(fault):
         """The fault hits the holder or the cluster; returns once somebody else has the lock."""
-        token, pid = eventually(lines, "somebody holds the lock")[-1]
+        token, guard = eventually(lines, "somebody holds the lock")[-1]
+        pid = parent_of(guard)
         ctl(cluster, "-g", "1", "lock", "x", "--ttl", "4", "--", "sh", "-c", STUBBORN, log)
         fault(pid)
         eventually(lambda: lines()[-1][0] != token, "the lock passes on", 60)

@@ -1,45 +1,27 @@
 #include "cli/lock/guard.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
 #include <ctime>
+#include <utility>
+
+#include "cli/lock/guard_process.h"
+#include "cli/lock/process_tree.h"
 
 namespace multiraft::cli {
 namespace {
 
-constexpr int kPassedSignals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
-
-std::atomic<pid_t> guarded_group{0};
-
-void pass_signal_on(int signal) {
-  if (const pid_t group = guarded_group.load(); group != 0) kill(-group, signal);
-}
-
-/// The guard's whole life. It was forked from a program with threads, so it only makes system
-/// calls.
-[[noreturn]] void run_guard(int pipe, int64_t deadline_ms, int64_t grace_ms) {
-  constexpr int kLookMs = 50;  // The timeout of poll() stands still during a suspension.
-  for (bool is_connected = true; is_connected;) {
-    pollfd waiting{pipe, POLLIN, 0};
-    const int64_t now_ms = boot_time_ms();
-    if (now_ms >= deadline_ms) break;
-    if (poll(&waiting, 1, kLookMs) <= 0) continue;
-    is_connected = ::read(pipe, &deadline_ms, sizeof deadline_ms) == sizeof deadline_ms;
-  }
-  const int64_t end_ms = std::min(deadline_ms, boot_time_ms()) + grace_ms;
-  if (boot_time_ms() < end_ms) kill(0, SIGTERM);
-  while (boot_time_ms() < end_ms) poll(nullptr, 0, kLookMs);
-  kill(0, SIGKILL);
-  _exit(1);
+void send_to_guard(int socket, GuardRequest::Kind kind, int64_t value = 0) {
+  const GuardRequest request{kind, value};
+  // If this fails, the guard has ended or keeps an earlier deadline.
+  send(socket, &request, sizeof request, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 }  // namespace
@@ -52,77 +34,86 @@ int64_t boot_time_ms() {
 
 Result<std::unique_ptr<Guard>> Guard::start(const std::vector<std::string>& command,
                                             int64_t deadline_ms, int64_t grace_ms) {
+  std::unique_ptr<Guard> guard(new Guard());
+  auto signals = SignalCatcher::create();
+  if (!signals) return signals.status();
+  guard->signals_ = std::move(*signals);
+  // If the caller has ignored SIGCHLD, the kernel would discard the status of the command.
+  std::signal(SIGCHLD, SIG_DFL);
+  // If the guard is killed, the command's processes become our children, and we can stop them.
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
+  for (const ProcessEntry& process : descendants()) guard->spared_.push_back(process.pid);
+
   int ends[2];
-  if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) {
+  if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
     return Status(StatusCode::kIoError, std::strerror(errno));
   }
-  // The guard keeps all signals blocked, since those for the command reach it too.
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all, &before);
-  const pid_t group = fork();
-  if (group == 0) {
-    if (setpgid(0, 0) != 0) _exit(1);
-    // A reader of the command's output must not wait for the guard.
-    for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO, ends[1]}) close(fd);
-    run_guard(ends[0], deadline_ms, grace_ms);
+  guard->socket_ = ends[0];
+  guard->process_ = fork_with_signals_blocked();
+  if (guard->process_ == 0) {
+    close(ends[0]);
+    run_guard_process(ends[1], command, grace_ms);
   }
   const int fork_error = errno;
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  close(ends[0]);
-  if (group < 0) {
-    close(ends[1]);
-    return Status(StatusCode::kIoError, std::strerror(fork_error));
-  }
-  setpgid(group, group);
-  std::unique_ptr<Guard> guard(new Guard(group, ends[1]));
-  guarded_group = group;
-  for (const int signal : kPassedSignals) std::signal(signal, pass_signal_on);
-  std::signal(SIGTTOU, SIG_IGN);
-  // In a pipeline the terminal stays with all of its programs.
-  guard->has_terminal_ = isatty(STDOUT_FILENO) != 0 && tcgetpgrp(STDIN_FILENO) == getpgrp() &&
-                         tcsetpgrp(STDIN_FILENO, group) == 0;
-
-  std::vector<char*> words;
-  for (const std::string& word : command) words.push_back(const_cast<char*>(word.c_str()));
-  words.push_back(nullptr);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF);
-  posix_spawnattr_setpgroup(&attributes, group);
-  posix_spawnattr_setsigdefault(&attributes, &all);
-  const int error =
-      posix_spawnp(&guard->command_, words[0], nullptr, &attributes, words.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  if (error == 0) return guard;
-  return Status(error == ENOENT ? StatusCode::kNotFound : StatusCode::kIoError,
-                command[0] + ": " + std::strerror(error));
+  close(ends[1]);
+  if (guard->process_ < 0) return Status(StatusCode::kIoError, std::strerror(fork_error));
+  // In this order no signal is lost. One that the witness sees before the command exists also
+  // reaches the guard, which leaves our process group only after it has forked the command.
+  guard->signals_->start_witness();
+  guard->spared_.push_back(guard->signals_->witness());
+  guard->set_deadline(deadline_ms);
+  return guard;
 }
 
 Guard::~Guard() {
-  guarded_group = 0;
-  kill(-group_, SIGKILL);
-  waitpid(group_, nullptr, 0);
-  close(pipe_);
-  if (has_terminal_) tcsetpgrp(STDIN_FILENO, getpgrp());
+  if (socket_ >= 0) close(socket_);
 }
 
 void Guard::set_deadline(int64_t deadline_ms) const {
-  // If this fails, the guard has ended or keeps an earlier deadline.
-  [[maybe_unused]] const ssize_t written = ::write(pipe_, &deadline_ms, sizeof deadline_ms);
+  send_to_guard(socket_, GuardRequest::Kind::kDeadline, deadline_ms);
 }
 
-int Guard::wait() const {
-  for (int status = 0;;) {
-    if (waitpid(command_, &status, WUNTRACED) < 0) {
-      if (errno == EINTR) continue;
-      return 1;
+void Guard::stop() const { send_to_guard(socket_, GuardRequest::Kind::kStop); }
+
+Guard::Report Guard::wait() {
+  constexpr int kLookMs = 100;
+  bool was_interrupted = false;
+  for (bool has_ended = false; !has_ended;) {
+    pollfd sources[] = {{socket_, POLLIN, 0}, {signals_->descriptor(), POLLIN, 0}};
+    poll(sources, std::size(sources), kLookMs);
+    has_ended = sources[0].revents != 0;
+    while (const auto caught = signals_->take()) {
+      using Kind = GuardRequest::Kind;
+      send_to_guard(socket_, caught->was_sent_to_group ? Kind::kGroupSignal : Kind::kSignal,
+                    caught->signal);
+      was_interrupted |= caught->signal == SIGINT && caught->was_sent_to_group;
     }
-    if (WIFEXITED(status)) return WEXITSTATUS(status);
-    if (WIFSIGNALED(status)) return 128 + WTERMSIG(status);
-    // After Ctrl-Z nothing would read the terminal, while the lock stays taken.
-    if (WSTOPSIG(status) == SIGTSTP) kill(-group_, SIGCONT);
+    // A guard that somebody has stopped could not meet the deadline.
+    siginfo_t stopped{};
+    waitid(P_PID, static_cast<id_t>(process_), &stopped, WSTOPPED | WNOHANG);
+    if (stopped.si_pid != 0) kill(process_, SIGCONT);
+  }
+  waitpid(process_, nullptr, 0);
+  Report report;
+  ssize_t size = recv(socket_, &report, sizeof report, MSG_DONTWAIT);
+  // If the guard has left a request unread, the socket reports that once, before the message.
+  if (size < 0) size = recv(socket_, &report, sizeof report, MSG_DONTWAIT);
+  if (size != sizeof report) {
+    kill_orphans();
+    report = {.was_stopped = true, .has_lost_guard = true};
+  }
+  report.was_interrupted = was_interrupted;
+  return report;
+}
+
+void Guard::kill_orphans() {
+  constexpr int kPauseMs = 10;
+  for (const int64_t end_ms = boot_time_ms() + kKillPatienceMs; boot_time_ms() < end_ms;) {
+    const std::vector<ProcessEntry> orphans = descendants(spared_);
+    if (orphans.empty()) return;
+    for (const ProcessEntry& orphan : orphans) kill(orphan.pid, SIGKILL);
+    poll(nullptr, 0, kPauseMs);
+    for (const ProcessEntry& orphan : orphans) waitpid(orphan.pid, nullptr, WNOHANG);
   }
 }
 

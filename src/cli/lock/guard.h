@@ -1,8 +1,12 @@
 #pragma once
-// Runs the command of a lock holder, and stops it before the lock can pass to another.
+// Runs the command of a lock holder, and stops it before the lock can pass to another holder.
 //
-// The command runs in the process group of a second process, the guard, which gets the deadline
-// after each renewal. So the command is stopped in time even if multiraftctl is killed or frozen.
+//     multiraftctl --- guard --- command --- its descendants
+//
+// The guard is a second process, which gets the deadline after each renewal. So the command is
+// stopped in time even if multiraftctl is killed or frozen. The guard is a child subreaper, so no
+// descendant can escape it by changing its process group or session, or by losing its parent. The
+// command stays in the caller's process group, where it has the terminal and gets its signals.
 
 #include <sys/types.h>
 
@@ -11,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/lock/signals.h"
 #include "multiraft/status.h"
 
 namespace multiraft::cli {
@@ -18,27 +23,48 @@ namespace multiraft::cli {
 /// Unlike the monotonic clock, this one goes on while the machine is suspended.
 int64_t boot_time_ms();
 
+/// A process creates at most one, and calls wait() exactly once.
 class Guard {
  public:
-  /// At `deadline_ms` of boot_time_ms() the command and its children get SIGTERM, and `grace_ms`
-  /// later SIGKILL. Fails if the command cannot be started; kNotFound if there is no such program.
+  /// The longest time between SIGTERM and SIGKILL, unless a deadline is the reason.
+  static constexpr int64_t kShortGraceMs = 1'000;
+  /// How long processes that have got SIGKILL are waited for.
+  static constexpr int64_t kKillPatienceMs = 3'000;
+
+  struct Report {
+    int start_error = 0;           ///< The errno, if the command could not be started.
+    int wait_status = 0;           ///< Of the command, as from waitpid().
+    int survivors = 0;             ///< Processes that run on, because we may not signal them.
+    bool was_stopped = false;      ///< The command did not end on its own.
+    bool has_lost_guard = false;   ///< It was stopped because the guard process was killed.
+    bool was_interrupted = false;  ///< Our process group has received SIGINT, as from Ctrl-C.
+  };
+
+  /// At `deadline_ms` of boot_time_ms() the command and its descendants get SIGTERM, and `grace_ms`
+  /// later SIGKILL.
   static Result<std::unique_ptr<Guard>> start(const std::vector<std::string>& command,
                                               int64_t deadline_ms, int64_t grace_ms);
-  /// Kills what is left of the command's processes.
   ~Guard();
+  Guard(const Guard&) = delete;
+  Guard& operator=(const Guard&) = delete;
 
   /// Has no effect once a deadline has passed. Any thread.
   void set_deadline(int64_t deadline_ms) const;
-  /// Waits for the command, and passes signals on to it. Returns its status as a shell would.
-  int wait() const;
+  /// Stops the command now, with the short grace period. Any thread.
+  void stop() const;
+  /// Forwards signals to the command until it and all its descendants have ended. The descendants
+  /// that outlive the command are stopped.
+  Report wait();
 
  private:
-  Guard(pid_t group, int pipe) : group_(group), pipe_(pipe) {}
+  Guard() = default;
+  void kill_orphans();
 
-  const pid_t group_;  ///< Also the pid of the guard.
-  const int pipe_;
-  pid_t command_ = 0;
-  bool has_terminal_ = false;  ///< The group is in the foreground in our place.
+  std::unique_ptr<SignalCatcher> signals_;
+  /// Children that are not the command's, such as those of a shell that has exec'ed multiraftctl.
+  std::vector<pid_t> spared_;
+  pid_t process_ = 0;
+  int socket_ = -1;
 };
 
 }  // namespace multiraft::cli

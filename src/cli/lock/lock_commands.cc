@@ -2,19 +2,25 @@
 
 #include <absl/time/clock.h>
 #include <absl/time/time.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <boost/json/serialize.hpp>
+#include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <cstring>
+#include <functional>
 #include <future>
 #include <random>
 #include <utility>
 
 #include "cli/lock/guard.h"
 #include "cli/lock/lock_key.h"
+#include "cli/lock/lock_watch.h"
+#include "cli/lock/signals.h"
 
 namespace multiraft::cli {
 namespace {
@@ -25,6 +31,7 @@ constexpr uint64_t kLockTtlDefault = 15;
 constexpr uint64_t kLockTtlMin = 3;
 constexpr uint64_t kLockTtlMax = 86'400;
 constexpr int64_t kAttemptPauseMs = 100;
+constexpr int64_t kOutagePauseMs = 500;
 
 /// In fifths of the time to live, counted from the sending of the last renewal that succeeded:
 /// after one the key is renewed, after three the command gets SIGTERM, after four SIGKILL. The last
@@ -45,74 +52,144 @@ std::string holder_text(const std::string& value) {
       json::object{{"value", value}, {"host", printable(host)}, {"pid", getpid()}, {"id", id}});
 }
 
-/// Repeats `step` until the cluster answers. After --timeout, or a refusal, it explains why not.
-LockKey::Attempt answered(Session& session, LockKey& key, LockKey::Attempt (LockKey::*step)(),
-                          Exit& exit) {
-  const int64_t end_ms = boot_time_ms() + session.options().client.timeout_ms;
-  for (;; absl::SleepFor(absl::Milliseconds(kAttemptPauseMs))) {
-    LockKey::Attempt attempt = (key.*step)();
-    exit = Exit::kOk;
-    if (attempt.kind == AttemptKind::kOurs || attempt.kind == AttemptKind::kNotOurs) return attempt;
-    if (attempt.kind == AttemptKind::kNoAnswer && boot_time_ms() < end_ms) continue;
-    exit = session.judge(attempt.response).exit;
-    if (exit == Exit::kOk) exit = Exit::kFailure;
-    return attempt;
-  }
-}
+/// Retries the requests of a waiter or a listener until the cluster responds.
+class OutageRetrier {
+ public:
+  /// Once the cluster has responded, an outage is tolerated until `end_ms`. Before that the limit
+  /// is --timeout, so that a wrong endpoint is an error and not an endless wait.
+  OutageRetrier(Session& session, LockKey& key, int64_t end_ms)
+      : session_(session), key_(key), end_ms_(end_ms) {}
 
-/// Renews the key until `is_over` says so after a pause, and reports each new deadline. False if
-/// the lock is lost, or may be.
+  /// If it gives up or the request is refused, it explains why and sets `exit`.
+  LockKey::Attempt run(LockKey::Attempt (LockKey::*step)(), Exit& exit) {
+    const client::Options& options = session_.options().client;
+    const int64_t end_ms = has_responded_ ? end_ms_ : boot_time_ms() + options.timeout_ms;
+    for (size_t failures = 1;; ++failures) {
+      LockKey::Attempt attempt = (key_.*step)();
+      exit = Exit::kOk;
+      if (attempt.kind == AttemptKind::kOurs || attempt.kind == AttemptKind::kNotOurs) {
+        has_responded_ = true;
+        return attempt;
+      }
+      if (attempt.kind == AttemptKind::kRefused || boot_time_ms() >= end_ms) {
+        exit = session_.judge(attempt.response).exit;
+        if (exit == Exit::kOk) exit = Exit::kFailure;
+        return attempt;
+      }
+      // Each attempt goes to the next endpoint, so by now all of them have failed.
+      const size_t outage_from = options.endpoints.size() + 1;
+      if (has_responded_ && failures == outage_from) session_.report_outage(attempt.response);
+      absl::SleepFor(absl::Milliseconds(failures < outage_from ? kAttemptPauseMs : kOutagePauseMs));
+    }
+  }
+
+ private:
+  Session& session_;
+  LockKey& key_;
+  const int64_t end_ms_;
+  bool has_responded_ = false;
+};
+
+enum class Tenure {
+  kOver,     ///< The holder no longer needs the lock.
+  kGone,     ///< The key was deleted or overwritten.
+  kOverdue,  ///< No renewal has succeeded in time, so the key may expire soon.
+};
+
+/// Renews the key until `is_over` says so after a pause, and reports each new deadline.
 template <class IsOver, class OnDeadline>
-bool keep_lock(LockKey& key, LockTimes times, int64_t sent_ms, IsOver is_over,
-               OnDeadline on_deadline) {
+Tenure keep_lock(LockKey& key, LockTimes times, int64_t sent_ms, IsOver is_over,
+                 OnDeadline on_deadline) {
   for (;;) {
     const bool ended = is_over(std::chrono::milliseconds(kAttemptPauseMs));
-    if (boot_time_ms() >= times.deadline(sent_ms)) return false;
-    if (ended) return true;
+    if (boot_time_ms() >= times.deadline(sent_ms)) return Tenure::kOverdue;
+    if (ended) return Tenure::kOver;
     if (boot_time_ms() < times.renewal(sent_ms)) continue;
     const LockKey::Attempt attempt = key.renew();
-    if (attempt.kind == AttemptKind::kNotOurs) return false;
+    if (attempt.kind == AttemptKind::kNotOurs) return Tenure::kGone;
     if (attempt.kind != AttemptKind::kOurs || boot_time_ms() >= times.deadline(sent_ms)) continue;
     sent_ms = attempt.sent_ms;
     on_deadline(times.deadline(sent_ms));
   }
 }
 
-std::atomic<bool> is_interrupted{false};
-
-/// The status to end with; nullopt if the lock was lost.
-std::optional<Exit> hold_until_interrupted(Session& session, LockKey& key, LockTimes times,
-                                           const LockKey::Attempt& taken) {
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    std::signal(signal, [](int) { is_interrupted = true; });
-  }
-  session.write(taken.index + "\n");
-  session.flush();
-  const auto is_over = [](std::chrono::milliseconds pause) {
-    absl::SleepFor(absl::FromChrono(pause));
-    return is_interrupted.load();
-  };
-  if (!keep_lock(key, times, taken.sent_ms, is_over, [](int64_t) {})) return std::nullopt;
-  return Exit::kOk;
+/// Null if the watch cannot start. The renewals then still notice a loss, only later.
+std::unique_ptr<LockWatch> watch_lock(Session& session, const LockKey& key,
+                                      std::function<void()> on_lost) {
+  auto watch = LockWatch::start(session, key.name(), key.value(), std::move(on_lost));
+  if (watch) return std::move(*watch);
+  session.complain("cannot watch the lock: " + watch.status().message());
+  return nullptr;
 }
 
-std::optional<Exit> hold_for_command(Session& session, LockKey& key, LockTimes times,
-                                     const LockKey::Attempt& taken, const Arguments& arguments) {
-  setenv("MULTIRAFT_LOCK_KEY", arguments.text("NAME").c_str(), 1);
-  setenv("MULTIRAFT_LOCK_TOKEN", taken.index.c_str(), 1);
-  const auto guard = Guard::start(arguments.command, times.deadline(taken.sent_ms), times.fifth_ms);
-  if (!guard) {
-    session.complain(guard.status().message());
-    return static_cast<Exit>(guard.status().code() == StatusCode::kNotFound ? 127 : 126);
+/// How multiraftctl ends after it has released the lock.
+struct LockEnding {
+  Exit exit = Exit::kOk;
+  /// Ctrl-C has killed the command. A shell ends its script only if we die of SIGINT too.
+  bool raises_interrupt = false;
+};
+
+std::atomic<bool> is_interrupted{false};
+
+LockEnding hold_until_interrupted(Session& session, LockKey& key, LockTimes times,
+                                  const LockKey::Attempt& taken) {
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
+    if (!is_ignored_by_caller(signal)) std::signal(signal, [](int) { is_interrupted = true; });
   }
-  std::future<int> status = std::async(std::launch::async, [&] { return (*guard)->wait(); });
-  const bool is_kept = keep_lock(
+  std::atomic<bool> is_gone{false};
+  const auto watch = watch_lock(session, key, [&is_gone] { is_gone = true; });
+  session.write(taken.index + "\n");
+  session.flush();
+  const auto is_over = [&is_gone](std::chrono::milliseconds pause) {
+    absl::SleepFor(absl::FromChrono(pause));
+    return is_interrupted || is_gone;
+  };
+  const Tenure tenure = keep_lock(key, times, taken.sent_ms, is_over, [](int64_t) {});
+  if (tenure == Tenure::kOver && !is_gone) return {};
+  return {session.fail(Exit::kPrecondition, "the lock is lost")};
+}
+
+/// The statuses are those of a shell.
+LockEnding ending_of(Session& session, const std::string& program, const Guard::Report& report) {
+  if (report.start_error != 0) {
+    return {session.fail(static_cast<Exit>(report.start_error == ENOENT ? 127 : 126),
+                         program + ": " + std::strerror(report.start_error))};
+  }
+  if (report.survivors > 0) {
+    session.complain(std::string(report.was_stopped ? "the lock is lost, but " : "") +
+                     std::to_string(report.survivors) +
+                     " of the command's processes run on without the lock, because they belong to "
+                     "another user; run multiraftctl as that user");
+    if (report.was_stopped) return {Exit::kPrecondition};
+  }
+  if (report.was_stopped) {
+    return {session.fail(Exit::kPrecondition,
+                         report.has_lost_guard
+                             ? "the guard process was killed, so the command was stopped"
+                             : "the lock is lost, so the command was stopped")};
+  }
+  if (WIFEXITED(report.wait_status)) return {static_cast<Exit>(WEXITSTATUS(report.wait_status))};
+  const int signal = WTERMSIG(report.wait_status);
+  return {static_cast<Exit>(128 + signal), signal == SIGINT && report.was_interrupted};
+}
+
+LockEnding hold_for_command(Session& session, LockKey& key, LockTimes times,
+                            const LockKey::Attempt& taken, const Arguments& arguments) {
+  setenv("MULTIRAFT_LOCK_KEY", key.name().c_str(), 1);
+  setenv("MULTIRAFT_LOCK_TOKEN", taken.index.c_str(), 1);
+  const auto started =
+      Guard::start(arguments.command, times.deadline(taken.sent_ms), times.fifth_ms);
+  if (!started) return {session.fail(static_cast<Exit>(126), started.status().message())};
+  Guard& guard = **started;
+  std::future<Guard::Report> report = std::async(std::launch::async, [&] { return guard.wait(); });
+  // The watch continues after a missed deadline, because a deletion shortens the grace period.
+  const auto watch = watch_lock(session, key, [&guard] { guard.stop(); });
+  const Tenure tenure = keep_lock(
       key, times, taken.sent_ms,
-      [&](auto pause) { return status.wait_for(pause) == std::future_status::ready; },
-      [&](int64_t deadline_ms) { (*guard)->set_deadline(deadline_ms); });
-  if (!is_kept) (*guard)->set_deadline(boot_time_ms());
-  const auto exit = static_cast<Exit>(status.get());
-  return is_kept ? std::optional(exit) : std::nullopt;
+      [&](auto pause) { return report.wait_for(pause) == std::future_status::ready; },
+      [&](int64_t deadline_ms) { guard.set_deadline(deadline_ms); });
+  if (tenure == Tenure::kGone) guard.stop();
+  return ending_of(session, arguments.command.front(), report.get());
 }
 
 Exit run_lock(Session& session, const Arguments& arguments) {
@@ -127,9 +204,10 @@ Exit run_lock(Session& session, const Arguments& arguments) {
   const LockTimes times{static_cast<int64_t>(*ttl) * 1'000 / 5};
   LockKey key(session, arguments.text("NAME"), holder_text(arguments.text("VALUE")), *ttl);
 
+  OutageRetrier retrier(session, key, end_ms);
   LockKey::Attempt taken;
   for (Exit exit{};;) {
-    taken = answered(session, key, &LockKey::acquire, exit);
+    taken = retrier.run(&LockKey::acquire, exit);
     if (exit != Exit::kOk) return exit;
     // An answer that has waited for a frozen process is no reason to start the command.
     if (taken.kind == AttemptKind::kOurs && boot_time_ms() < times.renewal(taken.sent_ms)) break;
@@ -142,30 +220,31 @@ Exit run_lock(Session& session, const Arguments& arguments) {
       session.show_progress("waiting for " + taken.holder->substr(0, 60));
     }
     const int64_t began_ms = boot_time_ms();
-    key.await_change(taken.index, end_ms);
+    key.await_change(taken, end_ms);
     absl::SleepFor(absl::Milliseconds(began_ms + kAttemptPauseMs - boot_time_ms()));
   }
   session.show_progress("");
-  const std::optional<Exit> exit = arguments.command.empty()
-                                       ? hold_until_interrupted(session, key, times, taken)
-                                       : hold_for_command(session, key, times, taken, arguments);
-  if (!exit) {
-    session.complain(arguments.command.empty() ? "the lock is lost"
-                                               : "the lock is lost, so the command was stopped");
-  }
+  const LockEnding ending = arguments.command.empty()
+                                ? hold_until_interrupted(session, key, times, taken)
+                                : hold_for_command(session, key, times, taken, arguments);
   // If this fails, the key expires.
   for (size_t i = 0; i <= session.options().client.endpoints.size(); ++i) {
     if (key.release().kind != AttemptKind::kNoAnswer) break;
   }
-  return exit.value_or(Exit::kPrecondition);
+  if (ending.raises_interrupt) {
+    std::signal(SIGINT, SIG_DFL);
+    std::raise(SIGINT);
+  }
+  return ending.exit;
 }
 
 /// Prints the value of each new leader, and an empty line while there is none.
 Exit listen_to_election(Session& session, const Arguments& arguments) {
   LockKey key(session, arguments.text("NAME"), "", kLockTtlDefault);
+  OutageRetrier retrier(session, key, INT64_MAX);
   std::optional<std::string> shown = "";
   for (Exit exit{};; absl::SleepFor(absl::Milliseconds(kAttemptPauseMs))) {
-    const LockKey::Attempt seen = answered(session, key, &LockKey::look, exit);
+    const LockKey::Attempt seen = retrier.run(&LockKey::look, exit);
     if (exit != Exit::kOk) return exit;
     if (std::exchange(shown, seen.holder) != seen.holder) {
       const json::value holder = parse_json(seen.holder.value_or(""));
@@ -176,7 +255,7 @@ Exit listen_to_election(Session& session, const Arguments& arguments) {
                     "\n");
       session.flush();
     }
-    key.await_change(seen.index, INT64_MAX, /*wants_puts=*/!seen.holder);
+    key.await_change(seen, INT64_MAX);
   }
 }
 

@@ -19,6 +19,13 @@ LockKey::LockKey(const Session& session, std::string key, std::string value, uin
       value_field_(R"("value_base64":")" + absl::Base64Escape(value_) + '"'),
       ttl_seconds_(ttl_seconds) {}
 
+std::string LockKey::target_of(std::string_view route, const std::string& query) const {
+  std::string target =
+      session_.keyspace() + std::string(route) + (query.empty() ? "" : "?" + query);
+  if (!session_.options().group.empty()) target += query.empty() ? "?forward=1" : "&forward=1";
+  return target;
+}
+
 client::Options LockKey::options_for_next_endpoint(int64_t timeout_ms) const {
   client::Options options = session_.options().client;
   options.endpoints = {options.endpoints[endpoint_ % options.endpoints.size()]};
@@ -42,7 +49,7 @@ LockKey::Attempt LockKey::transact(const std::string& compare, const std::string
   }
   const std::string body = R"({"compare":[)" + compare + R"(],"then":[)" + then +
                            R"(],"else":[{"get":{)" + key_field_ + "}}]}";
-  client::Request request = make_post(session_.keyspace() + "/txn", body);
+  client::Request request = make_post(target_of("/txn"), body);
   request.retry = false;
   attempt.sent_ms = boot_time_ms();
   attempt.response = client_->call(std::move(request));
@@ -89,21 +96,23 @@ LockKey::Attempt LockKey::release() {
 
 LockKey::Attempt LockKey::look() { return transact("", R"({"get":{)" + key_field_ + "}}"); }
 
-void LockKey::await_change(const std::string& index, int64_t end_ms, bool wants_puts) {
+void LockKey::await_change(const Attempt& seen, int64_t end_ms) {
   constexpr int64_t kSilenceMs = 12'000;  // A node sends its progress every 10 s.
   const int64_t wait_ms = std::clamp<int64_t>(end_ms - boot_time_ms(), 1, kSilenceMs);
   const auto watcher = client::Client::create(options_for_next_endpoint(wait_ms));
   if (!watcher) return;
   client::Request request;
-  request.target = session_.keyspace() + "/watch?from_index=" + index +
-                   "&key_base64=" + absl::WebSafeBase64Escape(key_);
+  request.target = target_of(
+      "/watch", "from_index=" + seen.index + "&key_base64=" + absl::WebSafeBase64Escape(key_));
   request.retry = false;
   bool has_changed = false;
   EventStream events([&](const ServerEvent& event) {
-    has_changed |= event.name != "progress" && (wants_puts || event.name != "put");
+    const bool is_renewal =
+        event.name == "put" && bytes_in(parse_json(event.data), "value") == seen.holder;
+    has_changed |= event.name != "progress" && !is_renewal;
   });
   (void)(*watcher)->call(std::move(request), [&](std::string_view bytes) {
-    events.feed(bytes);
+    if (!events.feed(bytes)) return false;
     // Shortly before the end the caller opens a watch with a shorter limit.
     return !has_changed && (wait_ms < kSilenceMs || end_ms - boot_time_ms() > kSilenceMs) &&
            boot_time_ms() < end_ms;

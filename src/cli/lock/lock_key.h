@@ -33,12 +33,16 @@ class LockKey {
   Attempt release();
   /// Only reads; the answer is kNotOurs.
   Attempt look();
-  /// Returns when the key may have changed after `index`, at the latest near `end_ms`. Renewals
-  /// count as changes only with `wants_puts`.
-  void await_change(const std::string& index, int64_t end_ms, bool wants_puts = false);
+  /// Returns when the holder may have changed since `seen`, at the latest near `end_ms`.
+  void await_change(const Attempt& seen, int64_t end_ms);
+
+  const std::string& name() const { return key_; }
+  const std::string& value() const { return value_; }
 
  private:
   Attempt transact(const std::string& compare, const std::string& then);
+  /// Has the node forward the request, because a redirect would lead past a proxy.
+  std::string target_of(std::string_view route, const std::string& query = "") const;
   client::Options options_for_next_endpoint(int64_t timeout_ms) const;
 
   const Session& session_;
