@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 import random
+import select
 import signal
 import subprocess
 import threading
@@ -157,10 +158,81 @@ def test_tables_as_people_save_them(ctl, data, options):
     (b'{"key":"a","value":"1"}\n\n{"key":"b","value":2}', 'line 3: "value" is not a string'),
     (b'{"key":"a","vaule":"1"}', 'line 1: the field "vaule" is unknown'),
     (b'[{"key":"a","value":"1"}]', "line 1: this is not one JSON object"),
+    (b'{"key":"a","value":"1","value":"2"}', 'line 1: the field "value" comes twice'),
+    (b"key,value,ttl\ntea,2,60\ncoffee,3,50,\n", "line 3: the row has more cells"),
+    (b"key,value,note\nhosts,mail-1,mail-2,\n", "line 2: the row has more cells"),
+    (b"key,value,\ncoffee,3,50\n", "line 2: the row has more cells"),
+    (b"key,value\n# ports, by service\nport,25\n", "line 2: the line is a comment"),
+    (b"| key | value |\n|-----|-------|\n| a | 1 |\n", "line 2: the line is a ruler"),
+    (b'"key","value"\n"a","1"\n' * 2, "line 3: the names of the columns come again"),
+    ("key,value\na,1\n".encode("utf-8-sig") * 2, "line 3: a byte order mark"),
 ], ids=lambda each: each if isinstance(each, str) else "")
 def test_a_bad_row_is_named_and_nothing_is_written(ctl, data, message):
     assert message in ctl("import", "-", data=data, status=2)
     assert stored(ctl) == []
+
+
+def notes_of_import(node, data):
+    done = subprocess.run(command(node, "import", "-"), input=data, capture_output=True, check=True)
+    return done.stderr.decode()
+
+
+@pytest.mark.parametrize("data, pairs, note", [
+    (b'key\tvalue\na\t"blue"\n', {"a": "blue"}, "line 2, and any like it: the quotes around"),
+    (b'key\tvalue\na\t"\nb\t"\n', {"a": "\nb\t"}, "one cell of several lines"),
+    (b"key,value\na,'-Xms1g'\n", {"a": "'-Xms1g'"}, "apostrophe at the start of a cell is stored"),
+    (b"key, value\na, 1 \n", {"a": "1"}, "the spaces around a cell are removed"),
+    (b"key,value\na, 1\n", {"a": " 1"}, "the spaces around a cell are stored"),
+    (b'key,value\na,"1\r\n2"\n', {"a": "1\n2"}, "without its carriage return"),
+    (b"key,value\n//a,1\n", {"//a": "1"}, "looks like a comment"),
+    (b"key,,value\na,x,1\n", {"a": "1"}, "its column has no name"),
+    (b"key,value,ttl\na,1\n", {"a": "1"}, "fewer cells than the header"),
+    (b"key,value\na,1\na,2\n", {"a": "2"}, 'the key "a" comes more than once'),
+    (b"key,value\n", {}, "has no rows"),
+    (b"", {}, "has no rows"),
+], ids=lambda each: each if isinstance(each, str) else "")
+def test_a_guess_gets_a_note(node, ctl, data, pairs, note):
+    assert note in notes_of_import(node, data)
+    assert {each["key"]: each["value"] for each in stored(ctl)} == pairs
+
+
+@pytest.mark.parametrize("form", ["csv", "jsonl"])
+def test_an_export_needs_no_note(node, ctl, form):
+    texts = [*filter(None, ODD), "# a", "---", "//", "a\nb,c", " a "]
+    pairs = [(text.encode(), text.encode()) for text in texts] + [(b"key", b"value")]
+    ctl("import", "-", data="\n".join(row(*pair) for pair in pairs).encode())
+    before = digest(node, "")
+    assert notes_of_import(node, ctl("export", "--format", form)) == ""
+    assert digest(node, "") == before
+
+
+@pytest.mark.parametrize("form", ["csv", "jsonl"])
+def test_an_interrupted_export_cannot_pass_for_a_whole_one(node, ctl, tmp_path, form):
+    ctl("import", "-", data="".join(rows(3000)).encode())
+    path, partial = tmp_path / f"keys.{form}", tmp_path / f"keys.{form}.partial"
+    with TcpProxy(node.api_port, lambda: lambda request: b"page_token" not in request) as proxy:
+        export = [BIN / "multiraftctl", "--endpoints", proxy.address, "export", "--format", form]
+        piped = subprocess.run(export, capture_output=True, check=False)
+        to_file = subprocess.run([*export, "--file", path], capture_output=True, check=False)
+    assert (piped.returncode, to_file.returncode, path.exists()) == (5, 5, False)
+    assert "unfinished export" in ctl("import", partial, status=2)
+    for data in (piped.stdout, partial.read_bytes()):
+        assert "did not finish" in ctl("import", "-", data=data, status=2)
+    ctl("export", "--file", path, "--continue")
+    assert (path.read_bytes(), partial.exists()) == (ctl("export", "--format", form), False)
+
+
+def test_an_export_that_is_killed_at_a_full_pipe_ends_within_a_row(node, ctl):
+    # Each row has 128 bytes, so the capacity of a pipe is a whole number of rows.
+    lines = [f'{{"key":"{number:04}","value":"{"x" * 102}"}}\n' for number in range(1000)]
+    assert len(lines[0]) == 128
+    ctl("import", "-", data="".join(lines).encode())
+    with subprocess.Popen(command(node, "export"), stdout=subprocess.PIPE) as export:
+        select.select([export.stdout], [], [])
+        export.kill()
+        export.wait()
+        data = export.stdout.read()
+    assert "nothing was imported" in ctl("import", "-", data=data, status=2)
 
 
 @pytest.mark.parametrize("name", ["keys.csv", "keys.jsonl"])

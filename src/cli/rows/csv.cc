@@ -2,9 +2,11 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
+#include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/typed_text.h"
@@ -21,7 +23,7 @@ constexpr size_t kCellsMax = 16'384;
 Status bad_csv(std::string why) { return {StatusCode::kInvalidArgument, std::move(why)}; }
 
 /// True if a spreadsheet would take the text for a formula, once apostrophes are removed. Export
-/// puts one apostrophe before such a text, and import takes one away.
+/// puts one apostrophe before such a text, and import takes one away below export's header.
 bool is_like_formula(std::string_view text) {
   text.remove_prefix(std::min(text.size(), text.find_first_not_of('\'')));
   if (text.starts_with('\t')) return true;
@@ -47,16 +49,21 @@ bool hides_formula(std::string_view text) {
 struct Cell {
   std::string text;
   bool is_quoted = false;
+  bool has_spaces_outside_quotes = false;
+  /// A later line of the cell has the delimiter, so that it could be a row of its own.
+  bool may_hide_rows = false;
 };
 
 /// Splits a row, line by line.
 class CellSplitter {
  public:
-  /// `is_padded`: blanks around the delimiters are layout.
-  CellSplitter(char delimiter, bool is_padded) : delimiter_(delimiter), is_padded_(is_padded) {}
+  explicit CellSplitter(char delimiter) : delimiter_(delimiter) {}
 
   Status feed(std::string_view line) {
-    if (is_open()) cells.back().text += '\n';
+    if (is_open()) {
+      cells.back().text += '\n';
+      cells.back().may_hide_rows |= line.substr(0, line.find('"')).find(delimiter_) != line.npos;
+    }
     for (const char c : line) {
       Cell& cell = cells.back();
       if (state_ == State::kInQuotes) {
@@ -71,8 +78,9 @@ class CellSplitter {
         state_ = State::kInQuotes;
       } else if (state_ == State::kAfterQuote) {
         if (c != ' ') return bad_csv("text follows a closing quote; write a quote in a cell twice");
+        cell.has_spaces_outside_quotes = true;
       } else if (c == '"' && cell.text.find_first_not_of(' ') == std::string::npos) {
-        cell = {"", true};
+        cell = {"", true, !cell.text.empty()};
         state_ = State::kInQuotes;
       } else {
         cell.text += c;
@@ -80,10 +88,6 @@ class CellSplitter {
     }
     bytes_ += line.size() + 1;
     if (bytes_ > LineReader::kLineBytesMax) return bad_csv("a quote is not closed");
-    if (!is_padded_ || is_open()) return Status::ok();
-    for (Cell& cell : cells) {
-      if (!cell.is_quoted) cell.text = std::string(trim_blanks(cell.text));
-    }
     return Status::ok();
   }
   /// The row goes on in the next line.
@@ -94,17 +98,41 @@ class CellSplitter {
  private:
   enum class State { kPlain, kInQuotes, kAfterQuote };
   const char delimiter_;
-  const bool is_padded_;
   State state_ = State::kPlain;
   size_t bytes_ = 0;
 };
 
 std::string column_name(const Cell& cell) {
-  std::string name = absl::AsciiStrToLower(std::string(trim_blanks(cell.text)));
+  // No column that matters has a longer name, and a cell of data may have megabytes.
+  constexpr size_t kNameBytesMax = 64;
+  std::string name(trim_blanks(cell.text).substr(0, kNameBytesMax));
+  absl::AsciiStrToLower(&name);
   std::replace(name.begin(), name.end(), ' ', '_');
   return name;
 }
 
+bool is_blank_cell(const Cell& cell) {
+  return cell.is_quoted ? cell.text.empty() : trim_blanks(cell.text).empty();
+}
+
+bool is_header(const std::vector<Cell>& cells) {
+  const auto has = [&](const std::string& name) {
+    return std::ranges::any_of(cells, [&](const Cell& cell) {
+      return column_name(cell) == name || column_name(cell) == name + "_base64";
+    });
+  };
+  return has("key") && has("value");
+}
+
+/// True for a line such as |---|:-:|, which a drawn table has below its header.
+bool is_ruler(const std::vector<Cell>& cells) {
+  return std::ranges::all_of(cells, [](const Cell& cell) {
+    return !cell.is_quoted && cell.text.find_first_not_of("-=:+_ ") == std::string::npos;
+  });
+}
+
+/// CSV has no single definition. Where a file can be read in two ways, this reader either refuses
+/// it, or takes the usual way and says so in a note. The rows that `export` writes never need one.
 class CsvReader final : public RowReader {
  public:
   explicit CsvReader(LineReader& lines) : lines_(lines) {}
@@ -112,26 +140,53 @@ class CsvReader final : public RowReader {
   Result<std::optional<Row>> next() override {
     if (columns_.empty()) MR_RETURN_IF_ERROR(find_header());
     for (;;) {
-      CellSplitter splitter(delimiter_, is_padded_);
-      line = lines_.number() + 1;
-      do {
-        const auto text = lines_.next();
-        if (!text) return text.status();
-        if (!*text && splitter.is_open()) return bad_csv("a quote is not closed");
-        if (!*text) return std::optional<Row>();
-        MR_RETURN_IF_ERROR(splitter.feed(**text));
-      } while (splitter.is_open());
-      const auto is_blank = [](const Cell& cell) {
-        return cell.is_quoted ? cell.text.empty() : trim_blanks(cell.text).empty();
-      };
-      if (std::ranges::all_of(splitter.cells, is_blank)) continue;
-      Result<Row> row = to_row(splitter.cells);
+      Result<std::vector<Cell>> cells = read_cells();
+      if (!cells) return cells.status();
+      if (cells->empty()) return std::optional<Row>();
+      if (is_export_ && !lines_.was_complete() && lacks_its_end(*cells)) return cut_off_export();
+      if (std::ranges::all_of(*cells, is_blank_cell)) continue;
+      MR_RETURN_IF_ERROR(check_that_it_is_data(*cells));
+      Result<Row> row = to_row(*cells);
       if (!row) return row.status();
       return std::optional<Row>(std::move(*row));
     }
   }
 
  private:
+  /// Notes each kind of guess once, with the first line that needs it.
+  void note(const std::string& guess) {
+    if (!noted_.insert(guess).second) return;
+    notes.push_back("line " + std::to_string(line) + ", and any like it: " + guess);
+  }
+
+  /// None at the end of the file.
+  Result<std::vector<Cell>> read_cells() {
+    CellSplitter splitter(delimiter_);
+    line = lines_.number() + 1;
+    do {
+      const auto text = lines_.next();
+      if (!text) return text.status();
+      if (!*text && !splitter.is_open()) return std::vector<Cell>();
+      if (!*text) return is_export_ ? cut_off_export() : bad_csv("a quote is not closed");
+      if (!splitter.is_open() && (*text)->starts_with("\ufeff")) {
+        return bad_csv("a byte order mark shows that another file begins here: import it apart");
+      }
+      MR_RETURN_IF_ERROR(splitter.feed(**text));
+      if (splitter.is_open() && lines_.line_end().starts_with('\r')) {
+        note("the line end within a cell is stored as a line feed, without its carriage return");
+      } else if (lines_.line_end() == "\r" && !ends_lines_with_return_) {
+        note("a carriage return is read as the end of the row");
+      }
+    } while (splitter.is_open());
+    return std::move(splitter.cells);
+  }
+
+  /// For a last line without a line end. `export` writes all cells, and quotes even an empty value.
+  bool lacks_its_end(const std::vector<Cell>& cells) const {
+    const auto is_missing = [](const Cell& cell) { return cell.text.empty() && !cell.is_quoted; };
+    return cells.size() < columns_.size() || (is_missing(cells[1]) && is_missing(cells.back()));
+  }
+
   Status find_header() {
     uint64_t titles = 0;
     while (lines_.number() < kLinesBeforeHeaderMax) {
@@ -140,30 +195,24 @@ class CsvReader final : public RowReader {
       if (!text) return text.status();
       if (!*text) break;
       for (const char delimiter : kCsvDelimiters) {
-        CellSplitter splitter(delimiter, false);
+        CellSplitter splitter(delimiter);
         if (!splitter.feed(**text) || !is_header(splitter.cells)) continue;
         delimiter_ = delimiter;
+        ends_lines_with_return_ = lines_.line_end() == "\r";
+        is_export_ = **text + "\n" == csv_header();
         if (titles > 0)
           notes.push_back("the text above line " + std::to_string(line) + " is skipped");
-        return take_header(splitter.cells);
+        return take_header(std::move(splitter.cells));
       }
       const bool is_blank = (*text)->find_first_not_of(",;\t| \"") == std::string::npos;
-      titles += is_blank || (*text)->starts_with("sep=") ? 0 : 1;
+      const bool names_delimiter = (*text)->starts_with("sep=") && (*text)->size() == 5;
+      titles += is_blank || names_delimiter ? 0 : 1;
     }
     line = 1;
     return bad_csv("no line names the columns; put the line key,value above the rows");
   }
 
-  static bool is_header(const std::vector<Cell>& cells) {
-    const auto has = [&](const std::string& name) {
-      return std::ranges::any_of(cells, [&](const Cell& cell) {
-        return column_name(cell) == name || column_name(cell) == name + "_base64";
-      });
-    };
-    return has("key") && has("value");
-  }
-
-  Status take_header(const std::vector<Cell>& cells) {
+  Status take_header(std::vector<Cell> cells) {
     RowFields seen;
     for (const Cell& cell : cells) {
       const std::string& name = columns_.emplace_back(column_name(cell));
@@ -171,37 +220,108 @@ class CsvReader final : public RowReader {
       std::optional<std::string>* field = seen.find(name);
       if (field != nullptr && *field) return bad_csv("the column " + name + " comes twice");
       if (field != nullptr) field->emplace();
-      if (field == nullptr && !name.empty() && name != "etag" && notes.size() < 10) {
+      if (field == nullptr && !name.empty() && notes.size() < 10) {
         notes.push_back("the column \"" + cell.text.substr(0, 40) + "\" is skipped");
       }
     }
+    header_ = std::move(cells);
     // Spreadsheets write the empty cells beside a table too.
     while (columns_.back().empty()) columns_.pop_back();
+    has_export_columns_ = absl::StrJoin(columns_, ",") + "\n" == csv_header();
     return Status::ok();
   }
 
-  Result<Row> to_row(std::vector<Cell>& cells) const {
-    if (is_header(cells) && std::ranges::none_of(cells, &Cell::is_quoted)) {
-      return bad_csv("the names of the columns come again: remove the line, or quote it as data");
-    }
-    RowFields fields;
-    for (size_t i = 0; i < cells.size(); ++i) {
-      std::string& text = cells[i].text;
-      if (i >= columns_.size()) {
-        if (text.empty()) continue;
-        return bad_csv("the row has more cells than the header; put quotes around a cell with \"" +
-                       std::string(1, delimiter_) + "\" in it");
+  Status check_that_it_is_data(const std::vector<Cell>& cells) {
+    const Cell& first = cells.front();
+    if (is_header(cells)) {
+      const bool is_copy = std::ranges::equal(cells, header_, [](const Cell& a, const Cell& b) {
+        return a.is_quoted == b.is_quoted && column_name(a) == column_name(b);
+      });
+      if (is_copy || std::ranges::none_of(cells, &Cell::is_quoted)) {
+        return bad_csv(
+            "the names of the columns come again: remove the line, or write it as JSON Lines if "
+            "it is data");
       }
-      if (text.starts_with('\'') && is_like_formula(text)) text.erase(0, 1);
-      if (auto* field = fields.find(columns_[i])) *field = std::move(text);
+      if (!is_export_) note("the row looks like a header, but is imported as data");
     }
-    return std::move(fields).to_row();
+    if (is_ruler(cells)) {
+      const auto is_drawn = [](const Cell& cell) { return trim_blanks(cell.text).size() >= 3; };
+      if (std::ranges::any_of(cells, is_drawn)) {
+        return bad_csv("the line is a ruler: remove it, or quote its cells if it is data");
+      }
+      note("the row looks like a ruler, but is imported as data");
+    }
+    const std::string_view start = first.is_quoted ? "" : trim_blanks(first.text);
+    if (start.starts_with("# ")) {
+      return bad_csv("the line is a comment: remove it, or quote its first cell if it is data");
+    }
+    for (const std::string_view mark : {"#", "//", "/*", "--", ";", "%", "!", "<!--"}) {
+      if (start.starts_with(mark)) note("the row looks like a comment, but is imported as data");
+    }
+    // Even an empty cell too many shows that a delimiter within a cell has shifted the others.
+    const bool has_more =
+        cells.size() > header_.size() ||
+        (cells.size() > columns_.size() &&
+         !std::all_of(cells.begin() + std::ssize(columns_), cells.end(), is_blank_cell));
+    if (has_more) {
+      return bad_csv("the row has more cells than the header; put quotes around a cell with \"" +
+                     std::string(1, delimiter_) + "\" in it");
+    }
+    return Status::ok();
+  }
+
+  Result<Row> to_row(std::vector<Cell>& cells) {
+    RowFields fields;
+    for (size_t i = 0; i < std::min(cells.size(), columns_.size()); ++i) {
+      if (cells[i].may_hide_rows && !is_export_) {
+        note("a quote makes one cell of several lines, although they look like rows");
+      }
+      if (auto* field = fields.find(columns_[i])) {
+        *field = text_of(std::move(cells[i]));
+      } else if (columns_[i].empty() && !is_blank_cell(cells[i])) {
+        note("a cell is skipped, because its column has no name");
+      }
+    }
+    Result<Row> row = std::move(fields).to_row();
+    // In such a file, a row with one delimiter too many can look complete.
+    if (row && cells.size() < columns_.size()) {
+      note("the row has fewer cells than the header, so the last ones count as empty");
+    }
+    return row;
+  }
+
+  std::string text_of(Cell cell) {
+    std::string& text = cell.text;
+    // Many programs write such tables without quoting, so there a quote may belong to the text.
+    if (cell.is_quoted && (delimiter_ == '\t' || delimiter_ == '|')) {
+      note("the quotes around a cell are removed; to keep them, use JSON Lines");
+    }
+    const bool has_spaces = !cell.is_quoted && trim_blanks(text).size() < text.size();
+    if (cell.has_spaces_outside_quotes || (has_spaces && is_padded_)) {
+      note("the spaces around a cell are removed; to keep them, put them in quotes");
+    } else if (has_spaces) {
+      note("the spaces around a cell are stored with it");
+    }
+    if (has_spaces && is_padded_) text = std::string(trim_blanks(text));
+    if (!text.starts_with('\'') || !is_like_formula(text)) return std::move(text);
+    if (!has_export_columns_) {
+      note("the apostrophe at the start of a cell is stored with it");
+      return std::move(text);
+    }
+    // Another program has saved this file again, and may have handled the apostrophe itself.
+    if (!is_export_ || !cell.is_quoted) note("the apostrophe that export has added is removed");
+    return text.substr(1);
   }
 
   LineReader& lines_;
-  std::vector<std::string> columns_;
+  std::vector<Cell> header_;
+  std::vector<std::string> columns_;  ///< Up to the last one that has a name.
   char delimiter_ = ',';
-  bool is_padded_ = false;
+  bool is_padded_ = false;  ///< Spaces around the delimiters are layout.
+  bool ends_lines_with_return_ = false;
+  bool has_export_columns_ = false;
+  bool is_export_ = false;  ///< The header is exactly the line that `export` writes.
+  std::set<std::string> noted_;
 };
 
 /// A cell of text and one of base64, of which one is empty.

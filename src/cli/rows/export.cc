@@ -1,14 +1,19 @@
 // The command export.
 
 #include <absl/strings/escaping.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
+#include <cerrno>
+#include <climits>
+#include <optional>
 #include <utility>
 
 #include "cli/rows/transfer.h"
+#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 namespace {
@@ -82,12 +87,52 @@ uint64_t count_for_progress(Session& session, const std::string& prefix) {
   return count != nullptr && count->is_int64() ? static_cast<uint64_t>(count->get_int64()) : 0;
 }
 
+/// Writes rows so that the output ends within a row until finish() is called. A reader can then
+/// tell an interrupted export from a whole one, even in a pipe, and the formats need no end mark.
+class RowWriter {
+ public:
+  explicit RowWriter(std::FILE* out) : out_(out) {}
+
+  void add(std::string_view text) {
+    last_row_at_ = pending_.size();
+    pending_ += text;
+  }
+  /// Writes all rows but the last, and the first byte of that one.
+  void flush() {
+    if (last_row_at_) write(*std::exchange(last_row_at_, std::nullopt) + 1);
+  }
+  void finish() { write(pending_.size()); }
+
+ private:
+  void write(size_t bytes) {
+    for (std::string_view rest(pending_.data(), bytes); !rest.empty();) {
+      const size_t size = piece_size(rest);
+      write_or_exit(rest.substr(0, size), out_);
+      flush_or_exit(out_);
+      rest.remove_prefix(size);
+    }
+    pending_.erase(0, bytes);
+  }
+  /// A pipe takes up to PIPE_BUF bytes atomically, so an export that is killed while it waits for
+  /// its reader ends with one of these pieces. None of them ends next to the end of a row.
+  static size_t piece_size(std::string_view rest) {
+    if (rest.size() <= PIPE_BUF) return rest.size();
+    if (rest[PIPE_BUF - 1] == '\n') return PIPE_BUF - 2;
+    return rest[PIPE_BUF] == '\n' ? PIPE_BUF - 1 : PIPE_BUF;
+  }
+
+  std::FILE* const out_;
+  std::string pending_;
+  std::optional<size_t> last_row_at_;  ///< In `pending_`; unset if no row was added since flush().
+};
+
 Exit export_pages(Session& session, const std::string& prefix, RowFormat format, Exported& done,
                   std::FILE* out) {
   const uint64_t total = out == stdout && session.out_is_terminal()  // Rows would break the bar.
                              ? 0
                              : count_for_progress(session, prefix);
-  if (format == RowFormat::kCsv && done.bytes == 0) write_or_exit(csv_header(), out);
+  RowWriter writer(out);
+  if (format == RowFormat::kCsv && done.bytes == 0) writer.add(csv_header());
   const std::string target = export_target(session, prefix);
   // The last key itself is skipped below: with one more byte it might be too long.
   const std::string first = std::max(prefix, done.last_key);
@@ -101,13 +146,71 @@ Exit export_pages(Session& session, const std::string& prefix, RowFormat format,
       if (!done.last_key.empty() && std::exchange(done.last_key, {}) == bytes_in(item, "key")) {
         continue;
       }
-      write_or_exit(export_text(format, item.as_object()), out);
+      writer.add(export_text(format, item.as_object()));
       ++done.keys;
     }
-    flush_or_exit(out);
+    writer.flush();
     show_transfer(session, done.keys, total);
   } while (!page.next.empty());
+  writer.finish();
   return Exit::kOk;
+}
+
+Status export_file_error(const std::string& path) {
+  return {StatusCode::kIoError, file_error(path)};
+}
+
+/// Opens the file and locks it, so that two exports never write to the same one.
+Result<File> open_for_export(const std::string& path, const char* mode) {
+  File file(std::fopen(path.c_str(), mode));
+  if (!file) return export_file_error(path);
+  if (flock(fileno(file.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    return Status(StatusCode::kConflict, "another export is writing to " + path);
+  }
+  return file;
+}
+
+/// Opens `partial` for the next row. With `continues` it keeps the whole rows of an earlier export,
+/// and says in `done` how far that one got.
+Result<File> open_partial(const std::string& path, const std::string& partial, bool continues,
+                          RowFormat format, const std::string& prefix, Exported& done) {
+  const bool exists = access(path.c_str(), F_OK) == 0;
+  if (exists && !continues) {
+    return Status(StatusCode::kAlreadyExists,
+                  path + " exists: remove it, or add --continue to finish it");
+  }
+  // An export of 0.2.0 has its final name from the start.
+  const std::string& earlier = exists ? path : partial;
+  if (access(earlier.c_str(), F_OK) != 0) return open_for_export(partial, "wbxe");
+  Result<File> file = open_for_export(earlier, "r+be");
+  if (!file) return file;
+  if (!continues) {
+    unlink(partial.c_str());
+    return open_for_export(partial, "wbxe");
+  }
+  Result<Exported> found = read_exported(file->get(), format, prefix);
+  if (!found) return Status(found.status().code(), earlier + ": " + found.status().message());
+  done = std::move(*found);
+  const auto end = static_cast<off_t>(done.bytes);
+  if (std::rename(earlier.c_str(), partial.c_str()) != 0 ||
+      ftruncate(fileno(file->get()), end) != 0 || fseeko(file->get(), end, SEEK_SET) != 0) {
+    return export_file_error(earlier);
+  }
+  return file;
+}
+
+/// Gives the file its final name once its contents are durable.
+Status publish_export(std::FILE* file, const std::string& partial, const std::string& path) {
+  if (fsync(fileno(file)) != 0) return export_file_error(partial);
+  if (access(path.c_str(), F_OK) == 0) {
+    return {StatusCode::kAlreadyExists, path + " was created during the export: remove it"};
+  }
+  const std::unique_ptr<env::Environment> env = env::make_posix_environment();
+  MR_RETURN_IF_ERROR(env->file_system().rename(partial, path));
+  // A directory that may be written but not read cannot be synced. The export is whole anyway.
+  const size_t slash = path.rfind('/');
+  (void)env->file_system().sync_directory(slash == path.npos ? "." : path.substr(0, slash + 1));
+  return Status::ok();
 }
 
 Exit run_export(Session& session, const Arguments& arguments) {
@@ -122,26 +225,17 @@ Exit run_export(Session& session, const Arguments& arguments) {
     session.show_progress("");
     return exit;
   }
-  const bool exists = access(path.c_str(), F_OK) == 0;
-  if (exists && !arguments.has("continue")) {
-    return session.refuse_usage(path + " exists: remove it, or add --continue to finish it");
-  }
+  if (path.empty()) return session.refuse_usage("--file needs the name of a file");
   umask(S_IRWXG | S_IRWXO);  // Like backups, it holds all values.
-  const File file(std::fopen(path.c_str(), exists ? "r+be" : "wbxe"));
-  if (!file) return session.refuse_usage(file_error(path));
-  if (exists) {
-    Result<Exported> found = read_exported(file.get(), *format, prefix);
-    if (!found) return session.refuse_usage(path + ": " + found.status().message());
-    done = std::move(*found);
-    const auto end = static_cast<off_t>(done.bytes);
-    if (ftruncate(fileno(file.get()), end) != 0 || fseeko(file.get(), end, SEEK_SET) != 0) {
-      return session.refuse_usage(file_error(path));
-    }
-  }
-  Exit exit = export_pages(session, prefix, *format, done, file.get());
+  const std::string partial = path + std::string(kPartialSuffix);
+  const Result<File> file =
+      open_partial(path, partial, arguments.has("continue"), *format, prefix, done);
+  if (!file) return session.refuse_usage(file.status().message());
+  Exit exit = export_pages(session, prefix, *format, done, file->get());
   session.show_progress("");
-  if (exit == Exit::kOk && fsync(fileno(file.get())) != 0) {
-    exit = session.fail(Exit::kFailure, file_error(path));
+  if (exit == Exit::kOk) {
+    const Status published = publish_export(file->get(), partial, path);
+    if (!published) exit = session.fail(Exit::kFailure, published.message());
   }
   if (exit != Exit::kOk) {
     return session.fail(exit, "the export is not complete: repeat the command with --continue");

@@ -1,5 +1,6 @@
 // The command import. It reads its file twice: first to check every row, then to write them.
 
+#include <absl/container/flat_hash_set.h>
 #include <absl/strings/escaping.h>
 #include <absl/time/clock.h>
 #include <unistd.h>
@@ -12,37 +13,18 @@
 #include "base/limits.h"
 #include "cli/input.h"
 #include "cli/rows/transfer.h"
+#include "cli/rows/two_pass_file.h"
 
 namespace multiraft::cli {
 namespace {
 
 constexpr size_t kBatchRowsMax = 1'000;
-constexpr size_t kBatchBytesMax = size_t{1} << 20;
-
-/// A pipe cannot be read twice, so it is copied to a file without a name.
-Result<File> open_for_two_passes(const std::string& path) {
-  File file(path == "-" ? fdopen(dup(STDIN_FILENO), "rb") : std::fopen(path.c_str(), "rbe"));
-  if (!file) return Status(StatusCode::kIoError, file_error(path));
-  if (ftello(file.get()) == 0) return file;
-  const char* folder = std::getenv("TMPDIR");
-  std::string name = std::string(folder != nullptr ? folder : "/var/tmp") + "/multiraftctl-XXXXXX";
-  File copy(fdopen(mkstemp(name.data()), "w+b"));
-  if (!copy) return Status(StatusCode::kIoError, file_error(name) + "; set TMPDIR");
-  unlink(name.c_str());
-  for (const ByteSource source = bytes_of_file(file.get());;) {
-    const Result<std::string> bytes = source();
-    if (!bytes) return bytes.status();
-    if (bytes->empty() && std::fflush(copy.get()) == 0) return copy;
-    if (bytes->empty() || std::fwrite(bytes->data(), bytes->size(), 1, copy.get()) != 1) {
-      return Status(StatusCode::kIoError, file_error(name) + "; set TMPDIR to a larger disk");
-    }
-  }
-}
+/// Below the 1 MiB that nginx accepts by default.
+constexpr size_t kBatchBytesMax = 1'000'000;
 
 /// The first character of JSON Lines shows what they are, whatever the name of their file.
-RowFormat guess_row_format(std::FILE* file, const std::string& encoding) {
-  std::rewind(file);
-  LineReader lines(bytes_of_file(file), encoding);
+RowFormat guess_row_format(TwoPassFile& file, const std::string& encoding) {
+  LineReader lines(file.from_start(), encoding);
   for (auto line = lines.next(); line && *line; line = lines.next()) {
     const size_t first = (*line)->find_first_not_of(" \t");
     if (first == std::string::npos) continue;
@@ -79,14 +61,42 @@ class ImportMark {
   const std::string subject_;
 };
 
+/// Finds rows that overwrite earlier rows. To bound its memory, it remembers only the hashes of the
+/// first keys.
+class RepeatedKeys {
+ public:
+  void add(const std::string& key) {
+    const size_t hash = std::hash<std::string>()(key);
+    if (hashes_.contains(hash)) {
+      if (count_++ == 0) first_ = key;
+    } else if (hashes_.size() < kKeysMax) {
+      hashes_.insert(hash);
+    }
+  }
+  /// Empty if no key has come twice.
+  std::string note() const {
+    if (count_ == 0) return "";
+    return "the key \"" + printable(first_.substr(0, 100)) +
+           "\" comes more than once, and its last row wins; rows that repeat a key: " +
+           std::to_string(count_);
+  }
+
+ private:
+  static constexpr size_t kKeysMax = 900'000;
+
+  absl::flat_hash_set<size_t> hashes_;
+  uint64_t count_ = 0;
+  std::string first_;
+};
+
 /// Collects rows and writes them with one request.
 class ImportBatch {
  public:
   explicit ImportBatch(Session& session) : session_(session) {}
 
   bool has_space_for(const Row& row) const {
-    return rows_ == 0 || (rows_ < kBatchRowsMax &&
-                          puts_.size() + row.key.size() + row.value.size() <= kBatchBytesMax);
+    const size_t base64_bytes = (row.key.size() + row.value.size()) / 3 * 4;
+    return rows_ == 0 || (rows_ < kBatchRowsMax && puts_.size() + base64_bytes <= kBatchBytesMax);
   }
   void add(const Row& row, uint32_t ttl_seconds) {
     puts_ += rows_++ > 0 ? ",{" : "{";
@@ -149,7 +159,7 @@ std::optional<uint64_t> seconds_left(const Row& row) {
 
 class Import {
  public:
-  Import(Session& session, std::FILE* file, std::string path, RowFormat format,
+  Import(Session& session, TwoPassFile& file, std::string path, RowFormat format,
          std::string encoding)
       : session_(session),
         file_(file),
@@ -159,12 +169,20 @@ class Import {
 
   Exit run(bool continues) {
     uint32_t checksum = 0;
+    RepeatedKeys repeated;
     const Exit checked = for_each_row(true, [&](const Row& row) {
       ++total_;
+      repeated.add(row.key);
       checksum = crc32c(row.value, crc32c(row.key, checksum));
       return Exit::kOk;
     });
     if (checked != Exit::kOk) return session_.fail(checked, "nothing was imported");
+    if (const std::string note = repeated.note(); !note.empty())
+      session_.complain(path_ + ": " + note);
+    if (total_ == 0) {
+      session_.complain(path_ +
+                        " has no rows; if it is an export, check that the export succeeded");
+    }
     // A cluster that cannot be reached at all is not waited for.
     const Answer alive = session_.call(make_request("GET", "/livez"));
     if (!alive) return alive.exit;
@@ -200,8 +218,7 @@ class Import {
   }
 
   Exit for_each_row(bool shows_notes, const std::function<Exit(const Row&)>& take) {
-    std::rewind(file_);
-    LineReader lines(bytes_of_file(file_), encoding_);
+    LineReader lines(file_.from_start(), encoding_);
     const auto reader = RowReader::create(format_, lines);
     for (;;) {
       const auto row = reader->next();
@@ -241,7 +258,7 @@ class Import {
   }
 
   Session& session_;
-  std::FILE* const file_;
+  TwoPassFile& file_;
   const std::string path_;
   const RowFormat format_;
   const std::string encoding_;
@@ -254,12 +271,16 @@ Exit run_import(Session& session, const Arguments& arguments) {
   const std::string encoding = arguments.text("encoding", "UTF-8");
   Result<RowFormat> format = row_format_of(arguments, path);
   if (!format) return session.refuse_usage(format.status().message());
-  const Result<File> file = open_for_two_passes(path);
+  if (path.ends_with(kPartialSuffix)) {
+    return session.refuse_usage(path +
+                                " is an unfinished export: finish it with export --continue");
+  }
+  Result<TwoPassFile> file = TwoPassFile::open(path);
   if (!file) return session.refuse_usage(file.status().message());
   if (!arguments.has("format") && *format != RowFormat::kCsv && !path.ends_with(".jsonl")) {
-    format = guess_row_format(file->get(), encoding);
+    format = guess_row_format(*file, encoding);
   }
-  return Import(session, file->get(), path, *format, encoding).run(arguments.has("continue"));
+  return Import(session, *file, path, *format, encoding).run(arguments.has("continue"));
 }
 
 }  // namespace

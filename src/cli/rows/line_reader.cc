@@ -78,7 +78,10 @@ Result<std::optional<std::string>> LineReader::next() {
     const bool has_more = !is_invalid_ && !(is_read_ && raw_.empty());
     // A line feed may follow the carriage return.
     if (has_more && size + 1 >= rest.size()) {
-      if (size > kLineBytesMax) return Status(StatusCode::kTooLarge, "the line is too long");
+      if (size > kLineBytesMax) {
+        return Status(StatusCode::kTooLarge, "the line is too long: the limit is " +
+                                                 std::to_string(kLineBytesMax >> 20) + " MiB");
+      }
       MR_RETURN_IF_ERROR(decode_more());
       continue;
     }
@@ -91,6 +94,7 @@ Result<std::optional<std::string>> LineReader::next() {
     // Programs of DOS end their files with this byte.
     if (rest.empty() || rest == "\x1a") return std::optional<std::string>();
     const size_t used = std::min(rest.size(), size + (rest.substr(size, 2) == "\r\n" ? 2 : 1));
+    line_end_ = rest.substr(size, used - size);
     taken_ += used;
     offset_ += used;
     return std::optional<std::string>(rest.substr(0, size));

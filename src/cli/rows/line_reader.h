@@ -7,6 +7,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "multiraft/status.h"
 
@@ -36,6 +37,8 @@ class LineReader {
   uint64_t offset() const { return offset_; }
   /// False if the file has ended within that line.
   bool was_complete() const { return was_complete_; }
+  /// The bytes that have ended that line; none if the file has.
+  std::string_view line_end() const { return line_end_; }
 
  private:
   Status begin();
@@ -50,6 +53,7 @@ class LineReader {
   bool is_read_ = false;     ///< The source has ended.
   bool is_invalid_ = false;  ///< `raw_` begins with bytes that the encoding does not have.
   bool was_complete_ = true;
+  std::string line_end_;
   uint64_t number_ = 0;
   uint64_t offset_ = 0;
 };

@@ -1,4 +1,4 @@
-// The fields of a row, and JSON Lines.
+// The fields of a row.
 
 #include "cli/rows/row.h"
 
@@ -6,8 +6,6 @@
 #include <absl/strings/numbers.h>
 #include <absl/time/time.h>
 
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 #include <utility>
 
 #include "base/limits.h"
@@ -32,57 +30,6 @@ Status take_row_bytes(const std::string& name, std::optional<std::string>& text,
   if (bytes.size() <= bytes_max) return Status::ok();
   return bad_row("the " + name + " has more than " + std::to_string(bytes_max) + " bytes");
 }
-
-class JsonLinesReader final : public RowReader {
- public:
-  explicit JsonLinesReader(LineReader& lines) : lines_(lines) {}
-
-  Result<std::optional<Row>> next() override {
-    for (;;) {
-      const auto text = lines_.next();
-      line = lines_.number();
-      if (!text) return text.status();
-      if (!*text) return std::optional<Row>();
-      // This also removes the byte order marks within files that were joined.
-      const std::string_view trimmed = trim_blanks(**text);
-      if (trimmed.empty()) continue;
-      Result<Row> row = parse(trimmed);
-      if (!row) return row.status();
-      return std::optional<Row>(std::move(*row));
-    }
-  }
-
- private:
-  static Result<Row> parse(std::string_view text) {
-    boost::system::error_code error;
-    const boost::json::value document = boost::json::parse(text, error);
-    if (error || !document.is_object()) {
-      return bad_row("this is not one JSON object" + (error ? " (" + error.message() + ")" : "") +
-                     ". Write one {\"key\":...,\"value\":...} per line; `jq -c '.[]'` converts a "
-                     "list. For a table, add --format csv");
-    }
-    RowFields fields;
-    for (const auto& field : document.get_object()) {
-      const std::string name(field.key());
-      if (name == "etag") continue;  // As `scan -o json` prints it. The cluster gives a new one.
-      std::optional<std::string>* place = fields.find(name);
-      if (place == nullptr) {
-        return bad_row("the field \"" + name.substr(0, 40) +
-                       "\" is unknown; a row has key, value, and expires_at or ttl");
-      }
-      if (field.value().is_string()) {
-        place->emplace(field.value().get_string());
-      } else if (name == "ttl" && field.value().is_number()) {
-        *place = boost::json::serialize(field.value());
-      } else if (!field.value().is_null()) {
-        return bad_row("\"" + name + "\" is not a string: put it in quotes");
-      }
-    }
-    return std::move(fields).to_row();
-  }
-
-  LineReader& lines_;
-};
 
 }  // namespace
 
@@ -123,7 +70,11 @@ Result<Row> RowFields::to_row() && {
 
 std::unique_ptr<RowReader> RowReader::create(RowFormat format, LineReader& lines) {
   if (format == RowFormat::kCsv) return make_csv_reader(lines);
-  return std::make_unique<JsonLinesReader>(lines);
+  return make_json_lines_reader(lines);
+}
+
+Status cut_off_export() {
+  return bad_row("the input ends within a row, so the export that wrote it did not finish");
 }
 
 }  // namespace multiraft::cli

@@ -44,11 +44,14 @@ class RowReader {
 
   /// Where the row that next() has returned or refused last begins.
   uint64_t line = 0;
-  /// What the file has that is not imported, for the user.
+  /// For the user: what the file has that is not imported, or that could be read in another way.
   std::vector<std::string> notes;
 };
 
 std::unique_ptr<RowReader> make_csv_reader(LineReader& lines);
+std::unique_ptr<RowReader> make_json_lines_reader(LineReader& lines);
+/// The error for an export whose last row is incomplete.
+Status cut_off_export();
 
 /// The first line of a CSV file, and one row of it. Both end with a line feed.
 std::string_view csv_header();

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "cli/rows/row.h"
 #include "cli/session.h"
@@ -17,6 +18,9 @@ using File = std::unique_ptr<std::FILE, FileCloser>;
 
 inline const OptionSpec kRowFormatOption = {
     "format", "FORMAT", "jsonl or csv; by default csv for a file that ends with .csv or .tsv"};
+
+/// Ends the name of an export's file until the export has finished.
+inline constexpr std::string_view kPartialSuffix = ".partial";
 
 /// From --format, or else from the name of the file.
 Result<RowFormat> row_format_of(const Arguments& arguments, const std::string& path);

@@ -1,0 +1,52 @@
+#include "cli/rows/two_pass_file.h"
+
+#include <unistd.h>
+
+#include <cstdlib>
+#include <utility>
+
+namespace multiraft::cli {
+
+Result<TwoPassFile> TwoPassFile::open(const std::string& path) {
+  TwoPassFile input;
+  input.file_.reset(path == "-" ? fdopen(dup(STDIN_FILENO), "rb")
+                                : std::fopen(path.c_str(), "rbe"));
+  if (!input.file_) return Status(StatusCode::kIoError, file_error(path));
+  if (ftello(input.file_.get()) == 0) return input;
+  input.pipe_ = std::move(input.file_);
+  const char* directory = std::getenv("TMPDIR");
+  std::string& name = input.copy_name_;
+  name = std::string(directory != nullptr ? directory : "/var/tmp") + "/multiraftctl-XXXXXX";
+  input.file_.reset(fdopen(mkstemp(name.data()), "w+b"));
+  if (!input.file_) return Status(StatusCode::kIoError, file_error(name) + "; set TMPDIR");
+  unlink(name.c_str());
+  return input;
+}
+
+ByteSource TwoPassFile::from_start() {
+  std::rewind(file_.get());
+  return [this, stored = bytes_of_file(file_.get())]() -> Result<std::string> {
+    MR_RETURN_IF_ERROR(failure_);
+    Result<std::string> bytes = stored();
+    if (bytes && bytes->empty() && pipe_) return copy_more();
+    return bytes;
+  };
+}
+
+Result<std::string> TwoPassFile::copy_more() {
+  Result<std::string> bytes = bytes_of_file(pipe_.get())();
+  if (!bytes) return bytes;
+  if (bytes->empty()) {
+    pipe_.reset();
+    return bytes;
+  }
+  // After a failure the copy lacks these bytes, so no later pass may succeed either.
+  if (std::fwrite(bytes->data(), bytes->size(), 1, file_.get()) != 1 ||
+      std::fflush(file_.get()) != 0) {
+    failure_ = {StatusCode::kIoError, file_error(copy_name_) + "; set TMPDIR to a larger disk"};
+    return failure_;
+  }
+  return bytes;
+}
+
+}  // namespace multiraft::cli
