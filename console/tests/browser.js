@@ -15,7 +15,8 @@ const OTHER_NODE_IS_GONE = /status of (404|503).*[?&]node=/;
 export function startBrowser() {
   const executablePath = process.env.CHROMIUM ?? process.env.PATH.split(":")
     .map((folder) => `${folder}/chromium`).find((path) => fs.existsSync(path));
-  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic",
+    "--no-proxy-server", "--host-resolver-rules=MAP kv.example.com 127.0.0.1"] });
 }
 
 export class Tab {
@@ -23,6 +24,7 @@ export class Tab {
   /** Browsers report every failed request as an error; a test names those that it causes. */
   expected = /^$/;
 
+  /** Given a browser, each tab has its own connections. The tabs of one context share them. */
   static async open(browser, node, hash = "") {
     const tab = new Tab();
     const page = tab.page = await browser.newPage({

@@ -10,15 +10,20 @@ const READ_TIMEOUT_MS = 12_000;
 
 /** Since when the node has not answered; null while it does. */
 export const silentSince = new Store<number | null>(null);
+/** The HTTP status with which a proxy has last reported that silence; null without a proxy. */
+export const proxyStatus = new Store<number | null>(null);
 /** Counts the times that the node has refused the credentials. */
 export const refusals = new Store(0);
 
 export class Failure extends Error {
-  /** Without a problem, the node has not answered. */
+  /** Without a problem, the failure does not come from the node. */
   constructor(message: string, readonly problem?: Api["Problem"]) {
     super(message);
   }
 }
+
+/** The node cannot be reached. One banner says so for the whole page. */
+export class Unreachable extends Failure {}
 
 export function failureOf(error: unknown): Failure {
   return error instanceof Failure ? error : new Failure(String(error));
@@ -38,7 +43,6 @@ export interface Options {
   json?: unknown;
   body?: BodyInit;
   headers?: Record<string, string>;
-  signal?: AbortSignal;
 }
 
 function urlOf(path: string, query: Query = {}): URL {
@@ -52,10 +56,33 @@ function urlOf(path: string, query: Query = {}): URL {
   return url;
 }
 
-function unanswered(method: string): Failure {
+function unanswered(method: string, status: number | null = null): Failure {
   silentSince.set(silentSince.value ?? Date.now());
+  proxyStatus.set(status);
+  const cause = status === null ? "" : `: a proxy has returned HTTP status ${status}`;
   const doubt = method === "GET" ? "" : " The request may have been applied.";
-  return new Failure(`The node does not answer.${doubt}`);
+  return new Unreachable(`The node does not answer${cause}.${doubt}`);
+}
+
+const PROXY_ADVICE: Record<number, string> = {
+  200: "It may be a sign-in page: reload this page.",
+  401: "It asks for a password, which cannot be combined with a token, because both use the " +
+    "Authorization header.",
+  413: "Raise its limit for request bodies (in nginx, client_max_body_size).",
+  414: "Raise its limit for URLs (in nginx, large_client_header_buffers).",
+};
+
+function failureOfProxy(method: string, status: number): Failure {
+  if (status >= 500) return unanswered(method, status);
+  return new Failure(`A proxy has returned HTTP status ${status} in place of the node. ` +
+    (PROXY_ADVICE[status] ?? "Check its configuration."));
+}
+
+/** Undefined unless a node has sent this error. */
+async function problemOf(response: Response): Promise<Api["Problem"] | undefined> {
+  if (!response.headers.get("Content-Type")?.includes("problem+json")) return undefined;
+  const problem = (await response.json().catch(() => null)) as Api["Problem"] | null;
+  return problem?.code ? problem : undefined;
 }
 
 /** Returns a successful response, and throws a Failure for any other. */
@@ -64,24 +91,27 @@ export async function send(method: string, path: string, options: Options = {}) 
   if (token.get()) headers.set("Authorization", `Bearer ${token.get()}`);
   if (options.json !== undefined) headers.set("Content-Type", "application/json");
   const body = options.json === undefined ? options.body : JSON.stringify(options.json);
-  const signal = options.signal ?? (method === "GET" ? AbortSignal.timeout(READ_TIMEOUT_MS) : null);
+  const signal = method === "GET" ? AbortSignal.timeout(READ_TIMEOUT_MS) : null;
   let response: Response;
   try {
     response = await fetch(urlOf(path, options.query), {
       method, headers, body, signal, cache: "no-store", redirect: "manual",
     });
-  } catch (error) {
-    throw options.signal?.aborted ? error : unanswered(method);
+  } catch {
+    throw unanswered(method);
   }
   if (response.type === "opaqueredirect") {
-    throw new Failure("Another node must be asked: open the console of the group's leader.");
+    throw new Failure("The request was redirected. If a proxy wants you to sign in, reload this " +
+      "page. Otherwise open the console of the group's leader.");
   }
-  const isProblem = response.headers.get("Content-Type")?.includes("problem+json");
-  // Anything else is the error page of a proxy.
-  if (!response.ok && !isProblem) throw unanswered(method);
+  // The API sends no web pages, and all of its errors are problem documents.
+  if (response.ok && !response.headers.get("Content-Type")?.startsWith("text/html")) {
+    silentSince.set(null);
+    return response;
+  }
+  const problem = await problemOf(response);
+  if (!problem) throw failureOfProxy(method, response.status);
   silentSince.set(null);
-  if (response.ok) return response;
-  const problem = (await response.json()) as Api["Problem"];
   if (problem.status === 401) refusals.set(refusals.value + 1);
   const doubt = problem.outcome === "unknown" ? " The request may have been applied." : "";
   throw new Failure(`${problem.title}: ${problem.detail}.${doubt}`, problem);

@@ -13,13 +13,17 @@ export interface Polled<T> {
   failure?: Failure;
 }
 
-/** `subject` names what is loaded: when it changes, the old data is dropped. */
+/**
+ * `subject` names what is loaded: when it changes, the old data is dropped. `load` gets its last
+ * result for the same subject.
+ */
 export function usePoll<T>(
-  load: () => Promise<T | undefined>, intervalMs: number, subject = "", trigger?: Store<number>,
+  load: (last?: T) => Promise<T | undefined>, intervalMs: number, subject = "",
 ): Polled<T> {
   const [state, setState] = useState<Polled<T> & { subject: string }>({ subject });
   useEffect(() => {
     let timer = 0;
+    let data: T | undefined;
     let isShown = true;
     let isLoading = false;
     let isOutdated = false;
@@ -31,7 +35,7 @@ export function usePoll<T>(
       const began = Date.now();
       let pauseMs = intervalMs;
       try {
-        const data = await load();
+        data = await load(data);
         if (isShown) setState({ subject, data });
         // A list that is expensive for the node is asked for less often.
         pauseMs = Math.max(intervalMs, Math.min(10 * (Date.now() - began), 15_000));
@@ -44,13 +48,13 @@ export function usePoll<T>(
       timer = window.setTimeout(runIfVisible, isOutdated ? 0 : pauseMs);
     };
     const runIfVisible = () => document.hidden || run();
-    const ends = [changes.subscribe(run), trigger?.subscribe(run)];
+    const unsubscribe = changes.subscribe(run);
     document.addEventListener("visibilitychange", runIfVisible);
     void run();
     return () => {
       isShown = false;
       clearTimeout(timer);
-      for (const end of ends) end?.();
+      unsubscribe();
       document.removeEventListener("visibilitychange", runIfVisible);
     };
   }, [subject, intervalMs]);

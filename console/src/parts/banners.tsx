@@ -1,6 +1,6 @@
 // What the page says on every screen when the node or the cluster is in trouble.
 
-import { getNodes, silentSince } from "../lib/api";
+import { getNodes, proxyStatus, silentSince } from "../lib/api";
 import { duration } from "../lib/format";
 import { useNow, usePoll } from "../lib/poll";
 import { useStore } from "../lib/store";
@@ -12,10 +12,13 @@ function Silence({ since }: { since: number }) {
 
 export function OfflineBanner() {
   const since = useStore(silentSince);
+  const status = useStore(proxyStatus);
   if (since === null) return null;
   return <Notice tone="bad">
-    <strong>This node has not answered for <Silence since={since} />.</strong> You see what it said
-    last, and the page reconnects by itself. Every other node serves the console too.
+    <strong>This node has not answered for <Silence since={since} />.</strong>{" "}
+    {status !== null && `A proxy returns HTTP status ${status} in its place. `}
+    You see what the node said last, and the page reconnects by itself. Every other node serves the
+    console too.
   </Notice>;
 }
 

@@ -1,6 +1,7 @@
 // Small parts that all screens use.
 
 import type { ComponentChildren } from "preact";
+import { Unreachable } from "../lib/api";
 import { words } from "../lib/format";
 import type { Polled } from "../lib/poll";
 
@@ -49,7 +50,7 @@ export function Empty({ children }: Children) {
 export function Loaded<T>(props: { from: Polled<T>; children: (data: T) => ComponentChildren }) {
   const { data, failure } = props.from;
   // A node that is silent has one banner for the whole page.
-  const isShown = failure && (failure.problem !== undefined || data === undefined);
+  const isShown = failure && (!(failure instanceof Unreachable) || data === undefined);
   return <>
     {isShown && <Notice tone="bad">{failure.message}</Notice>}
     {data !== undefined ? props.children(data) : !failure && <Empty>Loading…</Empty>}

@@ -1,13 +1,12 @@
 // Browses keys by their prefixes, like folders.
 
-import { type Bytes, fromPrintable, printable, toBase64 } from "../lib/bytes";
+import { type Bytes, fromPrintable, printable } from "../lib/bytes";
 import { type Place, go, href } from "../lib/location";
 import { usePoll } from "../lib/poll";
-import { useKeyChanges } from "../lib/streams";
 import { useUser } from "../lib/user";
 import { ActionButton } from "../parts/action";
 import { Card, Empty, Jump, Loaded, Screen } from "../parts/basics";
-import { type Entry, SHARDED, baseOf, list } from "./keyspace";
+import { type Entry, SHARDED, list } from "./keyspace";
 import { ValueCard, create } from "./value";
 
 const ENTRIES_PER_PAGE = 100;
@@ -32,9 +31,8 @@ function Entries({ entries, where }: { entries: Entry[]; where: Where }) {
 
 function Folder({ where }: { where: Where }) {
   const { group, prefix, from = "" } = where;
-  const changes = useKeyChanges(`${baseOf(group)}/watch`, { prefix_base64: toBase64(prefix) });
-  const polled = usePoll(() => list(group, prefix, from, ENTRIES_PER_PAGE), 30_000,
-    JSON.stringify([group, prefix, from]), changes);
+  const polled = usePoll(() => list(group, prefix, from, ENTRIES_PER_PAGE), 2_000,
+    JSON.stringify([group, prefix, from]));
   return <Loaded from={polled}>{({ entries, next }) => <>
     <Entries entries={entries} where={where} />
     {entries.length === 0 && <Empty>

@@ -1,7 +1,7 @@
 // Reads and writes the keys of the sharded keyspace, or of one group.
 
 import { type Api, Failure, get, send } from "../lib/api";
-import { type Bytes, afterPrefix, arrayOf, fromJson, percentEncode, toBase64 } from "../lib/bytes";
+import { type Bytes, afterPrefix, arrayOf, fromJson, toBase64 } from "../lib/bytes";
 
 export const SHARDED = "sharded";
 
@@ -58,12 +58,19 @@ export interface Value {
   expiresAt?: string;
 }
 
-/** Null if there is no such key. As a list, because browsers report every 404 as an error. */
-export async function read(group: string, key: Bytes): Promise<Value | null> {
-  const query = { prefix_base64: toBase64(key), limit: 1 };
+/** It asks for a list, because browsers report every 404 as an error. */
+async function find(group: string, key: Bytes, keys_only?: true) {
+  const query = { prefix_base64: toBase64(key), limit: 1, keys_only };
   // The key itself would be the first with this prefix, and in the first range.
   const item = (await get<Api["Page"]>(`${baseOf(group)}/kv`, query)).items?.[0];
-  if (!item || fromJson(item.key, item.key_base64) !== key) return null;
+  return item && fromJson(item.key, item.key_base64) === key ? item : undefined;
+}
+
+/** Null if there is no such key. The value is only transferred if it differs from `last`. */
+export async function read(group: string, key: Bytes, last?: Value | null): Promise<Value | null> {
+  if (last !== undefined && (await find(group, key, true))?.etag === last?.etag) return last;
+  const item = await find(group, key);
+  if (!item) return null;
   const bytes = fromJson(item.value, item.value_base64);
   return { bytes, etag: item.etag, expiresAt: item.expires_at };
 }
@@ -72,12 +79,10 @@ export async function read(group: string, key: Bytes): Promise<Value | null> {
 export async function write(
   group: string, key: Bytes, before: Value | null, bytes?: Bytes, ttl?: string,
 ): Promise<void> {
-  // A browser would remove these two from a path.
-  const isDots = key === "." || key === "..";
-  const path = `${baseOf(group)}/kv${isDots ? "" : `/${percentEncode(key)}`}`;
   try {
-    await send(bytes === undefined ? "DELETE" : "PUT", path, {
-      query: { ttl, key_base64: isDots ? toBase64(key) : undefined },
+    await send(bytes === undefined ? "DELETE" : "PUT", `${baseOf(group)}/kv`, {
+      // Browsers and proxies would change a key in the path: they merge slashes and resolve dots.
+      query: { key_base64: toBase64(key), ttl },
       headers: before ? { "If-Match": `"${before.etag}"` } : { "If-None-Match": "*" },
       body: bytes === undefined ? undefined : arrayOf(bytes),
     });

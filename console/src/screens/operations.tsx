@@ -1,8 +1,8 @@
 // Changes of the cluster, and what has happened on this node.
 
 import { useState } from "preact/hooks";
+import { useEvents } from "../lib/events";
 import { usePoll } from "../lib/poll";
-import { useEvents } from "../lib/streams";
 import { EventList, OperationList, fieldsOf, getOperations } from "../parts/activity";
 import { Card, Choice, Empty, Filter, Loaded, Screen } from "../parts/basics";
 

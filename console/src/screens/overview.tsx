@@ -1,9 +1,9 @@
 // Is the cluster well, and what is it doing?
 
 import { type Api, get, getNodes } from "../lib/api";
+import { useEvents } from "../lib/events";
 import { count, sentence, words } from "../lib/format";
 import { type Polled, usePoll } from "../lib/poll";
-import { useEvents } from "../lib/streams";
 import { EventList, OperationList, getOperations } from "../parts/activity";
 import { Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
 import { Chart } from "../parts/chart";

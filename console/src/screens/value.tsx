@@ -2,16 +2,15 @@
 
 import { useMemo, useState } from "preact/hooks";
 import {
-  type Bytes, fromHex, fromPrintable, fromText, printable, toBase64, toHex, toText,
+  type Bytes, fromHex, fromPrintable, fromText, printable, toHex, toText,
 } from "../lib/bytes";
 import { indentJson, size, time } from "../lib/format";
 import { go } from "../lib/location";
 import { usePoll } from "../lib/poll";
-import { useKeyChanges } from "../lib/streams";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton, type Field, type Values } from "../parts/action";
 import { Card, Choice, Empty, Facts, Loaded } from "../parts/basics";
-import { type Value, baseOf, read, write } from "./keyspace";
+import { type Value, read, write } from "./keyspace";
 import { KEY_HINT } from "./range";
 
 const SHOWN_BYTES_MAX = 64 * 1024;
@@ -93,8 +92,8 @@ function Contents({ bytes }: { bytes: Bytes }) {
 }
 
 export function ValueCard({ group, name }: { group: string; name: Bytes }) {
-  const changes = useKeyChanges(`${baseOf(group)}/watch`, { key_base64: toBase64(name) });
-  const polled = usePoll(() => read(group, name), 30_000, `${group} ${name}`, changes);
+  const polled = usePoll<Value | null>((last) => read(group, name, last), 1_000,
+    `${group} ${name}`);
   const value = polled.data;
   return <Card title={printable(name)} actions={useUser().may("writer", group, name) && value && <>
     <ActionButton label="Edit" action={() => edit(group, name, value)} />
