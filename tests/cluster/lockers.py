@@ -8,6 +8,9 @@ import subprocess
 
 from harness import BIN, eventually
 
+# A shell that runs the tests in the background ignores SIGINT, and commands would inherit that.
+DEFAULT_SIGNALS = ["env", "--default-signal"]
+
 
 def ctl_words(cluster):
     return [BIN / "multiraftctl", "--endpoints", ",".join(node.url for node in cluster)]
@@ -19,8 +22,8 @@ def launcher():
 
     def start(cluster, *words, before=(), **options):
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-        started.append(subprocess.Popen(
-            [*before, *ctl_words(cluster), *words], text=True, **{**pipes, **options}))
+        command = [*DEFAULT_SIGNALS, *before, *ctl_words(cluster), *words]
+        started.append(subprocess.Popen(command, text=True, **{**pipes, **options}))
         return started[-1]
 
     yield start
@@ -58,8 +61,9 @@ class Terminal:
         self.text = ""
         env = {**os.environ, "CTL": " ".join(map(str, ctl_words(cluster))), "HISTFILE": ""}
         self.shell = subprocess.Popen(
-            ["setsid", "-c", "bash", "--norc", "--noprofile", "-i"], cwd=directory,
-            stdin=other_end, stdout=other_end, stderr=other_end, env={**env, "PS1": "prompt> "})
+            [*DEFAULT_SIGNALS, "setsid", "-c", "bash", "--norc", "--noprofile", "-i"],
+            cwd=directory, stdin=other_end, stdout=other_end, stderr=other_end,
+            env={**env, "PS1": "prompt> "})
         os.close(other_end)
         self.expect("prompt> ")
 

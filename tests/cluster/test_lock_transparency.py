@@ -7,7 +7,7 @@ import sys
 
 import pytest
 from harness import eventually
-from lockers import Terminal, ctl_words, finish, launcher
+from lockers import DEFAULT_SIGNALS, Terminal, ctl_words, finish, launcher
 
 ctl = pytest.fixture(launcher, name="ctl")
 
@@ -92,7 +92,7 @@ def test_Signal_ReachesTheCommandOnce(cluster, ctl, send):
 ], ids=["default", "ignored", "blocked"])
 def test_SignalSettings_OfTheCaller_ReachTheCommand(cluster, ctl, settings):
     show = ["grep", "-E", "^Sig(Ign|Blk)", "/proc/self/status"]
-    expected = subprocess.check_output(["env", *settings, *show], text=True)
+    expected = subprocess.check_output([*DEFAULT_SIGNALS, *settings, *show], text=True)
     holder = ctl(cluster, "lock", "masks", "--", *show, before=["env", *settings])
     assert finish(holder) == (0, expected, "")
 
