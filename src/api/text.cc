@@ -96,20 +96,26 @@ void append_quoted(std::string& out, std::string_view text) {
 
 void append_escaped(std::string& out, std::string_view text) {
   constexpr std::string_view kHexDigits = "0123456789abcdef";
-  size_t copied = 0;
-  for (size_t i = next_escape(text, 0); i < text.size(); i = next_escape(text, i + 1)) {
-    out.append(text, copied, i - copied);
-    copied = i + 1;
-    if (text[i] == '"' || text[i] == '\\') {
-      out += '\\';
-      out += text[i];
-    } else {
-      const auto code = static_cast<uint8_t>(text[i]);
-      const char escape[] = {'\\', 'u', '0', '0', kHexDigits[code / 16], kHexDigits[code % 16]};
-      out.append(escape, sizeof escape);
+  constexpr size_t kEscapeBytesMax = 6;
+  for (size_t at = 0; at < text.size();) {
+    const size_t plain_end = next_escape(text, at);
+    out.append(text, at, plain_end - at);
+    // Escapes often come in runs, which are appended together.
+    std::array<char, 64 * kEscapeBytesMax> run;
+    char* end = run.data();
+    for (at = plain_end; at < text.size() && needs_escape(text[at]) &&
+                         end + kEscapeBytesMax <= run.data() + run.size();
+         ++at) {
+      const auto code = static_cast<uint8_t>(text[at]);
+      *end++ = '\\';
+      if (code >= 0x20) {
+        *end++ = text[at];
+        continue;
+      }
+      for (const char c : {'u', '0', '0', kHexDigits[code / 16], kHexDigits[code % 16]}) *end++ = c;
     }
+    out.append(run.data(), static_cast<size_t>(end - run.data()));
   }
-  out.append(text, copied);
 }
 
 size_t bytes_text_size(std::string_view name, std::string_view bytes) {

@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -40,6 +41,16 @@ std::string without_quotes(std::string_view etag) {
 client::Request key_request(std::string method, const Session& session,
                             const Arguments& arguments) {
   return make_request(std::move(method), key_target(session.keyspace(), arguments.text("KEY")));
+}
+
+/// The write is retried on other nodes if the cluster can make sure that it is applied only once.
+Answer write_once(Session& session, client::Request request) {
+  // A write with an idempotency key cannot list several ETags.
+  request.adds_idempotency_key =
+      std::ranges::none_of(request.fields, [](const client::Field& field) {
+        return field.name == "If-Match" && field.value.find(',') != std::string::npos;
+      });
+  return session.call(std::move(request));
 }
 
 void add_parameter(std::string& target, std::string_view name, const std::string& value) {
@@ -91,7 +102,7 @@ Exit run_put(Session& session, const Arguments& arguments) {
   if (arguments.has("ttl")) add_parameter(request.target, "ttl", arguments.text("ttl"));
   add_if_match(request, arguments);
   if (arguments.has("if-none-match")) request.fields.push_back({"If-None-Match", "*"});
-  const Answer answer = session.call(std::move(request));
+  const Answer answer = write_once(session, std::move(request));
   if (answer) {
     session.show("", json::object{{"etag", without_quotes(answer.response.field("ETag"))}});
   }
@@ -108,14 +119,14 @@ Exit delete_by_prefix(Session& session, const Arguments& arguments) {
   }
   std::string target = session.keyspace() + "/kv";
   add_key_parameter(target, "prefix", arguments.text("KEY"));
-  return session.call(make_request("DELETE", std::move(target))).exit;
+  return write_once(session, make_request("DELETE", std::move(target))).exit;
 }
 
 Exit run_del(Session& session, const Arguments& arguments) {
   if (arguments.has("prefix")) return delete_by_prefix(session, arguments);
   client::Request request = key_request("DELETE", session, arguments);
   add_if_match(request, arguments);
-  const Answer answer = session.call(std::move(request));
+  const Answer answer = write_once(session, std::move(request));
   if (answer) {
     session.show("", json::object{{"deleted", answer.response.field("Multiraft-Deleted")}});
   }
@@ -183,7 +194,12 @@ Exit run_scan(Session& session, const Arguments& arguments) {
 Exit run_txn(Session& session, const Arguments& arguments) {
   auto text = read_input(arguments.text("FILE"), limits::kHttpBodyBytesMax, "a transaction");
   if (!text) return session.refuse_usage(text.status().message());
-  const Answer answer = session.call(make_post(session.keyspace() + "/txn", std::move(*text)));
+  // With an idempotency key, a transaction that only reads would go through the log.
+  const bool may_write =
+      text->find("\"put\"") != text->npos || text->find("\"delete\"") != text->npos;
+  client::Request request = make_post(session.keyspace() + "/txn", std::move(*text));
+  const Answer answer =
+      may_write ? write_once(session, std::move(request)) : session.call(std::move(request));
   if (!answer) return answer.exit;
   const json::value document = answer.json();
   session.show(to_json(document), document);

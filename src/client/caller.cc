@@ -41,7 +41,10 @@ bool is_applied_once(const Request& request) {
 }
 
 bool needs_cluster_time(const Request& request) {
-  return !changes_nothing(request) && remembers_idempotency_keys(request.target) &&
+  // A cluster that offers its time also remembers the deletions of spans.
+  const bool is_for_keys =
+      remembers_idempotency_keys(request.target) || request.target.starts_with("/v1/kv?");
+  return !changes_nothing(request) && is_for_keys &&
          (request.adds_idempotency_key || has_field(request, kKeyField)) &&
          !has_field(request, kTimeField);
 }
@@ -122,7 +125,7 @@ void Caller::begin(Request request, BodySink sink, Done done) {
   }
   sink_ = std::move(sink);
   done_ = std::move(done);
-  is_repeatable_ = changes_nothing(request_) || is_applied_once(request_);
+  is_repeatable_ = changes_nothing(request_) || is_applied_once(request_) || sets_first_attempt_;
   doubt_.clear();
   deferral_.reset();
   endpoints_given_up_ = 0;

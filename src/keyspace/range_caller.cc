@@ -41,7 +41,9 @@ bool is_refusal(StatusCode code) {
 /// Counts the values that another node has sent. False if there is no memory for them.
 bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& answer) {
   const auto take = [&](std::shared_ptr<const MemoryCharge>& charge) {
-    const size_t bytes = value_bytes(answer);
+    const auto* page = std::get_if<service::ScanAnswer>(&answer);
+    const size_t bytes =
+        value_bytes(answer) + (page ? page->page.items.size() * sizeof(kv::KvItem) : 0);
     if (bytes < kChargedBytesMin) return true;
     charge = MemoryCharge::take(budget, bytes);
     return charge != nullptr;

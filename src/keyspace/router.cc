@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "admission/scheduler.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/peer_server.h"
 #include "keyspace/txn/questions.h"
@@ -21,7 +22,10 @@ Router::Router(service::Service& service, Peers& peers, env::Executor& executor,
       ranges_(std::make_unique<RangeCaller>(context_, options)),
       groups_(*ranges_),
       server_(std::make_unique<PeerServer>(*ranges_)),
-      watches_(std::make_unique<Watches>(context_, options.random)) {}
+      watches_(std::make_unique<Watches>(context_, options.random)),
+      own_scheduler_(options.scheduler == nullptr
+                         ? std::make_unique<admission::Scheduler>(executor, clock)
+                         : nullptr) {}
 
 Router::~Router() = default;
 
@@ -43,6 +47,10 @@ void Router::read(const Caller& caller, std::string key, const service::ReadOpti
       *ranges_, caller,
       {.kind = RangeRequest::Kind::kRead, .key = std::move(key), .options = options},
       std::move(done));
+}
+
+admission::Scheduler& Router::scheduler() const {
+  return own_scheduler_ ? *own_scheduler_ : *ranges_->options.scheduler;
 }
 
 uint64_t Router::time_for_retries_ms() const {

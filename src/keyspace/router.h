@@ -38,6 +38,10 @@
 #include "kv/command.h"
 #include "service/service.h"
 
+namespace multiraft::admission {
+class Scheduler;
+}
+
 namespace multiraft::kv {
 struct RangeCut;
 }
@@ -65,6 +69,8 @@ struct RouterOptions {
   Transactions* transactions = nullptr;
   /// The same for all routers of a node.
   std::shared_ptr<admission::Tenants> tenants = std::make_shared<admission::Tenants>();
+  /// That of the worker; must outlive the router. Null: the router makes one.
+  admission::Scheduler* scheduler = nullptr;
 };
 
 /// The reason of kUnknownOutcome if some ranges have removed their keys, and the next one has
@@ -176,6 +182,8 @@ class Router {
   env::Clock& clock() const { return context_.clock; }
   const std::shared_ptr<MemoryBudget>& budget() const { return context_.budget; }
   admission::Accounts& accounts() const { return *context_.accounts; }
+  /// For the work that a protocol does with large responses.
+  admission::Scheduler& scheduler() const;
   /// What a client sends as Caller::first_attempt_ms. 0 while the cluster has no stamps.
   uint64_t time_for_retries_ms() const;
   /// For a request of the program that runs the node.
@@ -193,6 +201,7 @@ class Router {
   GroupRouter groups_;
   const std::unique_ptr<PeerServer> server_;
   const std::unique_ptr<Watches> watches_;
+  const std::unique_ptr<admission::Scheduler> own_scheduler_;
   std::unique_ptr<Sweeper> sweeper_;
 };
 

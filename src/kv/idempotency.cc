@@ -8,6 +8,7 @@
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
+#include "kv/idempotency_horizon.h"
 #include "kv/outcome.h"
 #include "kv/row_keys.h"
 
@@ -151,6 +152,13 @@ bool IdempotencyTable::has_too_many_results(size_t answer_bytes) const {
   if (large_.empty() || !is_large(answer_bytes)) return false;
   return own_answer_bytes_.large + answer_bytes > answer_bytes_max() ||
          answer_bytes_.large + answer_bytes > kMergedAnswerBytesMax;
+}
+
+bool IdempotencyTable::is_flooded(size_t answer_bytes, WallTime now) const {
+  constexpr uint64_t kFloodMs = 1'000;
+  if (!has_too_many_results(answer_bytes)) return false;
+  const WallTime oldest = large_.front()->time;
+  return now < oldest + kFloodMs && oldest < now + Horizon::kSetBackMsMin;
 }
 
 std::pair<const IdempotencyTable::Entry&, Execution> IdempotencyTable::drop_results() {

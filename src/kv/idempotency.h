@@ -107,6 +107,9 @@ class IdempotencyTable {
 
   /// True if a large answer must lose its results before one of `answer_bytes` is added.
   bool has_too_many_results(size_t answer_bytes) const;
+  /// True if such an answer could only displace one from the last second. The new one is then
+  /// stored without its results, so that small commands cannot make a group write without limit.
+  bool is_flooded(size_t answer_bytes, WallTime now) const;
   /// Drops those of the oldest large answer. Returns its entry, and the new contents of its row.
   std::pair<const Entry&, Execution> drop_results();
 

@@ -54,6 +54,12 @@ void attach_end(std::string_view end, Outcome& outcome) {
   outcome.results.assign(1, {.value = SharedBytes::copy_of(end)});
 }
 
+size_t value_bytes_of(const Outcome& outcome) {
+  size_t bytes = 0;
+  for (const OperationResult& result : outcome.results) bytes += result.value.size();
+  return bytes;
+}
+
 uint64_t whole_fingerprint(const KeyedRequest& request) {
   const std::optional<Stamp>& stamp = request.command.stamp;
   return stamp && stamp->fingerprint != 0 ? stamp->fingerprint : request.fingerprint;
@@ -213,6 +219,11 @@ void IdempotencyKeeper::remember(const KeyedRequest& request, Outcome outcome, R
   const CommandView& command = request.command;
   outcome.replayed = true;
   if (is_part_of_deletion(command)) attach_end(command.end, outcome);
+  if (horizon_ && !is_part_of_deletion(command) &&
+      table_->is_flooded(value_bytes_of(outcome), command.time)) {
+    MR_COVERAGE("kv: the results of a response are not stored");
+    outcome = {ResultCode::kResponseDropped, true, outcome.revision, outcome.succeeded};
+  }
   // The horizon must reach the time of the stamp when this request is forgotten.
   const WallTime time = std::max(command.time, command.stamp.value_or(Stamp()).first_attempt);
   const Execution execution{time, whole_fingerprint(request),

@@ -157,6 +157,7 @@ TEST_P(StampedKeys, LargeResponses_GoBeforeTheirKeys) {
     reads.push_back(stamped(encode_transaction(
         {{}, {{Operation::Kind::kGet, "k"}, {Operation::Kind::kPut, "last", token}}, {}, token})));
     run("k", reads.back());
+    now_ = now_ + 1'000;
   }
   ranges_.move("k");
   const Outcome oldest = run("k", reads.front());
@@ -164,6 +165,17 @@ TEST_P(StampedKeys, LargeResponses_GoBeforeTheirKeys) {
   EXPECT_TRUE(oldest.succeeded);
   EXPECT_EQ(value_of("last"), "4");
   EXPECT_EQ(run("k", reads.back()).results.at(0).value.size(), 400U);
+}
+
+TEST_P(StampedKeys, BurstOfLargeResponses_StoresOnlyTheFirstOnes) {
+  run("k", encode_put("k", std::string(400, 'v')));
+  std::vector<SharedBytes> reads;
+  for (const char* token : {"1", "2", "3", "4"}) {
+    reads.push_back(stamped(encode_transaction({{}, {{Operation::Kind::kGet, "k"}}, {}, token})));
+    EXPECT_EQ(run("k", reads.back()).results.size(), 1U);
+  }
+  EXPECT_EQ(run("k", reads.front()).results.size(), 1U);
+  EXPECT_EQ(run("k", reads.back()).code, ResultCode::kResponseDropped);
 }
 
 TEST_P(StampedKeys, Lookup_ReturnsTheStoredResponse_AndExecutesNothing) {

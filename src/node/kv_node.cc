@@ -198,6 +198,7 @@ void KvNode::start_services() {
     router.random = env_.random_u64();
     router.transactions = &transactions_;
     router.tenants = admission_->tenants();
+    router.scheduler = &admission_->scheduler(i);
     routers_.push_back(std::make_unique<keyspace::Router>(
         *services_[i], *peers_[i], host.executor(i), node_.cluster_clock(), budgets[i], router));
   }

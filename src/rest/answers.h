@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "keyspace/router.h"
+#include "rest/in_turn.h"
 #include "rest/request_state.h"
 
 namespace multiraft::rest {
@@ -35,31 +36,38 @@ bool forward_if_elsewhere(http::ExchangePtr& exchange, const service::Error& err
 
 /// `on_value(exchange, value)` fills the response, unless the reply is an error.
 template <auto on_value, class T>
-void send_reply(http::Exchange& exchange, const service::Reply<T>& reply) {
-  add_position(exchange, reply.position);
-  if (!reply.is_ok()) return send_error(exchange, reply.error(), reply.position.leader);
-  on_value(exchange, reply.value());
-  exchange.finish();
+void send_reply(http::ExchangePtr exchange, service::Reply<T>& reply) {
+  add_position(*exchange, reply.position);
+  if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.position.leader);
+  if (const ResponseSize size = size_of(*exchange, reply.value()); size.is_large()) {
+    return respond_in_turn(std::move(exchange), size,
+                           [value = std::get<T>(std::move(reply.result))](http::Exchange& waiting) {
+                             on_value(waiting, value);
+                             waiting.finish();
+                           });
+  }
+  on_value(*exchange, reply.value());
+  exchange->finish();
 }
 
 /// Makes a callback for a reply about a group, which may be on another node.
 template <auto on_value>
 auto answer_with(http::ExchangePtr exchange) {
   // Captures one pointer, so it fits into a Callback without an allocation.
-  return [exchange = std::move(exchange)](const auto& reply) mutable -> void {
+  return [exchange = std::move(exchange)](auto&& reply) mutable -> void {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok() && forward_if_elsewhere(exchange, reply.error())) return;
-    send_reply<on_value>(*exchange, reply);
+    send_reply<on_value>(std::move(exchange), reply);
   };
 }
 
 /// The same for a reply of the router.
 template <auto on_value>
 auto answer_routed_with(http::ExchangePtr exchange) {
-  return [exchange = std::move(exchange)](const auto& reply) -> void {
+  return [exchange = std::move(exchange)](auto&& reply) mutable -> void {
     if (exchange->is_abandoned()) return;
     add_range(*exchange, reply.range);
-    send_reply<on_value>(*exchange, reply);
+    send_reply<on_value>(std::move(exchange), reply);
   };
 }
 

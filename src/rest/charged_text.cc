@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "admission/meter.h"
 #include "api/text.h"
 #include "base/assert.h"
 #include "base/coverage.h"
@@ -16,6 +17,8 @@ namespace {
 constexpr size_t kWholeTextBytesMax = 6 * limits::kMiB;
 /// A multiple of three, so that base64 pads only the last slice.
 constexpr size_t kTextSliceBytes = 48 * limits::kKiB;
+/// Escaping takes a few times as long as copying.
+constexpr admission::Cost kCostPerTextByte = 4;
 
 bool has_space(MemoryBudget& budget, size_t bytes) {
   if (!budget.take(bytes)) return false;
@@ -30,8 +33,9 @@ std::optional<http::BodyPiece> make_charged_text(const std::shared_ptr<MemoryBud
   TextWriter first;
   first.budget_ = budget.get();
   write(first);
-  if (first.is_refused_) return std::nullopt;
   const size_t size = first.passed_bytes_ + first.text_.size();
+  admission::Meter::count(kCostPerTextByte * size);
+  if (first.is_refused_) return std::nullopt;
   http::BodyPiece piece;
   if (size >= kChargedBytesMin) {
     piece.charge = MemoryCharge::take(budget, size);

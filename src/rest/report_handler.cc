@@ -107,9 +107,8 @@ void list_events(Call& call) {
   if (call.head.accept.find("text/event-stream") != std::string_view::npos) {
     // The exchange owns the stream, which owns the watch: so the exchange still exists here.
     Task wake = [stream = &*call.exchange] { stream->resume(); };
-    send_events(
-        call.exchange->response,
-        std::make_unique<EventStream>(call.context.admin.watch_events(since, std::move(wake))));
+    send_events(*call.exchange, std::make_unique<EventStream>(
+                                    call.context.admin.watch_events(since, std::move(wake))));
     return call.exchange->finish();
   }
   json::array list;

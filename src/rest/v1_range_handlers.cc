@@ -155,13 +155,18 @@ void run_batch(Call& call) {
   if (!hold_bytes(*call.exchange, call.body.size())) return;
   std::vector<kv::Operation> operations = body->transaction.then;
   auto done = [body = std::move(body),
-               exchange = std::move(call.exchange)](const keyspace::BatchAnswer& answer) {
+               exchange = std::move(call.exchange)](keyspace::BatchAnswer answer) mutable {
     if (exchange->is_abandoned()) return;
     if (answer.refusal) return send_problem(*exchange, api::forbidden(answer.refusal->detail));
-    fill_charged_json(
-        *exchange, [&](TextWriter& out) { write_batch(out, answer); },
-        /*only_read=*/!body->transaction.writes());
-    exchange->finish();
+    const ResponseSize size = size_of(*exchange, answer);
+    auto respond = [answer = std::move(answer),
+                    only_read = !body->transaction.writes()](http::Exchange& waiting) {
+      fill_charged_json(
+          waiting, [&](TextWriter& out) { write_batch(out, answer); }, only_read);
+      waiting.finish();
+    };
+    if (!size.is_large()) return respond(*exchange);
+    respond_in_turn(std::move(exchange), size, std::move(respond));
   };
   call.context.router.batch(call.caller, std::move(operations), std::move(done));
 }

@@ -404,7 +404,8 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     ScanAnswer read{std::move(*page), nullptr};
     const size_t bytes = bytes_of(read);
     count_read(group, query.start, bytes);
-    read.charge = MemoryCharge::take(account.memory(), bytes);
+    read.charge =
+        MemoryCharge::take(account.memory(), bytes + read.page.items.size() * sizeof(kv::KvItem));
     if (!read.charge) return admission::no_memory();
     return read;
   };

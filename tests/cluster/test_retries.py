@@ -74,8 +74,9 @@ def test_LargeResponses_AreDroppedBeforeTheirKeys(node):
         return node.request("POST", "/v1/txn", body, {"Idempotency-Key": f"large-{number}"}, 60)
 
     assert [transact(number).status for number in range(9)] == [200] * 9
-    assert problem_of(transact(0)) == (504, "response_expired", "applied", False)
-    assert transact(8).headers["Idempotency-Replayed"] == "true"
+    retries = [transact(number) for number in range(9)]
+    dropped = [problem_of(retry) for retry in retries if retry.status != 200]
+    assert dropped == [(504, "response_expired", "applied", False)] * 2
     assert node.request("GET", "/v1/kv/last").body == b"8"
 
 

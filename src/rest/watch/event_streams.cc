@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/limits.h"
 #include "rest/charged_text.h"
+#include "rest/in_turn.h"
 #include "rest/watch/position_text.h"
 
 namespace multiraft::rest {
@@ -63,11 +64,12 @@ void append_numbered_events(TextWriter& out, std::span<const kv::Change> changes
 
 }  // namespace
 
-void send_events(http::Response& response, std::unique_ptr<http::BodyStream> events) {
+void send_events(http::Exchange& exchange, std::unique_ptr<http::BodyStream> events) {
+  http::Response& response = exchange.response;
   response.content_type = "text/event-stream; charset=utf-8";
   // Without the second field nginx holds events back until its buffer is full.
   response.headers.append("Cache-Control: no-store\r\nX-Accel-Buffering: no\r\n");
-  response.stream = std::move(events);
+  response.stream = stream_in_turn(exchange, std::move(events));
 }
 
 const http::BodyPiece* LastEvent::find_or_make(const service::Watch::Batch& batch,

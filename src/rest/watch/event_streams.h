@@ -20,7 +20,7 @@
 namespace multiraft::rest {
 
 /// Makes `events` the body of the response.
-void send_events(http::Response& response, std::unique_ptr<http::BodyStream> events);
+void send_events(http::Exchange& exchange, std::unique_ptr<http::BodyStream> events);
 
 /// Keeps the text of the last event. Thousands of clients may watch the same key: the text is made
 /// once, and all share its memory. One per worker, used on its thread.

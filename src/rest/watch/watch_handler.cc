@@ -161,8 +161,8 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
           MR_COVERAGE("watch refused: history gone");
           fill_problem(*exchange, api::history_compacted());
         } else {
-          send_events(exchange->response, std::make_unique<WatchStream>(
-                                              std::move(watch), exchange->budget(), last_event_));
+          send_events(*exchange, std::make_unique<WatchStream>(std::move(watch), exchange->budget(),
+                                                               last_event_));
         }
         exchange->finish();
       });
@@ -182,9 +182,9 @@ void WatchHandler::watch_anywhere(http::ExchangePtr exchange, const Caller& call
                   if (position_text(reply.value()->position()).size() > kPositionBytesMax) {
                     return refuse_watch(*exchange, position_too_long());
                   }
-                  send_events(exchange->response, std::make_unique<MergedStream>(
-                                                      std::get<0>(std::move(reply.result)),
-                                                      is_one_range, is_new, *exchange, forwarder_));
+                  send_events(*exchange, std::make_unique<MergedStream>(
+                                             std::get<0>(std::move(reply.result)), is_one_range,
+                                             is_new, *exchange, forwarder_));
                   exchange->finish();
                 });
 }
