@@ -70,10 +70,11 @@ const std::shared_ptr<MemoryBudget>& Connection::budget() const { return set_.sh
 
 void Connection::start() { read_more(); }
 
-bool Connection::refuse_connection() {
+bool Connection::refuse_connection(bool has_new_head) {
   set_.stats().connections_refused.add();
   return refuse(ProtocolError::kTooManyConnections,
-                "this node has too many connections; only probes and metrics are answered");
+                "this node has too many connections; only probes and metrics are answered",
+                has_new_head);
 }
 
 void Connection::read_more() {
@@ -211,7 +212,7 @@ bool Connection::step_head() {
                   "--cacert or --security-dir");
   }
   if (probes_only_) {
-    if (!set_.handler().is_probe(request_.head)) return refuse_connection();
+    if (!set_.handler().is_probe(request_.head)) return refuse_connection(/*has_new_head=*/true);
     MR_COVERAGE("probe answered beyond the limit of connections");
     request_.head.keep_alive = false;
   }
@@ -345,8 +346,8 @@ void Connection::dispatch() {
 }
 
 /// Answers without the handler and accepts no further requests.
-bool Connection::refuse(ProtocolError error, std::string_view detail) {
-  const bool with_head = state_ != State::kHead;
+bool Connection::refuse(ProtocolError error, std::string_view detail, bool has_new_head) {
+  const bool with_head = has_new_head || state_ != State::kHead;
   if (error == ProtocolError::kTimeout) {
     set_.stats().timeouts.add();
   } else {

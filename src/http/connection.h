@@ -158,8 +158,9 @@ class Connection {
   bool step_chunks();
   void dispatch();
   /// Returns false, as a step does after which none can follow. So do all other refusals.
-  bool refuse(ProtocolError error, std::string_view detail);
-  bool refuse_connection();
+  /// `has_new_head`: the head is parsed, although the state has not changed yet.
+  bool refuse(ProtocolError error, std::string_view detail, bool has_new_head = false);
+  bool refuse_connection(bool has_new_head = false);
   bool refuse_unread_body();
   void send_continue();
   ExchangePtr enqueue(bool safe);

@@ -15,7 +15,12 @@ void send_text(http::Exchange& exchange, std::string_view type, std::string text
 }
 
 void send_json(http::Exchange& exchange, std::string text) {
-  send_text(exchange, kJsonType, std::move(text));
+  // The client of a change must get its result, which is small.
+  if (text.size() < kChargedBytesMin || !is_safe(exchange.method)) {
+    return send_text(exchange, kJsonType, std::move(text));
+  }
+  fill_charged_text(exchange, kJsonType, text);
+  exchange.finish();
 }
 
 void send_no_content(http::Exchange& exchange) {
@@ -67,7 +72,8 @@ void add_time(http::Exchange& exchange) {
 bool hold_bytes(http::Exchange& exchange, size_t bytes) {
   if (exchange.hold(bytes)) return true;
   MR_COVERAGE("write refused for the bytes that wait");
-  send_problem(exchange, api::overloaded("too many bytes of writes and answers are being held"));
+  send_problem(exchange, api::overloaded("too many bytes of writes and answers are being held: "
+                                         "retry in a moment, and send fewer requests at once"));
   return false;
 }
 

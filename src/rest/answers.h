@@ -40,11 +40,12 @@ void send_reply(http::ExchangePtr exchange, service::Reply<T>& reply) {
   add_position(*exchange, reply.position);
   if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.position.leader);
   if (const ResponseSize size = size_of(*exchange, reply.value()); size.is_large()) {
-    return respond_in_turn(std::move(exchange), size,
-                           [value = std::get<T>(std::move(reply.result))](http::Exchange& waiting) {
-                             on_value(waiting, value);
-                             waiting.finish();
-                           });
+    return respond_in_turn(
+        std::move(exchange), size,
+        [value = std::get<T>(std::move(reply.result))](const http::ExchangePtr& waiting) {
+          on_value(*waiting, value);
+          waiting->finish();
+        });
   }
   on_value(*exchange, reply.value());
   exchange->finish();
@@ -72,15 +73,18 @@ auto answer_routed_with(http::ExchangePtr exchange) {
 }
 
 /// Makes a callback for a reply about the cluster. It answers an error itself, and otherwise leaves
-/// the answer to `then(exchange, value)`.
+/// the answer to `then(exchange, value)`, which runs in turn.
 template <class Then>
 auto if_ok(http::ExchangePtr exchange, Then then) {
-  return
-      [exchange = std::move(exchange), then = std::move(then)](const auto& reply) mutable -> void {
-        if (exchange->is_abandoned()) return;
-        if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.error().leader);
-        then(std::move(exchange), reply.value());
-      };
+  return [exchange = std::move(exchange), then = std::move(then)](auto reply) mutable -> void {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.error().leader);
+    respond_in_turn(
+        std::move(exchange), {},
+        [then = std::move(then), reply = std::move(reply)](http::ExchangePtr waiting) mutable {
+          then(std::move(waiting), reply.value());
+        });
+  };
 }
 
 /// The same, if the answer is the JSON that `text_of(value)` returns.

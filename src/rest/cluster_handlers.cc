@@ -214,7 +214,10 @@ void list_nodes(Call& call) {
 }
 
 void show_openapi(Call& call) {
-  fill_charged_text(*call.exchange, kJsonType, openapi_text(call.context.options.version));
+  SharedBytes& text = call.context.openapi;
+  if (text.empty()) text = SharedBytes::copy_of(openapi_text(call.context.options.version));
+  fill_text(*call.exchange, kJsonType, {});
+  call.exchange->response.value = text;
   call.exchange->finish();
 }
 

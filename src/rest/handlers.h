@@ -30,8 +30,9 @@ struct Context {
   service::Service& service = router.service();
   service::Administration& admin = service.administration();
   WatchHandler watches{service, router.watches(), forwarder, fill_error};
-  bool draining = false;  ///< /readyz fails.
-  size_t listings = 0;    ///< Number of lists in progress.
+  bool draining = false;     ///< /readyz fails.
+  size_t listings = 0;       ///< Number of lists in progress.
+  SharedBytes openapi = {};  ///< Made for the first request, and shared by all responses.
   // -- Here only so that their memory is reused.
   api::PutBody put = {};
   std::string key = {};

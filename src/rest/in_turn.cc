@@ -89,9 +89,9 @@ ResponseSize size_of(http::Exchange&, const keyspace::BatchAnswer& answer) {
 }
 
 void respond_in_turn(http::ExchangePtr exchange, const ResponseSize& size,
-                     Callback<void(http::Exchange&)> respond) {
+                     Callback<void(http::ExchangePtr)> respond) {
   admission::Scheduler& scheduler = context_of(*exchange).router.scheduler();
-  if (scheduler.try_run([&] { respond(*exchange); })) return;
+  if (scheduler.try_run([&] { respond(std::move(exchange)); })) return;
   admission::Account account = *state_of(*exchange).account;
   Result<admission::Charge> charge = account.charge(size.is_charged ? 0 : size.bytes);
   if (!charge) {
@@ -104,7 +104,8 @@ void respond_in_turn(http::ExchangePtr exchange, const ResponseSize& size,
                       if (exchange->is_abandoned()) return;
                       charge.reset();
                       // A write has been applied, so its client gets the response however late.
-                      if (status || !http::is_safe(exchange->method)) return respond(*exchange);
+                      if (status || !http::is_safe(exchange->method))
+                        return respond(std::move(exchange));
                       send_problem(*exchange, api::overloaded(status.message()));
                     });
 }

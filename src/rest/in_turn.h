@@ -34,7 +34,7 @@ ResponseSize size_of(http::Exchange& exchange, const keyspace::BatchAnswer& answ
 /// Calls `respond`, which must finish the exchange, now or in a later turn. It is not called if the
 /// client has gone, or if the request gets a refusal instead.
 void respond_in_turn(http::ExchangePtr exchange, const ResponseSize& size,
-                     Callback<void(http::Exchange&)> respond);
+                     Callback<void(http::ExchangePtr)> respond);
 
 /// The same stream, whose parts are made in turn. `exchange` must own it.
 std::unique_ptr<http::BodyStream> stream_in_turn(http::Exchange& exchange,

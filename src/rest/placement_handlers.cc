@@ -37,21 +37,25 @@ void placement_status(Call& call) {
 }
 
 void list_rules(Call& call) {
-  call.context.admin.list_rules(
-      [exchange = std::move(call.exchange)](const std::vector<placement::Rule>& rules) {
-        if (exchange->is_abandoned()) return;
-        std::string text = "{\"rules\":[";
-        for (const placement::Rule& each : rules) append_to_list(text, api::rule_text(each));
-        send_json(*exchange, end_page(std::move(text)));
-      });
+  call.context.admin.list_rules([exchange = std::move(call.exchange)](
+                                    std::shared_ptr<const placement::RuleSet> rules) mutable {
+    if (exchange->is_abandoned()) return;
+    respond_in_turn(std::move(exchange), {},
+                    [rules = std::move(rules)](const http::ExchangePtr& waiting) {
+                      std::string text = "{\"rules\":[";
+                      for (const placement::Rule& each : rules->all())
+                        append_to_list(text, api::rule_text(each));
+                      send_json(*waiting, end_page(std::move(text)));
+                    });
+  });
 }
 
 void show_rule(Call& call) {
   call.context.admin.list_rules(
-      [id = std::string(call.path.name),
-       exchange = std::move(call.exchange)](const std::vector<placement::Rule>& rules) {
+      [id = std::string(call.path.name), exchange = std::move(call.exchange)](
+          const std::shared_ptr<const placement::RuleSet>& rules) {
         if (exchange->is_abandoned()) return;
-        for (const placement::Rule& each : rules) {
+        for (const placement::Rule& each : rules->all()) {
           if (each.id == id) return send_json(*exchange, api::rule_text(each) + "\n");
         }
         send_error(*exchange,

@@ -181,7 +181,10 @@ void RestHandler::open_account(http::Exchange& exchange) {
 
 void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head,
                          http::ProtocolError error, std::string_view detail) {
-  if (head != nullptr) {
+  if (head != nullptr && error == http::ProtocolError::kTooManyConnections) {
+    // This refusal must stay cheap, so the request is not examined any further.
+    (void)take_retry_fields(*head, state_of(exchange));
+  } else if (head != nullptr) {
     RouteMatch path = match_route(head->method, head->target);
     std::string target;
     take_forwarding_mode(head->target, gate_.has_value(), path, target);

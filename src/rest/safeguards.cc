@@ -6,6 +6,10 @@
 namespace multiraft::rest {
 namespace {
 
+/// The years 1973 and 5138. A time in seconds or microseconds would work until the group is busy.
+constexpr uint64_t kTimeMsMin = 100'000'000'000;
+constexpr uint64_t kTimeMsMax = 100'000'000'000'000;
+
 /// What has no ETag matches "*" and no tag (RFC 9110 13.1). Caches add such conditions to reads.
 bool is_read_whose_conditions_hold(const http::RequestHead& head) {
   const auto has_star = [](const std::vector<std::string_view>& lines) {
@@ -30,7 +34,7 @@ std::optional<api::Problem> take_retry_fields(const http::RequestHead& head, Req
         "Idempotency-Time needs an Idempotency-Key, and Idempotency-Retry needs both of them");
   }
   if (!api::parse_number(*head.idempotency_time, state.first_attempt_ms) ||
-      state.first_attempt_ms == 0) {
+      state.first_attempt_ms < kTimeMsMin || state.first_attempt_ms > kTimeMsMax) {
     return api::bad_request(
         "Idempotency-Time must be the time of the first attempt in milliseconds since 1970, as in "
         "the Multiraft-Time header of GET /livez");

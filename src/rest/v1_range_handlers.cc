@@ -160,12 +160,12 @@ void run_batch(Call& call) {
     if (answer.refusal) return send_problem(*exchange, api::forbidden(answer.refusal->detail));
     const ResponseSize size = size_of(*exchange, answer);
     auto respond = [answer = std::move(answer),
-                    only_read = !body->transaction.writes()](http::Exchange& waiting) {
+                    only_read = !body->transaction.writes()](const http::ExchangePtr& waiting) {
       fill_charged_json(
-          waiting, [&](TextWriter& out) { write_batch(out, answer); }, only_read);
-      waiting.finish();
+          *waiting, [&](TextWriter& out) { write_batch(out, answer); }, only_read);
+      waiting->finish();
     };
-    if (!size.is_large()) return respond(*exchange);
+    if (!size.is_large()) return respond(exchange);
     respond_in_turn(std::move(exchange), size, std::move(respond));
   };
   call.context.router.batch(call.caller, std::move(operations), std::move(done));

@@ -129,7 +129,7 @@ class Administration {
   virtual void force_placement(const Caller& caller,
                                Callback<void(Reply<PlacementStatus>)> done) = 0;
   /// All placement rules in order of precedence; as up to date as list_operations().
-  virtual void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) = 0;
+  virtual void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) = 0;
 
   /// The users in this node's copy of the registry. Null while that does not list this node.
   virtual Users known_users() const = 0;

@@ -299,9 +299,11 @@ void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Us
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->users()}); });
 }
 
-void NodeAdministration::list_rules(Callback<void(const std::vector<placement::Rule>&)> done) {
+void NodeAdministration::list_rules(
+    Callback<void(std::shared_ptr<const placement::RuleSet>)> done) {
   refresh_registry([this, done = std::move(done)]() mutable {
-    done(context_.controller->view()->rule_set().all());
+    const auto view = context_.controller->view();
+    done({view, &view->rule_set()});
   });
 }
 

@@ -22,7 +22,7 @@ class NodeAdministration final : public Administration {
                  Callback<void(Reply<OperationPage>)> done) override;
   void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
   void force_placement(const Caller& caller, Callback<void(Reply<PlacementStatus>)> done) override;
-  void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override;
+  void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override;
   Users known_users() const override;
   bool has_caught_up() const override;
   uint64_t unix_ms() const override;

@@ -96,9 +96,9 @@ def test_WrongClockOfAClient_OnlyCausesRefusals(node):
 @pytest.mark.parametrize("headers", [
     {"Idempotency-Time": "1"},
     {"Idempotency-Key": "k", "Idempotency-Time": "yesterday"},
-    {"Idempotency-Key": "k", "Idempotency-Time": "0"},
+    {"Idempotency-Key": "k", "Idempotency-Time": "1800000000"},
     {"Idempotency-Key": "k", "Idempotency-Retry": "true"},
-    {"Idempotency-Key": "k", "Idempotency-Time": "1", "Idempotency-Retry": "2"},
+    {"Idempotency-Key": "k", "Idempotency-Time": "1800000000000", "Idempotency-Retry": "2"},
 ])
 def test_MalformedRetryHeaders_AreRefused(node, headers):
     response = node.request("PUT", "/v1/kv/malformed", b"v", headers)

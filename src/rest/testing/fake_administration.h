@@ -29,8 +29,8 @@ class FakeAdministration final : public service::Administration {
                        Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     explain_placement({}, std::move(done));
   }
-  void list_rules(Callback<void(const std::vector<placement::Rule>&)> done) override {
-    done(placement::RuleSet().all());
+  void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override {
+    done(std::make_shared<placement::RuleSet>());
   }
   service::Users known_users() const override { return std::make_shared<auth::UserTable>(); }
   bool has_caught_up() const override { return true; }

@@ -69,7 +69,8 @@ const char* name_of(kv::CommandKind kind) {
 /// Appends the time, as a leader does.
 SharedBytes as_entry(const SharedBytes& command) {
   if (!kv::takes_time(command)) return command;
-  return kv::with_time(command, kv::WallTime(1'700'000'000'000));
+  const kv::WallTime stamped = kv::stamp_of(command).value_or(kv::Stamp()).first_attempt;
+  return kv::with_time(command, std::max(stamped, kv::WallTime(1'700'000'000'000)));
 }
 
 service::MemberInfo member(uint64_t id, bool voter, bool leader) {
