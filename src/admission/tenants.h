@@ -24,10 +24,11 @@ enum class Resource : uint8_t {
   kPool,         ///< The threads that may wait for the disk.
   kLockWaits,    ///< Places in the queue of a locked key.
   kLocks,        ///< Memory for the locks of transactions.
+  kWrites,       ///< Places among the writes that wait for a group's log.
 };
 /// The label of each resource in metrics, in the order of the enumeration.
-inline constexpr std::array<std::string_view, 6> kResourceNames = {
-    "memory", "connections", "worker", "pool", "lock_waits", "locks"};
+inline constexpr std::array<std::string_view, 7> kResourceNames = {
+    "memory", "connections", "worker", "pool", "lock_waits", "locks", "writes"};
 
 /// The counters behind one label in metrics. Thread-safe.
 struct Usage {

@@ -152,19 +152,29 @@ void prefer_stored_response(RangeCaller& ranges, const Caller& caller, const Ran
     void end(RangeReply& reply) {
       if (done) std::exchange(done, nullptr)(without_stamp_results(std::move(reply)));
     }
+    /// An error speaks only of this attempt, but a result would pass for that of the whole request.
+    void give_up() {
+      if (done && refusal.is_ok()) {
+        refusal =
+            failed_reply({StatusCode::kUnavailable,
+                          "the request cannot be executed, and its group has not said whether "
+                          "an earlier attempt was applied: try again"});
+      }
+      end(refusal);
+    }
   };
   const auto race = std::make_shared<Race>(Race{std::move(refusal), std::move(done)});
   ranges.call(caller, std::move(lookup), RangeCaller::repeat_for(caller),
               [race, is_own_time = caller.first_attempt_ms == 0](RangeReply stored) {
-                const kv::ResultCode code =
-                    stored.is_ok() ? outcome_of(stored).code : kv::ResultCode::kEnded;
+                if (!stored.is_ok()) return race->give_up();
+                const kv::ResultCode code = outcome_of(stored).code;
                 const bool is_missing = code == kv::ResultCode::kEnded ||
                                         (code == kv::ResultCode::kForgotten && is_own_time);
                 if (!is_missing) MR_COVERAGE("refused write gets its stored response");
                 race->end(is_missing ? race->refusal : stored);
               });
   ranges.later(kLookupNs, [weak = std::weak_ptr(race)] {
-    if (const auto late = weak.lock()) late->end(late->refusal);
+    if (const auto late = weak.lock()) late->give_up();
   });
 }
 

@@ -17,12 +17,15 @@ std::string_view known_reason(std::string_view name) {
 }
 
 service::Error idempotency_key_expired_error() {
-  return {StatusCode::kUnknownOutcome,
-          "the group cannot tell whether an earlier attempt was applied, because it does not "
-          "remember the idempotency keys from the time of the first attempt. This attempt has "
-          "changed nothing: read the keys to find out what happened",
-          {},
-          kIdempotencyKeyExpired};
+  return {
+      StatusCode::kUnknownOutcome,
+      "the group cannot tell whether an earlier attempt was applied, because it does not "
+      "remember the idempotency keys from the time of the first attempt. This attempt has "
+      "changed nothing: read the keys to find out what happened. If this was the first attempt, "
+      "its Idempotency-Time is too old or ahead of the cluster's time: take it from the "
+      "Multiraft-Time header",
+      {},
+      kIdempotencyKeyExpired};
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {

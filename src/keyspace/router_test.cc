@@ -384,6 +384,8 @@ TEST_F(RouterTest, Removal_ReportsReplays_OtherRequests_AndPartialWork) {
   EXPECT_FALSE(erase("", "once").value().replayed);
   EXPECT_TRUE(erase("", "once").value().replayed);
   EXPECT_EQ(erase("b1", "once").value().code, kv::ResultCode::kOtherRequest);
+  ASSERT_TRUE(put("c", "v", "taken").is_ok());
+  EXPECT_EQ(erase("", "taken").error().reason, kPartlyErased);
   node(3).cluster.fail_with(service::Error{StatusCode::kOverloaded, "busy", {}});
   EXPECT_EQ(code_of(erase("", "")), StatusCode::kUnknownOutcome);
   EXPECT_EQ(code_of(erase("b", "")), StatusCode::kOverloaded);

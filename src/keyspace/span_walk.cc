@@ -77,6 +77,12 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   auto on_reply = [end, all_replayed = true, done = std::move(done)](SpanWalk& walk,
                                                                      RangeReply reply) mutable {
+    if (reply.is_ok() && walk.has_advanced() &&
+        outcome_of(reply).code == kv::ResultCode::kOtherRequest) {
+      reply.result =
+          service::Error{StatusCode::kConflict,
+                         "use a new idempotency key, because this one belongs to another request"};
+    }
     if (auto* error = std::get_if<service::Error>(&reply.result)) {
       // Earlier ranges have deleted their keys, so the error must not claim that nothing happened.
       if (walk.has_advanced()) {

@@ -19,7 +19,10 @@ class AnswerBudget {
  public:
   static constexpr size_t kBytesMax = 16 * limits::kMiB;
 
-  bool used_up() const { return bytes_ >= kBytesMax; }
+  /// The rows of transactions that a group applies in one turn. Other groups wait that long.
+  static constexpr size_t kRowsMax = 1'024;
+
+  bool used_up() const { return bytes_ >= kBytesMax || rows_ >= kRowsMax; }
 
   /// Counts rows that a command writes and that are not a part of the command itself.
   void add_effects(size_t bytes) { bytes_ += bytes; }
@@ -53,6 +56,7 @@ class AnswerBudget {
         if (operation.kind != Operation::Kind::kGet || used_up()) continue;
         bytes_ += std::max(put_bytes_max_, size_t{stored_bytes(operation.key)});
       }
+      rows_ += branch->size();
     }
   }
 
@@ -60,6 +64,7 @@ class AnswerBudget {
   void note_put(std::string_view value) { put_bytes_max_ = std::max(put_bytes_max_, value.size()); }
 
   size_t bytes_ = 0;
+  size_t rows_ = 0;
   size_t put_bytes_max_ = 0;  ///< A get may find what an earlier one of these commands has put.
 };
 

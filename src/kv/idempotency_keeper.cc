@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/coverage.h"
-#include "base/small_limits.h"
 #include "kv/applier.h"
 #include "kv/row_keys.h"
 #include "kv/stored_value.h"
@@ -175,8 +174,7 @@ Result<Response> IdempotencyKeeper::begin(const KeyedRequest& request, RowStore&
   if (!horizon_ && request.command.stamp) {
     // What the group has forgotten so far was older than what it remembers.
     horizon_.emplace();
-    if (table_->size() >= limit_of("idempotency keys", limits::kIdempotencyKeysMax))
-      horizon_->forget(table_->oldest().time, now);
+    if (table_->size() > 0) horizon_->forget(table_->oldest().time, now);
   }
   if (horizon_) horizon_->notice_clock(now);
   const size_t overdue_max = horizon_ ? limits::kIdempotencyKeysMax : SIZE_MAX;

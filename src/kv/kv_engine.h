@@ -142,6 +142,14 @@ class KvStateMachine : public StateMachine {
   Result<ScanPage> scan(const ScanRequest& request) const { return reader()->scan(request); }
 };
 
+/// The tables of idempotency keys on one node.
+struct IdempotencyMemory {
+  size_t used_bytes = 0;
+  /// Beyond this they should shrink (Stamp::saves_memory). It is 1 while tables that are in use
+  /// displace each other, and 0 if there is no limit.
+  size_t ample_bytes = 0;
+};
+
 /// Counters for metrics; all zero for the memory engine.
 struct KvEngineStats {
   uint64_t memtable_bytes = 0;
@@ -173,8 +181,8 @@ class KvEngine : public StateMachineEngine {
   /// seconds. `urgent`: the disk is nearly full. May take long, unless `cancelled` is set. Any
   /// thread.
   virtual void reclaim(bool /*urgent*/, std::atomic<bool>& /*cancelled*/) {}
-  /// True if the tables of idempotency keys should shrink (Stamp::saves_memory). Any thread.
-  virtual bool is_short_of_idempotency_memory() const { return false; }
+  /// Any thread.
+  virtual IdempotencyMemory idempotency_memory() const { return {}; }
   virtual KvEngineStats stats() const = 0;
 };
 

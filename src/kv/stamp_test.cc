@@ -204,7 +204,8 @@ TEST_P(StampedKeys, KeysThatWereForgottenBeforeTheFirstStamp_AreCovered) {
   const WallTime first_attempt = now_;
   run("k", paid);
   now_ = now_ + 1;
-  for (size_t i = 0; i < 8; ++i) run("a", put_with_key("a", "v", std::to_string(i)));
+  for (const char* key : {"a", "b", "c", "y", "z"}) run(key, put_with_key(key, "v", key));
+  ranges_.split("m");  // Now the table is no longer full.
   EXPECT_EQ(run("k", with_stamp(paid, {first_attempt})).code, ResultCode::kForgotten);
 }
 

@@ -50,6 +50,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     const auto now_ms = static_cast<uint64_t>(node_.cluster_clock().wall_ns() / env::kMillisecond);
     const uint64_t age_s = transactions_.stats(kv::WallTime(now_ms)).oldest_lock_ms / 1'000;
     if (age_s >= nodes::SelfReport::kOldLockSeconds) report.old_lock_s = age_s;
+    report.idempotency_ample_bytes = engine_->idempotency_memory().ample_bytes;
   };
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
@@ -169,8 +170,7 @@ void KvNode::start_services() {
   context_.on_range_transaction =
       std::bind_front(&upkeep::RangeMeter::see_transaction, &ranges_.meter());
   context_.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &ranges_.meter());
-  context_.is_short_of_idempotency_memory =
-      std::bind_front(&kv::KvEngine::is_short_of_idempotency_memory, engine_.get());
+  context_.idempotency_memory = std::bind_front(&kv::KvEngine::idempotency_memory, engine_.get());
   context_.describe_store = [this](service::GroupInfo& group) {
     const std::optional<etcd::StoreUsage> usage = stores_->usage(group.id);
     if (!usage) return;

@@ -39,7 +39,9 @@ std::string encode(const SelfReport& report) {
   for (size_t i = 0; i < ports; ++i) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
-  if (report.old_lock_s != 0) io(report.old_lock_s);
+  if (report.old_lock_s != 0 || report.idempotency_ample_bytes != 0) {
+    io(report.old_lock_s, report.idempotency_ample_bytes);
+  }
   return bytes;
 }
 
@@ -58,7 +60,8 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
     io(problem);
     io.require(problem.size() <= SelfReport::kStoreProblemBytesMax);
   }
-  if (in.remaining() >= sizeof report.old_lock_s) io(report.old_lock_s);
+  // A report of 0.2.0 ends here.
+  if (in.remaining() >= 2 * sizeof(uint64_t)) io(report.old_lock_s, report.idempotency_ample_bytes);
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);
   if (in.failed()) return std::nullopt;

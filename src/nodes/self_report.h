@@ -39,6 +39,7 @@ struct SelfReport {
   std::vector<std::string> port_problems = {};  ///< Ports of stores that do not work, and why.
   /// The age of the oldest lock in its replicas, if that is at least kOldLockSeconds. Otherwise 0.
   uint64_t old_lock_s = 0;
+  uint64_t idempotency_ample_bytes = 0;  ///< See kv::IdempotencyMemory.
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

@@ -47,6 +47,24 @@ Error range_too_large(GroupId range) {
   return error;
 }
 
+/// All members keep the same table, so the one with the least memory decides. They are assumed to
+/// use about as much as this node.
+bool is_short_of_idempotency_memory(const NodeServiceContext& context, GroupId group) {
+  const kv::IdempotencyMemory here = context.idempotency_memory();
+  const auto exceeds = [&here](uint64_t ample_bytes) {
+    return ample_bytes != 0 && here.used_bytes > ample_bytes;
+  };
+  if (exceeds(here.ample_bytes)) return true;
+  // Less than this is no more than the keys that a group keeps in any case.
+  if (here.used_bytes < limits::kMiB) return false;
+  const auto view = context.controller->view();
+  const registry::GroupRecord* const record = view->group(group);
+  return record != nullptr && std::ranges::any_of(record->members, [&](const auto& member) {
+           const auto entry = context.reports->find(member.replica.node());
+           return entry != nullptr && exceeds(entry->report.idempotency_ample_bytes);
+         });
+}
+
 SharedBytes saving_memory(const SharedBytes& command) {
   kv::Stamp stamp = kv::stamp_of(command).value_or(kv::Stamp());
   stamp.saves_memory = true;
@@ -100,7 +118,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   }
   if (kv::is_stamped(command)) {
     // The router that has stamped it has seen the cluster version, although this node may not have.
-    if (context_.is_short_of_idempotency_memory()) command = saving_memory(command);
+    if (is_short_of_idempotency_memory(context_, group)) command = saving_memory(command);
   } else if (const uint32_t needed = kv::version_needed(command.view());
              needed > kSupportedVersions.min) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
@@ -136,6 +154,9 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
             !kept.empty()) {
           MR_COVERAGE("service: write meets a lock");
           return write_in_turn(std::move(account), group, std::move(kept), std::move(done));
+        }
+        if (result.status.code() == StatusCode::kOverloaded) {
+          account.tenant().count_denial(admission::Resource::kWrites);
         }
         answer_write(group, std::move(result), std::move(done));
       });

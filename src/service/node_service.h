@@ -61,8 +61,10 @@ struct NodeServiceContext {
       [](GroupId, const kv::Transaction&) {};
   /// Whether a range refuses to grow until it is split. Any thread.
   std::function<bool(GroupId)> is_range_full = [](GroupId) { return false; };
-  /// Whether the tables of idempotency keys should shrink. Any thread.
-  std::function<bool()> is_short_of_idempotency_memory = [] { return false; };
+  /// Any thread.
+  std::function<kv::IdempotencyMemory()> idempotency_memory = [] {
+    return kv::IdempotencyMemory();
+  };
   /// Adds what the replica here knows about a store. Any thread.
   std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
   std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.

@@ -7,19 +7,21 @@ namespace multiraft::kv {
 void IdempotencyCache::keep(GroupId group, std::shared_ptr<const IdempotencyTable> table) {
   const size_t bytes = table->memory_bytes();
   const WallTime now = table->newest_time();
-  const size_t ample_bytes = bytes_max_ - bytes_max_ / 4;
+  constexpr uint64_t kRecentMs = uint64_t{1'000} * limits::kIdempotencyRecentSeconds;
   List freed;
   const MutexLock lock(mutex_);
   remove(group, freed);
   while (!by_use_.empty()) {
     const Kept& oldest = by_use_.front();
-    const bool is_idle = oldest.used_at + uint64_t{1'000} * limits::kIdempotencyRecentSeconds < now;
-    if (bytes_ + bytes <= (is_idle ? ample_bytes : bytes_max_)) break;
+    const bool is_idle = oldest.used_at + kRecentMs < now;
+    if (bytes_ + bytes <= (is_idle ? ample_bytes() : bytes_max_)) break;
+    if (!is_idle) displaced_at_ = now;
     remove(oldest.group, freed);
   }
   by_group_[group] = by_use_.insert(by_use_.end(), {group, std::move(table), bytes, now});
   bytes_ += bytes;
-  is_short_.store(bytes_ > ample_bytes, std::memory_order_relaxed);
+  used_bytes_.store(bytes_, std::memory_order_relaxed);
+  is_thrashing_.store(displaced_at_ && now < displaced_at_ + kRecentMs, std::memory_order_relaxed);
 }
 
 void IdempotencyCache::drop(GroupId group) {

@@ -10,6 +10,7 @@
 
 #include "base/mutex.h"
 #include "kv/idempotency.h"
+#include "kv/kv_engine.h"
 #include "multiraft/types.h"
 
 namespace multiraft::kv {
@@ -25,9 +26,10 @@ class IdempotencyCache {
   /// thread that changes the table.
   void keep(GroupId group, std::shared_ptr<const IdempotencyTable> table);
   void drop(GroupId group);
-  /// True if the tables that are in use approach the limit. Their groups should then forget keys,
-  /// because tables that displace each other would be built again all the time.
-  bool is_short() const { return is_short_.load(std::memory_order_relaxed); }
+  IdempotencyMemory memory() const {
+    return {used_bytes_.load(std::memory_order_relaxed),
+            is_thrashing_.load(std::memory_order_relaxed) ? 1 : ample_bytes()};
+  }
 
  private:
   struct Kept {
@@ -38,13 +40,17 @@ class IdempotencyCache {
   };
   using List = std::list<Kept>;
 
+  size_t ample_bytes() const { return bytes_max_ - bytes_max_ / 4; }
+
   /// Moves the group's table to `freed`, because freeing one takes too long for the lock.
   void remove(GroupId group, List& freed) MR_REQUIRES(mutex_);
 
   const size_t bytes_max_;
-  std::atomic<bool> is_short_{false};
+  std::atomic<size_t> used_bytes_{0};
+  std::atomic<bool> is_thrashing_{false};
   Mutex mutex_;
-  List by_use_ MR_GUARDED_BY(mutex_);  ///< The most recent one is last.
+  WallTime displaced_at_ MR_GUARDED_BY(mutex_);  ///< When a table that was in use had to go.
+  List by_use_ MR_GUARDED_BY(mutex_);            ///< The most recent one is last.
   absl::flat_hash_map<GroupId, List::iterator> by_group_ MR_GUARDED_BY(mutex_);
   size_t bytes_ MR_GUARDED_BY(mutex_) = 0;
 };

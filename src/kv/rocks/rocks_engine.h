@@ -262,7 +262,7 @@ class RocksEngine final : public KvEngine {
   TabletId new_tablet() { return TabletId(next_tablet_.fetch_add(1, std::memory_order_relaxed)); }
   const KvListeners& listeners() const { return options_.listeners; }
   IdempotencyCache& idempotency_tables() { return idempotency_tables_; }
-  bool is_short_of_idempotency_memory() const override { return idempotency_tables_.is_short(); }
+  IdempotencyMemory idempotency_memory() const override { return idempotency_tables_.memory(); }
   ExpirySchedule& schedule() { return schedule_; }
   SharedTablets& shared_tablets() { return shared_tablets_; }
   TableBorders::Keys table_borders() { return table_borders_.current(*db_); }

@@ -73,18 +73,20 @@ struct StoreRunner::Prepared {
     }
   }
   /// Continues after the commands that have items. Stops at an error, and when the effects take too
-  /// much memory.
+  /// much memory or are enough for one turn.
   void run(const StoreMachine& machine, const StoreInterest& interest,
            std::span<const Command> commands, StoreRows& below) {
     RowChanges changes;
     size_t bytes = 0;
+    size_t rows = 0;
     CommandView view;
     for (const Command& command : commands.subspan(items.size())) {
       if (!is_store_command(command.data)) break;
       if (!items.empty() && items.back().effect != nullptr) {
         const StoreEffect& previous = *items.back().effect;
         bytes += memory_of(previous);
-        if (bytes > AnswerBudget::kBytesMax) break;
+        rows += previous.rows.size();
+        if (bytes > AnswerBudget::kBytesMax || rows >= AnswerBudget::kRowsMax) break;
         for (const auto& change : previous.rows) changes[change.first] = change.second;
       }
       if (decode_command(command.data, view) != ResultCode::kApplied ||

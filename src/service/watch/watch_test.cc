@@ -144,7 +144,7 @@ TEST_F(WatchTest, ClientThatFallsBehind_LosesItsWatch) {
   EXPECT_THAT(next(*elsewhere), ElementsAre("progress 1"));
   // The client is still busy with that change.
   for (int i = 0; i < 4; ++i) write({{"a", large}});
-  EXPECT_THAT(next(*slow), ElementsAre("lagging"));
+  EXPECT_THAT(next(*slow), ElementsAre("progress 1", "lagging"));
   EXPECT_THAT(next(*elsewhere), IsEmpty()) << "changes of other keys do not count";
 }
 
@@ -170,7 +170,7 @@ TEST_F(WatchTest, Gap_EndsWatches_AndTheHistory) {
   next(*all);
   feed_.replaced(kGroup, kv::Revision(9));
   applied_[kGroup.value] = kv::Revision(9);
-  EXPECT_THAT(next(*all), ElementsAre("lagging"));
+  EXPECT_THAT(next(*all), ElementsAre("progress 1", "lagging"));
   EXPECT_EQ(watch({"", true, kv::Revision(8)}), nullptr);
   write({{"a", "2"}});
   EXPECT_THAT(next(*watch({"", true, kv::Revision(9)})), ElementsAre("10 a=2", "progress 10"));
@@ -249,7 +249,7 @@ TEST_F(WatchTest, RangeThatDivides_EndsTheWatchBeforeAnythingOfLater) {
   EXPECT_THAT(next(*watch), ElementsAre("1 a=1", "progress 1"));
   write({{"a", "2"}});
   is_whole = false;
-  EXPECT_THAT(next(*watch), ElementsAre("lagging"));
+  EXPECT_THAT(next(*watch), ElementsAre("progress 1", "lagging"));
 }
 
 }  // namespace
