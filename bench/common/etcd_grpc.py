@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import load
+from protobuf import field
 
 RELEASE = "trixie"  # Debian 13; Debian 12 has etcd 3.4.
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
@@ -69,17 +70,6 @@ class Etcd35(load.Etcd):
     def __init__(self) -> None:
         self.program = program()
         super().__init__()
-
-
-def varint(number: int) -> bytes:
-    return bytes([number]) if number < 128 else bytes([number % 128 + 128]) + varint(number >> 7)
-
-
-def field(number: int, value: bytes | int) -> bytes:
-    """Of a protocol buffer; a message is its fields one after the other."""
-    if isinstance(value, int):
-        return varint(number << 3) + varint(value)
-    return varint(number << 3 | 2) + varint(len(value)) + value
 
 
 def call_for(operation: str) -> tuple[str, bytes]:

@@ -1,0 +1,200 @@
+"""Sends shapes to the testbed, and reports what that did to the nodes."""
+
+import asyncio
+import dataclasses
+import time
+from typing import Any
+
+import openapi
+from clock import SANITIZED, SLOWDOWN
+from harness import PROGRESS_DEADLINE_S
+
+from .connection import CLOSED, Tally, cancel
+from .grpc_calls import OK, Grpc
+from .shape import Client, Mode, Shape
+from .testbed import GROUP, MEMORY_MIB, MEMORY_RATIO_MAX, Request, Testbed, peak_mib, reset_peak
+
+SUCCESSES = ("2", OK)
+REFUSALS = ("429", "503", "grpc 8: etcdserver: too many requests")
+UNAVAILABLE = "grpc 14:"
+POLL_S = 0.05
+IDLE_CORES = 0.15
+
+
+@dataclasses.dataclass(frozen=True)
+class Burst:
+    route: str  # "PUT /v1/kv/{key}", or the name of a gRPC method.
+    shape: Shape
+    mode: Mode
+
+    def __str__(self) -> str:
+        return f"{self.route}: {self.shape.name}, {self.mode}"
+
+    def prepare(self, bed: Testbed) -> list[Request]:
+        """Writes the data that the shape needs, and returns the request of each client."""
+        for step in self.shape.needs:
+            bed.prepare_once(step)
+        if self.shape.before:
+            self.shape.before(bed)
+        count = self.shape.clients * bed.form.scale
+        numbers = range(self.shape.variants or count)
+        variants = [self.shape.request(Client(bed, number, self.mode)) for number in numbers]
+        assert self._is_for_route(variants[0]), f"{self} sends a request of another route"
+        return [variants[number % len(variants)] for number in range(count)]
+
+    def _is_for_route(self, request: Request) -> bool:
+        if isinstance(request, Grpc):
+            return request.method == self.route
+        if request.is_for_store:
+            return self.route.startswith("/")  # The JSON gateway has its own names for the methods.
+        method, path = self.route.split()
+        matches = openapi.pattern_of(path).fullmatch(request.path.partition("?")[0])
+        return method == request.method and bool(matches)
+
+    def is_served(self, outcome: str) -> bool:
+        return outcome.startswith((*SUCCESSES, *self.shape.expected))
+
+    def is_polite(self, outcome: str) -> bool:
+        if self.is_served(outcome) or outcome in REFUSALS or outcome.startswith(UNAVAILABLE):
+            return True
+        if outcome == CLOSED:
+            # A store closes connections beyond its memory, which gRPC's clients retry. The API
+            # closes those of clients that do not read.
+            return self.route.startswith("/") or Mode.UNREAD in self.mode
+        return outcome == "504" and not self.route.startswith("GET ")
+
+    @property
+    def completes(self) -> bool:
+        return not self.shape.waits and not self.mode & (Mode.LOCKED | Mode.UNREAD)
+
+
+@dataclasses.dataclass
+class Result:
+    tallies: dict[str, Tally]  # By burst.
+    peaks_mib: dict[int, int] = dataclasses.field(default_factory=dict)  # By node.
+    crashes: list[str] = dataclasses.field(default_factory=list)
+    elections: int = 0
+    wrong_responses: list[str] = dataclasses.field(default_factory=list)
+
+    @property
+    def memory_ratio(self) -> float:
+        return max(self.peaks_mib.values()) / MEMORY_MIB
+
+    def faults(self) -> list[str]:
+        faults = [*self.crashes, *self.wrong_responses]
+        if self.memory_ratio > MEMORY_RATIO_MAX and not SANITIZED:
+            faults.append(f"with -memory_mb={MEMORY_MIB}, the peaks are {self.peaks_mib} MiB")
+        if self.elections:
+            faults.append(f"{self.elections} elections in other groups")
+        return faults
+
+
+class Flood:
+    """The clients of some bursts, which all run at the same time."""
+
+    def __init__(self, bed: Testbed, bursts: list[Burst], seconds: float) -> None:
+        self.bed = bed
+        self.bursts = bursts
+        self.seconds = seconds
+        self.requests = [burst.prepare(bed) for burst in bursts]
+        self.tallies = [Tally() for _ in bursts]
+        self.clients: list[asyncio.Task[None]] = []
+
+    async def run(self) -> None:
+        starts = []
+        for burst, requests, tally in zip(self.bursts, self.requests, self.tallies):
+            node = self.bed.outsider if Mode.FORWARDED in burst.mode else self.bed.leader
+            for number, request in enumerate(requests):
+                address = self.bed.address(node, request, number)
+                client = request.run(address, burst.shape.depth, Mode.UNREAD not in burst.mode, tally)
+                starts.append((number / len(requests), client))
+        # The bursts are interleaved, so that the first one does not take all the memory.
+        starts.sort(key=lambda start: start[0])
+        self.clients = [asyncio.create_task(client) for _, client in starts]
+        try:
+            await self._wait_for_responses()
+            await self._wait_for_effects()
+            for step in dict.fromkeys(burst.shape.meanwhile for burst in self.bursts):
+                if step:
+                    await asyncio.to_thread(step, self.bed)
+                    await self._wait_for_effects()
+        finally:
+            await cancel(self.clients)
+
+    def _is_over(self) -> bool:
+        return all(client.done() for client in self.clients)
+
+    async def _wait_for_responses(self) -> None:
+        """Until a request is served, so that the load does not end early on a slow machine."""
+        if len(self.bursts) > 1 or Mode.LOCKED in self.bursts[0].mode:
+            return
+        end = time.monotonic() + PROGRESS_DEADLINE_S * SLOWDOWN
+        while not any(map(self.bursts[0].is_served, self.tallies[0].outcomes)):
+            if self._is_over() or time.monotonic() > end:
+                return
+            await asyncio.sleep(0.005)
+
+    async def _wait_for_effects(self) -> None:
+        """Until all requests have ended, the nodes have done all they can, or the time is up."""
+        end = time.monotonic() + self.seconds
+        is_patient = self.bed.form.waits_for_timeouts
+        may_idle = not any(
+            burst.completes or (is_patient and Mode.LOCKED in burst.mode) for burst in self.bursts
+        )
+        idle_polls = 0
+        while not self._is_over() and time.monotonic() < end and idle_polls < 2:
+            cpu_s = self.bed.cpu_seconds()
+            await asyncio.wait(self.clients, timeout=POLL_S)
+            is_idle = self.bed.cpu_seconds() - cpu_s < IDLE_CORES * POLL_S
+            idle_polls = idle_polls + 1 if may_idle and is_idle else 0
+
+    def wrong_responses(self) -> list[str]:
+        wrong = []
+        for burst, requests, tally in zip(self.bursts, self.requests, self.tallies):
+            for outcome, count in tally.outcomes.items():
+                if not burst.is_polite(outcome):
+                    wrong.append(f"{burst}: {count} times {outcome} {tally.details[outcome]}")
+            served = sum(n for outcome, n in tally.outcomes.items() if burst.is_served(outcome))
+            if Mode.LOCKED in burst.mode:
+                # A batch returns 200 even if its operations have timed out.
+                if served and burst.route != "POST /v1/batch":
+                    wrong.append(f"{burst}: {served} requests did not wait for the lock")
+            elif not served and len(self.bursts) == 1:
+                wrong.append(f"{burst}: none of {len(requests)} clients was served: {tally}")
+        return wrong
+
+
+def wait_until_serving(bed: Testbed) -> None:
+    """These writes queue behind those of the burst, so the peak includes applying them."""
+    bed.ask("PUT", "/v1/kv/c", b"")
+    bed.ask("PUT", f"/v1/groups/{GROUP}/kv/c", b"")
+    for store in bed.stores:
+        store.put("c", "")
+
+
+def crash_of(node: Any) -> str:
+    return f"node {node.id} has exited with status {node.process.poll()}\n{node.tail(5)}"
+
+
+def run(bed: Testbed, bursts: list[Burst], seconds: float | None = None) -> Result:
+    """Sends the bursts at the same time. Afterwards the testbed is ready for the next ones."""
+    bed.set_locked(any(Mode.LOCKED in burst.mode for burst in bursts))
+    terms = bed.terms()
+    for node in bed.nodes:
+        reset_peak(node)
+    result = Result({})
+    try:
+        flood = Flood(bed, bursts, seconds or bed.form.seconds)
+        result.tallies = dict(zip(map(str, bursts), flood.tallies))
+        asyncio.run(flood.run())
+        result.wrong_responses += flood.wrong_responses()
+        wait_until_serving(bed)
+        result.elections = sum(term - terms[group] for group, term in bed.terms().items())
+    except (AssertionError, OSError) as error:
+        result.wrong_responses.append(f"a request beside the bursts has failed: {error!r}")
+    result.peaks_mib = {node.id: peak_mib(node) for node in bed.nodes}
+    result.crashes = [crash_of(node) for node in bed.nodes if not node.is_alive()]
+    bound_mib = float("inf") if SANITIZED else MEMORY_RATIO_MAX * MEMORY_MIB
+    if spoiled := [n for n in bed.nodes if not n.is_alive() or result.peaks_mib[n.id] > bound_mib]:
+        bed.restart(spoiled)
+    return result

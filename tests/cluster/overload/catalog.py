@@ -1,0 +1,44 @@
+"""What the product serves, and the bursts that follow from the cases."""
+
+import itertools
+import re
+from collections.abc import Iterator
+
+import harness
+import openapi
+
+from . import grpc_cases, key_cases, management_cases
+from .burst import Burst
+from .shape import Case, Fixed, Mode
+
+REST_CASES: dict[str, Case] = key_cases.CASES | management_cases.CASES
+GRPC_CASES: dict[str, Case] = grpc_cases.CASES
+METHOD_NAME = re.compile(r'"(/\w+(?:\.\w+)+/\w+)"')
+
+
+def routes() -> set[str]:
+    """From the OpenAPI document, which the server generates from its route table."""
+    paths = openapi.document_of(harness.BIN / "multiraft")["paths"]
+    pairs = ((method, path) for path in paths for method in paths[path] if method != "parameters")
+    return {f"{method.upper()} {path}" for method, path in pairs}
+
+
+def grpc_methods() -> set[str]:
+    """From the source, because a store offers no reflection.
+
+    All of src/etcd is searched, since the ports serve some methods outside the store's table.
+    """
+    files = (harness.ROOT / "src/etcd").rglob("*.cc")
+    texts = (file.read_text() for file in files if not file.stem.endswith("_test"))
+    return {name for text in texts for name in METHOD_NAME.findall(text)}
+
+
+def bursts() -> Iterator[Burst]:
+    """Each shape in each combination of its modes."""
+    for route, case in (REST_CASES | GRPC_CASES).items():
+        for shape in case.shapes() if isinstance(case, Fixed) else case:
+            for flags in itertools.product(*((Mode.DIRECT, flag) for flag in shape.modes)):
+                mode = Mode(sum(flag.value for flag in flags))
+                # A request that waits for a lock has no response that could stay unread.
+                if (Mode.LOCKED | Mode.UNREAD) not in mode:
+                    yield Burst(route, shape, mode)

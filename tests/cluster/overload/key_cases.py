@@ -1,0 +1,291 @@
+"""The cases of the HTTP routes that read, write and watch keys."""
+
+import functools
+import json
+import struct
+from collections.abc import Iterable
+from typing import Any
+
+from .http_requests import Http
+from .shape import Case, Client, Mode, Shape
+from .testbed import GROUP, SPLIT_PREFIX, Testbed
+
+Json = dict[str, Any]
+
+MIB = 1 << 20
+KEY_BYTES, VALUE_BYTES, ITEMS = 4096, 8 * MIB, 1024
+ZEROS = bytes(VALUE_BYTES)  # JSON spells each of these bytes with six characters.
+MANY_KEYS, LONG_KEYS, RANGES = 10_000, 1_000, 16
+READS = Mode.UNREAD | Mode.FORWARDED
+
+
+def put(key: str, value: str = "") -> Json:
+    return {"put": {"key": key, "value": value}}
+
+
+def get(key: str) -> Json:
+    return {"get": {"key": key}}
+
+
+def long_key(prefix: str) -> str:
+    return prefix.ljust(KEY_BYTES, "x")
+
+
+@functools.cache
+def short_gets(count: int) -> str:
+    return json.dumps([get(f"t/#/{n}") for n in range(count)])[1:-1]
+
+
+def many_gets(field: str, client: Client, *first: Json) -> bytes:
+    """The body with the most operations, on keys that no other client uses."""
+    gets = short_gets(ITEMS - len(first)).replace("#", str(client.number))
+    return f'{{"{field}":{json.dumps(first)[:-1]},{gets}]}}'.encode()
+
+
+def boundaries(bed: Testbed) -> list[str]:
+    return [long_key(f"{SPLIT_PREFIX}{n:04}") for n in range(RANGES * bed.form.scale)]
+
+
+def many_ranges(bed: Testbed) -> None:
+    keys = boundaries(bed)
+    for first in range(0, len(keys), 8):
+        bed.ask("POST", "/v1/ranges/split", {"keys": keys[first:first + 8]})
+
+
+def large_values_in_many_ranges(bed: Testbed) -> None:
+    bed.prepare_once(many_ranges)
+    for key in boundaries(bed)[:RANGES]:
+        bed.ask("PUT", f"/v1/kv/{key}", b"v" * 2 * MIB)
+
+
+class Space:
+    """The sharded keyspace or an explicit group, which have the same routes.
+
+    The keys are, in their order: the locked key, those that get deleted (e/), large values (f/),
+    long keys (l/), many short keys (m/), and those that shapes write (p/, t/).
+    """
+
+    def __init__(self, base: str, route: str, locks: Mode) -> None:
+        self.base = base
+        self.route = route
+        self.writes = Mode.FORWARDED | locks
+        self.reads = READS | locks
+
+    def http(self, client: Client, method: str, path: str, body: object = b"", **more: str) -> Http:
+        if self.base != "/v1" and client.forward:
+            path += ("&" if "?" in path else "?") + client.forward
+        return Http(method, self.base + path, body, **more)
+
+    def fill(self, bed: Testbed, keys: Iterable[str]) -> None:
+        puts = [put(key) for key in keys]
+        for first in range(0, len(puts), 1000):
+            bed.ask("POST", f"{self.base}/txn", {"then": puts[first:first + 1000]})
+
+    def large_value(self, bed: Testbed) -> None:
+        bed.ask("PUT", f"{self.base}/kv/f/0", ZEROS)
+
+    def small_value(self, bed: Testbed) -> None:
+        bed.ask("PUT", f"{self.base}/kv/g", b"v" * 2000)
+
+    def long_keys(self, bed: Testbed) -> None:
+        self.fill(bed, (long_key(f"l/{n:06}") for n in range(LONG_KEYS * bed.form.scale)))
+
+    def many_keys(self, bed: Testbed) -> None:
+        self.fill(bed, (f"m/{n:06}" for n in range(MANY_KEYS * bed.form.scale)))
+
+    def long_keys_to_delete(self, bed: Testbed) -> None:
+        count = 3 * LONG_KEYS * bed.form.scale ** 2
+        self.fill(bed, (long_key(f"e/{n:06}") for n in range(count)))
+
+    def write_and_delete_many_keys(self, bed: Testbed) -> None:
+        self.fill(bed, (f"e/{n:06}" for n in range(MANY_KEYS * bed.form.scale)))
+        bed.ask("DELETE", f"{self.base}/kv?prefix=e/")
+
+    def cases(self) -> dict[str, Case]:
+        return {
+            f"GET {self.route}/kv/{{key}}": self.gets(),
+            f"PUT {self.route}/kv/{{key}}": self.puts(),
+            f"DELETE {self.route}/kv/{{key}}": self.deletes(),
+            f"GET {self.route}/kv": self.lists(),
+            f"DELETE {self.route}/kv": self.range_deletes(),
+            f"POST {self.route}/txn": self.transactions(),
+            f"GET {self.route}/watch": self.watches(),
+        }
+
+    def gets(self) -> list[Shape]:
+        def read(client: Client, key: str, header: str = "") -> Http:
+            return self.http(client, "GET", f"/kv/{client.key(key)}", header=header)
+
+        return [
+            Shape("largest value as JSON", lambda c: read(c, "f/0", "Accept: application/json"),
+                  100, modes=READS, needs=(self.large_value,)),
+            Shape("pipelined", lambda c: read(c, "g"), 200, 64, modes=self.reads,
+                  needs=(self.small_value,)),
+        ]
+
+    def puts(self) -> list[Shape]:
+        def write(client: Client) -> Http:
+            return self.http(client, "PUT", f"/kv/{client.key('p/large')}", ZEROS)
+
+        return [Shape("largest value", write, 100, modes=self.writes)]
+
+    def deletes(self) -> list[Shape]:
+        def delete(client: Client) -> Http:
+            return self.http(client, "DELETE", f"/kv/{client.key(long_key('p/'))}")
+
+        return [Shape("longest key", delete, 200, 16, modes=self.writes)]
+
+    def lists(self) -> list[Shape]:
+        def scan(client: Client, start: str, query: str = "limit=10000") -> Http:
+            return self.http(client, "GET", f"/kv?start={client.key(start)}&{query}")
+
+        count = f"end={long_key('n')}&count_only=true"
+        return [
+            Shape("largest value", lambda c: scan(c, "f/"), 100, modes=READS,
+                  needs=(self.large_value,)),
+            Shape("long keys", lambda c: scan(c, "l/"), 200, modes=READS, needs=(self.long_keys,)),
+            Shape("many keys", lambda c: scan(c, "m/"), 400, modes=self.reads,
+                  needs=(self.many_keys,)),
+            Shape("count", lambda c: scan(c, long_key("l"), count), 128, 32, modes=self.writes,
+                  needs=(self.many_keys,)),
+        ]
+
+    def range_deletes(self) -> list[Shape]:
+        def delete(client: Client) -> Http:
+            return self.http(client, "DELETE", f"/kv?start={client.key('e/')}&end={long_key('e0')}")
+
+        return [
+            Shape("long keys", delete, 50, before=self.long_keys_to_delete),
+            Shape("long bounds", delete, 200, 16, modes=self.writes),
+        ]
+
+    def transactions(self) -> list[Shape]:
+        def run(client: Client, body: object) -> Http:
+            return self.http(client, "POST", "/txn", body)
+
+        def largest(client: Client) -> Http:
+            puts = [put(long_key(f"p/{n}")) for n in range(1000)]
+            return run(client, {"then": [put(client.key("p/large"), ZEROS.decode()), *puts]})
+
+        def many_reads(client: Client) -> Http:
+            gets = [get(f"h/{n}") for n in range(ITEMS - 1)]
+            return run(client, {"then": [*gets, get(client.key("g"))]})
+
+        def remembered(client: Client) -> Http:
+            header = f"Idempotency-Key: {client.mode}-{client.number}"
+            body = {"then": [get("f/0"), put("p/small")]}
+            return self.http(client, "POST", "/txn", body, header=header)
+
+        return [
+            Shape("largest body", largest, 20, modes=self.writes),
+            Shape("many reads", many_reads, 1000, modes=self.writes),
+            Shape("largest result, remembered", remembered, 100, variants=0, modes=READS,
+                  needs=(self.large_value,)),
+        ]
+
+    def watches(self) -> list[Shape]:
+        def watch(client: Client, prefix: str) -> Http:
+            return self.http(client, "GET", f"/watch?prefix={prefix}")
+
+        return [
+            Shape("largest value", lambda c: watch(c, "f/"), 100, modes=READS, waits=True,
+                  meanwhile=self.large_value),
+            Shape("many changes", lambda c: watch(c, "e/"), 200, modes=READS, waits=True,
+                  meanwhile=self.write_and_delete_many_keys),
+        ]
+
+
+KEYSPACE = Space("/v1", "/v1", Mode.LOCKED)
+EXPLICIT = Space(f"/v1/groups/{GROUP}", "/v1/groups/{group}", Mode.DIRECT)
+
+
+def many_locks(client: Client) -> Http:
+    """Each range keeps copies of the first key, so that key is as long as it can be."""
+    first = put(long_key(f"c/{client.number}")), get(client.key(f"g/{client.number}"))
+    return Http("POST", "/v1/txn", many_gets("then", client, *first))
+
+
+def large_read_before_a_lock(client: Client) -> Http:
+    return Http("POST", "/v1/txn", {"then": [get("f/0"), put(client.key("g/0")), put("t/0")]})
+
+
+def in_each_range(client: Client) -> list[Json]:
+    return [get(key) for key in boundaries(client.bed)]
+
+
+def lock_each_range(client: Client) -> Http:
+    puts = [put(key[:-1] + "y") for key in boundaries(client.bed)]
+    return Http("POST", "/v1/txn", {"then": [*puts, put(client.key("g/0"))]})
+
+
+def largest_batch(client: Client) -> Http:
+    return Http("POST", "/v1/batch", {"ops": [put(client.key("p/large"), ZEROS.decode())]})
+
+
+def original(client: Client, method: str, path: str, body: object = b"") -> Http:
+    return Http(method, f"/{GROUP}{path}?{client.forward}".rstrip("?"), body)
+
+
+def original_write(method: str) -> list[Shape]:
+    body = {"Key": "p/large", "Value": ZEROS.decode()}
+    return [Shape("largest value", lambda c: original(c, method, "", body), 20)]
+
+
+def backup_piece(client: Client) -> Http:
+    """A load command of docs/formats/kv.md, with the most data that it may have."""
+    rows = [(b"p/loaded", ZEROS), *((long_key(f"p/{n}").encode(), b"") for n in range(1000))]
+    pieces = [struct.pack("<BBHQH", 1, 12, 0, 1, len(rows))]
+    for key, value in rows:
+        pieces += [struct.pack("<HI", len(key), 8 + len(value)), key, struct.pack("<Q", 1), value]
+    return EXPLICIT.http(client, "POST", "/load", b"".join(pieces))
+
+
+def with_shapes_across_ranges(cases: dict[str, Case]) -> dict[str, Case]:
+    more = {
+        "POST /v1/txn": [
+            Shape("many locks", many_locks, 800, variants=0, modes=KEYSPACE.writes,
+                  needs=(many_ranges,)),
+            Shape("largest value, across ranges", large_read_before_a_lock, 100,
+                  modes=KEYSPACE.reads, needs=(many_ranges, KEYSPACE.large_value)),
+            Shape("many ranges", lock_each_range, 200, modes=KEYSPACE.writes, needs=(many_ranges,)),
+        ],
+        "GET /v1/watch": [
+            Shape("many ranges", lambda c: Http("GET", f"/v1/watch?prefix={SPLIT_PREFIX}"), 200,
+                  modes=READS, waits=True, needs=(many_ranges,),
+                  meanwhile=lambda bed: KEYSPACE.fill(bed, [k[:-1] + "y" for k in boundaries(bed)])),
+        ],
+    }
+    for route, shapes in more.items():
+        case = cases[route]
+        assert isinstance(case, list)
+        case += shapes
+    return cases
+
+
+CASES: dict[str, Case] = {
+    **with_shapes_across_ranges(KEYSPACE.cases()),
+    **EXPLICIT.cases(),
+    "POST /v1/batch": [
+        Shape("largest value", largest_batch, 20, modes=KEYSPACE.writes),
+        Shape("many operations",
+              lambda c: Http("POST", "/v1/batch", many_gets("ops", c, put(c.key("p/small")))), 800,
+              modes=KEYSPACE.writes, needs=(many_ranges,)),
+        Shape("large results of many ranges",
+              lambda c: Http("POST", "/v1/batch", {"ops": in_each_range(c)}), 50, modes=READS,
+              needs=(large_values_in_many_ranges,)),
+    ],
+    "PUT /{group}": original_write("PUT"),
+    "POST /{group}": original_write("POST"),
+    "GET /{group}/{key}": [
+        Shape("largest value", lambda c: original(c, "GET", "/f%2F0"), 100, modes=READS,
+              needs=(EXPLICIT.large_value,)),
+    ],
+    "DELETE /{group}/{key}": [
+        Shape("longest key", lambda c: original(c, "DELETE", f"/{long_key('p')}"), 200, 16),
+    ],
+    "GET /v1/groups/{group}/backup": [
+        Shape("large group", lambda c: EXPLICIT.http(c, "GET", "/backup"), 100, modes=READS,
+              needs=(EXPLICIT.large_value, EXPLICIT.long_keys)),
+    ],
+    "POST /v1/groups/{group}/load": [Shape("largest piece", backup_piece, 80)],
+}

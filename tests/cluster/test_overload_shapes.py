@@ -1,0 +1,41 @@
+"""Every route and gRPC method has a case, and none of its shapes harms a node or its neighbours.
+
+The cases are in overload/. bench/overload/run sends the same shapes for longer and with more data.
+"""
+
+import pytest
+from harness import STEADY, eventually
+from overload import burst, catalog, testbed
+from overload.shape import Fixed, Mode
+
+# Bursts behind the lock come last, so that the lock has to be made only once.
+BURSTS = sorted(catalog.bursts(), key=lambda each: Mode.LOCKED in each.mode)
+
+
+@pytest.mark.parametrize(
+    "served, cases",
+    [(catalog.routes, catalog.REST_CASES), (catalog.grpc_methods, catalog.GRPC_CASES)],
+    ids=["routes", "grpc"],
+)
+def test_EverythingThatIsServed_HasACase(served, cases):
+    assert not served() - cases.keys(), "add shapes or a fixed cost in tests/cluster/overload"
+    assert not cases.keys() - served(), "these cases name nothing that is served"
+    for name, case in cases.items():
+        assert case.reason if isinstance(case, Fixed) else case, f"the case of {name} is empty"
+
+
+@pytest.fixture(scope="module")
+def bed(new_shared_cluster):
+    return testbed.Testbed(new_shared_cluster(flags=[*STEADY, *testbed.FLAGS]), testbed.SHORT)
+
+
+def expect_no_harm(bed, bursts, seconds=None):
+    result = burst.run(bed, bursts, seconds)
+    print(result.peaks_mib, *(dict(tally.outcomes) for tally in result.tallies.values()))
+    assert not result.faults(), "\n".join(result.faults())
+
+
+@pytest.mark.serial
+@pytest.mark.parametrize("sent", BURSTS, ids=str)
+def test_Burst_HarmsNoNode(bed, sent):
+    expect_no_harm(bed, [sent])
