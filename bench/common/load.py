@@ -207,8 +207,11 @@ def cpu_seconds(pids):
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
-def wrk(ports, seconds, connections, *script_arguments):
-    """The connections are shared out among `ports`, a thread of wrk for each."""
+def wrk(ports, seconds, connections, *script_arguments, token=None):
+    """The connections are shared out among `ports`, a thread of wrk for each.
+
+    Requests to a secure node carry `token`, or else that of the admin.
+    """
     threads = min(len(ports), connections)
     # wrk leaves requests that exceed its timeout out of the latencies.
     command = ["wrk", f"-t{threads}", f"-c{connections}", f"-d{seconds}s", "--timeout=6s"]
@@ -217,7 +220,7 @@ def wrk(ports, seconds, connections, *script_arguments):
     command += ["-s", str(HERE / "requests.lua"), url, "--"]
     command += map(str, script_arguments)
     environment = {**os.environ, "PORTS": ",".join(map(str, ports))}
-    environment["BENCH_TOKEN"] = security.token if security else ""
+    environment["BENCH_TOKEN"] = token or (security.token if security else "")
     done = subprocess.run(command, capture_output=True, text=True, check=True, env=environment)
     result = json.loads(done.stdout.strip().splitlines()[-1])
     if result["refused"] or result["broken"]:

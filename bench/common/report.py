@@ -107,7 +107,7 @@ class Report:
                         "measured": value,
                         "relation": goal.relation,
                         "goal": goal.value,
-                        "ratio": value / goal.value,
+                        "ratio": value / goal.value if goal.value else None,
                         "met": goal.is_met(value),
                     }
 
@@ -138,7 +138,7 @@ class Report:
                     goal["system"],
                     number(goal["measured"]),
                     f"{goal['relation']} {number(goal['goal'])}",
-                    f"{goal['ratio']:.2f}",
+                    "" if goal["ratio"] is None else f"{goal['ratio']:.2f}",
                     "met" if goal["met"] else "MISSED",
                 ]
             )

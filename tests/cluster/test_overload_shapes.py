@@ -4,12 +4,11 @@ The cases are in overload/. bench/overload/run sends the same shapes for longer 
 """
 
 import pytest
-from harness import STEADY, eventually
+from harness import STEADY
 from overload import burst, catalog, testbed
-from overload.shape import Fixed, Mode
+from overload.shape import Fixed
 
-# Bursts behind the lock come last, so that the lock has to be made only once.
-BURSTS = sorted(catalog.bursts(), key=lambda each: Mode.LOCKED in each.mode)
+FLOODS = catalog.floods(testbed.SHORT)
 
 
 @pytest.mark.parametrize(
@@ -29,13 +28,9 @@ def bed(new_shared_cluster):
     return testbed.Testbed(new_shared_cluster(flags=[*STEADY, *testbed.FLAGS]), testbed.SHORT)
 
 
-def expect_no_harm(bed, bursts, seconds=None):
-    result = burst.run(bed, bursts, seconds)
+@pytest.mark.serial
+@pytest.mark.parametrize("title", FLOODS)
+def test_Flood_HarmsNoNode(bed, title):
+    result = burst.run(bed, FLOODS[title])
     print(result.peaks_mib, *(dict(tally.outcomes) for tally in result.tallies.values()))
     assert not result.faults(), "\n".join(result.faults())
-
-
-@pytest.mark.serial
-@pytest.mark.parametrize("sent", BURSTS, ids=str)
-def test_Burst_HarmsNoNode(bed, sent):
-    expect_no_harm(bed, [sent])

@@ -17,6 +17,7 @@ from .testbed import GROUP, MEMORY_MIB, MEMORY_RATIO_MAX, Request, Testbed, peak
 SUCCESSES = ("2", OK)
 REFUSALS = ("429", "503", "grpc 8: etcdserver: too many requests")
 UNAVAILABLE = "grpc 14:"
+MIXTURE_FACTOR = 4  # Bursts that run together get so much more time.
 POLL_S = 0.05
 IDLE_CORES = 0.15
 
@@ -54,6 +55,9 @@ class Burst:
     def is_served(self, outcome: str) -> bool:
         return outcome.startswith((*SUCCESSES, *self.shape.expected))
 
+    def count_served(self, tally: Tally) -> int:
+        return sum(count for outcome, count in tally.outcomes.items() if self.is_served(outcome))
+
     def is_polite(self, outcome: str) -> bool:
         if self.is_served(outcome) or outcome in REFUSALS or outcome.startswith(UNAVAILABLE):
             return True
@@ -73,6 +77,8 @@ class Result:
     tallies: dict[str, Tally]  # By burst.
     peaks_mib: dict[int, int] = dataclasses.field(default_factory=dict)  # By node.
     crashes: list[str] = dataclasses.field(default_factory=list)
+    served: int = 0
+    refused: int = 0
     elections: int = 0
     wrong_responses: list[str] = dataclasses.field(default_factory=list)
 
@@ -92,10 +98,10 @@ class Result:
 class Flood:
     """The clients of some bursts, which all run at the same time."""
 
-    def __init__(self, bed: Testbed, bursts: list[Burst], seconds: float) -> None:
+    def __init__(self, bed: Testbed, bursts: list[Burst]) -> None:
         self.bed = bed
         self.bursts = bursts
-        self.seconds = seconds
+        self.seconds = bed.form.seconds * (MIXTURE_FACTOR if len(bursts) > 1 else 1)
         self.requests = [burst.prepare(bed) for burst in bursts]
         self.tallies = [Tally() for _ in bursts]
         self.clients: list[asyncio.Task[None]] = []
@@ -104,9 +110,10 @@ class Flood:
         starts = []
         for burst, requests, tally in zip(self.bursts, self.requests, self.tallies):
             node = self.bed.outsider if Mode.FORWARDED in burst.mode else self.bed.leader
+            reads = Mode.UNREAD not in burst.mode
             for number, request in enumerate(requests):
                 address = self.bed.address(node, request, number)
-                client = request.run(address, burst.shape.depth, Mode.UNREAD not in burst.mode, tally)
+                client = request.run(address, burst.shape.depth, reads, tally)
                 starts.append((number / len(requests), client))
         # The bursts are interleaved, so that the first one does not take all the memory.
         starts.sort(key=lambda start: start[0])
@@ -154,7 +161,7 @@ class Flood:
             for outcome, count in tally.outcomes.items():
                 if not burst.is_polite(outcome):
                     wrong.append(f"{burst}: {count} times {outcome} {tally.details[outcome]}")
-            served = sum(n for outcome, n in tally.outcomes.items() if burst.is_served(outcome))
+            served = burst.count_served(tally)
             if Mode.LOCKED in burst.mode:
                 # A batch returns 200 even if its operations have timed out.
                 if served and burst.route != "POST /v1/batch":
@@ -176,7 +183,7 @@ def crash_of(node: Any) -> str:
     return f"node {node.id} has exited with status {node.process.poll()}\n{node.tail(5)}"
 
 
-def run(bed: Testbed, bursts: list[Burst], seconds: float | None = None) -> Result:
+def run(bed: Testbed, bursts: list[Burst]) -> Result:
     """Sends the bursts at the same time. Afterwards the testbed is ready for the next ones."""
     bed.set_locked(any(Mode.LOCKED in burst.mode for burst in bursts))
     terms = bed.terms()
@@ -184,10 +191,12 @@ def run(bed: Testbed, bursts: list[Burst], seconds: float | None = None) -> Resu
         reset_peak(node)
     result = Result({})
     try:
-        flood = Flood(bed, bursts, seconds or bed.form.seconds)
+        flood = Flood(bed, bursts)
         result.tallies = dict(zip(map(str, bursts), flood.tallies))
         asyncio.run(flood.run())
         result.wrong_responses += flood.wrong_responses()
+        result.served = sum(map(Burst.count_served, bursts, flood.tallies))
+        result.refused = sum(tally.outcomes.total() for tally in flood.tallies) - result.served
         wait_until_serving(bed)
         result.elections = sum(term - terms[group] for group, term in bed.terms().items())
     except (AssertionError, OSError) as error:

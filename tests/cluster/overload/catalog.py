@@ -1,5 +1,6 @@
 """What the product serves, and the bursts that follow from the cases."""
 
+import dataclasses
 import itertools
 import re
 from collections.abc import Iterator
@@ -10,6 +11,7 @@ import openapi
 from . import grpc_cases, key_cases, management_cases
 from .burst import Burst
 from .shape import Case, Fixed, Mode
+from .testbed import Form
 
 REST_CASES: dict[str, Case] = key_cases.CASES | management_cases.CASES
 GRPC_CASES: dict[str, Case] = grpc_cases.CASES
@@ -42,3 +44,24 @@ def bursts() -> Iterator[Burst]:
                 # A request that waits for a lock has no response that could stay unread.
                 if (Mode.LOCKED | Mode.UNREAD) not in mode:
                     yield Burst(route, shape, mode)
+
+
+def mixture(mode: Mode) -> list[Burst]:
+    """A tenth of the clients of all shapes with this mode, to fill all budgets at the same time.
+
+    Shapes with steps of their own are left out, because the flood would get those steps refused.
+    """
+    mixed = []
+    for burst in bursts():
+        shape = burst.shape
+        if burst.mode == mode and shape.name != "fixed" and not (shape.before or shape.meanwhile):
+            smaller = dataclasses.replace(shape, clients=max(2, shape.clients // 10))
+            mixed.append(Burst(burst.route, smaller, mode))
+    return mixed
+
+
+def floods(form: Form) -> dict[str, list[Burst]]:
+    """What a run sends, by title. Those behind the lock come last, so that it is made only once."""
+    found = {str(burst): [burst] for burst in bursts()}
+    found |= {f"all shapes at once, {mode}": mixture(mode) for mode in (Mode.DIRECT, *Mode)}
+    return dict(sorted(found.items(), key=lambda item: Mode.LOCKED in item[1][0].mode))

@@ -28,7 +28,6 @@ APPLIED = "grpc 2: etcdserver: request was applied"
 NOT_FOUND, PRECONDITION, UNIMPLEMENTED = "grpc 5:", "grpc 9:", "grpc 12:"
 
 
-
 def long_name(prefix: str, size: int = KEY_BYTES) -> bytes:
     return prefix.encode().ljust(size, b"x")
 
@@ -133,6 +132,11 @@ def refused(*methods: str) -> dict[str, Case]:
     return {method: Fixed(reason, call(method, b""), errors) for method in methods}
 
 
+def whole_store(method: str, modes: Mode) -> dict[str, Case]:
+    needs = (large_values, many_keys)
+    return {method: [Shape("whole store", call(method, b""), 10, 20, modes=modes, needs=needs)]}
+
+
 def compaction(client: Client) -> Grpc:
     revision = min(store.put("c", "") for store in client.bed.stores)
     return Grpc(KV + "Compact", field(1, revision) + field(2, True))
@@ -172,7 +176,7 @@ KEY_CASES: dict[str, Case] = {
     KV + "Put": [
         Shape("largest value", call(KV + "Put", put(b"p/large", VALUE) + field(4, True)), 50, 10,
               modes=READS, expected=(APPLIED,)),
-        Shape("largest value as JSON", gateway("kv/put", {"key": b64("p/json"), "value": b64(VALUE)}),
+        Shape("largest value as JSON", gateway("kv/put", {"key": b64("p"), "value": b64(VALUE)}),
               400),
     ],
     KV + "DeleteRange": [
@@ -263,13 +267,9 @@ MAINTENANCE_CASES: dict[str, Case] = {
     **fixed("it does nothing", MAINTENANCE + "Defragment"),
     **fixed("it sends one message", MAINTENANCE + "MoveLeader", field(1, 1)),
     **refused(MAINTENANCE + "Downgrade"),
-    **{
-        MAINTENANCE + name: [
-            Shape("whole store", call(MAINTENANCE + name, b"", streams=name == "Snapshot"), 10, 20,
-                  modes=modes, needs=(large_values, many_keys)),
-        ]
-        for name, modes in (("Hash", Mode.FORWARDED), ("HashKV", Mode.FORWARDED), ("Snapshot", READS))
-    },
+    **whole_store(MAINTENANCE + "Hash", Mode.FORWARDED),
+    **whole_store(MAINTENANCE + "HashKV", Mode.FORWARDED),
+    **whole_store(MAINTENANCE + "Snapshot", READS),
     **fixed("its response is a constant", HEALTH + "Check"),
     HEALTH + "Watch": [
         Shape("many streams", call(HEALTH + "Watch", b"", streams=True), 10, 1000, waits=True),

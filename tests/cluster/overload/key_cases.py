@@ -218,6 +218,10 @@ def lock_each_range(client: Client) -> Http:
     return Http("POST", "/v1/txn", {"then": [*puts, put(client.key("g/0"))]})
 
 
+def write_to_each_range(bed: Testbed) -> None:
+    KEYSPACE.fill(bed, (key[:-1] + "y" for key in boundaries(bed)))
+
+
 def largest_batch(client: Client) -> Http:
     return Http("POST", "/v1/batch", {"ops": [put(client.key("p/large"), ZEROS.decode())]})
 
@@ -252,7 +256,7 @@ def with_shapes_across_ranges(cases: dict[str, Case]) -> dict[str, Case]:
         "GET /v1/watch": [
             Shape("many ranges", lambda c: Http("GET", f"/v1/watch?prefix={SPLIT_PREFIX}"), 200,
                   modes=READS, waits=True, needs=(many_ranges,),
-                  meanwhile=lambda bed: KEYSPACE.fill(bed, [k[:-1] + "y" for k in boundaries(bed)])),
+                  meanwhile=write_to_each_range),
         ],
     }
     for route, shapes in more.items():

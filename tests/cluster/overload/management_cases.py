@@ -77,6 +77,10 @@ def longest_splits(client: Client) -> Http:
     return Http("POST", "/v1/ranges/split", {"keys": boundaries(client.bed)[:15]})
 
 
+def replace_rule(client: Client) -> Http:
+    return Http("PUT", "/v1/placement/rules/r0", largest_rule(client.bed))
+
+
 def same_members(client: Client) -> Http:
     return Http("PUT", f"/v1/groups/{GROUP}/members", client.bed.members)
 
@@ -115,10 +119,7 @@ RANGE_CASES: dict[str, Case] = {
     "PUT /v1/placement": Fixed(ONE_CHANGE, sample("PUT", "/v1/placement", {"paused": True})),
     "GET /v1/placement/rules": listing("/v1/placement/rules", many_rules),
     "GET /v1/placement/rules/{id}": Fixed(ONE_RECORD, sample("GET", "/v1/placement/rules/home")),
-    "PUT /v1/placement/rules/{id}": [
-        Shape("longest bounds", lambda c: Http("PUT", "/v1/placement/rules/r0", largest_rule(c.bed)),
-              200, 4),
-    ],
+    "PUT /v1/placement/rules/{id}": [Shape("longest bounds", replace_rule, 200, 4)],
     "DELETE /v1/placement/rules/{id}": missing(ONE_CHANGE, "DELETE", "/v1/placement/rules/none"),
 }
 

@@ -1,0 +1,44 @@
+"""Sends the shapes of tests/cluster/overload, and reports memory, crashes and elections."""
+
+import argparse
+import contextlib
+
+import harness
+from overload import burst, catalog, testbed
+from report import Report, at_most
+
+ALL = "all shapes"
+
+
+def measure(name: str, options: argparse.Namespace, report: Report) -> list[str]:
+    """Returns the faults."""
+    form = testbed.SHORT if options.quick else testbed.LONG
+    faults = []
+    results = []
+    with contextlib.closing(harness.Cluster([*testbed.FLAGS, *options.flag])) as cluster:
+        bed = testbed.Testbed(cluster, form)
+        for title, bursts in catalog.floods(form).items():
+            if options.match not in title:
+                continue
+            results.append(burst.run(bed, bursts))
+            add_row(report, title, name, results[-1:])
+            faults += [f"{title}: {fault}" for fault in results[-1].faults()]
+    if not results:
+        raise SystemExit(f"no shape matches '{options.match}'")
+    add_row(report, ALL, name, results)
+    report.expect(ALL, memory_ratio=at_most(testbed.MEMORY_RATIO_MAX), crashes=at_most(0),
+                  elections=at_most(0), wrong_responses=at_most(0))
+    return faults
+
+
+def add_row(report: Report, title: str, name: str, results: list[burst.Result]) -> None:
+    report.add(
+        title,
+        name,
+        memory_ratio=max(result.memory_ratio for result in results),
+        served=sum(result.served for result in results),
+        refused=sum(result.refused for result in results),
+        crashes=sum(len(result.crashes) for result in results),
+        elections=sum(result.elections for result in results),
+        wrong_responses=sum(len(result.wrong_responses) for result in results),
+    )
