@@ -15,8 +15,10 @@ def measure(name: str, options: argparse.Namespace, report: Report) -> list[str]
     form = testbed.SHORT if options.quick else testbed.LONG
     faults = []
     results = []
-    with contextlib.closing(harness.Cluster([*testbed.FLAGS, *options.flag])) as cluster:
-        bed = testbed.Testbed(cluster, form)
+    flags = [*testbed.FLAGS, *options.flag]
+    with contextlib.ExitStack() as stack:
+        bed = testbed.Testbed(
+            lambda: stack.enter_context(contextlib.closing(harness.Cluster(flags))), form)
         for title, bursts in catalog.floods(form).items():
             if options.match not in title:
                 continue

@@ -25,7 +25,8 @@ def test_EverythingThatIsServed_HasACase(served, cases):
 
 @pytest.fixture(scope="module")
 def bed(new_shared_cluster):
-    return testbed.Testbed(new_shared_cluster(flags=[*STEADY, *testbed.FLAGS]), testbed.SHORT)
+    flags = [*STEADY, *testbed.FLAGS]
+    return testbed.Testbed(lambda: new_shared_cluster(flags=flags), testbed.SHORT)
 
 
 @pytest.mark.serial

@@ -7,7 +7,7 @@ from typing import Any
 
 import openapi
 from clock import SANITIZED, SLOWDOWN
-from harness import PROGRESS_DEADLINE_S
+from harness import PROGRESS_DEADLINE_S, eventually
 
 from .connection import CLOSED, Tally, cancel
 from .grpc_calls import OK, Grpc
@@ -86,9 +86,13 @@ class Result:
     def memory_ratio(self) -> float:
         return max(self.peaks_mib.values()) / MEMORY_MIB
 
+    @property
+    def exceeds_memory(self) -> bool:
+        return self.memory_ratio > MEMORY_RATIO_MAX and not SANITIZED  # Sanitizers need their own.
+
     def faults(self) -> list[str]:
         faults = [*self.crashes, *self.wrong_responses]
-        if self.memory_ratio > MEMORY_RATIO_MAX and not SANITIZED:
+        if self.exceeds_memory:
             faults.append(f"with -memory_mb={MEMORY_MIB}, the peaks are {self.peaks_mib} MiB")
         if self.elections:
             faults.append(f"{self.elections} elections in other groups")
@@ -133,18 +137,22 @@ class Flood:
 
     async def _wait_for_responses(self) -> None:
         """Until a request is served, so that the load does not end early on a slow machine."""
-        if len(self.bursts) > 1 or Mode.LOCKED in self.bursts[0].mode:
-            return
         end = time.monotonic() + PROGRESS_DEADLINE_S * SLOWDOWN
-        while not any(map(self.bursts[0].is_served, self.tallies[0].outcomes)):
-            if self._is_over() or time.monotonic() > end:
-                return
+        while self._unserved() and not self._is_over() and time.monotonic() < end:
             await asyncio.sleep(0.005)
+
+    def _unserved(self) -> list[tuple[Burst, Tally]]:
+        """A burst that is never served tests nothing. Expensive ones may crowd each other out."""
+        is_crowded = len(self.bursts) > 1 and not all(burst.shape.is_fixed for burst in self.bursts)
+        return [
+            (burst, tally) for burst, tally in zip(self.bursts, self.tallies)
+            if not (is_crowded or Mode.LOCKED in burst.mode or burst.count_served(tally))
+        ]
 
     async def _wait_for_effects(self) -> None:
         """Until all requests have ended, the nodes have done all they can, or the time is up."""
         end = time.monotonic() + self.seconds
-        is_patient = self.bed.form.waits_for_timeouts
+        is_patient = self.bed.form.is_thorough
         may_idle = not any(
             burst.completes or (is_patient and Mode.LOCKED in burst.mode) for burst in self.bursts
         )
@@ -156,27 +164,25 @@ class Flood:
             idle_polls = idle_polls + 1 if may_idle and is_idle else 0
 
     def wrong_responses(self) -> list[str]:
-        wrong = []
-        for burst, requests, tally in zip(self.bursts, self.requests, self.tallies):
+        wrong = [f"{burst}: no request was served: {tally}" for burst, tally in self._unserved()]
+        for burst, tally in zip(self.bursts, self.tallies):
             for outcome, count in tally.outcomes.items():
                 if not burst.is_polite(outcome):
                     wrong.append(f"{burst}: {count} times {outcome} {tally.details[outcome]}")
-            served = burst.count_served(tally)
-            if Mode.LOCKED in burst.mode:
-                # A batch returns 200 even if its operations have timed out.
-                if served and burst.route != "POST /v1/batch":
+            # A batch returns 200 even if its operations have timed out.
+            if Mode.LOCKED in burst.mode and burst.route != "POST /v1/batch":
+                if served := burst.count_served(tally):
                     wrong.append(f"{burst}: {served} requests did not wait for the lock")
-            elif not served and len(self.bursts) == 1:
-                wrong.append(f"{burst}: none of {len(requests)} clients was served: {tally}")
         return wrong
 
 
-def wait_until_serving(bed: Testbed) -> None:
-    """These writes queue behind those of the burst, so the peak includes applying them."""
+def wait_until_recovered(bed: Testbed) -> None:
+    """The writes queue behind those of the burst, so the peak includes applying those."""
     bed.ask("PUT", "/v1/kv/c", b"")
     bed.ask("PUT", f"/v1/groups/{GROUP}/kv/c", b"")
     for store in bed.stores:
         store.put("c", "")
+    eventually(lambda: bed.charged_bytes() == 0, "requests that have ended hold no memory")
 
 
 def crash_of(node: Any) -> str:
@@ -190,6 +196,7 @@ def run(bed: Testbed, bursts: list[Burst]) -> Result:
     for node in bed.nodes:
         reset_peak(node)
     result = Result({})
+    has_recovered = False
     try:
         flood = Flood(bed, bursts)
         result.tallies = dict(zip(map(str, bursts), flood.tallies))
@@ -197,13 +204,15 @@ def run(bed: Testbed, bursts: list[Burst]) -> Result:
         result.wrong_responses += flood.wrong_responses()
         result.served = sum(map(Burst.count_served, bursts, flood.tallies))
         result.refused = sum(tally.outcomes.total() for tally in flood.tallies) - result.served
-        wait_until_serving(bed)
+        wait_until_recovered(bed)
         result.elections = sum(term - terms[group] for group, term in bed.terms().items())
+        has_recovered = True
     except (AssertionError, OSError) as error:
         result.wrong_responses.append(f"a request beside the bursts has failed: {error!r}")
     result.peaks_mib = {node.id: peak_mib(node) for node in bed.nodes}
     result.crashes = [crash_of(node) for node in bed.nodes if not node.is_alive()]
-    bound_mib = float("inf") if SANITIZED else MEMORY_RATIO_MAX * MEMORY_MIB
-    if spoiled := [n for n in bed.nodes if not n.is_alive() or result.peaks_mib[n.id] > bound_mib]:
-        bed.restart(spoiled)
+    if result.crashes or result.exceeds_memory or not has_recovered:
+        bed.replace_cluster()
+    elif result.elections:
+        bed.assign_leaders()
     return result

@@ -15,6 +15,7 @@ from .testbed import Form
 
 REST_CASES: dict[str, Case] = key_cases.CASES | management_cases.CASES
 GRPC_CASES: dict[str, Case] = grpc_cases.CASES
+MIXTURE_DIVISOR = 20
 METHOD_NAME = re.compile(r'"(/\w+(?:\.\w+)+/\w+)"')
 
 
@@ -47,21 +48,31 @@ def bursts() -> Iterator[Burst]:
 
 
 def mixture(mode: Mode) -> list[Burst]:
-    """A tenth of the clients of all shapes with this mode, to fill all budgets at the same time.
+    """Some clients of every shape with this mode, to fill all budgets at the same time.
 
     Shapes with steps of their own are left out, because the flood would get those steps refused.
     """
     mixed = []
     for burst in bursts():
         shape = burst.shape
-        if burst.mode == mode and shape.name != "fixed" and not (shape.before or shape.meanwhile):
-            smaller = dataclasses.replace(shape, clients=max(2, shape.clients // 10))
+        if burst.mode == mode and not shape.is_fixed and not shape.has_steps:
+            smaller = dataclasses.replace(shape, clients=max(1, shape.clients // MIXTURE_DIVISOR))
             mixed.append(Burst(burst.route, smaller, mode))
     return mixed
 
 
+def is_hardest(burst: Burst) -> bool:
+    """Says whether the short form sends it alone. The other modes of its shape are in mixtures."""
+    mode = burst.mode & ~Mode.FORWARDED if burst.shape.has_steps else burst.mode
+    return mode in (burst.shape.modes & Mode.UNREAD, Mode.LOCKED)
+
+
 def floods(form: Form) -> dict[str, list[Burst]]:
     """What a run sends, by title. Those behind the lock come last, so that it is made only once."""
-    found = {str(burst): [burst] for burst in bursts()}
-    found |= {f"all shapes at once, {mode}": mixture(mode) for mode in (Mode.DIRECT, *Mode)}
+    found = {"all fixed costs at once": [burst for burst in bursts() if burst.shape.is_fixed]}
+    for burst in bursts():
+        if not burst.shape.is_fixed and (form.is_thorough or is_hardest(burst)):
+            found[str(burst)] = [burst]
+    for mode in dict.fromkeys(burst.mode for burst in bursts()):
+        found[f"all shapes at once, {mode}"] = mixture(mode)
     return dict(sorted(found.items(), key=lambda item: Mode.LOCKED in item[1][0].mode))

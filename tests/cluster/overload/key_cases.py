@@ -14,7 +14,6 @@ Json = dict[str, Any]
 
 MIB = 1 << 20
 KEY_BYTES, VALUE_BYTES, ITEMS = 4096, 8 * MIB, 1024
-ZEROS = bytes(VALUE_BYTES)  # JSON spells each of these bytes with six characters.
 MANY_KEYS, LONG_KEYS, RANGES = 10_000, 1_000, 16
 READS = Mode.UNREAD | Mode.FORWARDED
 
@@ -31,6 +30,10 @@ def long_key(prefix: str) -> str:
     return prefix.ljust(KEY_BYTES, "x")
 
 
+def largest_value(bed: Testbed) -> str:
+    return bed.form.filler * VALUE_BYTES
+
+
 @functools.cache
 def short_gets(count: int) -> str:
     return json.dumps([get(f"t/#/{n}") for n in range(count)])[1:-1]
@@ -43,7 +46,9 @@ def many_gets(field: str, client: Client, *first: Json) -> bytes:
 
 
 def boundaries(bed: Testbed) -> list[str]:
-    return [long_key(f"{SPLIT_PREFIX}{n:04}") for n in range(RANGES * bed.form.scale)]
+    """They differ only at their ends, so that the position of a watch fits into its limit."""
+    prefix = long_key(SPLIT_PREFIX)[:-5]
+    return [f"{prefix}{n:04}" for n in range(RANGES * bed.form.scale)]
 
 
 def many_ranges(bed: Testbed) -> None:
@@ -82,7 +87,7 @@ class Space:
             bed.ask("POST", f"{self.base}/txn", {"then": puts[first:first + 1000]})
 
     def large_value(self, bed: Testbed) -> None:
-        bed.ask("PUT", f"{self.base}/kv/f/0", ZEROS)
+        bed.ask("PUT", f"{self.base}/kv/f/0", largest_value(bed).encode())
 
     def small_value(self, bed: Testbed) -> None:
         bed.ask("PUT", f"{self.base}/kv/g", b"v" * 2000)
@@ -125,7 +130,8 @@ class Space:
 
     def puts(self) -> list[Shape]:
         def write(client: Client) -> Http:
-            return self.http(client, "PUT", f"/kv/{client.key('p/large')}", ZEROS)
+            value = largest_value(client.bed).encode()
+            return self.http(client, "PUT", f"/kv/{client.key('p/large')}", value)
 
         return [Shape("largest value", write, 100, modes=self.writes)]
 
@@ -165,7 +171,8 @@ class Space:
 
         def largest(client: Client) -> Http:
             puts = [put(long_key(f"p/{n}")) for n in range(1000)]
-            return run(client, {"then": [put(client.key("p/large"), ZEROS.decode()), *puts]})
+            value = largest_value(client.bed)[:-MIB]  # The limit of the body includes the keys.
+            return run(client, {"then": [put(client.key("p/large"), value), *puts]})
 
         def many_reads(client: Client) -> Http:
             gets = [get(f"h/{n}") for n in range(ITEMS - 1)]
@@ -177,9 +184,9 @@ class Space:
             return self.http(client, "POST", "/txn", body, header=header)
 
         return [
-            Shape("largest body", largest, 20, modes=self.writes),
+            Shape("largest body", largest, 60, modes=self.writes),
             Shape("many reads", many_reads, 1000, modes=self.writes),
-            Shape("largest result, remembered", remembered, 100, variants=0, modes=READS,
+            Shape("largest result, remembered", remembered, 25, variants=0, modes=READS,
                   needs=(self.large_value,)),
         ]
 
@@ -214,16 +221,17 @@ def in_each_range(client: Client) -> list[Json]:
 
 
 def lock_each_range(client: Client) -> Http:
-    puts = [put(key[:-1] + "y") for key in boundaries(client.bed)]
+    puts = [put(key + "y") for key in boundaries(client.bed)]
     return Http("POST", "/v1/txn", {"then": [*puts, put(client.key("g/0"))]})
 
 
 def write_to_each_range(bed: Testbed) -> None:
-    KEYSPACE.fill(bed, (key[:-1] + "y" for key in boundaries(bed)))
+    KEYSPACE.fill(bed, (key + "y" for key in boundaries(bed)))
 
 
 def largest_batch(client: Client) -> Http:
-    return Http("POST", "/v1/batch", {"ops": [put(client.key("p/large"), ZEROS.decode())]})
+    operation = put(client.key("p/large"), largest_value(client.bed))
+    return Http("POST", "/v1/batch", {"ops": [operation]})
 
 
 def original(client: Client, method: str, path: str, body: object = b"") -> Http:
@@ -231,13 +239,15 @@ def original(client: Client, method: str, path: str, body: object = b"") -> Http
 
 
 def original_write(method: str) -> list[Shape]:
-    body = {"Key": "p/large", "Value": ZEROS.decode()}
-    return [Shape("largest value", lambda c: original(c, method, "", body), 20)]
+    def write(client: Client) -> Http:
+        return original(client, method, "", {"Key": "p/large", "Value": largest_value(client.bed)})
+
+    return [Shape("largest value", write, 80)]
 
 
 def backup_piece(client: Client) -> Http:
     """A load command of docs/formats/kv.md, with the most data that it may have."""
-    rows = [(b"p/loaded", ZEROS), *((long_key(f"p/{n}").encode(), b"") for n in range(1000))]
+    rows = [(long_key(f"p/{n}").encode(), b"" if n else bytes(VALUE_BYTES)) for n in range(1000)]
     pieces = [struct.pack("<BBHQH", 1, 12, 0, 1, len(rows))]
     for key, value in rows:
         pieces += [struct.pack("<HI", len(key), 8 + len(value)), key, struct.pack("<Q", 1), value]
@@ -270,7 +280,7 @@ CASES: dict[str, Case] = {
     **with_shapes_across_ranges(KEYSPACE.cases()),
     **EXPLICIT.cases(),
     "POST /v1/batch": [
-        Shape("largest value", largest_batch, 20, modes=KEYSPACE.writes),
+        Shape("largest value", largest_batch, 80, modes=KEYSPACE.writes),
         Shape("many operations",
               lambda c: Http("POST", "/v1/batch", many_gets("ops", c, put(c.key("p/small")))), 800,
               modes=KEYSPACE.writes, needs=(many_ranges,)),

@@ -67,9 +67,8 @@ def most_groups(client: Client) -> Http:
     return Http("POST", "/v1/groups", [{"id": group, "members": [1]} for group in ids])
 
 
-def most_lookups(client: Client) -> Http:
-    keys = [key[:6] + "y" for key in boundaries(client.bed)]
-    return Http("POST", "/v1/ranges/lookup", {"keys": keys * (5000 // len(keys))})
+def longest_lookups(client: Client) -> Http:
+    return Http("POST", "/v1/ranges/lookup", {"keys": boundaries(client.bed)[:15]})
 
 
 def longest_splits(client: Client) -> Http:
@@ -107,7 +106,7 @@ RANGE_CASES: dict[str, Case] = {
     "GET /v1/ranges/{id}": Fixed(ONE_RECORD, sample("GET", "/v1/ranges/{range}")),
     "POST /v1/ranges/split": [Shape("longest keys", longest_splits, 200, needs=(many_ranges,))],
     "POST /v1/ranges/lookup": [
-        Shape("many keys", most_lookups, 400, modes=Mode.UNREAD, needs=(many_ranges,)),
+        Shape("longest keys", longest_lookups, 400, modes=Mode.UNREAD, needs=(many_ranges,)),
     ],
     "POST /v1/ranges/cut": [
         Shape("many ranges", sample("POST", "/v1/ranges/cut"), 50, needs=(many_ranges,)),

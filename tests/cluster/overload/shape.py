@@ -53,6 +53,11 @@ class Shape:
     meanwhile: Step | None = None  # Runs while the clients are connected, to give them events.
     waits: bool = False  # The requests do not end unless their clients disconnect.
     expected: tuple[str, ...] = ()  # Prefixes of outcomes that count as served, besides successes.
+    is_fixed: bool = False  # It is the sample of a fixed cost.
+
+    @property
+    def has_steps(self) -> bool:
+        return bool(self.before or self.meanwhile)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -69,7 +74,8 @@ class Fixed:
     def shapes(self) -> list[Shape]:
         if not self.sample:
             return []
-        return [Shape("fixed", self.sample, 16, 8, modes=Mode.DIRECT, expected=self.expected)]
+        return [Shape("fixed cost", self.sample, 8, 8, modes=Mode.DIRECT, expected=self.expected,
+                      is_fixed=True)]
 
 
 Case = list[Shape] | Fixed

@@ -43,11 +43,13 @@ class Form:
     replicas: int
     scale: int  # Multiplies the numbers of keys and of clients.
     seconds: float  # After this time the clients of a burst disconnect.
-    waits_for_timeouts: bool  # Clients behind a lock stay until the node gives up.
+    filler: str  # The character of large values. JSON spells a control character with six bytes.
+    # Every shape is sent alone in every mode, and clients behind a lock stay until they time out.
+    is_thorough: bool
 
 
-SHORT = Form(replicas=2, scale=1, seconds=0.5, waits_for_timeouts=False)
-LONG = Form(replicas=3, scale=4, seconds=6, waits_for_timeouts=True)
+SHORT = Form(replicas=2, scale=1, seconds=0.25, filler="v", is_thorough=False)
+LONG = Form(replicas=3, scale=4, seconds=6, filler="\0", is_thorough=True)
 
 
 def peak_mib(node: Any) -> int:
@@ -76,21 +78,30 @@ class Testbed:
     therefore has no reason for an election.
     """
 
-    def __init__(self, cluster: Any, form: Form) -> None:
-        """`cluster` has FLAGS and no nodes yet."""
+    def __init__(self, new_cluster: Callable[[], Any], form: Form) -> None:
+        """new_cluster() returns a cluster that has FLAGS and no nodes yet. Its owner closes it."""
         raise_descriptor_limit()
-        self.cluster = cluster
+        self.new_cluster = new_cluster
         self.form = form
         self.members = list(range(1, form.replicas + 1))
+        self._start()
+
+    def replace_cluster(self) -> None:
+        """Keeps a crash, a backlog or retained memory from failing the following shapes too."""
+        self.cluster.close(failed=True)
+        self._start()
+
+    def _start(self) -> None:
+        self.cluster = self.new_cluster()
         self.leader = self._add(1, "data=yes,first=yes")
         for node_id in self.members[1:]:
             self._add(node_id, "data=yes")
-        self.outsider = self._add(form.replicas + 1, "data=no")
-        self.nodes = list(cluster)  # All but the home.
-        cluster.start_added()
-        self.home = self._add(form.replicas + 2, "home=yes").start().wait_ready()
-        for node in self.nodes:
-            self._cap(node)
+        self.outsider = self._add(self.form.replicas + 1, "data=no")
+        self.nodes = list(self.cluster)  # All but the home.
+        self.cluster.start_added()
+        self.home = self._add(self.form.replicas + 2, "home=yes").start().wait_ready()
+        for node in () if SANITIZED else self.nodes:
+            resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (DATA_BYTES_MAX,) * 2)
         self.bystanders = {FIRST_BYSTANDER + n: node for n, node in enumerate(self.nodes)}
         self.prepared: set[Callable[[Testbed], None]] = set()
         self._place_ranges()
@@ -99,11 +110,6 @@ class Testbed:
     def _add(self, node_id: int, labels: str) -> Any:
         join = self.cluster[1] if node_id > 1 else None
         return self.cluster.add(node_id, join, ["-etcd", etcd_host(node_id), f"-labels={labels}"])
-
-    @staticmethod
-    def _cap(node: Any) -> None:
-        if not SANITIZED:
-            resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (DATA_BYTES_MAX,) * 2)
 
     def _place_ranges(self) -> None:
         data = {"voters": len(self.members), "constraints": ["data=yes"], "leaders": ["first=yes"]}
@@ -129,9 +135,9 @@ class Testbed:
             Store.create(self.cluster, self.members, quota_bytes=1 << 40).wait(everyone)
             for _ in range(2)
         ]
-        self._assign_leaders()
+        self.assign_leaders()
 
-    def _assign_leaders(self) -> None:
+    def assign_leaders(self) -> None:
         groups = [GROUP, self.range, *(store.group for store in self.stores)]
         for group, node in {**dict.fromkeys(groups, self.leader), **self.bystanders}.items():
             def leads() -> bool:
@@ -191,14 +197,11 @@ class Testbed:
                 seconds += time.clock_gettime(~node.process.pid << 3 | 2)  # clock_getcpuclockid(3)
         return seconds
 
-    def restart(self, nodes: list[Any]) -> None:
-        """Keeps a crash, or memory that the allocator retains, from failing the next shapes too."""
-        for node in nodes:
-            node.kill()
-            self._cap(node.start())
-        for node in nodes:
-            node.wait_ready()
-        self._assign_leaders()
+    def charged_bytes(self) -> float:
+        """The memory that requests to the API hold on all nodes."""
+        series = re.compile(r'multiraft_tenant_memory_bytes\{tenant="(?:anonymous|peers)"\} (\S+)')
+        texts = (node.ask("GET", "/metrics").text() for node in self.nodes)
+        return sum(float(value) for text in texts for value in series.findall(text))
 
     def set_locked(self, is_locked: bool) -> None:
         """Leaves a lock on LOCKED_KEY that no node can resolve, or lets the nodes resolve it."""
