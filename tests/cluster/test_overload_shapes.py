@@ -33,5 +33,5 @@ def bed(new_shared_cluster):
 @pytest.mark.parametrize("title", FLOODS)
 def test_Flood_HarmsNoNode(bed, title):
     result = burst.run(bed, FLOODS[title])
-    print(result.peaks_mib, *(dict(tally.outcomes) for tally in result.tallies.values()))
+    print(f"peaks {result.peaks_mib} MiB, {result.served} served, {result.refused} refused")
     assert not result.faults(), "\n".join(result.faults())

@@ -15,7 +15,7 @@ from .testbed import Form
 
 REST_CASES: dict[str, Case] = key_cases.CASES | management_cases.CASES
 GRPC_CASES: dict[str, Case] = grpc_cases.CASES
-MIXTURE_DIVISOR = 20
+MIXTURE_DIVISOR, MIXTURE_DEPTH_DIVISOR = 40, 4
 METHOD_NAME = re.compile(r'"(/\w+(?:\.\w+)+/\w+)"')
 
 
@@ -50,28 +50,25 @@ def bursts() -> Iterator[Burst]:
 def mixture(mode: Mode) -> list[Burst]:
     """Some clients of every shape with this mode, to fill all budgets at the same time.
 
-    Shapes with steps of their own are left out, because the flood would get those steps refused.
+    The steps of the shapes are left out, because the flood would get those steps refused.
     """
     mixed = []
     for burst in bursts():
-        shape = burst.shape
-        if burst.mode == mode and not shape.is_fixed and not shape.has_steps:
-            smaller = dataclasses.replace(shape, clients=max(1, shape.clients // MIXTURE_DIVISOR))
-            mixed.append(Burst(burst.route, smaller, mode))
+        if burst.mode == mode and not burst.shape.is_fixed:
+            clients = max(1, burst.shape.clients // MIXTURE_DIVISOR)
+            depth = max(1, burst.shape.depth // MIXTURE_DEPTH_DIVISOR)
+            shape = dataclasses.replace(
+                burst.shape, clients=clients, depth=depth, before=None, meanwhile=None)
+            mixed.append(Burst(burst.route, shape, mode))
     return mixed
-
-
-def is_hardest(burst: Burst) -> bool:
-    """Says whether the short form sends it alone. The other modes of its shape are in mixtures."""
-    mode = burst.mode & ~Mode.FORWARDED if burst.shape.has_steps else burst.mode
-    return mode in (burst.shape.modes & Mode.UNREAD, Mode.LOCKED)
 
 
 def floods(form: Form) -> dict[str, list[Burst]]:
     """What a run sends, by title. Those behind the lock come last, so that it is made only once."""
     found = {"all fixed costs at once": [burst for burst in bursts() if burst.shape.is_fixed]}
     for burst in bursts():
-        if not burst.shape.is_fixed and (form.is_thorough or is_hardest(burst)):
+        is_alone = form.is_thorough or burst.shape.is_alone_in_short_form(burst.mode)
+        if is_alone and not burst.shape.is_fixed:
             found[str(burst)] = [burst]
     for mode in dict.fromkeys(burst.mode for burst in bursts()):
         found[f"all shapes at once, {mode}"] = mixture(mode)

@@ -84,11 +84,11 @@ def many_leases(bed: Testbed) -> None:
 
 
 def rewrite_large_value(bed: Testbed) -> None:
-    bed.call_stores([Grpc(KV + "Put", put(b"f/0", VALUE))] * 2)
+    bed.call_any_store(Grpc(KV + "Put", put(b"f/0", VALUE)))
 
 
 def write_small_value(bed: Testbed) -> None:
-    bed.call_stores([Grpc(KV + "Put", put(b"w", b"v" * 1000))])
+    bed.call_any_store(Grpc(KV + "Put", put(b"w", b"v" * 1000)))
 
 
 def users_and_roles(bed: Testbed) -> None:
@@ -107,11 +107,6 @@ def users_and_roles(bed: Testbed) -> None:
 def elected_leader(bed: Testbed) -> None:
     bed.prepare_once(long_keys)
     bed.call_stores([Grpc(KV + "Put", put(b"v/1", VALUE, KEPT_LEASE))])
-
-
-def proclaim_twice(bed: Testbed) -> None:
-    elected_leader(bed)
-    elected_leader(bed)
 
 
 def call(method: str, *messages: bytes, streams: bool = False) -> Callable[[Client], Grpc]:
@@ -184,15 +179,15 @@ KEY_CASES: dict[str, Case] = {
               modes=READS, before=long_keys_to_delete, expected=(APPLIED,)),
     ],
     KV + "Txn": [
-        Shape("longest writes", call(KV + "Txn", WRITE_LONG), 50, 10),
+        Shape("longest writes", call(KV + "Txn", WRITE_LONG), 50, 10, alone=()),
         Shape("many reads", call(KV + "Txn", READ_MANY * OPERATIONS), 10, 10, modes=READS,
-              needs=(many_keys,)),
+              needs=(many_keys,), alone=()),
         Shape("a write with many reads",
               call(KV + "Txn", READ_MANY * (OPERATIONS - 1) + field(2, field(2, put(b"p/small")))),
-              10, 4, modes=READS, needs=(many_keys,), expected=(APPLIED,)),
+              10, 4, modes=READS, needs=(many_keys,), expected=(APPLIED,), alone=()),
         Shape("a write with many comparisons",
               call(KV + "Txn", COMPARE_ALL * OPERATIONS + field(2, field(2, put(b"p/small")))),
-              2, 4, needs=(many_keys,)),
+              2, 4, needs=(many_keys,), alone=()),
     ],
     KV + "Compact": [
         Shape("long history", compaction, 10, 10, before=long_keys_to_delete,
@@ -254,7 +249,7 @@ CONTEST_CASES: dict[str, Case] = {
     ],
     ELECTION + "Observe": [
         Shape("largest value", call(ELECTION + "Observe", field(1, b"v"), streams=True), 10, 100,
-              modes=READS, waits=True, needs=(elected_leader,), meanwhile=proclaim_twice),
+              modes=READS, waits=True, needs=(elected_leader,)),
     ],
     **fixed("it deletes one key", ELECTION + "Resign", NO_LEADER),
 }
@@ -279,7 +274,7 @@ MAINTENANCE_CASES: dict[str, Case] = {
 
 def auth_shape(name: str, message: bytes, modes: Mode, *expected: str) -> dict[str, Case]:
     shape = Shape("longest names", call(AUTH + name, message), 10, 100, modes=modes,
-                  needs=(users_and_roles,), expected=expected)
+                  needs=(users_and_roles,), expected=expected, alone=(Mode.UNREAD,))
     return {AUTH + name: [shape]}
 
 

@@ -1,5 +1,6 @@
 """The cases of the HTTP routes that read, write and watch keys."""
 
+import dataclasses
 import functools
 import json
 import struct
@@ -16,6 +17,8 @@ MIB = 1 << 20
 KEY_BYTES, VALUE_BYTES, ITEMS = 4096, 8 * MIB, 1024
 MANY_KEYS, LONG_KEYS, RANGES = 10_000, 1_000, 16
 READS = Mode.UNREAD | Mode.FORWARDED
+# Without the lock, a node needs many seconds to serve these shapes.
+ONLY_LOCKED = (Mode.LOCKED,)
 
 
 def put(key: str, value: str = "") -> Json:
@@ -106,7 +109,7 @@ class Space:
         self.fill(bed, (f"e/{n:06}" for n in range(MANY_KEYS * bed.form.scale)))
         bed.ask("DELETE", f"{self.base}/kv?prefix=e/")
 
-    def cases(self) -> dict[str, Case]:
+    def cases(self) -> dict[str, list[Shape]]:
         return {
             f"GET {self.route}/kv/{{key}}": self.gets(),
             f"PUT {self.route}/kv/{{key}}": self.puts(),
@@ -153,7 +156,7 @@ class Space:
             Shape("many keys", lambda c: scan(c, "m/"), 400, modes=self.reads,
                   needs=(self.many_keys,)),
             Shape("count", lambda c: scan(c, long_key("l"), count), 128, 32, modes=self.writes,
-                  needs=(self.many_keys,)),
+                  needs=(self.many_keys,), alone=ONLY_LOCKED),
         ]
 
     def range_deletes(self) -> list[Shape]:
@@ -162,7 +165,7 @@ class Space:
 
         return [
             Shape("long keys", delete, 50, before=self.long_keys_to_delete),
-            Shape("long bounds", delete, 200, 16, modes=self.writes),
+            Shape("long bounds", delete, 200, 16, modes=self.writes, alone=ONLY_LOCKED),
         ]
 
     def transactions(self) -> list[Shape]:
@@ -184,10 +187,10 @@ class Space:
             return self.http(client, "POST", "/txn", body, header=header)
 
         return [
-            Shape("largest body", largest, 60, modes=self.writes),
-            Shape("many reads", many_reads, 1000, modes=self.writes),
+            Shape("largest body", largest, 60, modes=self.writes, alone=ONLY_LOCKED),
+            Shape("many reads", many_reads, 1000, modes=self.writes, alone=ONLY_LOCKED),
             Shape("largest result, remembered", remembered, 25, variants=0, modes=READS,
-                  needs=(self.large_value,)),
+                  needs=(self.large_value,), alone=()),
         ]
 
     def watches(self) -> list[Shape]:
@@ -254,40 +257,32 @@ def backup_piece(client: Client) -> Http:
     return EXPLICIT.http(client, "POST", "/load", b"".join(pieces))
 
 
-def with_shapes_across_ranges(cases: dict[str, Case]) -> dict[str, Case]:
-    more = {
-        "POST /v1/txn": [
-            Shape("many locks", many_locks, 800, variants=0, modes=KEYSPACE.writes,
-                  needs=(many_ranges,)),
-            Shape("largest value, across ranges", large_read_before_a_lock, 100,
-                  modes=KEYSPACE.reads, needs=(many_ranges, KEYSPACE.large_value)),
-            Shape("many ranges", lock_each_range, 200, modes=KEYSPACE.writes, needs=(many_ranges,)),
-        ],
-        "GET /v1/watch": [
-            Shape("many ranges", lambda c: Http("GET", f"/v1/watch?prefix={SPLIT_PREFIX}"), 200,
-                  modes=READS, waits=True, needs=(many_ranges,),
-                  meanwhile=write_to_each_range),
-        ],
+def mostly_mixed(cases: dict[str, list[Shape]]) -> dict[str, Case]:
+    """For routes that share their handlers with the keyspace, but not their way of forwarding."""
+    return {
+        route: [dataclasses.replace(each, alone=(READS,) if each.waits else ()) for each in shapes]
+        for route, shapes in cases.items()
     }
-    for route, shapes in more.items():
-        case = cases[route]
-        assert isinstance(case, list)
-        case += shapes
-    return cases
 
 
-CASES: dict[str, Case] = {
-    **with_shapes_across_ranges(KEYSPACE.cases()),
-    **EXPLICIT.cases(),
-    "POST /v1/batch": [
-        Shape("largest value", largest_batch, 80, modes=KEYSPACE.writes),
-        Shape("many operations",
-              lambda c: Http("POST", "/v1/batch", many_gets("ops", c, put(c.key("p/small")))), 800,
-              modes=KEYSPACE.writes, needs=(many_ranges,)),
-        Shape("large results of many ranges",
-              lambda c: Http("POST", "/v1/batch", {"ops": in_each_range(c)}), 50, modes=READS,
-              needs=(large_values_in_many_ranges,)),
+ACROSS_RANGES = {
+    "POST /v1/txn": [
+        # test_overload.py sends this shape alone.
+        Shape("many locks", many_locks, 800, variants=0, modes=KEYSPACE.writes,
+              needs=(many_ranges,), alone=()),
+        Shape("largest value, across ranges", large_read_before_a_lock, 100, modes=KEYSPACE.reads,
+              needs=(many_ranges, KEYSPACE.large_value), alone=ONLY_LOCKED),
+        Shape("many ranges", lock_each_range, 200, modes=KEYSPACE.writes, needs=(many_ranges,),
+              alone=ONLY_LOCKED),
     ],
+    "GET /v1/watch": [
+        Shape("many ranges", lambda c: Http("GET", f"/v1/watch?prefix={SPLIT_PREFIX}"), 200,
+              modes=READS, waits=True, needs=(many_ranges,), meanwhile=write_to_each_range,
+              alone=(READS,)),
+    ],
+}
+
+ORIGINAL_ROUTES = {
     "PUT /{group}": original_write("PUT"),
     "POST /{group}": original_write("POST"),
     "GET /{group}/{key}": [
@@ -297,9 +292,23 @@ CASES: dict[str, Case] = {
     "DELETE /{group}/{key}": [
         Shape("longest key", lambda c: original(c, "DELETE", f"/{long_key('p')}"), 200, 16),
     ],
+}
+
+CASES: dict[str, Case] = {
+    **{route: shapes + ACROSS_RANGES.get(route, []) for route, shapes in KEYSPACE.cases().items()},
+    **mostly_mixed(EXPLICIT.cases() | ORIGINAL_ROUTES),
+    "POST /v1/batch": [
+        Shape("largest value", largest_batch, 80, modes=KEYSPACE.writes, alone=ONLY_LOCKED),
+        Shape("many operations",
+              lambda c: Http("POST", "/v1/batch", many_gets("ops", c, put(c.key("p/small")))), 800,
+              modes=KEYSPACE.writes, needs=(many_ranges,), alone=()),
+        Shape("large results of many ranges",
+              lambda c: Http("POST", "/v1/batch", {"ops": in_each_range(c)}), 50, modes=READS,
+              needs=(large_values_in_many_ranges,)),
+    ],
     "GET /v1/groups/{group}/backup": [
         Shape("large group", lambda c: EXPLICIT.http(c, "GET", "/backup"), 100, modes=READS,
               needs=(EXPLICIT.large_value, EXPLICIT.long_keys)),
     ],
-    "POST /v1/groups/{group}/load": [Shape("largest piece", backup_piece, 80)],
+    "POST /v1/groups/{group}/load": [Shape("largest piece", backup_piece, 80, alone=())],
 }

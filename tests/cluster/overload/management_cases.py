@@ -129,7 +129,7 @@ GROUP_CASES: dict[str, Case] = {
     "DELETE /{group}/mgmt/nodes/{id}": missing(
         OPERATION, "DELETE", f"/{GROUP}/mgmt/nodes/{MISSING}"),
     "GET /v1/groups": listing("/v1/groups?limit=10000", many_groups),
-    "POST /v1/groups": [Shape("most groups", most_groups, 100, needs=(many_groups,))],
+    "POST /v1/groups": [Shape("most groups", most_groups, 100, needs=(many_groups,), alone=())],
     "GET /v1/groups/{group}": Fixed(ONE_RECORD, sample("GET", f"/v1/groups/{GROUP}")),
     "PATCH /v1/groups/{group}": Fixed("the settings of a store have at most 64 KiB", same_quota),
     "DELETE /v1/groups/{group}": missing(OPERATION, "DELETE", f"/v1/groups/{MISSING}"),

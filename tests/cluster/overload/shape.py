@@ -54,10 +54,13 @@ class Shape:
     waits: bool = False  # The requests do not end unless their clients disconnect.
     expected: tuple[str, ...] = ()  # Prefixes of outcomes that count as served, besides successes.
     is_fixed: bool = False  # It is the sample of a fixed cost.
+    alone: tuple[Mode, ...] | None = None  # The short form has the other modes only in mixtures.
 
-    @property
-    def has_steps(self) -> bool:
-        return bool(self.before or self.meanwhile)
+    def is_alone_in_short_form(self, mode: Mode) -> bool:
+        """By default a shape is alone in the modes that hold the most memory on the leader."""
+        if self.alone is None:
+            return mode in (self.modes & Mode.UNREAD, Mode.LOCKED)
+        return mode in self.alone
 
 
 @dataclasses.dataclass(frozen=True)

@@ -174,6 +174,17 @@ class Testbed:
                 except AssertionError as error:
                     raise AssertionError(f"{error}: {dict(tally.outcomes)}") from None
 
+    def call_any_store(self, call: Grpc) -> None:
+        """Makes the call in each store, but a store whose memory is full may refuse it."""
+        tally = Tally()
+
+        def succeeds() -> bool:
+            for client in range(len(self.stores)):
+                asyncio.run(call.run(self.address(self.leader, call, client), 1, True, tally))
+            return OK in tally.outcomes
+
+        eventually(succeeds, f"{call.method} succeeds in one of the stores")
+
     def prepare_once(self, step: Callable[["Testbed"], None]) -> None:
         if step not in self.prepared:
             step(self)
