@@ -19,7 +19,7 @@ LOCK, ELECTION = "/v3lockpb.Lock/", "/v3electionpb.Election/"
 KEY_BYTES, OPERATIONS = 4000, 128
 VALUE = bytes(1_500_000)
 LARGE_VALUES = 10  # With -memory_mb=512, a response may have 16 MiB.
-MANY_KEYS, LONG_KEYS, LEASES, NAMES = 5_000, 500, 200, 60
+MANY_KEYS, LONG_KEYS, LEASES, NAMES = 5_000, 500, 200, 30
 KEPT_LEASE, REVOKED_LEASE, FIRST_LEASE = 1, 2, 1000
 READS = Mode.UNREAD | Mode.FORWARDED
 
@@ -92,16 +92,14 @@ def write_small_value(bed: Testbed) -> None:
 
 
 def users_and_roles(bed: Testbed) -> None:
-    """All have the longest names. The first user has every role, whose first has many grants."""
-    names = [long_name(str(n)) for n in range(NAMES * bed.form.scale)]
-    for name in names:
-        permission = field(2, field(2, name) + field(3, long_name("z")))
-        bed.call_stores([
-            Grpc(AUTH + "UserAdd", field(1, name)),
-            Grpc(AUTH + "RoleAdd", field(1, name)),
-            Grpc(AUTH + "UserGrantRole", field(1, names[0]) + field(2, name)),
-            Grpc(AUTH + "RoleGrantPermission", field(1, names[0]) + permission),
-        ])
+    """All have the longest names. The first user and the first role nearly fill their 64 KiB."""
+    names = [long_name(str(n)) for n in range(NAMES * bed.form.scale ** 2)]
+    for method in ("UserAdd", "RoleAdd"):
+        bed.call_stores(Grpc(AUTH + method, field(1, name)) for name in names)
+    first = field(1, names[0])
+    bed.call_stores(Grpc(AUTH + "UserGrantRole", first + field(2, name)) for name in names[:15])
+    permissions = (field(2, field(2, name)) for name in names[:15])
+    bed.call_stores(Grpc(AUTH + "RoleGrantPermission", first + each) for each in permissions)
 
 
 def elected_leader(bed: Testbed) -> None:
@@ -198,8 +196,10 @@ KEY_CASES: dict[str, Case] = {
               waits=True, needs=(large_values,), meanwhile=rewrite_large_value),
         Shape("large values as JSON", gateway("watch", {"create_request": json_span("f")}), 400,
               modes=Mode.UNREAD, waits=True, meanwhile=rewrite_large_value),
-        Shape("many watchers", watchers(field(1, b"w") + field(2, long_name("w")), 500), 10, 10,
-              modes=READS, waits=True, meanwhile=write_small_value),
+        Shape("many watchers", watchers(field(1, b"w"), 200), 10, 10, modes=READS, waits=True,
+              meanwhile=write_small_value),
+        Shape("longest keys", watchers(field(1, long_name("w")) + field(2, long_name("x")), 1000),
+              10, 10, modes=READS, waits=True),
     ],
     **refused(KV + "RangeStream"),
 }
@@ -279,15 +279,14 @@ def auth_shape(name: str, message: bytes, modes: Mode, *expected: str) -> dict[s
 
 
 FIRST, NOBODY = field(1, long_name("0")), field(1, long_name("none"))
-ONE_ROW = "it changes one row, whose name has at most 4,000 bytes"
 AUTH_CASES: dict[str, Case] = {
     **refused(AUTH + "AuthEnable", AUTH + "Authenticate"),
     **fixed("its response is a constant", AUTH + "AuthDisable"),
     **fixed("it reads one counter", AUTH + "AuthStatus"),
-    **fixed(ONE_ROW, AUTH + "UserAdd", field(1, long_name("new")), PRECONDITION),
-    **fixed(ONE_ROW, AUTH + "RoleAdd", field(1, long_name("new")), PRECONDITION),
-    **fixed(ONE_ROW, AUTH + "UserDelete", NOBODY, PRECONDITION),
+    **fixed("it deletes one row", AUTH + "UserDelete", NOBODY, PRECONDITION),
     **fixed("it changes at most 1,000 users", AUTH + "RoleDelete", NOBODY, PRECONDITION),
+    **auth_shape("UserAdd", FIRST, Mode.DIRECT, PRECONDITION),
+    **auth_shape("RoleAdd", FIRST, Mode.DIRECT, PRECONDITION),
     **auth_shape("UserGet", FIRST, Mode.UNREAD),
     **auth_shape("UserList", b"", Mode.UNREAD),
     **auth_shape("RoleGet", FIRST, Mode.UNREAD),

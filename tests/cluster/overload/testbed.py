@@ -162,28 +162,25 @@ class Testbed:
     def call_stores(self, calls: Iterable[Grpc]) -> None:
         """Makes the calls in each store, one after the other. Each is retried until it succeeds."""
         for call in calls:
-            for client in range(len(self.stores)):
-                tally = Tally()
-
-                def succeeds() -> bool:
-                    asyncio.run(call.run(self.address(self.leader, call, client), 1, True, tally))
-                    return OK in tally.outcomes
-
-                try:
-                    eventually(succeeds, f"{call.method} succeeds")
-                except AssertionError as error:
-                    raise AssertionError(f"{error}: {dict(tally.outcomes)}") from None
+            for store in self.stores:
+                self._call_until_one_succeeds(call, [store])
 
     def call_any_store(self, call: Grpc) -> None:
         """Makes the call in each store, but a store whose memory is full may refuse it."""
+        self._call_until_one_succeeds(call, self.stores)
+
+    def _call_until_one_succeeds(self, call: Grpc, stores: list[Store]) -> None:
         tally = Tally()
 
         def succeeds() -> bool:
-            for client in range(len(self.stores)):
-                asyncio.run(call.run(self.address(self.leader, call, client), 1, True, tally))
+            for store in stores:
+                asyncio.run(call.run((etcd_host(self.leader.id), store.port), 1, True, tally))
             return OK in tally.outcomes
 
-        eventually(succeeds, f"{call.method} succeeds in one of the stores")
+        try:
+            eventually(succeeds, f"{call.method} succeeds")
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {dict(tally.outcomes)}") from None
 
     def prepare_once(self, step: Callable[["Testbed"], None]) -> None:
         if step not in self.prepared:
