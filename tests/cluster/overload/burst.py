@@ -176,13 +176,15 @@ class Flood:
         return wrong
 
 
-def wait_until_recovered(bed: Testbed) -> None:
+def wait_until_recovered(bed: Testbed, bursts: list[Burst]) -> None:
     """The writes queue behind those of the burst, so the peak includes applying those."""
     bed.ask("PUT", "/v1/kv/c", b"")
     bed.ask("PUT", f"/v1/groups/{GROUP}/kv/c", b"")
     for store in bed.stores:
         store.put("c", "")
-    eventually(lambda: bed.charged_bytes() == 0, "requests that have ended hold no memory")
+    # Requests behind the lock stay until they time out. The short form waits for that only once.
+    if bed.form.is_thorough or len(bursts) > 1 or Mode.LOCKED not in bursts[0].mode:
+        eventually(lambda: bed.charged_bytes() == 0, "requests that have ended hold no memory")
 
 
 def crash_of(node: Any) -> str:
@@ -204,7 +206,7 @@ def run(bed: Testbed, bursts: list[Burst]) -> Result:
         result.wrong_responses += flood.wrong_responses()
         result.served = sum(map(Burst.count_served, bursts, flood.tallies))
         result.refused = sum(tally.outcomes.total() for tally in flood.tallies) - result.served
-        wait_until_recovered(bed)
+        wait_until_recovered(bed, bursts)
         result.elections = sum(term - terms[group] for group, term in bed.terms().items())
         has_recovered = True
     except (AssertionError, OSError) as error:

@@ -3,7 +3,7 @@
 import dataclasses
 import itertools
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import harness
 import openapi
@@ -47,29 +47,36 @@ def bursts() -> Iterator[Burst]:
                     yield Burst(route, shape, mode)
 
 
-def mixture(mode: Mode) -> list[Burst]:
-    """Some clients of every shape with this mode, to fill all budgets at the same time.
+def mixture(parts: Iterable[Burst]) -> list[Burst]:
+    """A few clients of each burst, which together fill all budgets at the same time.
 
     The steps of the shapes are left out, because the flood would get those steps refused.
     """
     mixed = []
-    for burst in bursts():
-        if burst.mode == mode and not burst.shape.is_fixed:
-            clients = max(1, burst.shape.clients // MIXTURE_DIVISOR)
-            depth = max(1, burst.shape.depth // MIXTURE_DEPTH_DIVISOR)
-            shape = dataclasses.replace(
-                burst.shape, clients=clients, depth=depth, before=None, meanwhile=None)
-            mixed.append(Burst(burst.route, shape, mode))
+    for burst in parts:
+        clients = max(1, burst.shape.clients // MIXTURE_DIVISOR)
+        depth = max(1, burst.shape.depth // MIXTURE_DEPTH_DIVISOR)
+        shape = dataclasses.replace(
+            burst.shape, clients=clients, depth=depth, before=None, meanwhile=None)
+        mixed.append(Burst(burst.route, shape, burst.mode))
     return mixed
 
 
 def floods(form: Form) -> dict[str, list[Burst]]:
     """What a run sends, by title. Those behind the lock come last, so that it is made only once."""
     found = {"all fixed costs at once": [burst for burst in bursts() if burst.shape.is_fixed]}
-    for burst in bursts():
-        is_alone = form.is_thorough or burst.shape.is_alone_in_short_form(burst.mode)
-        if is_alone and not burst.shape.is_fixed:
-            found[str(burst)] = [burst]
-    for mode in dict.fromkeys(burst.mode for burst in bursts()):
-        found[f"all shapes at once, {mode}"] = mixture(mode)
-    return dict(sorted(found.items(), key=lambda item: Mode.LOCKED in item[1][0].mode))
+    expensive = [burst for burst in bursts() if not burst.shape.is_fixed]
+    free = [burst for burst in expensive if Mode.LOCKED not in burst.mode]
+    # Shapes with few clients have large bodies, which leave no memory for the next ones.
+    locked = sorted((burst for burst in expensive if Mode.LOCKED in burst.mode),
+                    key=lambda burst: -burst.shape.clients)
+    for title, part, left_out in (("", free, Mode.LOCKED), (", locked", locked, Mode.UNREAD)):
+        for burst in part:
+            if form.is_thorough or burst.shape.is_alone_in_short_form(burst.mode):
+                found[str(burst)] = [burst]
+        if form.is_thorough:
+            direct = (burst for burst in part if Mode.FORWARDED not in burst.mode)
+            found[f"all shapes at once{title}"] = mixture(direct)
+        with_all_flags = (burst for burst in part if burst.mode == burst.shape.modes & ~left_out)
+        found[f"all shapes at once{title}, forwarded"] = mixture(with_all_flags)
+    return found

@@ -298,7 +298,7 @@ CASES: dict[str, Case] = {
     **{route: shapes + ACROSS_RANGES.get(route, []) for route, shapes in KEYSPACE.cases().items()},
     **mostly_mixed(EXPLICIT.cases() | ORIGINAL_ROUTES),
     "POST /v1/batch": [
-        Shape("largest value", largest_batch, 80, modes=KEYSPACE.writes, alone=ONLY_LOCKED),
+        Shape("largest value", largest_batch, 80, modes=KEYSPACE.writes, alone=()),
         Shape("many operations",
               lambda c: Http("POST", "/v1/batch", many_gets("ops", c, put(c.key("p/small")))), 800,
               modes=KEYSPACE.writes, needs=(many_ranges,), alone=()),
