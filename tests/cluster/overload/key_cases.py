@@ -165,7 +165,7 @@ class Space:
 
         return [
             Shape("long keys", delete, 50, before=self.long_keys_to_delete),
-            Shape("long bounds", delete, 200, 16, modes=self.writes, alone=ONLY_LOCKED),
+            Shape("long bounds", delete, 200, 16, modes=self.writes, alone=()),
         ]
 
     def transactions(self) -> list[Shape]:
