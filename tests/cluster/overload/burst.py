@@ -12,12 +12,15 @@ from harness import PROGRESS_DEADLINE_S, eventually
 from .connection import CLOSED, Tally, cancel
 from .grpc_calls import OK, Grpc
 from .shape import Client, Mode, Shape
-from .testbed import GROUP, MEMORY_MIB, MEMORY_RATIO_MAX, Request, Testbed, peak_mib, reset_peak
+from .testbed import GROUP, MEMORY_MIB, MEMORY_RATIO_MAX, Request, Testbed
+from .testbed import peak_mib, reset_peak, wants_cpu
 
 SUCCESSES = ("2", OK)
 REFUSALS = ("429", "503", "grpc 8: etcdserver: too many requests")
 UNAVAILABLE = "grpc 14:"
 MIXTURE_FACTOR = 4  # Bursts that run together get so much more time.
+# Memory grows until the node has read all requests that wait for a lock, or gives up the first.
+LOCK_TIMEOUT_S = 5
 POLL_S = 0.05
 IDLE_CORES = 0.15
 
@@ -106,6 +109,8 @@ class Flood:
         self.bed = bed
         self.bursts = bursts
         self.seconds = bed.form.seconds * (MIXTURE_FACTOR if len(bursts) > 1 else 1)
+        if len(bursts) == 1 and Mode.LOCKED in bursts[0].mode:
+            self.seconds = max(self.seconds, LOCK_TIMEOUT_S)
         self.requests = [burst.prepare(bed) for burst in bursts]
         self.tallies = [Tally() for _ in bursts]
         self.clients: list[asyncio.Task[None]] = []
@@ -161,6 +166,7 @@ class Flood:
             cpu_s = self.bed.cpu_seconds()
             await asyncio.wait(self.clients, timeout=POLL_S)
             is_idle = self.bed.cpu_seconds() - cpu_s < IDLE_CORES * POLL_S
+            is_idle = is_idle and not any(map(wants_cpu, self.bed.nodes))
             idle_polls = idle_polls + 1 if may_idle and is_idle else 0
 
     def wrong_responses(self) -> list[str]:

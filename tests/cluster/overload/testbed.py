@@ -65,6 +65,14 @@ def reset_peak(node: Any) -> None:
     pathlib.Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")
 
 
+def wants_cpu(node: Any) -> bool:
+    """On a busy machine, a node with work to do may get as little CPU time as an idle one."""
+    with contextlib.suppress(OSError):  # A thread, or the process, has ended.
+        threads = pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/stat")
+        return any(") R " in thread.read_text() for thread in threads)
+    return False
+
+
 def raise_descriptor_limit() -> None:
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
