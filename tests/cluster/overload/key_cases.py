@@ -39,11 +39,14 @@ def largest_value(bed: Testbed) -> str:
 
 @functools.cache
 def short_gets(count: int) -> str:
-    return json.dumps([get(f"t/#/{n}") for n in range(count)])[1:-1]
+    return json.dumps([get(f"c/#/{n}") for n in range(count)])[1:-1]
 
 
 def many_gets(field: str, client: Client, *first: Json) -> bytes:
-    """The body with the most operations, on keys that no other client uses."""
+    """The body with the most operations, on keys that no other client uses.
+
+    They are below the locked key, so that the request holds all of them while it waits.
+    """
     gets = short_gets(ITEMS - len(first)).replace("#", str(client.number))
     return f'{{"{field}":{json.dumps(first)[:-1]},{gets}]}}'.encode()
 
@@ -69,8 +72,9 @@ def large_values_in_many_ranges(bed: Testbed) -> None:
 class Space:
     """The sharded keyspace or an explicit group, which have the same routes.
 
-    The keys are, in their order: the locked key, those that get deleted (e/), large values (f/),
-    long keys (l/), many short keys (m/), and those that shapes write (p/, t/).
+    The keys are, in their order: those of transactions (c), the locked key, those that get deleted
+    (e/), large values (f/), small ones (g), long keys (l/), many short keys (m/), and those that
+    shapes write (p/). Keys from t/ on are in another range once the keyspace has been split.
     """
 
     def __init__(self, base: str, route: str, locks: Mode) -> None:
@@ -105,8 +109,10 @@ class Space:
         count = 3 * LONG_KEYS * bed.form.scale ** 2
         self.fill(bed, (long_key(f"e/{n:06}") for n in range(count)))
 
-    def write_and_delete_many_keys(self, bed: Testbed) -> None:
-        self.fill(bed, (f"e/{n:06}" for n in range(MANY_KEYS * bed.form.scale)))
+    def many_keys_to_delete(self, bed: Testbed) -> None:
+        self.fill(bed, (f"e/{n:06}" for n in range(2 * MANY_KEYS * bed.form.scale)))
+
+    def delete_keys(self, bed: Testbed) -> None:
         bed.ask("DELETE", f"{self.base}/kv?prefix=e/")
 
     def cases(self) -> dict[str, list[Shape]]:
@@ -178,8 +184,7 @@ class Space:
             return run(client, {"then": [put(client.key("p/large"), value), *puts]})
 
         def many_reads(client: Client) -> Http:
-            gets = [get(f"h/{n}") for n in range(ITEMS - 1)]
-            return run(client, {"then": [*gets, get(client.key("g"))]})
+            return run(client, many_gets("then", client, get(client.key("g"))))
 
         def remembered(client: Client) -> Http:
             header = f"Idempotency-Key: {client.mode}-{client.number}"
@@ -188,7 +193,7 @@ class Space:
 
         return [
             Shape("largest body", largest, 60, modes=self.writes, alone=ONLY_LOCKED),
-            Shape("many reads", many_reads, 1000, modes=self.writes, alone=ONLY_LOCKED),
+            Shape("many reads", many_reads, 1000, variants=0, modes=self.writes, alone=ONLY_LOCKED),
             Shape("largest result, remembered", remembered, 25, variants=0, modes=READS,
                   needs=(self.large_value,), alone=()),
         ]
@@ -200,8 +205,8 @@ class Space:
         return [
             Shape("largest value", lambda c: watch(c, "f/"), 100, modes=READS, waits=True,
                   meanwhile=self.large_value),
-            Shape("many changes", lambda c: watch(c, "e/"), 200, modes=READS, waits=True,
-                  meanwhile=self.write_and_delete_many_keys),
+            Shape("large deletion", lambda c: watch(c, "e/"), 600, modes=READS, waits=True,
+                  before=self.many_keys_to_delete, meanwhile=self.delete_keys),
         ]
 
 
@@ -211,7 +216,8 @@ EXPLICIT = Space(f"/v1/groups/{GROUP}", "/v1/groups/{group}", Mode.DIRECT)
 
 def many_locks(client: Client) -> Http:
     """Each range keeps copies of the first key, so that key is as long as it can be."""
-    first = put(long_key(f"c/{client.number}")), get(client.key(f"g/{client.number}"))
+    number = client.number
+    first = put(long_key(f"c.{number}")), get(client.key(f"g/{number}")), put(f"t/{number}")
     return Http("POST", "/v1/txn", many_gets("then", client, *first))
 
 
@@ -235,6 +241,10 @@ def write_to_each_range(bed: Testbed) -> None:
 def largest_batch(client: Client) -> Http:
     operation = put(client.key("p/large"), largest_value(client.bed))
     return Http("POST", "/v1/batch", {"ops": [operation]})
+
+
+def longest_batch(client: Client) -> Http:
+    return Http("POST", "/v1/batch", many_gets("ops", client, put(client.key("p/small"))))
 
 
 def original(client: Client, method: str, path: str, body: object = b"") -> Http:
@@ -299,9 +309,8 @@ CASES: dict[str, Case] = {
     **mostly_mixed(EXPLICIT.cases() | ORIGINAL_ROUTES),
     "POST /v1/batch": [
         Shape("largest value", largest_batch, 80, modes=KEYSPACE.writes, alone=()),
-        Shape("many operations",
-              lambda c: Http("POST", "/v1/batch", many_gets("ops", c, put(c.key("p/small")))), 800,
-              modes=KEYSPACE.writes, needs=(many_ranges,), alone=()),
+        Shape("many operations", longest_batch, 800, variants=0, modes=KEYSPACE.writes,
+              needs=(many_ranges,), alone=()),
         Shape("large results of many ranges",
               lambda c: Http("POST", "/v1/batch", {"ops": in_each_range(c)}), 50, modes=READS,
               needs=(large_values_in_many_ranges,)),
