@@ -1,0 +1,37 @@
+"""Every route and gRPC method has a case, and none of its shapes harms a node or its neighbours.
+
+The cases are in overload/. bench/overload/run sends the same shapes for longer and with more data.
+"""
+
+import pytest
+from harness import STEADY
+from overload import burst, catalog, testbed
+from overload.shape import Fixed
+
+FLOODS = catalog.floods(testbed.SHORT)
+
+
+@pytest.mark.parametrize(
+    "served, cases",
+    [(catalog.routes, catalog.REST_CASES), (catalog.grpc_methods, catalog.GRPC_CASES)],
+    ids=["routes", "grpc"],
+)
+def test_EverythingThatIsServed_HasACase(served, cases):
+    assert not served() - cases.keys(), "add shapes or a fixed cost in tests/cluster/overload"
+    assert not cases.keys() - served(), "these cases name nothing that is served"
+    for name, case in cases.items():
+        assert case.reason if isinstance(case, Fixed) else case, f"the case of {name} is empty"
+
+
+@pytest.fixture(scope="module")
+def bed(new_shared_cluster):
+    flags = [*STEADY, *testbed.FLAGS]
+    return testbed.Testbed(lambda: new_shared_cluster(flags=flags), testbed.SHORT)
+
+
+@pytest.mark.serial
+@pytest.mark.parametrize("title", FLOODS)
+def test_Flood_HarmsNoNode(bed, title):
+    result = burst.run(bed, FLOODS[title])
+    print(f"peaks {result.peaks_mib} MiB, {result.served} served, {result.refused} refused")
+    assert not result.faults(), "\n".join(result.faults())
