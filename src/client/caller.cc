@@ -62,6 +62,10 @@ bool is_verdict(const Response& response) {
          problem_code(response) == "response_expired";
 }
 
+bool is_proxy_failure(const Response& response) {
+  return response.status >= 500 && problem_code(response).empty();
+}
+
 std::string describe_refusal(const Response& response) {
   const std::string_view code = problem_code(response);
   return "HTTP status " + std::to_string(response.status) +
@@ -88,8 +92,10 @@ Caller::Caller(env::Environment& env, env::Executor& executor, std::vector<env::
   MR_ASSERT(!endpoints_.empty());
 }
 
-Caller::~Caller() {
-  if (timer_ != 0) executor_.cancel(timer_);
+Caller::~Caller() { cancel_timer(); }
+
+void Caller::cancel_timer() {
+  if (timer_ != 0) executor_.cancel(std::exchange(timer_, 0));
 }
 
 void Caller::call(Request request, BodySink sink, Done done) {
@@ -105,6 +111,11 @@ void Caller::call(Request request, BodySink sink, Done done) {
         [this, request = std::move(request), sink = std::move(sink),
          done = std::move(done)](const Result<Response>& response) mutable {
           if (!response) return done(response.status());
+          // Without the cluster's time, the same failure would leave the write in doubt.
+          if (is_proxy_failure(*response)) {
+            return done(Status(StatusCode::kUnavailable,
+                               response->endpoint + ": " + describe_refusal(*response)));
+          }
           if (response->status == 200) cluster_time_.note_probe();
           begin(std::move(request), std::move(sink), std::move(done));
         });
@@ -150,6 +161,7 @@ void Caller::begin_round() {
   redirects_ = 0;
   redirected_ = false;
   asked_in_round_ = 0;
+  is_worth_another_round_ = !slow_attempts_.empty();
   failures_.clear();
   refusal_.reset();
   request_.target = target_;
@@ -166,7 +178,7 @@ void Caller::set_authorization(const env::Address& address) {
 /// The time stays the same from the first attempt that may have been applied. Until then it is
 /// renewed, so that a long outage does not make the request too old for its group.
 void Caller::set_first_attempt() {
-  if (!sets_first_attempt_ || !doubt_.empty()) return;
+  if (!sets_first_attempt_ || !doubt_.empty() || !slow_attempts_.empty()) return;
   std::erase_if(request_.fields, [](const Field& field) { return field.name == kTimeField; });
   request_.fields.push_back({kTimeField, std::to_string(cluster_time_.now_ms())});
 }
@@ -176,7 +188,9 @@ void Caller::ask(const env::Address& address) {
   if (connection_ && connection_->is_open() && connected_to_ == address) return send();
   connection_.reset();
   env::Network& network = credentials_.tls ? *credentials_.tls : env_.network();
-  const auto on_connected = [this, address](Result<std::unique_ptr<env::Stream>> stream) {
+  const auto on_connected = [this, address,
+                             call = calls_finished_](Result<std::unique_ptr<env::Stream>> stream) {
+    if (call != calls_finished_) return;  // A slow attempt has succeeded meanwhile.
     if (!stream) return ask_next(address, stream.status().message());
     connected_to_ = address;
     const std::string host = address.host.empty() ? "localhost" : address.host;
@@ -193,8 +207,65 @@ void Caller::send() {
   sent_at_ = env_.clock().now();
   BodySink sink;
   if (sink_) sink = [this](std::string_view bytes) { return sink_(bytes); };
-  connection_->exchange(request_, std::move(sink), {attempt_ns(), times_.silence_ns},
-                        [this](Result<Response> response) { on_answer(std::move(response)); });
+  const int64_t answer_ns = attempt_ns();
+  connection_->exchange(request_, std::move(sink), {answer_ns, times_.silence_ns},
+                        [this, connection = connection_.get()](Result<Response> response) {
+                          if (connection != connection_.get()) {
+                            return on_slow_answer(connection, std::move(response));
+                          }
+                          cancel_timer();
+                          on_answer(std::move(response));
+                        });
+  if (may_start_new_rounds() && answer_ns >= time_left()) hedge_later();
+}
+
+/// The reader of a stream has its own loop, which knows where to resume.
+bool Caller::may_start_new_rounds() const { return is_repeatable_ && request_.retry && !sink_; }
+
+/// The last endpoint of a round may be a proxy that has chosen a frozen node, and a new connection
+/// can reach another node. The slow attempt stays open, because the request may simply take long.
+void Caller::hedge_later() {
+  const int64_t patience_ns = times_.call_ns / kHedgesPerCall;
+  // An attempt of a write that the deadline cuts off would turn a refusal into an unknown outcome.
+  if (patience_ns + std::max(patience_ns / 2, slow_response_ns_) >= time_left()) return;
+  timer_ = executor_.run_at(env_.clock().now() + patience_ns, [this] {
+    timer_ = 0;
+    // After a deferral the delay has a known cause: the nodes wait for a leader.
+    if (deferral_) return;
+    if (!connection_->awaits_response()) return hedge_later();
+    slow_attempts_.push_back({std::move(connection_), connected_to_, sent_at_});
+    preferred_ = (preferred_ + 1) % endpoints_.size();
+    begin_round();
+  });
+}
+
+/// A final response ends the call. After any other result the current attempt continues.
+void Caller::on_slow_answer(const Connection* connection, Result<Response> response) {
+  const auto slow = std::ranges::find(slow_attempts_, connection,
+                                      [](const SlowAttempt& a) { return a.connection.get(); });
+  MR_ASSERT(slow != slow_attempts_.end());
+  const std::string endpoint = slow->address.to_string();
+  const int64_t duration_ns = env_.clock().now() - slow->sent_at;
+  slow_attempts_.erase(slow);
+  const bool is_read = changes_nothing(request_);
+  if (!response) {
+    if (!is_read) doubt_ = endpoint + ": " + response.status().message();
+    return;
+  }
+  response->endpoint = endpoint;
+  cluster_time_.learn(*response);
+  const int status = response->status;
+  const bool is_refusal = status / 100 == 4 && status != 421 && status != 429;
+  if (is_verdict(*response) || (is_read && is_refusal)) {
+    connection_.reset();
+    slow_response_ns_ = duration_ns;
+    return finish(std::move(response));
+  }
+  if (!is_read && status >= 500 && !is_not_applied(*response)) {
+    doubt_ = endpoint + ": " + describe_refusal(*response);
+  } else if (asks_for_later(status)) {
+    deferral_ = std::move(*response);
+  }
 }
 
 void Caller::on_answer(Result<Response> response) {
@@ -204,16 +275,20 @@ void Caller::on_answer(Result<Response> response) {
   if (!response) return on_no_answer(response.status().message());
   response->endpoint = connected_to_.to_string();
   cluster_time_.learn(*response);
+  slow_response_ns_ = 0;
   const int status = response->status;
   if (status == 307 || status == 308) return follow_redirect(std::move(*response));
 
   const bool is_read = changes_nothing(request_);
-  if (!is_read && status >= 500 && problem_code(*response).empty()) {
+  const bool can_learn_outcome =
+      sets_first_attempt_ && request_.retry && problem_code(*response) == "outcome_unknown";
+  if (!is_read && (is_proxy_failure(*response) || can_learn_outcome)) {
     return on_no_answer(describe_refusal(*response));
   }
   if (request_.retry && (is_read || is_not_applied(*response))) {
     if (asks_for_later(status)) return on_deferral(std::move(*response));
     if (status == 421 || (is_read && status >= 500)) {
+      is_worth_another_round_ |= is_proxy_failure(*response);
       refusal_ = std::move(*response);
       return ask_next(connected_to_, describe_refusal(*refusal_));
     }
@@ -227,6 +302,7 @@ void Caller::on_answer(Result<Response> response) {
 void Caller::on_no_answer(const std::string& why) {
   const std::string failure = connected_to_.to_string() + ": " + why;
   if (!changes_nothing(request_)) doubt_ = failure;
+  is_worth_another_round_ |= !connection_->has_bad_response();
   if (is_repeatable_ && !connection_->has_delivered()) return ask_next(connected_to_, why);
   prefer_next();
   finish(Status(changes_nothing(request_) ? StatusCode::kUnavailable : StatusCode::kUnknownOutcome,
@@ -273,6 +349,10 @@ void Caller::ask_next(const env::Address& failed, std::string why) {
   }
   prefer_next();
   if (time_left() <= 0 || ++asked_in_round_ >= endpoints_.size()) {
+    if (is_worth_another_round_ && may_start_new_rounds() && time_left() > 0) {
+      if (refusal_) return ask_again_later(0, std::move(*refusal_));
+      return ask_again_later(0, std::move(none));
+    }
     if (refusal_) return finish(std::move(*refusal_));
     // The deadline has cut off this attempt, and the one before it has named the cause.
     if (deferral_ && doubt_.empty() && time_left() <= 0) return finish(std::move(*deferral_));
@@ -314,11 +394,19 @@ void Caller::ask_again_later(int64_t pause_min_ns, Result<Response> otherwise) {
 }
 
 void Caller::finish(Result<Response> result) {
+  cancel_timer();
+  ++calls_finished_;
+  if (!slow_attempts_.empty() && !changes_nothing(request_) && doubt_.empty()) {
+    doubt_ = slow_attempts_.front().address.to_string() + ": no answer came in time";
+  }
+  slow_attempts_.clear();
   const bool is_settled =
       result ? is_verdict(*result) : result.status().code() == StatusCode::kUnknownOutcome;
   if (!doubt_.empty() && !is_settled) {
     const std::string last = result ? describe_refusal(*result) : result.status().message();
-    result = Status(StatusCode::kUnknownOutcome, doubt_ + "; last attempt: " + last);
+    const bool names_doubt = last.find(doubt_) != std::string::npos;
+    result = Status(StatusCode::kUnknownOutcome,
+                    names_doubt ? last : doubt_ + "; last attempt: " + last);
   }
   Done done = std::exchange(done_, nullptr);
   done(std::move(result));

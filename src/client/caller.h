@@ -42,6 +42,8 @@ class Caller {
   static constexpr uint32_t kRedirectsMax = 5;
   /// However many endpoints there are, an attempt gets at least this part of the time left.
   static constexpr size_t kSharesMax = 3;
+  /// An attempt that has all the time left is hedged after this part of the call's time.
+  static constexpr int64_t kHedgesPerCall = 6;
   static constexpr int64_t kPauseMinNs = 50 * env::kMillisecond;
   static constexpr int64_t kPauseMaxNs = 1 * env::kSecond;
 
@@ -53,6 +55,10 @@ class Caller {
   void ask(const env::Address& address);
   void set_authorization(const env::Address& address);
   void send();
+  bool may_start_new_rounds() const;
+  void hedge_later();
+  void cancel_timer();
+  void on_slow_answer(const Connection* connection, Result<Response> response);
   void on_answer(Result<Response> response);
   void on_no_answer(const std::string& why);
   void follow_redirect(Response response);
@@ -71,12 +77,24 @@ class Caller {
   size_t preferred_ = 0;           ///< The endpoint that answered last, or the one after a failure.
   bool wants_forwarding_ = false;  ///< The target of a redirect could not be reached.
 
+  int64_t slow_response_ns_ = 0;  ///< How long the last slow attempt has taken, if it was final.
+
   ClusterTime cluster_time_{env_.clock()};
 
   std::unique_ptr<Connection> connection_;
   env::Address connected_to_;
 
+  /// An attempt that still waits for its response, while a later one is under way.
+  struct SlowAttempt {
+    std::unique_ptr<Connection> connection;
+    env::Address address;
+    env::MonotonicTime sent_at;
+  };
+
   // -- About the current call.
+  std::vector<SlowAttempt> slow_attempts_;
+  uint64_t calls_finished_ = 0;
+  bool is_worth_another_round_ = false;  ///< In this round a server was reached, but has failed.
   Request request_;
   std::string target_;  ///< The original target; request_.target may be changed by redirects.
   std::string authorization_;  ///< In request_ only while an endpoint is asked; or empty.

@@ -91,6 +91,7 @@ class ScriptedServer {
   }
 
   void reply(size_t id) {
+    if (!streams_.contains(id)) return;
     Peer& peer = streams_[id];
     std::string request = std::exchange(peer.received, {});
     if (request.starts_with("GET /livez ")) {
@@ -275,6 +276,56 @@ TEST_F(CallerTest, SilentServer_TimesOut) {
   const env::MonotonicTime start = env_.clock().now();
   EXPECT_EQ(call(put()).status().code(), StatusCode::kUnknownOutcome);
   EXPECT_GE(env_.clock().now() - start, Caller::Times().call_ns);
+}
+
+TEST_F(CallerTest, OnlyEndpointFails_RepeatableRequestIsRetriedOnANewConnection) {
+  int hosts = 0;
+  for (const std::string& failure :
+       {std::string(ScriptedServer::kSilence), std::string(ScriptedServer::kBreak), answer(502)}) {
+    for (const Request& request : {get(), put_once()}) {
+      const std::string host = "proxy" + std::to_string(++hosts);
+      ScriptedServer& proxy = serve(host, {failure, failure, answer(200, "x")});
+      proxy.probe_fields = "Multiraft-Time: 7000000\r\n";
+      connect_to({host});
+      const auto response = call(request);
+      ASSERT_TRUE(response) << response.status().to_string();
+      EXPECT_EQ(response->body, "x");
+      ASSERT_EQ(proxy.requests.size(), 3u);
+      EXPECT_EQ(proxy.requests[0], proxy.requests[2]);
+    }
+  }
+}
+
+TEST_F(CallerTest, OnlyEndpointIsSlow_FirstAttemptStillCounts) {
+  serve("a", {answer(200, "x")}).delay_ns = 14 * env::kSecond;
+  connect_to({"a"});
+  const auto response = call(get());
+  ASSERT_TRUE(response) << response.status().to_string();
+  EXPECT_EQ(response->body, "x");
+}
+
+TEST_F(CallerTest, RefusedConnectionOrBadResponse_FailsAtOnce) {
+  serve("ssh", {"SSH-2.0-OpenSSH\r\n\r\n"});
+  for (const char* host : {"dead", "ssh"}) {
+    connect_to({host});
+    const env::MonotonicTime start = env_.clock().now();
+    EXPECT_EQ(call(get()).status().code(), StatusCode::kUnavailable);
+    EXPECT_LT(env_.clock().now() - start, 3 * env::kSecond) << host;
+  }
+}
+
+TEST_F(CallerTest, RefusalWhileASlowAttemptIsOpen_IsUnknown) {
+  serve("a", {ScriptedServer::kSilence, problem(507)});
+  connect_to({"a"});
+  EXPECT_EQ(call(put_once()).status().code(), StatusCode::kUnknownOutcome);
+}
+
+TEST_F(CallerTest, WriteInDoubt_NamesItsCauseOnce) {
+  serve("a", {answer(502)});
+  connect_to({"a"});
+  const std::string message = call(put_once()).status().message();
+  ASSERT_NE(message.find("502"), std::string::npos);
+  EXPECT_EQ(message.find("502"), message.rfind("502")) << message;
 }
 
 TEST_F(CallerTest, NotAppliedNow_IsTriedAgain_UnlessTheFirstAnswerCounts) {

@@ -90,7 +90,10 @@ void Connection::on_read(const Result<size_t>& n) {
     }
     return fail(n ? "the server closed the connection before it answered" : n.status().message());
   }
-  if (Status status = parser_->feed({buffer_.data(), *n}); !status) return fail(status.message());
+  if (Status status = parser_->feed({buffer_.data(), *n}); !status) {
+    is_malformed_ = true;
+    return fail(status.message());
+  }
   if (too_long_) {
     return fail("the answer is longer than " + std::to_string(limits_.body_bytes_max) + " bytes");
   }

@@ -41,6 +41,10 @@ class Connection {
   bool is_open() const { return open_ && !writing_; }
   /// True if the sink got a part of the last answer, so that the request must not be repeated.
   bool has_delivered() const { return delivered_; }
+  /// True if the last response was not HTTP or was too long, so that a retry would not help.
+  bool has_bad_response() const { return is_malformed_ || too_long_; }
+  /// True if the whole request is written, and its response has not begun.
+  bool awaits_response() const { return done_ && !writing_ && !parser_->has_head(); }
   /// For the sink: the answer whose body it gets.
   const Response& head() const { return response_; }
   /// For the sink: after the bytes that were read already, it gets none until resume(). Meanwhile
@@ -77,6 +81,7 @@ class Connection {
   bool delivered_ = false;
   bool sink_ended_ = false;
   bool too_long_ = false;
+  bool is_malformed_ = false;
   bool is_paused_ = false;
   bool skipped_read_ = false;  ///< Because of the pause.
   Limits limits_;
