@@ -252,20 +252,27 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
   std::vector<const char*> words = usual_words({argv, static_cast<size_t>(argc)});
   const CLI::App* named = nullptr;
   const std::string unknown = find_command(parser, words, named);
-  if (!unknown.empty()) return usage_error(unknown);
   const auto command = parser.command_of.find(named);
+  std::string hint;
   if (command != parser.command_of.end() &&
       std::ranges::count(command->second->arguments, kCommandArgument, &ArgumentSpec::name) > 0) {
+    const std::string name(command->second->name);
+    hint = "Put -- before the command to run, as in: multiraftctl " + name + " NAME" +
+           (name == "elect" ? " VALUE" : "") + " -- echo hi";
     const auto dashes = std::find(words.begin(), words.end(), std::string_view("--"));
     if (dashes != words.end()) out.arguments.command.assign(dashes + 1, words.end());
+    if (dashes != words.end()) hint.clear();
     words.erase(dashes, words.end());
   }
+  if (!unknown.empty()) return usage_error(unknown + (hint.empty() ? "" : "\n" + hint));
   try {
     parser.app.parse(static_cast<int>(words.size()), words.data());
   } catch (const CLI::ParseError& error) {
     std::ostringstream text, wrong;
     const int status = parser.app.exit(error, text, wrong);
     if (status == 0) return {.exit = Exit::kOk, .text = text.str()};
+    if (!hint.empty() && status == static_cast<int>(CLI::ExitCodes::ExtrasError))
+      wrong << hint << "\n";
     return {.exit = Exit::kUsage, .text = wrong.str()};
   }
   const CLI::App* app = &parser.app;

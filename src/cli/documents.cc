@@ -18,10 +18,25 @@ client::Request make_post(std::string target, std::string json_text) {
   return {"POST", std::move(target), {}, std::move(json_text), "application/json"};
 }
 
+bool has_too_many_values(std::string_view json_text) {
+  if (json_text.size() <= kJsonValuesMax) return false;
+  size_t values = 0;
+  bool is_in_string = false;
+  for (size_t i = 0; i < json_text.size() && values <= kJsonValuesMax; ++i) {
+    const char c = json_text[i];
+    if (c == '\\') ++i;
+    if (c == '"') is_in_string = !is_in_string;
+    if (!is_in_string && (c == ',' || c == ':' || c == '[' || c == '{')) ++values;
+  }
+  return values > kJsonValuesMax;
+}
+
 json::value parse_json(std::string_view text) {
+  if (has_too_many_values(text)) return nullptr;
   boost::system::error_code error;
   json::value value = json::parse(text, error);
-  return error ? json::value() : value;
+  if (error) return nullptr;
+  return value;
 }
 
 const json::value* find_field(const json::value& document, std::string_view path) {

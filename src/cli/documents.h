@@ -18,7 +18,10 @@ client::Request make_request(std::string method, std::string target,
 /// A POST whose body is serialized already.
 client::Request make_post(std::string target, std::string json_text);
 
-/// Null if the text is not JSON.
+/// The tree of a document can take 25 times the memory of its text, so its size has its own limit.
+inline constexpr size_t kJsonValuesMax = 5'000'000;
+bool has_too_many_values(std::string_view json_text);
+/// Null if the text is not JSON, or has too many values.
 json::value parse_json(std::string_view text);
 /// Finds "disk.free_bytes" in {"disk":{"free_bytes":1}}. Null if it is absent.
 const json::value* find_field(const json::value& document, std::string_view path);

@@ -2,7 +2,9 @@
 
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
+#include <new>
 #include <utility>
 
 #include "cli/command_line.h"
@@ -14,9 +16,16 @@
 namespace multiraft::cli {
 namespace {
 
+/// The general message recommends a flag that only the server has.
+[[noreturn]] void exit_without_memory() {
+  std::fputs("multiraftctl: out of memory: raise the memory limit of this process\n", stderr);
+  std::_Exit(static_cast<int>(Exit::kFailure));
+}
+
 int run(int argc, const char* const* argv) {
   remember_inherited_signals();
   env::exit_when_resources_run_out(static_cast<int>(Exit::kFailure));
+  std::set_new_handler(exit_without_memory);
   std::signal(SIGPIPE, SIG_IGN);
   const CommandLine line = parse_command_line(argc, argv);
   if (line.command == nullptr) {

@@ -36,6 +36,22 @@ Exit exit_of_foreign(int http_status) {
   return exit == Exit::kUsage || exit == Exit::kNotAllowed ? exit : Exit::kFailure;
 }
 
+bool uses_tls(const client::Options& options) {
+  return options.endpoints.front().starts_with("https://") || !options.ca_file.empty() ||
+         !options.token.empty() || !options.cert_file.empty();
+}
+
+/// What to do after a request that has got no response.
+std::string next_step(const std::string& failure, const client::Options& options) {
+  if (failure.find("its certificate is not accepted") == std::string::npos) {
+    return "Check --endpoints and that the nodes are running, or raise --timeout";
+  }
+  return options.ca_file.empty()
+             ? "Name the certificate authority (CA) of the server with --cacert FILE"
+             : "Check that --cacert FILE has the CA of the server, and that the certificate names "
+               "this host";
+}
+
 }  // namespace
 
 void write_or_exit(std::string_view text, std::FILE* out) {
@@ -78,13 +94,17 @@ Result<Session::Options> Session::read_options(const Arguments& arguments) {
 
 Answer Session::call(client::Request request) {
   if (request.method == "GET") return judge(send(std::move(request)));
+  return judge_write(send_write(std::move(request)));
+}
+
+Result<client::Response> Session::send_write(client::Request request) {
   // A write to an endpoint that hangs would end in doubt. A read can pass over it, and the client
   // then stays with the one that has answered.
   if (options_.client.endpoints.size() > 1 && !std::exchange(has_chosen_endpoint_, true)) {
     auto alive = client_->call(make_request("GET", "/livez"));
-    if (!alive) return judge(std::move(alive));
+    if (!alive) return Status(StatusCode::kUnavailable, alive.status().message());
   }
-  return conclude(send(std::move(request)), /*is_write=*/true);
+  return send(std::move(request));
 }
 
 Result<client::Response> Session::send(client::Request request) {
@@ -107,8 +127,10 @@ Answer Session::judge(Result<client::Response> response) {
 Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (!response) {
     const bool unknown = is_write && response.status().code() == StatusCode::kUnknownOutcome;
-    complain(response.status().message() +
-             (unknown ? "; the request may have been applied" : "; nothing was changed"));
+    const std::string& why = response.status().message();
+    complain(why + (unknown ? "; the request may have been applied. Check its effect before you "
+                              "repeat it"
+                            : "; nothing was changed. " + next_step(why, options_.client)));
     return {unknown ? Exit::kUnknown : Exit::kUnavailable, {}};
   }
   // Nodes send no pages; a proxy does, for example to ask for a password.
@@ -121,7 +143,11 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
 Answer Session::read(client::Request request) {
   Answer answer = judge(send(std::move(request)));
   if (answer && !answer.json().is_object()) {
-    complain("the answer of " + answer.response.endpoint + " is not a valid JSON document");
+    complain("the answer of " + answer.response.endpoint +
+             (has_too_many_values(answer.response.body)
+                  ? " is too large: a JSON document has at most " + std::to_string(kJsonValuesMax) +
+                        " names and values"
+                  : " is not a valid JSON document"));
     answer.exit = Exit::kFailure;
   }
   return answer;
@@ -152,7 +178,11 @@ std::string Session::keyspace() const {
 }
 
 bool Session::require_group() {
-  if (options_.group.empty()) complain("name a group with --group");
+  if (options_.group.empty()) {
+    complain(
+        "name a group with --group; for the sharded keyspace, `multiraftctl range list` shows the "
+        "ranges with their leaders and nodes");
+  }
   return !options_.group.empty();
 }
 
@@ -166,6 +196,9 @@ Exit Session::explain(const client::Response& response, bool is_write) {
   if (client::problem_code(response).empty()) {
     complain(response.endpoint + " answered with HTTP status " + std::to_string(response.status) +
              ", but not as a multiraft node does; check the endpoint and any proxy before it");
+    if (response.status == 400 && !uses_tls(options_.client)) {
+      complain("if that port expects TLS, write the endpoint as https://" + response.endpoint);
+    }
     return exit_of_foreign(response.status);
   }
   const json::value problem = parse_json(response.body);
@@ -225,14 +258,8 @@ void Session::complain(std::string_view text) {
 }
 
 void Session::report_outage(const Result<client::Response>& response) {
-  std::string why = response.status().message();
-  if (response) {
-    const std::string code(client::problem_code(*response));
-    why = response->endpoint + " returned HTTP status " + std::to_string(response->status) +
-          (code.empty() ? ", which comes from a proxy and not from a node" : " (" + code + ")");
-  }
   show_progress("");
-  complain("the cluster is unavailable: " + why + "; waiting for it");
+  complain("the cluster is unavailable: " + describe_failure(response) + "; waiting for it");
 }
 
 Exit Session::fail(Exit exit, std::string_view text) {
@@ -269,6 +296,13 @@ bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
       std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n";
   if (!agreed) complain("nothing was changed");
   return agreed;
+}
+
+std::string describe_failure(const Result<client::Response>& response) {
+  if (!response) return response.status().message();
+  const std::string code(client::problem_code(*response));
+  return response->endpoint + " returned HTTP status " + std::to_string(response->status) +
+         (code.empty() ? ", which comes from a proxy and not from a node" : " (" + code + ")");
 }
 
 bool is_stream(const Result<client::Response>& response) {

@@ -59,8 +59,13 @@ class Session {
 
   /// Sends the request. Explains an error on stderr and returns its exit status.
   Answer call(client::Request request);
-  /// The same for a request that changes nothing and is answered with a JSON object. It never
-  /// ends with Exit::kUnknown.
+  /// The two halves of call() for a write, for a command that handles some errors itself.
+  Result<client::Response> send_write(client::Request request);
+  Answer judge_write(Result<client::Response> response) {
+    return conclude(std::move(response), /*is_write=*/true);
+  }
+  /// The same as call() for a request that changes nothing and is answered with a JSON object. It
+  /// never ends with Exit::kUnknown.
   Answer read(client::Request request);
   Answer get(std::string target) { return read(make_request("GET", std::move(target))); }
   /// The same for an existing result of a read, with any body.
@@ -122,6 +127,8 @@ class Session {
   bool has_chosen_endpoint_ = false;
 };
 
+/// Says in a few words why a request has failed.
+std::string describe_failure(const Result<client::Response>& response);
 /// True for a successful response to a watch, unless it is a proxy's page.
 bool is_stream(const Result<client::Response>& response);
 /// True if a node or a proxy cannot serve now, but may later.

@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import socket
 import subprocess
 
 import pytest
@@ -133,9 +134,25 @@ def test_Manual_NeverResendsAWrite_ButResendsARead(cluster, of_manual):
     """The first server breaks each connection once it has the request."""
     with TcpProxy(cluster[1].api_port, lambda: lambda _: False) as broken:
         proxy = of_manual(f"{broken.address} max_fails=0 weight=100", address_of(cluster[1]))
-        said = proxy.run("put", "resent", "v", status=6)
+        # A write with a list of ETags has no idempotency key, so multiraftctl cannot retry it.
+        said = proxy.run("put", "resent", "v", "--if-match", '"1","2"', status=6)
         assert "HTTP status 502" in said and "may have been applied" in said
         assert "no_such_key" in proxy.run("get", "resent", status=3)
+
+
+def test_Manual_OutlastsAFrozenAndADeadNode(cluster, of_manual):
+    with socket.create_server(("127.0.0.1", 0)) as frozen:
+        proxy = of_manual(f"127.0.0.1:{frozen.getsockname()[1]}",
+                          f"127.0.0.1:{PORTS.take()} max_fails=0", address_of(cluster[1]))
+        proxy.run("put", "outlasts", "v")
+        assert proxy.run("get", "outlasts") == b"v"
+
+
+def test_WrongSchemeOrCa_GetsAHint(cluster, of_manual):
+    endpoint = of_manual(address_of(cluster[1])).words[2]
+    assert "--cacert FILE" in Proxy("--endpoints", endpoint).run("get", "k", status=5)
+    plain = Proxy("--endpoints", endpoint.removeprefix("https://"))
+    assert endpoint in plain.run("get", "k", status=2)
 
 
 def test_GroupOfOtherNodes_IsReachedThroughTheProxy(cluster, of_manual, tmp_path):
