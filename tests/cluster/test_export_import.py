@@ -16,6 +16,7 @@ import threading
 
 import pytest
 from harness import BIN, STEADY
+from holding_proxy import HoldingProxy
 from tcp_proxy import TcpProxy
 
 KEYS = int(os.environ.get("MULTIRAFT_EXPORT_KEYS", 6000))
@@ -126,6 +127,7 @@ def test_times_to_live_are_kept(ctl):
     assert "expires_at" in json.loads(ctl("-g", "1", "export", "a"))
 
 
+EXPORT = b"key,value,expires_at,key_base64,value_base64\n"
 TABLE = 'key,value\na,"x, ""y""\nz"\nÅrhus,€\n'
 
 
@@ -154,6 +156,10 @@ def test_tables_as_people_save_them(ctl, data, options):
     (TABLE.encode() + b"k" * 4097 + b",1\n", "line 5: the key has more than 4096 bytes"),
     (b"a,1\nb,2\n", "line 1: no line names the columns"),
     (b"key,value,expires_at\na,1,01/02/2031\n", "line 2: expires_at is"),
+    (EXPORT + b'"a","1",,,\n,\n', "line 3: the input ends within a row"),
+    (EXPORT + b'"a","1",,,\n"b","2"\n', "line 3: the input ends within a row"),
+    (EXPORT + b"a,new,,,YQ==\n", "to use the text in value, empty value_base64"),
+    (b"key,value,expires_at,key_base64\na,1,,\nb,,,\n", "line 3: the value is empty, and the"),
     (b"PK\3\4....", "save it as CSV"),
     (b'{"key":"a","value":"1"}\n\n{"key":"b","value":2}', 'line 3: "value" is not a string'),
     (b'{"key":"a","vaule":"1"}', 'line 1: the field "vaule" is unknown'),
@@ -188,6 +194,11 @@ def notes_of_import(node, data):
     (b"key,,value\na,x,1\n", {"a": "1"}, "its column has no name"),
     (b"key,value,ttl\na,1\n", {"a": "1"}, "fewer cells than the header"),
     (b"key,value\na,1\na,2\n", {"a": "2"}, 'the key "a" comes more than once'),
+    (EXPORT + b'a,"1,,,\nb,2",,,\n', {"a": "1,,,\nb,2"}, "one cell of several lines"),
+    (EXPORT + b"a,\"'-x,y'\",,,\n", {"a": "-x,y'"}, "the apostrophe that export has added"),
+    (EXPORT + b'"a",,,,\n', {"a": ""}, "an empty value is stored"),
+    (b"key,value\na,\n", {"a": ""}, "an empty value is stored"),
+    (b"key,value,expires_at\na,1,\na,2,2001-01-01T00:00:00Z\n", {}, "its last row wins"),
     (b"key,value\n", {}, "has no rows"),
     (b"", {}, "has no rows"),
 ], ids=lambda each: each if isinstance(each, str) else "")
@@ -211,15 +222,19 @@ def test_an_interrupted_export_cannot_pass_for_a_whole_one(node, ctl, tmp_path, 
     ctl("import", "-", data="".join(rows(3000)).encode())
     path, partial = tmp_path / f"keys.{form}", tmp_path / f"keys.{form}.partial"
     with TcpProxy(node.api_port, lambda: lambda request: b"page_token" not in request) as proxy:
-        export = [BIN / "multiraftctl", "--endpoints", proxy.address, "export", "--format", form]
+        export = [BIN / "multiraftctl", "--endpoints", proxy.address, "--timeout", "2", "export",
+                  "--format", form]
         piped = subprocess.run(export, capture_output=True, check=False)
         to_file = subprocess.run([*export, "--file", path], capture_output=True, check=False)
     assert (piped.returncode, to_file.returncode, path.exists()) == (5, 5, False)
     assert "unfinished export" in ctl("import", partial, status=2)
     for data in (piped.stdout, partial.read_bytes()):
         assert "did not finish" in ctl("import", "-", data=data, status=2)
+    for other in (["k/"], ["-g", "1"]):
+        said = ctl("export", *other, "--file", path, "--continue", status=2)
+        assert "another prefix or group" in said
     ctl("export", "--file", path, "--continue")
-    assert (path.read_bytes(), partial.exists()) == (ctl("export", "--format", form), False)
+    assert (path.read_bytes(), [*tmp_path.iterdir()]) == (ctl("export", "--format", form), [path])
 
 
 def test_an_export_that_is_killed_at_a_full_pipe_ends_within_a_row(node, ctl):
@@ -269,6 +284,56 @@ def test_an_import_continues_after_it_was_killed(node, ctl, tmp_path):
         result = json.loads(ctl(*words, "--continue", "-o", "json"))
     assert result["before"] > 0 and result["before"] + result["imported"] == 30000
     assert (int(ctl("scan", "--count")), mark.exists()) == (30000, False)
+
+
+@pytest.mark.parametrize("name", ["keys.csv", "keys.jsonl"])
+def test_a_finished_export_is_not_continued_with_stale_rows(ctl, tmp_path, name):
+    path = tmp_path / name
+    ctl("put", "a", "old")
+    ctl("export", "--file", path)
+    whole = path.read_bytes()
+    ctl("import", "-", data=b"key,value\na,new\nb,2\n")
+    assert "looks finished" in ctl("export", "--file", path, "--continue", status=2)
+    with TcpProxy(0, lambda: lambda _: False) as down:
+        ctl("--endpoints", down.address, "--timeout", "1", "export", "--file", path, "--continue",
+            status=5)
+    assert (path.read_bytes(), [*tmp_path.iterdir()]) == (whole, [path])
+    path.rename(f"{path}.partial")  # As the message advises for an export of 0.2.0.
+    ctl("export", "--file", path, "--continue")
+    assert path.read_bytes().startswith(whole) and b'"b"' in path.read_bytes()
+
+
+def test_files_of_the_user_are_not_taken_for_ours(ctl, tmp_path):
+    (tmp_path / "in").write_text("".join(rows(2500)))
+    theirs = [tmp_path / name for name in ("in.imported", "a.partial", "b.partial.source")]
+    for path in theirs:
+        path.write_text("my notes")
+    ctl("import", tmp_path / "in")
+    assert "is not an export" in ctl("export", "--file", tmp_path / "a", status=2)
+    ctl("export", "--file", tmp_path / "b")
+    assert [path.read_text() for path in theirs] == ["my notes"] * 3
+
+
+def test_json_lines_named_csv_get_a_hint(ctl, tmp_path):
+    (tmp_path / "keys.csv").write_text('{"key":"a","value":"1"}\n')
+    assert "--format jsonl" in ctl("import", tmp_path / "keys.csv", status=2)
+
+
+@pytest.mark.parametrize("group", [(), ("-g", "1")], ids=["sharded", "group"])
+def test_rows_that_arrive_late_do_not_overwrite_newer_values(node, ctl, group):
+    with HoldingProxy(node.api_port, b"POST ") as proxy:
+        ctl(*group, "--endpoints", proxy.address, "--timeout", "4", "import", "-",
+            data=b"key,value\nk/1,old\nk/9,old\n")
+        ctl(*group, "put", "k/1", "new")
+        proxy.deliver()
+    assert (ctl(*group, "get", "k/1"), ctl(*group, "get", "k/9")) == (b"new", b"old")
+
+
+def test_rows_may_replace_more_data_than_one_transaction_can(ctl):
+    for number in range(9):
+        ctl("put", f"k/{number}", "-", data=b"x" * (8 << 20))
+    ctl("import", "-", data=b"key,value\n" + b"".join(b"k/%d,v\n" % each for each in range(9)))
+    assert [each["value"] for each in stored(ctl)] == ["v"] * 9
 
 
 def test_an_empty_prefix_asks_first(ctl):

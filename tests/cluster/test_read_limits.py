@@ -2,13 +2,15 @@
 
 import contextlib
 import os
+import pathlib
 import socket
 import subprocess
 import threading
 
 import pytest
 from clock import SANITIZED
-from harness import BIN
+from harness import BIN, eventually
+from scratch import small_disk
 
 # Sanitizers need memory of their own.
 MEMORY_CAP = [] if SANITIZED else ["prlimit", f"--data={512 << 20}"]
@@ -71,6 +73,31 @@ def test_Import_OfAnEndlessPipe_StopsAtTheFirstBadRow(tmp_path):
     assert status == USAGE and "line 1" in said
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small disk")
+def test_Import_OfAnEndlessPipe_LeavesHalfOfTheDisk(tmp_path):
+    row = '{"key":"a","value":"' + "x" * 999 + '"}'
+    with small_disk(tmp_path / "disk", mib=8), \
+            subprocess.Popen(["yes", row], stdout=subprocess.PIPE) as source:
+        status, said = run("multiraftctl", "import", "-", directory=tmp_path, stdin=source.stdout,
+                           env={**os.environ, "TMPDIR": str(tmp_path / "disk")})
+    assert status == USAGE and f"half of the free space, {4 << 20} bytes" in said, said
+
+
+def test_Import_WithAnEmptyTmpdir_CopiesToTheDefault():
+    with subprocess.Popen([BIN / "multiraftctl", "import", "-"], stdin=subprocess.PIPE,
+                          env={**os.environ, "TMPDIR": ""}) as process:
+
+        def copies():
+            with contextlib.suppress(OSError):
+                links = map(os.readlink, pathlib.Path(f"/proc/{process.pid}/fd").iterdir())
+                return [link for link in links if "/multiraftctl-" in link]
+
+        try:
+            assert eventually(copies, "the copy is open")[0].startswith("/var/tmp/")
+        finally:
+            process.kill()
+
+
 @pytest.mark.parametrize("flag", ["-config", "-gossip_keys"])
 def test_Server_RefusesAHugeFile(huge, flag):
     status, said = run("multiraft", "-check_config", "-id=1", "-state_dir=state", flag, "huge",
@@ -109,12 +136,22 @@ def endless_server(head, filler):
     ("get k", UNTIL_CLOSED, b"x", UNAVAILABLE, "longer than 134217728 bytes"),
     ("get k", b"HTTP/1.1 200 OK\r\nName: ", b"x", UNAVAILABLE, "header limit"),
     ("get k", CHUNKED + b"1;", b"x", UNAVAILABLE, "chunk header is too long"),
+    ("scan", b'HTTP/1.1 200 OK\r\nContent-Length: 40000000\r\n\r\n{"items":[', b"0,", FAILURE,
+     "is too large: a JSON document"),
     ("watch", UNTIL_CLOSED, b"x", FAILURE, "event that is too large"),
     ("watch", UNTIL_CLOSED, b"data: " + b"x" * 99 + b"\n", FAILURE, "event that is too large"),
     ("watch", UNTIL_CLOSED, b"event: put\ndata: " + b"x" * 999 + b"\n\n", FAILURE, "too large"),
-], ids=["body", "head", "chunk", "line", "event", "unconfirmed"])
+], ids=["body", "head", "chunk", "json", "line", "event", "unconfirmed"])
 def test_Ctl_RefusesAnEndlessResponse(tmp_path, line, head, filler, status, message):
     with endless_server(head, filler) as endpoint:
         words = ["--endpoints", endpoint, *line.split()]
         found, said = run("multiraftctl", *words, directory=tmp_path)
     assert found == status and message in said, said
+
+
+@pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
+def test_Ctl_WithoutMemory_NamesNoFlagOfTheServer():
+    with endless_server(UNTIL_CLOSED, b"x") as endpoint:
+        done = subprocess.run(["prlimit", f"--data={100 << 20}", BIN / "multiraftctl",
+                               "--endpoints", endpoint, "get", "k"], capture_output=True, text=True)
+    assert done.returncode == FAILURE and "multiraftctl: out of memory" in done.stderr, done

@@ -131,6 +131,16 @@ bool is_ruler(const std::vector<Cell>& cells) {
   });
 }
 
+/// `export` quotes every cell with text, except expires_at. Spreadsheets and people rarely do.
+bool has_quotes_of_export(const std::vector<Cell>& cells) {
+  constexpr size_t kExpiresAt = 2;
+  for (size_t i = 0; i < cells.size(); ++i) {
+    const bool needs_quotes = i != kExpiresAt && !cells[i].text.empty();
+    if ((needs_quotes && !cells[i].is_quoted) || cells[i].has_spaces_outside_quotes) return false;
+  }
+  return true;
+}
+
 /// CSV has no single definition. Where a file can be read in two ways, this reader either refuses
 /// it, or takes the usual way and says so in a note. The rows that `export` writes never need one.
 class CsvReader final : public RowReader {
@@ -142,9 +152,22 @@ class CsvReader final : public RowReader {
     for (;;) {
       Result<std::vector<Cell>> cells = read_cells();
       if (!cells) return cells.status();
+      if (cells->empty() && short_row_line_ != 0) {
+        line = short_row_line_;
+        return cut_off_export();
+      }
       if (cells->empty()) return std::optional<Row>();
       if (is_export_ && !lines_.was_complete() && lacks_its_end(*cells)) return cut_off_export();
-      if (std::ranges::all_of(*cells, is_blank_cell)) continue;
+      // A filter such as grep adds a line end to a row that was cut off.
+      const bool is_short = is_export_ && cells->size() < columns_.size();
+      if (std::ranges::all_of(*cells, is_blank_cell)) {
+        if (is_short && cells->size() > 1) return cut_off_export();
+        continue;
+      }
+      const bool is_unedited = is_export_ && has_quotes_of_export(*cells);
+      short_row_line_ = is_short && is_unedited ? line : 0;
+      is_export_row_ = is_unedited && !is_short;
+      MR_RETURN_IF_ERROR(check_empty_value(*cells));
       MR_RETURN_IF_ERROR(check_that_it_is_data(*cells));
       Result<Row> row = to_row(*cells);
       if (!row) return row.status();
@@ -187,13 +210,37 @@ class CsvReader final : public RowReader {
     return cells.size() < columns_.size() || (is_missing(cells[1]) && is_missing(cells.back()));
   }
 
+  /// An export leaves the cell `value` empty if the value is in value_base64. If that column or
+  /// cell is lost, the row would erase the value.
+  Status check_empty_value(const std::vector<Cell>& cells) {
+    const auto has = [&](const char* name) { return std::ranges::count(columns_, name) > 0; };
+    const auto at = static_cast<size_t>(std::ranges::find(columns_, "value") - columns_.begin());
+    if (!has("value") || at >= cells.size() || cells[at].is_quoted || !cells[at].text.empty()) {
+      return Status::ok();
+    }
+    if (has("value_base64")) {
+      if (is_export_row_ && cells.back().text.empty()) {
+        note("value and value_base64 are both empty, so an empty value is stored");
+      }
+    } else if (has("key_base64") || has("expires_at")) {
+      return bad_csv(
+          "the value is empty, and the column value_base64, where an export has such values, is "
+          "missing; restore that column, or add an empty one to store empty values");
+    } else {
+      note("an empty value is stored; if this is an export, it has lost the column value_base64");
+    }
+    return Status::ok();
+  }
+
   Status find_header() {
     uint64_t titles = 0;
+    bool is_like_json = false;
     while (lines_.number() < kLinesBeforeHeaderMax) {
       const auto text = lines_.next();
       line = lines_.number();
       if (!text) return text.status();
       if (!*text) break;
+      is_like_json |= (*text)->starts_with('{');
       for (const char delimiter : kCsvDelimiters) {
         CellSplitter splitter(delimiter);
         if (!splitter.feed(**text) || !is_header(splitter.cells)) continue;
@@ -209,6 +256,7 @@ class CsvReader final : public RowReader {
       titles += is_blank || names_delimiter ? 0 : 1;
     }
     line = 1;
+    if (is_like_json) return bad_csv("this looks like JSON Lines, not CSV; add --format jsonl");
     return bad_csv("no line names the columns; put the line key,value above the rows");
   }
 
@@ -242,7 +290,7 @@ class CsvReader final : public RowReader {
             "the names of the columns come again: remove the line, or write it as JSON Lines if "
             "it is data");
       }
-      if (!is_export_) note("the row looks like a header, but is imported as data");
+      if (!is_export_row_) note("the row looks like a header, but is imported as data");
     }
     if (is_ruler(cells)) {
       const auto is_drawn = [](const Cell& cell) { return trim_blanks(cell.text).size() >= 3; };
@@ -273,7 +321,7 @@ class CsvReader final : public RowReader {
   Result<Row> to_row(std::vector<Cell>& cells) {
     RowFields fields;
     for (size_t i = 0; i < std::min(cells.size(), columns_.size()); ++i) {
-      if (cells[i].may_hide_rows && !is_export_) {
+      if (cells[i].may_hide_rows && !is_export_row_) {
         note("a quote makes one cell of several lines, although they look like rows");
       }
       if (auto* field = fields.find(columns_[i])) {
@@ -309,7 +357,7 @@ class CsvReader final : public RowReader {
       return std::move(text);
     }
     // Another program has saved this file again, and may have handled the apostrophe itself.
-    if (!is_export_ || !cell.is_quoted) note("the apostrophe that export has added is removed");
+    if (!is_export_row_) note("the apostrophe that export has added is removed");
     return text.substr(1);
   }
 
@@ -320,7 +368,9 @@ class CsvReader final : public RowReader {
   bool is_padded_ = false;  ///< Spaces around the delimiters are layout.
   bool ends_lines_with_return_ = false;
   bool has_export_columns_ = false;
-  bool is_export_ = false;  ///< The header is exactly the line that `export` writes.
+  bool is_export_ = false;       ///< The header is exactly the line that `export` writes.
+  bool is_export_row_ = false;   ///< The current row too is as `export` writes it.
+  uint64_t short_row_line_ = 0;  ///< Of the last row, if it is the beginning of such a row.
   std::set<std::string> noted_;
 };
 

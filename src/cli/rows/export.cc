@@ -1,19 +1,17 @@
 // The command export.
 
 #include <absl/strings/escaping.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
-#include <cerrno>
 #include <climits>
 #include <optional>
 #include <utility>
 
+#include "cli/rows/export_file.h"
 #include "cli/rows/transfer.h"
-#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 namespace {
@@ -32,36 +30,6 @@ std::string export_text(RowFormat format, const json::object& item) {
     if (place != nullptr && field.value().is_string()) place->emplace(field.value().get_string());
   }
   return csv_text(fields);
-}
-
-struct Exported {
-  uint64_t keys = 0;
-  uint64_t bytes = 0;  ///< Up to the end of the last whole row.
-  std::string last_key;
-};
-
-/// Reads the file of an export that may have ended anywhere, even within a character.
-Result<Exported> read_exported(std::FILE* file, RowFormat format, const std::string& prefix) {
-  const std::string_view usual = format == RowFormat::kCsv ? csv_header() : R"({"key)";
-  const Result<std::string> first = bytes_of_file(file)();
-  if (!first) return first.status();
-  if (!usual.starts_with(first->substr(0, usual.size()))) {
-    return Status(StatusCode::kInvalidArgument, "line 1 is not from such an export");
-  }
-  std::rewind(file);
-  LineReader lines(bytes_of_file(file), "UTF-8");
-  const auto reader = RowReader::create(format, lines);
-  for (Exported done;;) {
-    auto row = reader->next();
-    if (!lines.was_complete()) return done;
-    const bool fits = row && *row && (*row)->key > done.last_key && (*row)->key.starts_with(prefix);
-    if (!fits) {
-      return Status(StatusCode::kInvalidArgument, "line " + std::to_string(reader->line) +
-                                                      " is not from such an export" +
-                                                      (row ? "" : ": " + row.status().message()));
-    }
-    done = {done.keys + 1, lines.offset(), std::move((*row)->key)};
-  }
 }
 
 std::string bound_parameter(std::string_view name, const std::string& key) {
@@ -156,61 +124,46 @@ Exit export_pages(Session& session, const std::string& prefix, RowFormat format,
   return Exit::kOk;
 }
 
-Status export_file_error(const std::string& path) {
-  return {StatusCode::kIoError, file_error(path)};
+/// Appending to a finished export would mix old rows with new ones, so its rows must be current.
+Exit check_rows_are_current(Session& session, const std::string& path, const std::string& prefix,
+                            const Exported& done) {
+  const std::string target = export_target(session, prefix);
+  const std::string start = prefix.empty() ? "" : bound_parameter("start", prefix);
+  uint64_t keys = 0;
+  uint32_t checksum = 0;
+  Page page;
+  do {
+    page = session.get_page(target + (page.next.empty() ? start : page.next), "items",
+                            "a page of keys");
+    if (page.exit != Exit::kOk) return page.exit;
+    for (size_t i = 0; i < page.items.size() && keys < done.keys; ++i, ++keys) {
+      checksum =
+          row_checksum(bytes_in(page.items[i], "key"), bytes_in(page.items[i], "value"), checksum);
+    }
+  } while (!page.next.empty() && keys < done.keys);
+  if (keys == done.keys && checksum == done.checksum) return Exit::kOk;
+  return session.refuse_usage(
+      path + " looks finished, and its rows differ from the current keys: remove it for a new " +
+      "export. If it is an unfinished export of 0.2.0, rename it to " + path +
+      std::string(kPartialSuffix) + " and repeat the command");
 }
 
-/// Opens the file and locks it, so that two exports never write to the same one.
-Result<File> open_for_export(const std::string& path, const char* mode) {
-  File file(std::fopen(path.c_str(), mode));
-  if (!file) return export_file_error(path);
-  if (flock(fileno(file.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-    return Status(StatusCode::kConflict, "another export is writing to " + path);
+Exit open_export(Session& session, const Arguments& arguments, ExportFile& file, Exported& done) {
+  const auto exit_after = [&session](const Status& status) {
+    return status ? Exit::kOk : session.refuse_usage(status.message());
+  };
+  if (!arguments.has("continue")) return exit_after(file.create());
+  const std::string& path = arguments.text("file");
+  const Result<ExportFile::Origin> origin = file.reopen(done);
+  if (!origin) return exit_after(origin.status());
+  if (*origin == ExportFile::Origin::kMaybeFinished) {
+    const Exit exit = check_rows_are_current(session, path, arguments.text("PREFIX"), done);
+    if (exit != Exit::kOk) return exit;
+  } else if (*origin == ExportFile::Origin::kUnknownSource) {
+    session.complain(path + " has no record of its prefix and group; if they were not those of " +
+                     "this command, remove the file and export again");
   }
-  return file;
-}
-
-/// Opens `partial` for the next row. With `continues` it keeps the whole rows of an earlier export,
-/// and says in `done` how far that one got.
-Result<File> open_partial(const std::string& path, const std::string& partial, bool continues,
-                          RowFormat format, const std::string& prefix, Exported& done) {
-  const bool exists = access(path.c_str(), F_OK) == 0;
-  if (exists && !continues) {
-    return Status(StatusCode::kAlreadyExists,
-                  path + " exists: remove it, or add --continue to finish it");
-  }
-  // An export of 0.2.0 has its final name from the start.
-  const std::string& earlier = exists ? path : partial;
-  if (access(earlier.c_str(), F_OK) != 0) return open_for_export(partial, "wbxe");
-  Result<File> file = open_for_export(earlier, "r+be");
-  if (!file) return file;
-  if (!continues) {
-    unlink(partial.c_str());
-    return open_for_export(partial, "wbxe");
-  }
-  Result<Exported> found = read_exported(file->get(), format, prefix);
-  if (!found) return Status(found.status().code(), earlier + ": " + found.status().message());
-  done = std::move(*found);
-  const auto end = static_cast<off_t>(done.bytes);
-  if (std::rename(earlier.c_str(), partial.c_str()) != 0 ||
-      ftruncate(fileno(file->get()), end) != 0 || fseeko(file->get(), end, SEEK_SET) != 0) {
-    return export_file_error(earlier);
-  }
-  return file;
-}
-
-/// Gives the file its final name once its contents are durable.
-Status publish_export(std::FILE* file, const std::string& partial, const std::string& path) {
-  if (fsync(fileno(file)) != 0) return export_file_error(partial);
-  if (access(path.c_str(), F_OK) == 0) {
-    return {StatusCode::kAlreadyExists, path + " was created during the export: remove it"};
-  }
-  const std::unique_ptr<env::Environment> env = env::make_posix_environment();
-  MR_RETURN_IF_ERROR(env->file_system().rename(partial, path));
-  // A directory that may be written but not read cannot be synced. The export is whole anyway.
-  const size_t slash = path.rfind('/');
-  (void)env->file_system().sync_directory(slash == path.npos ? "." : path.substr(0, slash + 1));
-  return Status::ok();
+  return exit_after(file.resume(done));
 }
 
 Exit run_export(Session& session, const Arguments& arguments) {
@@ -227,14 +180,13 @@ Exit run_export(Session& session, const Arguments& arguments) {
   }
   if (path.empty()) return session.refuse_usage("--file needs the name of a file");
   umask(S_IRWXG | S_IRWXO);  // Like backups, it holds all values.
-  const std::string partial = path + std::string(kPartialSuffix);
-  const Result<File> file =
-      open_partial(path, partial, arguments.has("continue"), *format, prefix, done);
-  if (!file) return session.refuse_usage(file.status().message());
-  Exit exit = export_pages(session, prefix, *format, done, file->get());
+  ExportFile file(path, *format, session.keyspace(), prefix);
+  Exit exit = open_export(session, arguments, file, done);
+  if (exit != Exit::kOk) return exit;
+  exit = export_pages(session, prefix, *format, done, file.stream());
   session.show_progress("");
   if (exit == Exit::kOk) {
-    const Status published = publish_export(file->get(), partial, path);
+    const Status published = file.publish();
     if (!published) exit = session.fail(Exit::kFailure, published.message());
   }
   if (exit != Exit::kOk) {

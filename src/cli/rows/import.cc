@@ -1,9 +1,9 @@
 // The command import. It reads its file twice: first to check every row, then to write them.
 
+#include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
-#include <absl/strings/escaping.h>
+#include <absl/strings/str_split.h>
 #include <absl/time/clock.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <functional>
@@ -11,16 +11,13 @@
 
 #include "base/crc32c.h"
 #include "base/limits.h"
-#include "cli/input.h"
+#include "cli/rows/import_batch.h"
+#include "cli/rows/mark_file.h"
 #include "cli/rows/transfer.h"
 #include "cli/rows/two_pass_file.h"
 
 namespace multiraft::cli {
 namespace {
-
-constexpr size_t kBatchRowsMax = 1'000;
-/// Below the 1 MiB that nginx accepts by default.
-constexpr size_t kBatchBytesMax = 1'000'000;
 
 /// The first character of JSON Lines shows what they are, whatever the name of their file.
 RowFormat guess_row_format(TwoPassFile& file, const std::string& encoding) {
@@ -34,30 +31,34 @@ RowFormat guess_row_format(TwoPassFile& file, const std::string& encoding) {
   return RowFormat::kJsonLines;
 }
 
-/// Remembers beside the file how many of its rows are imported. If it cannot, nothing is lost but
-/// time: writing a row again does no harm.
+/// "CHECKSUM ROWS KEYSPACE ENDPOINTS, DONE", as 0.2.0 writes it too.
+bool is_import_mark(std::string_view text) {
+  const std::vector<std::string> words = absl::StrSplit(std::string(text), ' ');
+  return words.size() == 5 && parse_number(words[0]) && parse_number(words[1]) &&
+         words[2].starts_with("/v1") && words[3].ends_with(',') && parse_number(words[4]);
+}
+
+/// Remembers beside the file how many of its rows are imported. If it cannot, --continue starts
+/// from the first row.
 class ImportMark {
  public:
   /// `subject` names the rows and where they go.
   ImportMark(const std::string& file, std::string subject)
-      : path_(file == "-" ? "" : file + ".imported"), subject_(std::move(subject) + " ") {}
+      : file_(file == "-" ? "" : file + ".imported", is_import_mark),
+        subject_(std::move(subject) + " ") {}
 
+  const MarkFile& file() const { return file_; }
   /// Nullopt if the mark is for other rows or another place.
   std::optional<uint64_t> read() const {
-    const Result<std::string> text = read_input(path_, limits::kMiB, "a mark");
-    if (!text || text->empty()) return 0;
+    const std::optional<std::string> text = file_.read();
+    if (!text) return 0;
     if (!text->starts_with(subject_)) return std::nullopt;
     return parse_number(text->substr(subject_.size())).value_or(0);
   }
-  void write(uint64_t rows) const {
-    if (const File file{std::fopen(path_.c_str(), "we")}) {
-      std::fputs((subject_ + std::to_string(rows)).c_str(), file.get());
-    }
-  }
-  void remove() const { unlink(path_.c_str()); }
+  void write(uint64_t rows) const { file_.write(subject_ + std::to_string(rows)); }
 
  private:
-  const std::string path_;
+  const MarkFile file_;
   const std::string subject_;
 };
 
@@ -65,13 +66,18 @@ class ImportMark {
 /// first keys.
 class RepeatedKeys {
  public:
-  void add(const std::string& key) {
+  /// False if the key has certainly not come before.
+  bool add(const std::string& key) {
+    const bool is_greatest = key > greatest_;
+    if (is_greatest) greatest_ = key;
     const size_t hash = std::hash<std::string>()(key);
     if (hashes_.contains(hash)) {
       if (count_++ == 0) first_ = key;
-    } else if (hashes_.size() < kKeysMax) {
-      hashes_.insert(hash);
+      return true;
     }
+    if (hashes_.size() >= kKeysMax) return !is_greatest;
+    hashes_.insert(hash);
+    return false;
   }
   /// Empty if no key has come twice.
   std::string note() const {
@@ -87,66 +93,7 @@ class RepeatedKeys {
   absl::flat_hash_set<size_t> hashes_;
   uint64_t count_ = 0;
   std::string first_;
-};
-
-/// Collects rows and writes them with one request.
-class ImportBatch {
- public:
-  explicit ImportBatch(Session& session) : session_(session) {}
-
-  bool has_space_for(const Row& row) const {
-    const size_t base64_bytes = (row.key.size() + row.value.size()) / 3 * 4;
-    return rows_ == 0 || (rows_ < kBatchRowsMax && puts_.size() + base64_bytes <= kBatchBytesMax);
-  }
-  void add(const Row& row, uint32_t ttl_seconds) {
-    puts_ += rows_++ > 0 ? ",{" : "{";
-    puts_ += R"("put":{"key_base64":")" + absl::Base64Escape(row.key) + R"(","value_base64":")" +
-             absl::Base64Escape(row.value) + '"';
-    puts_ += ttl_seconds > 0 ? ",\"ttl\":" + std::to_string(ttl_seconds) + "}}" : "}}";
-  }
-
-  /// Repeats the batch while the cluster may recover, also after an unknown outcome.
-  Exit send() {
-    if (std::exchange(rows_, 0) == 0) return Exit::kOk;
-    const bool is_sharded = session_.options().group.empty();
-    const client::Request request =
-        make_post(session_.keyspace() + (is_sharded ? "/batch" : "/txn"),
-                  (is_sharded ? "{\"ops\":[" : "{\"then\":[") + std::exchange(puts_, {}) + "]}");
-    const absl::Time end =
-        absl::Now() + absl::Milliseconds(4 * session_.options().client.timeout_ms);
-    for (;; absl::SleepFor(absl::Milliseconds(200))) {
-      const Answer answer = session_.call(request);
-      std::string why;
-      const Exit exit = answer ? exit_of_results(answer.json(), why) : answer.exit;
-      const bool may_pass = exit == Exit::kUnavailable || exit == Exit::kUnknown;
-      if (may_pass && absl::Now() < end) {
-        session_.choose_endpoint_again();
-        continue;
-      }
-      if (!why.empty()) session_.complain(why);
-      return exit;
-    }
-  }
-
- private:
-  static Exit exit_of_results(const json::value& answer, std::string& why) {
-    const json::array* results = find_list(answer, "results");
-    if (results == nullptr) {
-      why = "the answer has no results";
-      return Exit::kFailure;
-    }
-    for (const json::value& result : *results) {
-      const json::value* status = result.as_object().if_contains("status");
-      if (status == nullptr || *status == 204) continue;
-      why = bytes_in(result, "detail");
-      return exit_of(static_cast<int>(status->as_int64()));
-    }
-    return Exit::kOk;
-  }
-
-  Session& session_;
-  std::string puts_;
-  size_t rows_ = 0;
+  std::string greatest_;
 };
 
 /// The seconds that the row has left; 0 if it has no limit; nullopt if it has expired.
@@ -156,6 +103,28 @@ std::optional<uint64_t> seconds_left(const Row& row) {
   if (*row.expires_unix_ms <= now_ms) return std::nullopt;
   return static_cast<uint64_t>(*row.expires_unix_ms - now_ms - 1) / 1'000 + 1;
 }
+
+/// An expired row is not written, so it cannot overwrite the earlier rows of its key. This
+/// remembers such rows, so that the earlier ones are skipped too.
+class ExpiringRows {
+ public:
+  /// For a row that may repeat a key. False if there are too many.
+  bool add(const Row& row, uint64_t number) {
+    constexpr uint64_t kLongestImportSeconds = 86'400;
+    constexpr size_t kEntryBytes = 100;
+    if (!row.expires_unix_ms || seconds_left(row).value_or(0) > kLongestImportSeconds) return true;
+    if (last_rows_.insert_or_assign(row.key, number).second) bytes_ += row.key.size() + kEntryBytes;
+    return bytes_ <= 128 * limits::kMiB;
+  }
+  bool supersedes(const std::string& key, uint64_t number) const {
+    const auto last = last_rows_.find(key);
+    return last != last_rows_.end() && last->second > number;
+  }
+
+ private:
+  absl::flat_hash_map<std::string, uint64_t> last_rows_;
+  size_t bytes_ = 0;
+};
 
 class Import {
  public:
@@ -172,7 +141,11 @@ class Import {
     RepeatedKeys repeated;
     const Exit checked = for_each_row(true, [&](const Row& row) {
       ++total_;
-      repeated.add(row.key);
+      if (repeated.add(row.key) && !expiring_.add(row, total_)) {
+        return session_.refuse_usage(path_ +
+                                     ": too many rows that expire may repeat a key; sort "
+                                     "the file by key and keep one row per key");
+      }
       checksum = crc32c(row.value, crc32c(row.key, checksum));
       return Exit::kOk;
     });
@@ -188,20 +161,31 @@ class Import {
     if (!alive) return alive.exit;
     const ImportMark mark(path_, std::to_string(checksum) + " " + std::to_string(total_) + " " +
                                      session_.keyspace() + " " + endpoints_text());
+    if (mark.file().is_foreign()) {
+      const std::string why = mark.file().path() + " was not written by import and is left alone";
+      if (continues) return session_.refuse_usage(why + ": leave out --continue");
+      session_.complain(why + ", so this import cannot be continued after an interruption");
+    }
     const std::optional<uint64_t> skipped = continues ? mark.read() : 0;
     if (!skipped) {
       return session_.refuse_usage(
           "the interrupted import had other rows, endpoints or another group: leave out "
           "--continue");
     }
-    const Exit exit = write_rows(*skipped, mark);
+    ImportBatch batch(session_, !alive.response.field("Multiraft-Time").empty());
+    const Exit exit = write_rows(*skipped, mark, batch);
     session_.show_progress("");
+    if (exit == Exit::kUnknown) {
+      session_.complain(
+          "the last rows may still be applied, even over newer values; wait until all nodes "
+          "respond or have restarted before you write these keys again");
+    }
     if (exit != Exit::kOk) {
       const bool can_continue = path_ != "-" && mark.read().value_or(0) > 0;
       return session_.fail(exit, std::string("the import is not complete") +
                                      (can_continue ? ": once that is mended, add --continue" : ""));
     }
-    mark.remove();
+    mark.file().remove();
     session_.show_card(
         {{"imported", "imported"}, {"expired", "expired"}, {"done before", "before"}},
         json::object{{"imported", total_ - *skipped - expired_},
@@ -236,8 +220,7 @@ class Import {
     }
   }
 
-  Exit write_rows(uint64_t skipped, const ImportMark& mark) {
-    ImportBatch batch(session_);
+  Exit write_rows(uint64_t skipped, const ImportMark& mark, ImportBatch& batch) {
     uint64_t passed = 0;
     const Exit exit = for_each_row(false, [&](const Row& row) {
       if (passed++ < skipped) return Exit::kOk;
@@ -246,7 +229,8 @@ class Import {
         mark.write(passed - 1);
         show_transfer(session_, passed - 1, total_);
       }
-      const std::optional<uint64_t> ttl = seconds_left(row);
+      const std::optional<uint64_t> ttl =
+          expiring_.supersedes(row.key, passed) ? std::nullopt : seconds_left(row);
       if (ttl)
         batch.add(row, static_cast<uint32_t>(std::min<uint64_t>(*ttl, limits::kTtlSecondsMax)));
       expired_ += ttl ? 0 : 1;
@@ -262,6 +246,7 @@ class Import {
   const std::string path_;
   const RowFormat format_;
   const std::string encoding_;
+  ExpiringRows expiring_;
   uint64_t total_ = 0;
   uint64_t expired_ = 0;
 };

@@ -22,7 +22,10 @@ Status take_row_bytes(const std::string& name, std::optional<std::string>& text,
   if (!text && !base64) return bad_row("the row has no " + name);
   if (text) bytes = std::move(*text);
   if (base64 && !base64->empty()) {
-    if (!bytes.empty()) return bad_row("the row has both " + name + " and " + name + "_base64");
+    if (!bytes.empty()) {
+      return bad_row("the row has both " + name + " and " + name + "_base64; to use the text in " +
+                     name + ", empty " + name + "_base64, and otherwise empty " + name);
+    }
     if (!absl::Base64Unescape(*base64, &bytes) && !absl::WebSafeBase64Unescape(*base64, &bytes)) {
       return bad_row(name + "_base64 is not valid base64");
     }
@@ -57,7 +60,8 @@ Result<Row> RowFields::to_row() && {
     row.expires_unix_ms = absl::ToUnixMillis(time);
   }
   if (const std::string text(trim_blanks(ttl.value_or(""))); !text.empty()) {
-    if (row.expires_unix_ms) return bad_row("the row has both expires_at and ttl");
+    if (row.expires_unix_ms)
+      return bad_row("the row has both expires_at and ttl; empty one of them");
     if (!absl::SimpleAtoi(text, &row.ttl_seconds) || row.ttl_seconds == 0 ||
         row.ttl_seconds > limits::kTtlSecondsMax) {
       return bad_row("ttl is \"" + text.substr(0, 40) +

@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <utility>
 
+#include "env/posix/posix_env.h"
+
 namespace multiraft::cli {
 
 Result<TwoPassFile> TwoPassFile::open(const std::string& path) {
@@ -14,12 +16,16 @@ Result<TwoPassFile> TwoPassFile::open(const std::string& path) {
   if (!input.file_) return Status(StatusCode::kIoError, file_error(path));
   if (ftello(input.file_.get()) == 0) return input;
   input.pipe_ = std::move(input.file_);
-  const char* directory = std::getenv("TMPDIR");
+  const char* variable = std::getenv("TMPDIR");
+  const std::string directory = variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
   std::string& name = input.copy_name_;
-  name = std::string(directory != nullptr ? directory : "/var/tmp") + "/multiraftctl-XXXXXX";
+  name = directory + "/multiraftctl-XXXXXX";
   input.file_.reset(fdopen(mkstemp(name.data()), "w+b"));
   if (!input.file_) return Status(StatusCode::kIoError, file_error(name) + "; set TMPDIR");
   unlink(name.c_str());
+  const Result<env::SpaceInfo> space =
+      env::make_posix_environment()->file_system().space(directory);
+  if (space && space->total_bytes > 0) input.copy_bytes_max_ = space->free_bytes / 2;
   return input;
 }
 
@@ -39,6 +45,15 @@ Result<std::string> TwoPassFile::copy_more() {
   if (bytes->empty()) {
     pipe_.reset();
     return bytes;
+  }
+  copy_bytes_ += bytes->size();
+  if (copy_bytes_ > copy_bytes_max_) {
+    failure_ = {StatusCode::kNoSpace, "the input is too large: its copy in " +
+                                          copy_name_.substr(0, copy_name_.rfind('/')) +
+                                          " may take half of the free space, " +
+                                          std::to_string(copy_bytes_max_) +
+                                          " bytes; import a file, or set TMPDIR to a larger disk"};
+    return failure_;
   }
   // After a failure the copy lacks these bytes, so no later pass may succeed either.
   if (std::fwrite(bytes->data(), bytes->size(), 1, file_.get()) != 1 ||

@@ -9,6 +9,7 @@ namespace multiraft::cli {
 
 /// A pipe cannot be read twice, so it is copied to a file without a name. Only the bytes that a
 /// reader has asked for are copied, so an input that is refused early does not fill the disk.
+/// The copy takes at most half of the free space, because others need that disk too.
 class TwoPassFile {
  public:
   /// "-" means standard input.
@@ -24,6 +25,8 @@ class TwoPassFile {
   File file_;
   File pipe_;  ///< Null if all of the input is in `file_`.
   std::string copy_name_;
+  uint64_t copy_bytes_ = 0;
+  uint64_t copy_bytes_max_ = UINT64_MAX;
   Status failure_;  ///< Of the copy.
 };
 
