@@ -76,20 +76,20 @@ def test_children_end_with_the_lock(cluster, ctl, fault):
 
 @pytest.mark.parametrize("fault, status", [
     ("deleted", 4), ("overwritten", 4), ("holder-killed", -9), ("group-killed", -9),
-    ("guard-killed", 4), ("holder-frozen", 4), ("command-ended", 0),
+    ("guard-killed", 4), ("parent-killed", 4), ("holder-frozen", 4),
 ])
 def test_all_descendants_end_before_the_lock_passes_on(cluster, ctl, fault, status):
     holder = ctl(cluster, "lock", fault, "--ttl", "5", "--", "sh", "-c", "echo $PPID" + ESCAPING,
                  stdin=subprocess.PIPE, start_new_session=True)
-    guard, *descendants = (int(holder.stdout.readline()) for _ in range(4))
+    parent, *descendants = (int(holder.stdout.readline()) for _ in range(4))
     {
         "deleted": lambda: finish(ctl(cluster, "del", fault)),
         "overwritten": lambda: finish(ctl(cluster, "put", fault, "other", "--ttl", "1")),
         "holder-killed": holder.kill,
         "group-killed": lambda: os.killpg(holder.pid, signal.SIGKILL),
-        "guard-killed": lambda: os.kill(guard, signal.SIGKILL),
+        "guard-killed": lambda: os.kill(parent_of(parent), signal.SIGKILL),
+        "parent-killed": lambda: os.kill(parent, signal.SIGKILL),
         "holder-frozen": lambda: holder.send_signal(signal.SIGSTOP),
-        "command-ended": lambda: print(file=holder.stdin, flush=True),
     }[fault]()
     if fault in ("deleted", "overwritten"):
         holder.wait(60)  # Here the next holder does not wait for the grace period.
@@ -110,7 +110,8 @@ def test_a_loss_is_noticed_long_before_the_next_renewal(cluster, ctl, change, co
         changed = clock.now()
         status, _, err = finish(holder)
         clock.expect_within("the holder ends", changed, 3)
-    assert (status, "lost" in err) == (4, True)
+    reason = "overwritten" if "put" in change else "deleted"
+    assert (status, f"lost because its key was {reason}" in err) == (4, True)
     assert finish(ctl(cluster, "get", "lost"))[1] == ("other" if "put" in change else "")
     finish(ctl(cluster, "del", "lost"))
 
@@ -193,8 +194,8 @@ def test_two_commands_never_run_together(new_cluster, ctl, tmp_path):
 
     def passes_on(fault):
         """The fault hits the holder or the cluster; returns once somebody else has the lock."""
-        token, guard = eventually(lines, "somebody holds the lock")[-1]
-        pid = parent_of(guard)
+        token, parent = eventually(lines, "somebody holds the lock")[-1]
+        pid = parent_of(parent_of(parent))
         ctl(cluster, "-g", "1", "lock", "x", "--ttl", "4", "--", "sh", "-c", STUBBORN, log)
         fault(pid)
         eventually(lambda: lines()[-1][0] != token, "the lock passes on", 60)

@@ -75,13 +75,20 @@ void Guard::set_deadline(int64_t deadline_ms) const {
 
 void Guard::stop() const { send_to_guard(socket_, GuardRequest::Kind::kStop); }
 
-Guard::Report Guard::wait() {
+Guard::Report Guard::wait(const std::function<void(int)>& on_waiting) {
   constexpr int kLookMs = 100;
   bool was_interrupted = false;
   for (bool has_ended = false; !has_ended;) {
     pollfd sources[] = {{socket_, POLLIN, 0}, {signals_->descriptor(), POLLIN, 0}};
     poll(sources, std::size(sources), kLookMs);
     has_ended = sources[0].revents != 0;
+    if (Report news; has_ended &&
+                     recv(socket_, &news, sizeof news, MSG_PEEK | MSG_DONTWAIT) == sizeof news &&
+                     news.awaited > 0) {
+      recv(socket_, &news, sizeof news, MSG_DONTWAIT);
+      on_waiting(news.awaited);
+      has_ended = false;
+    }
     while (const auto caught = signals_->take()) {
       using Kind = GuardRequest::Kind;
       send_to_guard(socket_, caught->was_sent_to_group ? Kind::kGroupSignal : Kind::kSignal,
@@ -98,6 +105,9 @@ Guard::Report Guard::wait() {
   ssize_t size = recv(socket_, &report, sizeof report, MSG_DONTWAIT);
   // If the guard has left a request unread, the socket reports that once, before the message.
   if (size < 0) size = recv(socket_, &report, sizeof report, MSG_DONTWAIT);
+  if (size == sizeof report && report.awaited > 0) {
+    size = recv(socket_, &report, sizeof report, MSG_DONTWAIT);
+  }
   if (size != sizeof report) {
     kill_orphans();
     report = {.was_stopped = true, .has_lost_guard = true};

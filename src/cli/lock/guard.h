@@ -1,16 +1,20 @@
 #pragma once
 // Runs the command of a lock holder, and stops it before the lock can pass to another holder.
 //
-//     multiraftctl --- guard --- command --- its descendants
+//     multiraftctl --- guard --- parent --- command --- its descendants
 //
 // The guard is a second process, which gets the deadline after each renewal. So the command is
 // stopped in time even if multiraftctl is killed or frozen. The guard is a child subreaper, so no
 // descendant can escape it by changing its process group or session, or by losing its parent. The
 // command stays in the caller's process group, where it has the terminal and gets its signals.
+//
+// The guard has its own session. The idle parent stays in the caller's process group, as `flock`
+// does, so that job control also works for a command that creates its own process group.
 
 #include <sys/types.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -32,10 +36,12 @@ class Guard {
   static constexpr int64_t kKillPatienceMs = 3'000;
 
   struct Report {
-    int start_error = 0;           ///< The errno, if the command could not be started.
-    int wait_status = 0;           ///< Of the command, as from waitpid().
-    int survivors = 0;             ///< Processes that run on, because we may not signal them.
-    bool was_stopped = false;      ///< The command did not end on its own.
+    int start_error = 0;       ///< The errno, if the command could not be started.
+    int wait_status = 0;       ///< Of the command, as from waitpid().
+    int survivors = 0;         ///< Processes that run on, because we may not signal them.
+    int stopped_daemons = 0;   ///< Processes that had detached and outlived all others.
+    int awaited = 0;           ///< If not 0, this is no final report: so many outlive the command.
+    bool was_stopped = false;  ///< The command did not end on its own.
     bool has_lost_guard = false;   ///< It was stopped because the guard process was killed.
     bool was_interrupted = false;  ///< Our process group has received SIGINT, as from Ctrl-C.
   };
@@ -52,9 +58,10 @@ class Guard {
   void set_deadline(int64_t deadline_ms) const;
   /// Stops the command now, with the short grace period. Any thread.
   void stop() const;
-  /// Forwards signals to the command until it and all its descendants have ended. The descendants
-  /// that outlive the command are stopped.
-  Report wait();
+  /// Forwards signals until the command and all its descendants have ended. Descendants that have
+  /// left the caller's session are stopped once all others have ended. If others outlive the
+  /// command for long, `on_waiting` is called once with their number.
+  Report wait(const std::function<void(int)>& on_waiting);
 
  private:
   Guard() = default;

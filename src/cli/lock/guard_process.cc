@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <optional>
+#include <utility>
 
 #include "cli/lock/process_tree.h"
 #include "cli/lock/signals.h"
@@ -33,7 +34,7 @@ class GuardProcess {
     while (reap()) {
       const int64_t now_ms = boot_time_ms();
       if (now_ms >= deadline_ms_) stop(deadline_ms_ + grace_ms_);
-      if (!is_running_) stop(now_ms + short_grace_ms());
+      if (!is_running_ && !kill_at_ms_) look_at_leftovers(now_ms);
       if (kill_at_ms_ && now_ms >= *kill_at_ms_) {
         // This is repeated, because a process may have forked while we were listing them.
         report_.survivors = signal_all(SIGKILL);
@@ -49,6 +50,28 @@ class GuardProcess {
  private:
   int64_t short_grace_ms() const { return std::min(grace_ms_, Guard::kShortGraceMs); }
 
+  /// The command has ended. Its other processes may still be working, so they keep the lock. A
+  /// daemon would keep it forever, so daemons are stopped once nothing else is left.
+  void look_at_leftovers(int64_t now_ms) {
+    constexpr int64_t kLookMs = 200;
+    constexpr int kQuietLooks = 10;
+    if (now_ms < next_look_ms_) return;
+    next_look_ms_ = now_ms + kLookMs;
+    const std::vector<ProcessEntry> all = descendants();
+    const auto attached =
+        static_cast<int>(std::ranges::count(all, callers_session_, &ProcessEntry::session));
+    // One look is not enough, because it can miss a process that is just starting.
+    const bool sees_only_daemons = attached == 0 && !all.empty();
+    if (std::exchange(saw_only_daemons_, sees_only_daemons) && sees_only_daemons) {
+      report_.stopped_daemons = static_cast<int>(all.size());
+      return stop(now_ms + short_grace_ms());
+    }
+    if (attached > 0 && ++looks_ == kQuietLooks) {
+      const Guard::Report news{.awaited = attached};
+      send(socket_, &news, sizeof news, MSG_NOSIGNAL | MSG_DONTWAIT);
+    }
+  }
+
   /// Returns 0, or the errno that has kept the command from starting.
   int start(const std::vector<std::string>& command) {
     std::vector<char*> words;
@@ -60,13 +83,15 @@ class GuardProcess {
         socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
       return errno;
     }
-    command_ = fork();
-    if (command_ < 0) return errno;
-    if (command_ == 0) {
+    parent_ = fork();
+    if (parent_ < 0) return errno;
+    if (parent_ == 0) {
       close(ends[0]);
-      execute(words.data(), ends[1]);
+      run_parent(words.data(), ends[1]);
     }
     close(ends[1]);
+    if (recv(ends[0], &command_, sizeof command_, 0) != sizeof command_) return ECHILD;
+    if (command_ < 0) return -command_;
     // The command stays in the caller's process group, and we leave it, so that we still run after
     // that group is stopped or killed. In the same session we would keep the group from being
     // orphaned, which changes what Ctrl-Z does. The name keeps `killall multiraftctl` from us.
@@ -74,7 +99,10 @@ class GuardProcess {
     prctl(PR_SET_NAME, "lock-guard");
     int error = 0;
     send(ends[0], &error, sizeof error, MSG_NOSIGNAL);
-    if (recv(ends[0], &error, sizeof error, 0) > 0) waitpid(command_, nullptr, 0);
+    if (recv(ends[0], &error, sizeof error, 0) > 0) {
+      waitpid(parent_, nullptr, 0);
+      waitpid(command_, nullptr, 0);
+    }
     is_running_ = error == 0;
     close_descriptors_except(socket_);
 
@@ -84,6 +112,23 @@ class GuardProcess {
     for (const int signal : kForwardedSignals) sigaddset(&wanted, signal);
     signals_ = signalfd(-1, &wanted, SFD_NONBLOCK);
     return error;
+  }
+
+  /// Exits when the command does, but does not reap it, so that the guard inherits its status.
+  [[noreturn]] static void run_parent(char* const* words, int socket) {
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    const pid_t command = fork();
+    if (command == 0) execute(words, socket);
+    const pid_t pid_or_error = command < 0 ? -errno : command;
+    send(socket, &pid_or_error, sizeof pid_or_error, MSG_NOSIGNAL);
+    if (command < 0) _exit(1);
+    prctl(PR_SET_NAME, "lock-parent");
+    close_descriptors_except(-1);
+    siginfo_t ended{};
+    while (waitid(P_PID, static_cast<id_t>(command), &ended, WEXITED | WNOWAIT) != 0 &&
+           errno == EINTR) {
+    }
+    _exit(0);
   }
 
   /// Waits until the guard is in its own session. A successful exec closes `socket`.
@@ -103,6 +148,11 @@ class GuardProcess {
     for (int status = 0;;) {
       const pid_t child = waitpid(-1, &status, WNOHANG);
       if (child <= 0) return child == 0;
+      if (child == parent_ && std::exchange(parent_, 0) != 0 && WIFSIGNALED(status) &&
+          !kill_at_ms_) {
+        report_.has_lost_guard = true;
+        stop(boot_time_ms() + short_grace_ms());
+      }
       if (child != command_ || !is_running_) continue;
       is_running_ = false;
       report_.wait_status = status;
@@ -140,17 +190,18 @@ class GuardProcess {
   }
 
   void forward(int signal, bool has_reached_callers_group) const {
-    if (!is_running_) return;
-    const pid_t group = getpgid(command_);
+    const pid_t group = is_running_ ? getpgid(command_) : 0;
     if (has_reached_callers_group && group == callers_group_) return;
     if (signal != SIGHUP && signal != SIGINT && signal != SIGQUIT && signal != SIGTERM) {
-      kill(command_, signal);
+      if (is_running_) kill(command_, signal);
       return;
     }
     // A shell does not pass a request to end on to its children, so we send it to them as a
     // terminal would. A stopped process acts on it only after SIGCONT.
     for (const ProcessEntry& process : processes()) {
-      if (process.pid != command_ && process.group != group) continue;
+      const bool is_meant = is_running_ ? process.pid == command_ || process.group == group
+                                        : process.session == callers_session_;
+      if (!is_meant || (has_reached_callers_group && process.group == callers_group_)) continue;
       kill(process.pid, signal);
       if (!is_ignored_by_caller(signal)) kill(process.pid, SIGCONT);
     }
@@ -161,7 +212,7 @@ class GuardProcess {
     const bool is_first = !kill_at_ms_;
     kill_at_ms_ = std::min(kill_at_ms_.value_or(kill_at_ms), kill_at_ms);
     if (!is_first) return;
-    report_.was_stopped = is_running_ || command_ == 0;
+    report_.was_stopped = report_.stopped_daemons == 0;
     if (boot_time_ms() >= kill_at_ms) return;
     signal_all(SIGTERM);
     signal_all(SIGCONT);
@@ -188,13 +239,18 @@ class GuardProcess {
   const int socket_;
   const int64_t grace_ms_;
   const pid_t callers_group_ = getpgrp();
+  const pid_t callers_session_ = getsid(0);
   int signals_ = -1;
+  pid_t parent_ = 0;  ///< Of the command.
   pid_t command_ = 0;
   bool is_running_ = false;  ///< The command's own process has not been reaped.
   bool is_connected_ = true;
   int64_t deadline_ms_ = 0;
   std::optional<int64_t> kill_at_ms_;  ///< Set once the processes are being stopped.
   std::optional<int64_t> gives_up_ms_;
+  int64_t next_look_ms_ = 0;
+  int looks_ = 0;
+  bool saw_only_daemons_ = false;
   Guard::Report report_;
 };
 

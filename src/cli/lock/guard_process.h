@@ -21,8 +21,8 @@ struct GuardRequest {
   int64_t value = 0;
 };
 
-/// Runs in the child of a fork, with all signals blocked. Sends one Guard::Report to `socket` when
-/// all processes of the command have ended, and then exits.
+/// Runs in the child of a fork, with all signals blocked. Sends a final Guard::Report to `socket`
+/// when all processes of the command have ended, and then exits.
 [[noreturn]] void run_guard_process(int socket, const std::vector<std::string>& command,
                                     int64_t grace_ms);
 

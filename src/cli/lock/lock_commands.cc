@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <boost/json/serialize.hpp>
 #include <cerrno>
@@ -71,8 +72,14 @@ class OutageRetrier {
         has_responded_ = true;
         return attempt;
       }
-      if (attempt.kind == AttemptKind::kRefused || boot_time_ms() >= end_ms) {
-        exit = session_.judge(attempt.response).exit;
+      // One frozen node is no outage, even at the end of --wait.
+      const bool has_asked_all = !has_responded_ || failures >= options.endpoints.size();
+      if (attempt.kind == AttemptKind::kRefused || (boot_time_ms() >= end_ms && has_asked_all)) {
+        // "Nothing was changed" would be a guess once we have sent a write.
+        exit = attempt.kind == AttemptKind::kNoAnswer && key_.expiry_ms() > boot_time_ms()
+                   ? session_.fail(Exit::kUnavailable,
+                                   "cannot take the lock: " + describe_failure(attempt.response))
+                   : session_.judge(attempt.response).exit;
         if (exit == Exit::kOk) exit = Exit::kFailure;
         return attempt;
       }
@@ -96,17 +103,32 @@ enum class Tenure {
   kOverdue,  ///< No renewal has succeeded in time, so the key may expire soon.
 };
 
+std::string loss_text(Tenure tenure, KeyChange change) {
+  const std::string lost = "the lock is lost because ";
+  // A key that is overdue also disappears, but that is not the cause.
+  if (tenure == Tenure::kOverdue || change == KeyChange::kNone) {
+    return lost + "it was not renewed in time (the cluster was unavailable, or this process was " +
+           "suspended)";
+  }
+  if (change == KeyChange::kGroupDeleted) return lost + "its group was deleted";
+  return lost + (change == KeyChange::kDeleted ? "its key was deleted"
+                                               : "its key was overwritten, or deleted and retaken");
+}
+
 /// Renews the key until `is_over` says so after a pause, and reports each new deadline.
 template <class IsOver, class OnDeadline>
-Tenure keep_lock(LockKey& key, LockTimes times, int64_t sent_ms, IsOver is_over,
-                 OnDeadline on_deadline) {
+Tenure keep_lock(LockKey& key, LockTimes times, int64_t sent_ms, std::atomic<KeyChange>& change,
+                 IsOver is_over, OnDeadline on_deadline) {
   for (;;) {
     const bool ended = is_over(std::chrono::milliseconds(kAttemptPauseMs));
     if (boot_time_ms() >= times.deadline(sent_ms)) return Tenure::kOverdue;
     if (ended) return Tenure::kOver;
     if (boot_time_ms() < times.renewal(sent_ms)) continue;
     const LockKey::Attempt attempt = key.renew();
-    if (attempt.kind == AttemptKind::kNotOurs) return Tenure::kGone;
+    if (attempt.kind == AttemptKind::kNotOurs) {
+      change = attempt.holder ? KeyChange::kOverwritten : KeyChange::kDeleted;
+      return Tenure::kGone;
+    }
     if (attempt.kind != AttemptKind::kOurs || boot_time_ms() >= times.deadline(sent_ms)) continue;
     sent_ms = attempt.sent_ms;
     on_deadline(times.deadline(sent_ms));
@@ -115,8 +137,8 @@ Tenure keep_lock(LockKey& key, LockTimes times, int64_t sent_ms, IsOver is_over,
 
 /// Null if the watch cannot start. The renewals then still notice a loss, only later.
 std::unique_ptr<LockWatch> watch_lock(Session& session, const LockKey& key,
-                                      std::function<void()> on_lost) {
-  auto watch = LockWatch::start(session, key.name(), key.value(), std::move(on_lost));
+                                      std::function<void(KeyChange)> on_lost) {
+  auto watch = LockWatch::start(session, key.name(), key.value(), {std::move(on_lost)});
   if (watch) return std::move(*watch);
   session.complain("cannot watch the lock: " + watch.status().message());
   return nullptr;
@@ -127,6 +149,7 @@ struct LockEnding {
   Exit exit = Exit::kOk;
   /// Ctrl-C has killed the command. A shell ends its script only if we die of SIGINT too.
   bool raises_interrupt = false;
+  bool is_key_gone = false;
 };
 
 std::atomic<bool> is_interrupted{false};
@@ -136,27 +159,34 @@ LockEnding hold_until_interrupted(Session& session, LockKey& key, LockTimes time
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
     if (!is_ignored_by_caller(signal)) std::signal(signal, [](int) { is_interrupted = true; });
   }
-  std::atomic<bool> is_gone{false};
-  const auto watch = watch_lock(session, key, [&is_gone] { is_gone = true; });
+  std::atomic<KeyChange> change{KeyChange::kNone};
+  const auto watch = watch_lock(session, key, [&change](KeyChange seen) { change = seen; });
   session.write(taken.index + "\n");
   session.flush();
-  const auto is_over = [&is_gone](std::chrono::milliseconds pause) {
+  const auto is_over = [&change](std::chrono::milliseconds pause) {
     absl::SleepFor(absl::FromChrono(pause));
-    return is_interrupted || is_gone;
+    return is_interrupted || change != KeyChange::kNone;
   };
-  const Tenure tenure = keep_lock(key, times, taken.sent_ms, is_over, [](int64_t) {});
+  const Tenure tenure = keep_lock(key, times, taken.sent_ms, change, is_over, [](int64_t) {});
+  const bool is_gone = change != KeyChange::kNone;
   if (tenure == Tenure::kOver && !is_gone) return {};
-  return {session.fail(Exit::kPrecondition, "the lock is lost")};
+  return {session.fail(Exit::kPrecondition, loss_text(tenure, change)), false, is_gone};
 }
 
 /// The statuses are those of a shell.
-LockEnding ending_of(Session& session, const std::string& program, const Guard::Report& report) {
+LockEnding ending_of(Session& session, const std::string& program, const Guard::Report& report,
+                     const std::string& loss) {
   if (report.start_error != 0) {
     return {session.fail(static_cast<Exit>(report.start_error == ENOENT ? 127 : 126),
                          program + ": " + std::strerror(report.start_error))};
   }
+  if (report.stopped_daemons > report.survivors) {
+    session.complain("stopped " + std::to_string(report.stopped_daemons - report.survivors) +
+                     " of the command's processes that had detached as daemons, so that they do "
+                     "not run without the lock; start daemons outside of the lock");
+  }
   if (report.survivors > 0) {
-    session.complain(std::string(report.was_stopped ? "the lock is lost, but " : "") +
+    session.complain(std::string(report.was_stopped ? loss + ", but " : "") +
                      std::to_string(report.survivors) +
                      " of the command's processes run on without the lock, because they belong to "
                      "another user; run multiraftctl as that user");
@@ -166,7 +196,7 @@ LockEnding ending_of(Session& session, const std::string& program, const Guard::
     return {session.fail(Exit::kPrecondition,
                          report.has_lost_guard
                              ? "the guard process was killed, so the command was stopped"
-                             : "the lock is lost, so the command was stopped")};
+                             : loss + ", so the command was stopped")};
   }
   if (WIFEXITED(report.wait_status)) return {static_cast<Exit>(WEXITSTATUS(report.wait_status))};
   const int signal = WTERMSIG(report.wait_status);
@@ -181,15 +211,61 @@ LockEnding hold_for_command(Session& session, LockKey& key, LockTimes times,
       Guard::start(arguments.command, times.deadline(taken.sent_ms), times.fifth_ms);
   if (!started) return {session.fail(static_cast<Exit>(126), started.status().message())};
   Guard& guard = **started;
-  std::future<Guard::Report> report = std::async(std::launch::async, [&] { return guard.wait(); });
+  std::future<Guard::Report> report = std::async(std::launch::async, [&] {
+    return guard.wait([&session](int processes) {
+      session.complain("the command has exited; keeping the lock until its remaining processes (" +
+                       std::to_string(processes) + ") have exited too");
+    });
+  });
+  std::atomic<KeyChange> change{KeyChange::kNone};
   // The watch continues after a missed deadline, because a deletion shortens the grace period.
-  const auto watch = watch_lock(session, key, [&guard] { guard.stop(); });
+  const auto watch = watch_lock(session, key, [&](KeyChange seen) {
+    change = seen;
+    guard.stop();
+  });
   const Tenure tenure = keep_lock(
-      key, times, taken.sent_ms,
+      key, times, taken.sent_ms, change,
       [&](auto pause) { return report.wait_for(pause) == std::future_status::ready; },
       [&](int64_t deadline_ms) { guard.set_deadline(deadline_ms); });
   if (tenure == Tenure::kGone) guard.stop();
-  return ending_of(session, arguments.command.front(), report.get());
+  const std::string loss = loss_text(tenure, change);
+  LockEnding ending = ending_of(session, arguments.command.front(), report.get(), loss);
+  ending.is_key_gone = change != KeyChange::kNone;
+  return ending;
+}
+
+std::string expiry_text(const LockKey& key) {
+  const absl::Time expiry = absl::Now() + absl::Milliseconds(key.expiry_ms() - boot_time_ms());
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", expiry + absl::Seconds(1), absl::UTCTimeZone());
+}
+
+/// Retries for --timeout, but not beyond the expiry of the key.
+void release_lock(Session& session, LockKey& key) {
+  const client::Options& options = session.options().client;
+  const int64_t end_ms = std::min(boot_time_ms() + options.timeout_ms, key.expiry_ms());
+  for (size_t failures = 1;; ++failures) {
+    const LockKey::Attempt attempt = key.release();
+    if (attempt.kind == AttemptKind::kOurs || attempt.kind == AttemptKind::kNotOurs) return;
+    if (attempt.kind == AttemptKind::kRefused || boot_time_ms() >= end_ms) {
+      return session.complain("cannot release the lock: " + describe_failure(attempt.response) +
+                              "; its key may stay until about " + expiry_text(key) +
+                              ", unless you delete it");
+    }
+    if (failures < options.endpoints.size()) continue;
+    // The command has ended, so from now on a signal may end the wait.
+    for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
+      if (!is_ignored_by_caller(signal)) std::signal(signal, SIG_DFL);
+    }
+    absl::SleepFor(absl::Milliseconds(kOutagePauseMs));
+  }
+}
+
+void report_open_claim(Session& session, const LockKey& key) {
+  if (!key.has_open_claim()) return;
+  session.complain(
+      "a request for the lock got no response and may still be applied; the lock is then blocked "
+      "for up to " +
+      std::to_string(LockKey::kClaimTtlMax) + " seconds");
 }
 
 Exit run_lock(Session& session, const Arguments& arguments) {
@@ -208,11 +284,16 @@ Exit run_lock(Session& session, const Arguments& arguments) {
   LockKey::Attempt taken;
   for (Exit exit{};;) {
     taken = retrier.run(&LockKey::acquire, exit);
-    if (exit != Exit::kOk) return exit;
+    if (exit != Exit::kOk) {
+      report_open_claim(session, key);
+      if (!key.has_open_claim() && key.expiry_ms() > boot_time_ms()) release_lock(session, key);
+      return exit;
+    }
     // An answer that has waited for a frozen process is no reason to start the command.
     if (taken.kind == AttemptKind::kOurs && boot_time_ms() < times.renewal(taken.sent_ms)) break;
     if (taken.kind == AttemptKind::kOurs || !taken.holder) continue;
     if (boot_time_ms() >= end_ms) {
+      report_open_claim(session, key);
       return session.fail(Exit::kPrecondition,
                           "the lock is taken: " + taken.holder->substr(0, 200));
     }
@@ -227,10 +308,8 @@ Exit run_lock(Session& session, const Arguments& arguments) {
   const LockEnding ending = arguments.command.empty()
                                 ? hold_until_interrupted(session, key, times, taken)
                                 : hold_for_command(session, key, times, taken, arguments);
-  // If this fails, the key expires.
-  for (size_t i = 0; i <= session.options().client.endpoints.size(); ++i) {
-    if (key.release().kind != AttemptKind::kNoAnswer) break;
-  }
+  if (!ending.is_key_gone) release_lock(session, key);
+  report_open_claim(session, key);
   if (ending.raises_interrupt) {
     std::signal(SIGINT, SIG_DFL);
     std::raise(SIGINT);

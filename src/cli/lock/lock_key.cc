@@ -1,13 +1,16 @@
 #include "cli/lock/lock_key.h"
 
 #include <absl/strings/escaping.h>
+#include <absl/synchronization/notification.h>
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
-#include "cli/event_stream.h"
 #include "cli/lock/guard.h"
+#include "cli/lock/lock_watch.h"
 #include "client/problem.h"
+#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 
@@ -26,44 +29,65 @@ std::string LockKey::target_of(std::string_view route, const std::string& query)
   return target;
 }
 
-client::Options LockKey::options_for_next_endpoint(int64_t timeout_ms) const {
+client::Options LockKey::options_for_next_endpoint() const {
+  constexpr int64_t kFirstTimeoutMs = 2'000;
   client::Options options = session_.options().client;
+  // A short attempt passes over a frozen node. If all nodes fail, the cluster may just be slow, so
+  // attempts grow. Several of them always fit between two renewals' deadlines.
+  const size_t rounds = failures_ / std::max<size_t>(options.endpoints.size(), 3);
+  const int64_t timeout_ms =
+      std::min({std::min(kFirstTimeoutMs, options.timeout_ms / 3) << std::min<size_t>(rounds, 16),
+                static_cast<int64_t>(ttl_seconds_) * 1'000 / 8, options.timeout_ms});
   options.endpoints = {options.endpoints[endpoint_ % options.endpoints.size()]};
   options.timeout_ms = options.silence_timeout_ms = timeout_ms;
   options.connect_timeout_ms = std::min(options.connect_timeout_ms, timeout_ms);
   return options;
 }
 
-LockKey::Attempt LockKey::transact(const std::string& compare, const std::string& then) {
-  // Several attempts fit between two renewals' deadlines.
-  const int64_t timeout_ms = std::min(static_cast<int64_t>(ttl_seconds_) * 1'000 / 8,
-                                      session_.options().client.timeout_ms);
+LockKey::Attempt LockKey::send(client::Request request) {
   Attempt attempt;
   if (!client_) {
-    auto created = client::Client::create(options_for_next_endpoint(timeout_ms));
+    auto created = client::Client::create(options_for_next_endpoint());
     if (!created) {
       attempt.response = created.status();
       return attempt;
     }
     client_ = std::move(*created);
   }
-  const std::string body = R"({"compare":[)" + compare + R"(],"then":[)" + then +
-                           R"(],"else":[{"get":{)" + key_field_ + "}}]}";
-  client::Request request = make_post(target_of("/txn"), body);
   request.retry = false;
   attempt.sent_ms = boot_time_ms();
   attempt.response = client_->call(std::move(request));
+  return attempt;
+}
+
+void LockKey::note_failure(Attempt& attempt) {
+  const int status = attempt.response ? attempt.response->status : 0;
+  const bool is_final = status >= 400 && exit_of(status) != Exit::kUnavailable && status < 500 &&
+                        !client::problem_code(*attempt.response).empty();
+  if (is_final) attempt.kind = Attempt::Kind::kRefused;
+  client_.reset();
+  ++endpoint_;
+  ++failures_;
+}
+
+LockKey::Attempt LockKey::transact(const std::string& compare, const std::string& then,
+                                   std::vector<client::Field> fields) {
+  const std::string body = R"({"compare":[)" + compare + R"(],"then":[)" + then +
+                           R"(],"else":[{"get":{)" + key_field_ + "}}]}";
+  client::Request request = make_post(target_of("/txn"), body);
+  request.fields = std::move(fields);
+  Attempt attempt = send(std::move(request));
   const int status = attempt.response ? attempt.response->status : 0;
   const json::value answer = status == 200 ? parse_json(attempt.response->body) : nullptr;
   const json::value* succeeded = find_field(answer, "succeeded");
   if (succeeded == nullptr) {
-    const bool is_final = status >= 400 && exit_of(status) != Exit::kUnavailable && status < 500 &&
-                          !client::problem_code(*attempt.response).empty();
-    if (is_final) attempt.kind = Attempt::Kind::kRefused;
-    client_.reset();
-    ++endpoint_;
+    attempt.is_in_doubt = attempt.response
+                              ? status >= 500 && !client::is_not_applied(*attempt.response)
+                              : attempt.response.status().code() == StatusCode::kUnknownOutcome;
+    note_failure(attempt);
     return attempt;
   }
+  failures_ = 0;
   attempt.index = bytes_in(answer, "index");
   boost::system::error_code error;
   const json::value* read = answer.find_pointer("/results/0/get", error);
@@ -75,19 +99,59 @@ LockKey::Attempt LockKey::transact(const std::string& compare, const std::string
   return attempt;
 }
 
-LockKey::Attempt LockKey::acquire() {
-  Attempt attempt = transact("{" + key_field_ + R"(,"exists":false})",
+LockKey::Attempt LockKey::put_if(const std::string& compare, uint64_t ttl_seconds,
+                                 std::vector<client::Field> fields) {
+  Attempt attempt = transact("{" + key_field_ + "," + compare + "}",
                              R"({"put":{)" + key_field_ + "," + value_field_ +
-                                 ",\"ttl\":" + std::to_string(ttl_seconds_) + "}}");
-  // An earlier attempt that got no answer has taken it.
-  return attempt.holder == value_ ? renew() : attempt;
+                                 ",\"ttl\":" + std::to_string(ttl_seconds) + "}}",
+                             std::move(fields));
+  if (attempt.kind == Attempt::Kind::kOurs || attempt.is_in_doubt) {
+    expiry_ms_ = std::max(expiry_ms_, boot_time_ms() + static_cast<int64_t>(ttl_seconds) * 1'000);
+  }
+  return attempt;
 }
 
-LockKey::Attempt LockKey::renew() {
-  const std::string pair = key_field_ + "," + value_field_;
-  return transact("{" + pair + "}",
-                  R"({"put":{)" + pair + ",\"ttl\":" + std::to_string(ttl_seconds_) + "}}");
+LockKey::Attempt LockKey::claim() {
+  std::vector<client::Field> fields = claim_fields_;
+  if (fields.empty()) {
+    // This read also keeps the claim away from a node that is already frozen.
+    Attempt probe = send(make_request("GET", "/livez"));
+    if (!probe.response || probe.response->status >= 500) {
+      note_failure(probe);
+      return probe;
+    }
+    if (const std::string time(probe.response->field("Multiraft-Time")); !time.empty()) {
+      const std::unique_ptr<env::Environment> env = env::make_posix_environment();
+      const std::string id =
+          std::to_string(env->random_u64()) + "-" + std::to_string(env->random_u64());
+      fields = {{"Idempotency-Key", id}, {"Idempotency-Time", time}};
+    }
+  }
+  Attempt attempt = put_if(R"("exists":false)", std::min(ttl_seconds_, kClaimTtlMax), fields);
+  const std::string_view code = attempt.response ? client::problem_code(*attempt.response) : "";
+  // After these two errors the group would not apply a late copy either.
+  if (attempt.kind == Attempt::Kind::kOurs || attempt.kind == Attempt::Kind::kNotOurs ||
+      code == "idempotency_key_expired" || code == "response_expired") {
+    claim_fields_.clear();
+  } else if (attempt.is_in_doubt) {
+    has_unkeyed_claim_ |= fields.empty();
+    claim_fields_ = std::move(fields);
+  }
+  return attempt;
 }
+
+LockKey::Attempt LockKey::acquire() {
+  const bool is_retry = !claim_fields_.empty();
+  Attempt attempt = claim();
+  // A retry may get the response to the first attempt, which does not describe the present.
+  if (is_retry && attempt.kind == Attempt::Kind::kNotOurs) attempt = claim();
+  const bool needs_renewal =
+      attempt.kind == Attempt::Kind::kOurs && (is_retry || ttl_seconds_ > kClaimTtlMax);
+  // If the key has our value, an earlier attempt that got no response has taken it.
+  return needs_renewal || attempt.holder == value_ ? renew() : attempt;
+}
+
+LockKey::Attempt LockKey::renew() { return put_if(value_field_, ttl_seconds_); }
 
 LockKey::Attempt LockKey::release() {
   return transact("{" + key_field_ + "," + value_field_ + "}",
@@ -97,26 +161,17 @@ LockKey::Attempt LockKey::release() {
 LockKey::Attempt LockKey::look() { return transact("", R"({"get":{)" + key_field_ + "}}"); }
 
 void LockKey::await_change(const Attempt& seen, int64_t end_ms) {
-  constexpr int64_t kSilenceMs = 12'000;  // A node sends its progress every 10 s.
-  const int64_t wait_ms = std::clamp<int64_t>(end_ms - boot_time_ms(), 1, kSilenceMs);
-  const auto watcher = client::Client::create(options_for_next_endpoint(wait_ms));
-  if (!watcher) return;
-  client::Request request;
-  request.target = target_of(
-      "/watch", "from_index=" + seen.index + "&key_base64=" + absl::WebSafeBase64Escape(key_));
-  request.retry = false;
-  bool has_changed = false;
-  EventStream events([&](const ServerEvent& event) {
-    const bool is_renewal =
-        event.name == "put" && bytes_in(parse_json(event.data), "value") == seen.holder;
-    has_changed |= event.name != "progress" && !is_renewal;
-  });
-  (void)(*watcher)->call(std::move(request), [&](std::string_view bytes) {
-    if (!events.feed(bytes)) return false;
-    // Shortly before the end the caller opens a watch with a shorter limit.
-    return !has_changed && (wait_ms < kSilenceMs || end_ms - boot_time_ms() > kSilenceMs) &&
-           boot_time_ms() < end_ms;
-  });
+  constexpr int64_t kStepMs = 1'000;
+  absl::Notification changed;
+  std::atomic<bool> has_failed{false};
+  const auto watch = LockWatch::start(
+      session_, key_, seen.holder,
+      {[&changed](KeyChange) { changed.Notify(); }, [&has_failed] { has_failed = true; }});
+  // After a failure the caller's next request finds out what is wrong, and reports it.
+  do {
+    const int64_t step_ms = std::clamp<int64_t>(end_ms - boot_time_ms(), 1, kStepMs);
+    if (changed.WaitForNotificationWithTimeout(absl::Milliseconds(step_ms))) return;
+  } while (watch && !has_failed && boot_time_ms() < end_ms);
 }
 
 }  // namespace multiraft::cli

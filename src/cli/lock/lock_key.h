@@ -1,7 +1,10 @@
 #pragma once
 // A lock as a key with a time to live, whose value names its holder (docs/use/locks.md).
 //
-// Every request compares that value, so any of them may be repeated or arrive late.
+// A renewal and a release compare that value, so they may be retried or arrive late. A late claim
+// would take the lock for a process that has exited, so a claim has an idempotency key, and is
+// retried with it until its outcome is known. Where that fails, its short time to live limits the
+// harm.
 
 #include <cstdint>
 #include <memory>
@@ -16,11 +19,15 @@ namespace multiraft::cli {
 /// One thread at a time.
 class LockKey {
  public:
+  /// The longest time to live of a claim. The first renewal sets the full one.
+  static constexpr uint64_t kClaimTtlMax = 15;
+
   struct Attempt {
     enum class Kind { kOurs, kNotOurs, kNoAnswer, kRefused };
     Kind kind = Kind::kNoAnswer;
-    int64_t sent_ms = 0;  ///< By boot_time_ms(). The time to live began later than this.
-    std::string index;    ///< Of the answer. If the key was written, its ETag.
+    bool is_in_doubt = false;  ///< For kNoAnswer: the request may be applied, now or later.
+    int64_t sent_ms = 0;       ///< By boot_time_ms(). The time to live began later than this.
+    std::string index;         ///< Of the answer. If the key was written, its ETag.
     std::optional<std::string> holder;  ///< For kNotOurs the value of the key, if there is one.
     Result<client::Response> response = client::Response();
   };
@@ -36,14 +43,25 @@ class LockKey {
   /// Returns when the holder may have changed since `seen`, at the latest near `end_ms`.
   void await_change(const Attempt& seen, int64_t end_ms);
 
+  /// True if a claim got no response, and may still be applied.
+  bool has_open_claim() const { return !claim_fields_.empty() || has_unkeyed_claim_; }
+  /// By boot_time_ms(): about when the key expires, if we have written it. Otherwise 0.
+  int64_t expiry_ms() const { return expiry_ms_; }
+
   const std::string& name() const { return key_; }
   const std::string& value() const { return value_; }
 
  private:
-  Attempt transact(const std::string& compare, const std::string& then);
+  Attempt claim();
+  Attempt put_if(const std::string& compare, uint64_t ttl_seconds,
+                 std::vector<client::Field> fields = {});
+  Attempt transact(const std::string& compare, const std::string& then,
+                   std::vector<client::Field> fields = {});
+  Attempt send(client::Request request);
+  void note_failure(Attempt& attempt);
   /// Has the node forward the request, because a redirect would lead past a proxy.
   std::string target_of(std::string_view route, const std::string& query = "") const;
-  client::Options options_for_next_endpoint(int64_t timeout_ms) const;
+  client::Options options_for_next_endpoint() const;
 
   const Session& session_;
   const std::string key_;
@@ -52,7 +70,11 @@ class LockKey {
   const std::string value_field_;  ///< Likewise.
   const uint64_t ttl_seconds_;
   size_t endpoint_ = 0;  ///< Moves on after each failure, since a node may hang.
+  size_t failures_ = 0;  ///< Since the last transaction that got a response.
   std::unique_ptr<client::Client> client_;
+  std::vector<client::Field> claim_fields_;  ///< The idempotency key and time of a claim in doubt.
+  bool has_unkeyed_claim_ = false;           ///< A claim without them is in doubt.
+  int64_t expiry_ms_ = 0;
 };
 
 }  // namespace multiraft::cli

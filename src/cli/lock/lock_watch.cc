@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "client/access.h"
@@ -11,8 +12,8 @@
 namespace multiraft::cli {
 
 Result<std::unique_ptr<LockWatch>> LockWatch::start(const Session& session, const std::string& key,
-                                                    std::string value,
-                                                    std::function<void()> on_lost) {
+                                                    std::optional<std::string> value,
+                                                    Events events) {
   std::unique_ptr<env::Environment> env = env::make_posix_environment();
   const Result<client::Access> access = client::prepare_access(*env, session.options().client);
   if (!access) return access.status();
@@ -22,16 +23,23 @@ Result<std::unique_ptr<LockWatch>> LockWatch::start(const Session& session, cons
   watch->read_target_ = session.keyspace() + "/kv" + query;
   watch->watch_target_ = session.keyspace() + "/watch" + query;
   watch->value_ = std::move(value);
-  watch->on_lost_ = std::move(on_lost);
+  watch->events_ = std::move(events);
   watch->env_ = std::move(env);
   watch->thread_ = watch->env_->start_executor("lock-watch");
   watch->thread_->run_and_wait([&] {
     // With these times a read passes over a node that hangs after about a second. A node sends the
     // progress of a watch every 10 s.
     const client::Caller::Times times{env::kSecond, 3 * env::kSecond, 12 * env::kSecond};
-    for (auto* caller : {&watch->stream_, &watch->reader_}) {
-      *caller = std::make_unique<client::Caller>(*watch->env_, *watch->thread_, access->endpoints,
-                                                 times, access->credentials);
+    std::vector<env::Address> endpoints = access->endpoints;
+    const auto make_caller = [&] {
+      return std::make_unique<client::Caller>(*watch->env_, *watch->thread_, endpoints, times,
+                                              access->credentials);
+    };
+    watch->stream_ = make_caller();
+    // One reader more than the seconds that a read can take. Each starts at another endpoint.
+    for (int64_t ns = 0; ns <= times.call_ns; ns += env::kSecond) {
+      watch->readers_.push_back({make_caller()});
+      std::rotate(endpoints.begin(), endpoints.begin() + 1, endpoints.end());
     }
     watch->open_stream();
     watch->read_regularly();
@@ -42,7 +50,7 @@ Result<std::unique_ptr<LockWatch>> LockWatch::start(const Session& session, cons
 LockWatch::~LockWatch() {
   thread_->run_and_wait([this] {
     stream_.reset();
-    reader_.reset();
+    readers_.clear();
   });
   thread_->stop();
 }
@@ -65,24 +73,34 @@ void LockWatch::read_regularly() {
 }
 
 void LockWatch::read() {
-  if (!reader_ || !on_lost_) return;
-  is_read_outdated_ = std::exchange(is_reading_, true);
+  if (!events_.on_change) return;
+  const auto idle = std::ranges::find(readers_, false, &Reader::is_busy);
+  is_read_outdated_ = idle == readers_.end();
   if (is_read_outdated_) return;
-  reader_->call(make_request("GET", read_target_), nullptr,
-                [this](Result<client::Response> response) {
-                  is_reading_ = false;
-                  if (response && shows_loss(*response)) std::exchange(on_lost_, nullptr)();
-                  if (is_read_outdated_) thread_->post([this] { read(); });
-                });
+  idle->is_busy = true;
+  idle->caller->call(make_request("GET", read_target_), nullptr,
+                     [this, idle](const Result<client::Response>& response) {
+                       idle->is_busy = false;
+                       if (events_.on_change) on_read(response);
+                       if (is_read_outdated_) thread_->post([this] { read(); });
+                     });
 }
 
 /// A proxy's 404 or sign-in page says nothing about the key.
-bool LockWatch::shows_loss(const client::Response& response) const {
-  const std::string_view code = client::problem_code(response);
-  if (code == "no_such_key" || code == "no_such_group") return true;
-  return response.status == 200 &&
-         response.field("Content-Type").starts_with("application/octet-stream") &&
-         response.body != value_;
+void LockWatch::on_read(const Result<client::Response>& response) {
+  const std::string_view code = response ? client::problem_code(*response) : "";
+  KeyChange change = KeyChange::kNone;
+  if (code == "no_such_group") {
+    change = KeyChange::kGroupDeleted;
+  } else if (code == "no_such_key") {
+    if (value_) change = KeyChange::kDeleted;
+  } else if (response && response->status == 200 &&
+             response->field("Content-Type").starts_with("application/octet-stream")) {
+    if (response->body != value_) change = KeyChange::kOverwritten;
+  } else if (events_.on_failed_read) {
+    events_.on_failed_read();
+  }
+  if (change != KeyChange::kNone) std::exchange(events_.on_change, nullptr)(change);
 }
 
 }  // namespace multiraft::cli

@@ -1,12 +1,14 @@
 #pragma once
-// Tells the holder of a lock at once that its key was deleted or overwritten.
+// Tells the holder of a lock, or a waiter, at once that the key was deleted or overwritten.
 //
 // It reads the key whenever a watch reports a change. It also reads the key every second, because
 // the watch is silent if its node hangs or a proxy buffers it. Only a read decides.
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "cli/session.h"
 #include "client/caller.h"
@@ -14,35 +16,47 @@
 
 namespace multiraft::cli {
 
+enum class KeyChange { kNone, kDeleted, kOverwritten, kGroupDeleted };
+
 /// Works on a thread of its own. The destructor does not wait for the network.
 class LockWatch {
  public:
-  /// Calls `on_lost` at most once, on that thread, when `key` no longer has `value`.
+  /// Both are called on that thread.
+  struct Events {
+    std::function<void(KeyChange)> on_change;  ///< At most once.
+    std::function<void()> on_failed_read{};    ///< May be null.
+  };
+
+  /// Watches for `key` to differ from `value`. Nullopt stands for a key that does not exist.
   static Result<std::unique_ptr<LockWatch>> start(const Session& session, const std::string& key,
-                                                  std::string value, std::function<void()> on_lost);
+                                                  std::optional<std::string> value, Events events);
   ~LockWatch();
   LockWatch(const LockWatch&) = delete;
   LockWatch& operator=(const LockWatch&) = delete;
 
  private:
+  struct Reader {
+    std::unique_ptr<client::Caller> caller;
+    bool is_busy = false;
+  };
+
   LockWatch() = default;
   void open_stream();
   void read_regularly();
   void read();
-  bool shows_loss(const client::Response& response) const;
+  void on_read(const Result<client::Response>& response);
 
   std::string read_target_;
   std::string watch_target_;
-  std::string value_;
-  std::function<void()> on_lost_;
+  std::optional<std::string> value_;
+  Events events_;
   std::unique_ptr<env::Environment> env_;
   std::unique_ptr<env::Executor> thread_;
 
-  // -- Used on the thread. The callers are null once the destructor has begun.
+  // -- Used on the thread. The callers are gone once the destructor has begun.
   std::unique_ptr<client::Caller> stream_;
-  std::unique_ptr<client::Caller> reader_;
-  bool is_reading_ = false;
-  bool is_read_outdated_ = false;  ///< The key may have changed since the current read began.
+  std::vector<Reader> readers_;    ///< Several, so that a read that hangs does not delay the next.
+  bool is_read_outdated_ = false;  ///< A read was due while all readers were busy.
 };
 
 }  // namespace multiraft::cli

@@ -38,16 +38,16 @@ std::optional<ProcessEntry> read_process_stat(const std::string& name) {
 }  // namespace
 
 std::optional<ProcessEntry> parse_process_stat(std::string_view text) {
-  // The line is "PID (NAME) STATE PARENT GROUP ...", and NAME may contain spaces and parentheses.
+  // The line is "PID (NAME) STATE PARENT GROUP SESSION ...". NAME may contain any character.
   const size_t name_end = text.rfind(") ");
   if (name_end == std::string_view::npos) return std::nullopt;
   const std::vector<std::string> fields =
       absl::StrSplit(std::string(text.substr(name_end + 2)), ' ');
   ProcessEntry entry;
-  if (fields.size() < 4 ||
+  if (fields.size() < 5 ||
       !absl::SimpleAtoi(std::string(text.substr(0, text.find(' '))), &entry.pid) ||
       !absl::SimpleAtoi(fields[1], &entry.parent) || !absl::SimpleAtoi(fields[2], &entry.group) ||
-      entry.pid <= 0) {
+      !absl::SimpleAtoi(fields[3], &entry.session) || entry.pid <= 0) {
     return std::nullopt;
   }
   return entry;

@@ -13,6 +13,7 @@ struct ProcessEntry {
   pid_t pid = 0;
   pid_t parent = 0;
   pid_t group = 0;
+  pid_t session = 0;
 };
 
 /// Parses the beginning of /proc/PID/stat.
