@@ -9,7 +9,6 @@
 #include <thread>
 #include <utility>
 
-#include "cli/event_stream.h"
 #include "cli/node_metrics.h"
 #include "cli/session.h"
 
@@ -155,34 +154,43 @@ void print_cluster_event(Session& session, const json::value& event) {
   session.write(line + "\n");
 }
 
-/// Each node numbers its own events, so they must all come from the node that answered first.
-Exit follow_events(Session& session, const std::string& endpoint, std::string last_id) {
-  const std::unique_ptr<client::Client> client = client_for(session, endpoint);
-  bool reachable = true;
-  for (;;) {
-    client::Request request = make_request("GET", "/v1/events");
-    request.fields.push_back({"Accept", "text/event-stream"});
-    if (!last_id.empty()) request.fields.push_back({"Last-Event-ID", last_id});
-    EventStream events([&](const ServerEvent& event) {
-      last_id = event.id;
-      const json::value data = parse_json(event.data);
-      if (data.is_object()) print_cluster_event(session, data);
+/// Each node numbers its own events, so they must all come from the node that responded first. A
+/// proxy may choose another node for each request, so this polls and drops the responses of others.
+Exit follow_events(Session& session, const client::Response& first, std::string last_id) {
+  constexpr int kMissesPerPause = 10;
+  constexpr int kMissesReported = 5 * kMissesPerPause;
+  constexpr std::string_view kNodeField = "Multiraft-Served-By";
+  const std::string node(first.field(kNodeField));
+  const std::unique_ptr<client::Client> client = client_for(session, first.endpoint);
+  bool is_reported = false;
+  for (int64_t misses = 0;;) {
+    client::Request request = make_request("GET", "/v1/events?limit=10000");
+    if (!last_id.empty()) request.target += "&since=" + client::percent_encode(last_id);
+    request.retry = false;
+    const auto response = client->call(std::move(request));
+    const json::value document = is_stream(response) ? parse_json(response->body) : nullptr;
+    const json::array* events = find_list(document, "events");
+    if (events == nullptr) {
+      if (!std::exchange(is_reported, true)) {
+        const std::string status =
+            response ? " (HTTP status " + std::to_string(response->status) + ")" : "";
+        session.complain(first.endpoint + " does not answer" + status + "; waiting for it");
+      }
+    } else if (response->field(kNodeField) != node) {
+      if (++misses == kMissesReported) {
+        session.complain(first.endpoint + " no longer leads to node " + node + "; waiting for it");
+      }
+      if (misses % kMissesPerPause != 0) continue;
+    } else {
+      is_reported = false;
+      misses = 0;
+      for (const json::value& event : *events) {
+        print_cluster_event(session, event);
+        last_id = text_in(event, "id");
+      }
       session.flush();
-    });
-    bool fits = true;
-    const auto response = client->call(std::move(request), [&](std::string_view bytes) {
-      fits = events.feed(bytes);
-      return fits;
-    });
-    if (!fits) return session.fail(Exit::kFailure, kEventIsTooLarge);
-    const bool answered = is_stream(response);
-    if (!answered && std::exchange(reachable, false)) {
-      const std::string status =
-          response ? " (HTTP status " + std::to_string(response->status) + ")" : "";
-      session.complain(endpoint + " does not answer" + status + "; waiting for it");
     }
-    reachable |= answered;
-    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+    std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
 }
 
@@ -203,7 +211,7 @@ Exit run_events(Session& session, const Arguments& arguments) {
     last_id = text_in(event, "id");
   }
   session.flush();
-  return goes_on ? follow_events(session, answer.response.endpoint, last_id) : Exit::kOk;
+  return goes_on ? follow_events(session, answer.response, last_id) : Exit::kOk;
 }
 
 }  // namespace

@@ -40,13 +40,19 @@ def progress(index):
     return f"id: {index}\nevent: progress\ndata: {{}}\n\n"
 
 
-def run(command, *answers, first="", out=subprocess.PIPE, group=("-g", "1")):
-    """Answers one request after the other. Returns the ended process and the requests."""
+def run(command, *answers, first="", out=subprocess.PIPE, group=("-g", "1"), lines=0):
+    """Answers one request after the other. Returns the ended process and the requests.
+
+    With `lines`, the process is killed once it has printed that many.
+    """
     requests, left = [], iter(answers)
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            if self.path == "/livez":  # Without Multiraft-Time, as below cluster version 4.
+                self.wfile.write(answer(200).encode())
+                return
             requests.append(self)
             self.wfile.write(next(left, NO_ANSWER).encode())
 
@@ -57,6 +63,11 @@ def run(command, *answers, first="", out=subprocess.PIPE, group=("-g", "1")):
         try:
             ctl = [BIN / "multiraftctl", "--endpoints", f"{first}127.0.0.1:{server.server_port}"]
             ctl += [*group, *command.split()]
+            if lines:
+                with subprocess.Popen(ctl, stdout=out, text=True) as process:
+                    text = "".join(process.stdout.readline() for _ in range(lines))
+                    process.kill()
+                return subprocess.CompletedProcess(ctl, process.returncode, text), requests
             done = subprocess.run(ctl, stdout=out, stderr=subprocess.PIPE, text=True, timeout=60)
             return done, requests
         finally:
@@ -88,7 +99,7 @@ def test_Watch_AsYaml_PrintsADocumentPerChange():
 
 @pytest.mark.parametrize("poll", [NO_ANSWER, answer(404)], ids=["silence", "404"])
 def test_Change_WhosePollFails_IsUnknown_AndNamesItsOperation(poll):
-    done, _ = run("member add 4", answer(202, operation="12"), poll)
+    done, _ = run("--timeout 1 member add 4", answer(202, operation="12"), poll)
     assert done.returncode == UNKNOWN
     assert "operation wait 12" in done.stderr and "nothing was changed" not in done.stderr
 
@@ -132,7 +143,7 @@ def test_AnswerOfAProxy_IsNotBelieved():
 )
 def test_FailedRead_IsNeverInDoubt(command):
     for given in (NO_ANSWER, answer(502), problem(504, "outcome_unknown", outcome="unknown")):
-        done, _ = run(command, given)
+        done, _ = run(f"--timeout 1 {command}", given)
         assert done.returncode == UNAVAILABLE, given
         assert "may have been applied" not in done.stderr
 
@@ -154,9 +165,9 @@ def test_Switch_WithAValue_IsObeyedOrRefused():
 def test_Write_PassesOverAnEndpointThatHangs():
     with socket.create_server(("127.0.0.1", 0)) as hung:
         first = f"127.0.0.1:{hung.getsockname()[1]},"
-        done, requests = run("--timeout 6 put k v", answer(200), answer(200), first=first)
+        done, requests = run("--timeout 6 put k v", answer(200), first=first)
     assert done.returncode == 0, done
-    assert [request.command for request in requests] == ["GET", "PUT"]
+    assert [request.command for request in requests] == ["PUT"]
 
 
 def test_OutputThatCannotBeWritten_EndsTheCommand():
@@ -205,3 +216,28 @@ def test_KeyInTheQuery_ThatAnOldNodeRefuses_IsSentInThePath():
 def test_Version_AsJson():
     version = json.loads(run("version -o json")[0].stdout)["version"]
     assert run("version")[0].stdout.startswith(f"multiraftctl {version} (commit ")
+
+
+def test_Import_WithoutIdempotencyKeys_NeverResendsRowsInDoubt(tmp_path):
+    (tmp_path / "rows.csv").write_text("key,value\na,1\nb,2\n")
+    mixed = answer(200, results=[{"status": 503}, {"status": 504, "outcome": "unknown"}])
+    for given in (NO_ANSWER, answer(502), mixed):
+        done, requests = run(f"import {tmp_path}/rows.csv", given, group=())
+        assert [request.path for request in requests] == ["/v1/batch"]
+        assert done.returncode == UNKNOWN and "may still be applied" in done.stderr
+
+
+def test_Events_BehindAProxy_AreThoseOfOneNode():
+    def events(node, number):
+        plain = answer(200, events=[{"id": str(number), "text": f"{node}/{number}"}])
+        return plain.replace("\r\n", f"\r\nMultiraft-Served-By: {node}\r\n", 1)
+
+    done, requests = run("events --watch -o json", events(1, 5), events(2, 9), events(1, 6),
+                         lines=2)
+    assert [json.loads(line)["text"] for line in done.stdout.splitlines()] == ["1/5", "1/6"]
+    assert all(request.path.endswith("since=5") for request in requests[1:3])
+
+
+def test_LeaderShow_WithoutAGroup_MentionsRangeList():
+    done, _ = run("leader show", group=())
+    assert done.returncode == USAGE and "range list" in done.stderr
