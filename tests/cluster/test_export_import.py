@@ -13,6 +13,7 @@ import select
 import signal
 import subprocess
 import threading
+from datetime import datetime, timedelta, timezone
 
 import pytest
 from harness import BIN, STEADY
@@ -125,6 +126,14 @@ def test_times_to_live_are_kept(ctl):
         (True, "a"), (False, "c")]
     ctl("-g", "1", "import", "-", data=ctl("export", "a", "--format", "csv"))
     assert "expires_at" in json.loads(ctl("-g", "1", "export", "a"))
+
+
+def test_rows_before_the_last_of_a_key_expire_with_it(ctl):
+    soon = (datetime.now(timezone.utc) + timedelta(hours=1)).isoformat()
+    data = f"key,value,expires_at\na,1,\nb,1,\na,2,2001-01-01T00:00:00Z\nb,2,{soon}\n"
+    result = json.loads(ctl("import", "-", "-o", "json", data=data.encode()))
+    assert (result["imported"], result["expired"]) == (2, 2)
+    assert [(each["key"], each["value"]) for each in stored(ctl)] == [("b", "2")]
 
 
 EXPORT = b"key,value,expires_at,key_base64,value_base64\n"

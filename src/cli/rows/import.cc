@@ -108,21 +108,28 @@ std::optional<uint64_t> seconds_left(const Row& row) {
 /// remembers such rows, so that the earlier ones are skipped too.
 class ExpiringRows {
  public:
+  struct Last {
+    uint64_t number = 0;
+    bool has_expired = false;
+  };
+
   /// For a row that may repeat a key. False if there are too many.
   bool add(const Row& row, uint64_t number) {
     constexpr uint64_t kLongestImportSeconds = 86'400;
     constexpr size_t kEntryBytes = 100;
     if (!row.expires_unix_ms || seconds_left(row).value_or(0) > kLongestImportSeconds) return true;
-    if (last_rows_.insert_or_assign(row.key, number).second) bytes_ += row.key.size() + kEntryBytes;
+    const Last last{number, !seconds_left(row)};
+    if (last_rows_.insert_or_assign(row.key, last).second) bytes_ += row.key.size() + kEntryBytes;
     return bytes_ <= 128 * limits::kMiB;
   }
-  bool supersedes(const std::string& key, uint64_t number) const {
+  /// Null unless such a row comes after the row `number`.
+  const Last* find_later(const std::string& key, uint64_t number) const {
     const auto last = last_rows_.find(key);
-    return last != last_rows_.end() && last->second > number;
+    return last != last_rows_.end() && last->second.number > number ? &last->second : nullptr;
   }
 
  private:
-  absl::flat_hash_map<std::string, uint64_t> last_rows_;
+  absl::flat_hash_map<std::string, Last> last_rows_;
   size_t bytes_ = 0;
 };
 
@@ -229,8 +236,11 @@ class Import {
         mark.write(passed - 1);
         show_transfer(session_, passed - 1, total_);
       }
-      const std::optional<uint64_t> ttl =
-          expiring_.supersedes(row.key, passed) ? std::nullopt : seconds_left(row);
+      if (const ExpiringRows::Last* later = expiring_.find_later(row.key, passed)) {
+        expired_ += later->has_expired ? 1 : 0;
+        return Exit::kOk;
+      }
+      const std::optional<uint64_t> ttl = seconds_left(row);
       if (ttl)
         batch.add(row, static_cast<uint32_t>(std::min<uint64_t>(*ttl, limits::kTtlSecondsMax)));
       expired_ += ttl ? 0 : 1;
