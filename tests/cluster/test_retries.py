@@ -1,4 +1,4 @@
-"""A write with an idempotency key is never applied twice, and no write waits for a frozen leader."""
+"""A write with an idempotency key is never applied twice, and none waits for a frozen leader."""
 
 import concurrent.futures
 import http.client
