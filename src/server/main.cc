@@ -198,10 +198,14 @@ extern "C" {
 
 namespace {
 
-/// jemalloc keeps freed memory mapped, which costs nothing unless a limit counts mappings. Large
+/// By default jemalloc keeps freed pages for ten seconds, and after a burst of large values those
+/// can be half of the memory limit.
+///
+/// It also keeps freed memory mapped, which costs nothing unless a limit counts mappings. Large
 /// heaps need that, or they could exceed the number of mappings that the kernel allows.
 void configure_allocator() {
-  if (multiraft::env::has_limit_on_mappings()) malloc_conf = "retain:false";
+  malloc_conf = multiraft::env::has_limit_on_mappings() ? "dirty_decay_ms:1000,retain:false"
+                                                        : "dirty_decay_ms:1000";
 }
 
 /// Runs before the constructors of libraries, which allocate.

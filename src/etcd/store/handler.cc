@@ -87,6 +87,8 @@ bool Handler::admits(const host::ReadPermit& permit) {
 }
 
 void Handler::fail_read(const Status& status) {
+  // Unlike "too many requests", etcd's clients retry this error.
+  if (status.message() == admission::no_memory().message()) return fail(etcd_api::kNoAnswerMemory);
   // "No leader" would be misleading if a leader is known, and wrong if the call has already
   // proposed a write, because it promises that nothing was applied. Both cases report a timeout
   // instead.

@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 
+#include <algorithm>
+
 namespace multiraft::etcd {
 
 RowReader::RowReader(Context& context, std::shared_ptr<admission::Share> memory,
@@ -10,6 +12,21 @@ RowReader::RowReader(Context& context, std::shared_ptr<admission::Share> memory,
       scheduler_(context.node.admission->scheduler_of(context.executor)),
       own_account_(std::move(memory), {kWaitNs}),
       reader_(std::move(reader)) {}
+
+// A response does not count its first megabytes itself, so that one key can always be read. But the
+// pool may produce thousands of such responses before the worker takes the first.
+Result<admission::Charge> RowReader::charge_waiting(const std::shared_ptr<MemoryBudget>& budget,
+                                                    size_t bytes) {
+  constexpr size_t kFreeBytes = 16 * limits::kKiB;
+  // The pool runs a stopped read again, even if that has just got its result.
+  if (!admission::Meter::count(0)) return admission::nobody_waits();
+  const bool is_charged_already = bytes > 2 * mvcc::AnswerMemory::kFreeBytes;
+  if (bytes <= kFreeBytes || is_charged_already || !budget) return admission::Charge();
+  admission::Charge charge =
+      MemoryCharge::take(budget, std::min(bytes, mvcc::AnswerMemory::kFreeBytes));
+  if (!charge) return admission::no_memory();
+  return charge;
+}
 
 uint64_t RowReader::keep(Job job) {
   kept_.emplace(next_number_, std::move(job));

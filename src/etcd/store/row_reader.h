@@ -57,6 +57,19 @@ class RowReader {
     if (!rows) return rows.status();
     return work(**rows);
   }
+  template <class Value>
+  static size_t bytes_of(const Value& value) {
+    if constexpr (requires { value.message.size(); }) {
+      return value.message.size();
+    } else if constexpr (requires { value.response->ByteSizeLong(); }) {
+      return value.response ? value.response->ByteSizeLong() : 0;
+    } else {
+      return 0;
+    }
+  }
+  /// Counts a result while it waits for the worker. An error means that it must be dropped.
+  static Result<admission::Charge> charge_waiting(const std::shared_ptr<MemoryBudget>& budget,
+                                                  size_t bytes);
   void wait_for_turn(Effort effort, Job job);
   void run_on_pool(Job job);
   void start_whole();
@@ -89,14 +102,26 @@ void RowReader::read(const admission::Account& account, Effort effort, Work work
       is_final(*tried)) {
     return done(std::move(*tried));
   }
-  auto slot = std::make_shared<std::optional<Value>>();
+  struct Slot {
+    std::optional<Value> value;
+    admission::Charge charge;
+  };
+  auto slot = std::make_shared<Slot>();
   Job job{account,
-          [slot, is_final, work = std::move(work)](const kv::KvReader& reader,
-                                                   kv::ReadTier tier) mutable {
-            return is_final(slot->emplace(run(reader, tier, work)));
+          [slot, is_final, work = std::move(work), budget = context_.shared_state->answers.budget](
+              const kv::KvReader& reader, kv::ReadTier tier) mutable {
+            Value& value = slot->value.emplace(run(reader, tier, work));
+            if (tier == kv::ReadTier::kCached || !value) return is_final(value);
+            const Result<admission::Charge> charge = charge_waiting(budget, bytes_of(*value));
+            if (charge)
+              slot->charge = *charge;
+            else
+              value = charge.status();
+            return true;
           },
           [slot, done = std::move(done)](const Status& status) mutable {
-            done(status ? std::move(**slot) : Value(status));
+            slot->charge.reset();
+            done(status ? std::move(*slot->value) : Value(status));
           }};
   if (effort == Effort::kWhole) {
     whole_.push_back(std::move(job));
