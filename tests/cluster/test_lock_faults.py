@@ -61,8 +61,23 @@ def test_ChildThatCleansUp_GetsOneSignal_AndItsTime(cluster, ctl, send):
     assert finish(holder)[:2] == (128 + signal.SIGTERM, "signal\ncleaned\n")
 
 
-def test_Daemon_IsStopped_AndReported(cluster, ctl):
-    script = "setsid sleep 600 & echo $!"
+def test_SignalThatEndsTheCommand_ReachesChildrenInOtherGroups(cluster, ctl):
+    script = "timeout 600 sh -c 'echo ready; exec sleep 600'; true"
+    holder = ctl(cluster, "lock", "groups", "--", "sh", "-c", script)
+    assert holder.stdout.readline() == "ready\n"
+    holder.terminate()
+    assert (holder.wait(60), is_held(cluster, "groups")) == (128 + signal.SIGTERM, False)
+
+
+def test_StoppedParent_DoesNotHideTheExitOfTheCommand(cluster, ctl):
+    holder = ctl(cluster, "lock", "parent", "--", "sh", "-c", "kill -STOP $PPID; exit 7")
+    assert holder.wait(60) == 7
+
+
+@pytest.mark.parametrize("script", ["setsid sleep 600 & echo $!",
+                                    "(true & exec setsid sleep 600) & echo $!"],
+                         ids=["alone", "with-a-zombie"])
+def test_Daemon_IsStopped_AndReported(cluster, ctl, script):
     status, out, err = finish(ctl(cluster, "lock", "daemon", "--", "sh", "-c", script))
     assert (status, "detached" in err, is_running(int(out))) == (0, True, False)
 

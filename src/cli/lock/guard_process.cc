@@ -48,6 +48,13 @@ class GuardProcess {
   }
 
  private:
+  struct RequestToEnd {
+    int signal = 0;
+    int64_t at_ms = 0;
+    pid_t group = 0;  ///< That of the command, whose members have got the signal.
+    bool has_reached_callers_group = false;
+  };
+
   int64_t short_grace_ms() const { return std::min(grace_ms_, Guard::kShortGraceMs); }
 
   /// The command has ended. Its other processes may still be working, so they keep the lock. A
@@ -59,7 +66,9 @@ class GuardProcess {
     next_look_ms_ = now_ms + kLookMs;
     const std::vector<ProcessEntry> all = descendants();
     const auto attached =
-        static_cast<int>(std::ranges::count(all, callers_session_, &ProcessEntry::session));
+        static_cast<int>(std::ranges::count_if(all, [this](const ProcessEntry& process) {
+          return process.session == callers_session_ && !process.is_zombie;
+        }));
     // One look is not enough, because it can miss a process that is just starting.
     const bool sees_only_daemons = attached == 0 && !all.empty();
     if (std::exchange(saw_only_daemons_, sees_only_daemons) && sees_only_daemons) {
@@ -145,6 +154,10 @@ class GuardProcess {
 
   /// False once no descendant is left. Orphans become our children, because we are a subreaper.
   bool reap() {
+    // A stopped parent would hide the exit of the command.
+    siginfo_t stopped{};
+    if (parent_ != 0) waitid(P_PID, static_cast<id_t>(parent_), &stopped, WSTOPPED | WNOHANG);
+    if (stopped.si_pid != 0) kill(parent_, SIGCONT);
     for (int status = 0;;) {
       const pid_t child = waitpid(-1, &status, WNOHANG);
       if (child <= 0) return child == 0;
@@ -156,7 +169,31 @@ class GuardProcess {
       if (child != command_ || !is_running_) continue;
       is_running_ = false;
       report_.wait_status = status;
+      pass_on_request_to_end(status);
     }
+  }
+
+  /// If a signal has ended the command, it is also meant for the children in other process groups,
+  /// such as those of `timeout`. They would otherwise keep the lock until they have finished.
+  void pass_on_request_to_end(int status) const {
+    constexpr int64_t kPromptMs = 5'000;
+    if (!request_to_end_) return;
+    const auto& [signal, at_ms, group, has_reached_callers_group] = *request_to_end_;
+    const bool has_ended_command =
+        (WIFSIGNALED(status) ? WTERMSIG(status) == signal : WEXITSTATUS(status) == 128 + signal) ||
+        boot_time_ms() - at_ms < kPromptMs;
+    if (!has_ended_command) return;
+    for (const ProcessEntry& process : descendants()) {
+      const bool has_got_it =
+          process.group == group || (has_reached_callers_group && process.group == callers_group_);
+      if (process.session == callers_session_ && !has_got_it) ask_to_end(process.pid, signal);
+    }
+  }
+
+  /// A stopped process acts on the signal only after SIGCONT.
+  static void ask_to_end(pid_t process, int signal) {
+    kill(process, signal);
+    if (!is_ignored_by_caller(signal)) kill(process, SIGCONT);
   }
 
   void wait_for_news() {
@@ -189,21 +226,25 @@ class GuardProcess {
     }
   }
 
-  void forward(int signal, bool has_reached_callers_group) const {
+  void forward(int signal, bool has_reached_callers_group) {
     const pid_t group = is_running_ ? getpgid(command_) : 0;
+    const bool asks_to_end =
+        signal == SIGHUP || signal == SIGINT || signal == SIGQUIT || signal == SIGTERM;
+    if (asks_to_end && !is_ignored_by_caller(signal)) {
+      request_to_end_ = {signal, boot_time_ms(), group, has_reached_callers_group};
+    }
     if (has_reached_callers_group && group == callers_group_) return;
-    if (signal != SIGHUP && signal != SIGINT && signal != SIGQUIT && signal != SIGTERM) {
+    if (!asks_to_end) {
       if (is_running_) kill(command_, signal);
       return;
     }
     // A shell does not pass a request to end on to its children, so we send it to them as a
-    // terminal would. A stopped process acts on it only after SIGCONT.
+    // terminal would.
     for (const ProcessEntry& process : processes()) {
       const bool is_meant = is_running_ ? process.pid == command_ || process.group == group
                                         : process.session == callers_session_;
       if (!is_meant || (has_reached_callers_group && process.group == callers_group_)) continue;
-      kill(process.pid, signal);
-      if (!is_ignored_by_caller(signal)) kill(process.pid, SIGCONT);
+      ask_to_end(process.pid, signal);
     }
   }
 
@@ -248,6 +289,7 @@ class GuardProcess {
   int64_t deadline_ms_ = 0;
   std::optional<int64_t> kill_at_ms_;  ///< Set once the processes are being stopped.
   std::optional<int64_t> gives_up_ms_;
+  std::optional<RequestToEnd> request_to_end_;  ///< The last one.
   int64_t next_look_ms_ = 0;
   int looks_ = 0;
   bool saw_only_daemons_ = false;

@@ -50,6 +50,7 @@ std::optional<ProcessEntry> parse_process_stat(std::string_view text) {
       !absl::SimpleAtoi(fields[3], &entry.session) || entry.pid <= 0) {
     return std::nullopt;
   }
+  entry.is_zombie = fields[0] == "Z";
   return entry;
 }
 

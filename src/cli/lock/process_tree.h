@@ -14,6 +14,7 @@ struct ProcessEntry {
   pid_t parent = 0;
   pid_t group = 0;
   pid_t session = 0;
+  bool is_zombie = false;
 };
 
 /// Parses the beginning of /proc/PID/stat.
