@@ -56,12 +56,14 @@ TEST_F(SchedulerTest, QuietTenant_DoesNotWaitBehindAFlood) {
   EXPECT_EQ(log_.size(), 101U);
 }
 
-TEST_F(SchedulerTest, SmallWork_DoesNotWaitBehindTheListsOfItsTenant) {
+TEST_F(SchedulerTest, SmallWorkAndEvents_DoNotWaitBehindTheListsOfItsTenant) {
   run([this] {
     for (int i = 0; i < 100; ++i) add(noisy_, 'n', kTurn);
     add(noisy_, 's', kRowCost, Size::kSmall);
+    add(noisy_, 'e', kRowCost, Size::kEvents);
   });
   EXPECT_LE(log_.find('s'), 2U);
+  EXPECT_LE(log_.find('e'), 3U);
 }
 
 TEST_F(SchedulerTest, TwoBusyTenants_GetEqualWork_NotEqualRequests) {

@@ -6,8 +6,6 @@
 
 namespace multiraft::keyspace {
 
-using Kind = RangeRequest::Kind;
-
 bool GroupRouter::forwards() const { return has_stamps(ranges_.peers); }
 
 // A request that may go to no other node and cannot be resent has nothing to be routed. The most
@@ -21,7 +19,7 @@ void GroupRouter::write(const Caller& caller, GroupId group, std::string_view ke
   const auto keys = auth::Interval::key(auth::Role::kWriter, key);
   if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
   call_range<service::WriteAnswer>(ranges_, caller,
-                                   {.kind = Kind::kWrite,
+                                   {.kind = RangeRequest::Kind::kWrite,
                                     .key = std::string(key),
                                     .command = std::move(command),
                                     .group = group},
@@ -35,20 +33,24 @@ void GroupRouter::read(const Caller& caller, GroupId group, std::string key,
   }
   const auto keys = auth::Interval::key(auth::Role::kReader, key);
   if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
-  call_range<service::ReadAnswer>(
-      ranges_, caller,
-      {.kind = Kind::kRead, .key = std::move(key), .options = options, .group = group},
-      std::move(done));
+  call_range<service::ReadAnswer>(ranges_, caller,
+                                  {.kind = RangeRequest::Kind::kRead,
+                                   .key = std::move(key),
+                                   .options = options,
+                                   .group = group},
+                                  std::move(done));
 }
 
 void GroupRouter::scan(const Caller& caller, GroupId group, service::ScanQuery query,
                        const service::ReadOptions& options, Done<service::ScanAnswer> done) {
   const auth::Interval keys{auth::Role::kReader, query.start, query.end};
   if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
-  call_range<service::ScanAnswer>(
-      ranges_, caller,
-      {.kind = Kind::kScan, .span = std::move(query), .options = options, .group = group},
-      std::move(done));
+  call_range<service::ScanAnswer>(ranges_, caller,
+                                  {.kind = RangeRequest::Kind::kScan,
+                                   .span = std::move(query),
+                                   .options = options,
+                                   .group = group},
+                                  std::move(done));
 }
 
 void GroupRouter::erase(const Caller& caller, GroupId group, std::string start, std::string end,
@@ -56,7 +58,7 @@ void GroupRouter::erase(const Caller& caller, GroupId group, std::string start, 
   const auth::Interval keys{auth::Role::kWriter, start, end};
   if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
   call_range<service::WriteAnswer>(ranges_, caller,
-                                   {.kind = Kind::kErase,
+                                   {.kind = RangeRequest::Kind::kErase,
                                     .span = {std::move(start), std::move(end)},
                                     .token = std::move(token),
                                     .group = group},

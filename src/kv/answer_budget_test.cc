@@ -41,7 +41,9 @@ class AnswerBudgetTest : public ::testing::TestWithParam<testing::EngineKind> {
 
 TEST_P(AnswerBudgetTest, TransactionsThatReadSmallValues_AreAppliedTogether) {
   run(encode_put("small", "v"));
-  EXPECT_EQ(covered(std::vector(900, reading("small"))), 900u);
+  EXPECT_EQ(covered(std::vector(500, reading("small"))), 500u);
+  // Each has two operations, and other groups must not wait for more than a turn's rows.
+  EXPECT_EQ(covered(std::vector(900, reading("small"))), AnswerBudget::kRowsMax / 2);
 }
 
 TEST_P(AnswerBudgetTest, TransactionsThatReadALargeValue_AreAppliedInSmallPieces) {

@@ -97,7 +97,7 @@ TEST_F(ApplyCostTest, LocksWithALongHome_ShareIt_AlsoAfterARestart) {
   const TxnId id{std::string(limits::kKeyBytesMax, 'h'), Revision(1)};
   const SharedBytes lock =
       encode_step({.kind = Step::Kind::kLock, .id = id, .part = puts_of(keys)});
-  EXPECT_EQ(covered(lock), AnswerBudget::kBytesMax / (keys.size() * id.home.size()));
+  EXPECT_EQ(covered(lock), AnswerBudget::kRowsMax / keys.size());
   ranges_.run("k", lock);
   for (int start = 0; start < 2; ++start) {
     const TxnTable& locks = *ranges_["k"].reader()->transactions();

@@ -172,7 +172,8 @@ Result<Response> IdempotencyKeeper::begin(const KeyedRequest& request, RowStore&
   MR_RETURN_IF_ERROR(load(request.descriptor, rows));
   const WallTime now = request.command.time;
   if (!horizon_ && request.command.stamp) {
-    // What the group has forgotten so far was older than what it remembers.
+    // Most of what the group has forgotten so far was older than what it remembers. No stamp from
+    // that time exists, unless a client has sent its own clock's time to a node that ignored it.
     horizon_.emplace();
     if (table_->size() > 0) horizon_->forget(table_->oldest().time, now);
   }

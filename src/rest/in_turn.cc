@@ -34,7 +34,7 @@ class ScheduledStream final : public http::BodyStream {
     is_waiting_ = true;
     // A stream has no deadline, so it takes its turn whatever the status says.
     scheduler_.enqueue(
-        *state_of(exchange_).account, admission::Size::kLarge,
+        *state_of(exchange_).account, admission::Size::kEvents,
         if_alive(lifetime_, [this, bytes_max](const Status&) { take_turn(bytes_max); }));
     return State::kOpen;
   }
