@@ -17,8 +17,8 @@ export function OfflineBanner() {
   return <Notice tone="bad">
     <strong>This node has not answered for <Silence since={since} />.</strong>{" "}
     {status !== null && `A proxy returns HTTP status ${status} in its place. `}
-    You see what the node said last, and the page reconnects by itself. Every other node serves the
-    console too.
+    You see what the node said last, and the page reconnects automatically. Every other node serves
+    the console too.
   </Notice>;
 }
 

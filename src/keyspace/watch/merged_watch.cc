@@ -377,8 +377,7 @@ void MergedWatch::join_with_next(PartAt left) {
 
 bool MergedWatch::is_progress_due() {
   // A position cannot describe half of an entry, so none is reported until the rest is delivered.
-  // If the watch ends before that, the client continues with the whole entry.
-  if (!has_unreported_updates_ || (mid_entry_ > 0 && !error_)) return false;
+  if (!has_unreported_updates_ || mid_entry_ > 0) return false;
   if (parts_.size() > kPartsReportedAtOnceMax && !error_) {
     const env::MonotonicTime now = hub_->clock.now();
     if (now < next_report_) {

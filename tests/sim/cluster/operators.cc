@@ -74,6 +74,24 @@ std::vector<NodeId> Operators::some_nodes() {
   return nodes;
 }
 
+void Operators::create_first_group(GroupId group, std::vector<NodeId> nodes, uint64_t& made) {
+  const auto answered = [this, group, nodes, &made](const Status& status) {
+    // With shrunk limits, a node does not accept all groups at once.
+    if (status.code() == StatusCode::kOverloaded) {
+      return machines_.later(settings_.heartbeat_ns, [this, group, nodes, &made] {
+        create_first_group(group, nodes, made);
+      });
+    }
+    ++made;
+    if (!status)
+      machines_.violate("REFUSED: group " + to_string(group) + ": " + status.to_string());
+  };
+  machines_.node(1).post([group, nodes = std::move(nodes), answered](service::Service& service) {
+    service.create_group(admission::testing::new_caller(), group, nodes,
+                         as_status<service::Done>(answered));
+  });
+}
+
 bool Operators::found_cluster() {
   const int64_t limit_ns = 200 * settings_.election_ns();
   for (const uint64_t id : machines_.ids()) {
@@ -93,15 +111,7 @@ bool Operators::found_cluster() {
   for (uint64_t number = 2; number <= settings_.groups; ++number) {
     const GroupId group(number);
     groups_.push_back(group);
-    const auto answered = [this, group, &made](const Status& status) {
-      ++made;
-      if (!status)
-        machines_.violate("REFUSED: group " + to_string(group) + ": " + status.to_string());
-    };
-    machines_.node(1).post([group, nodes = some_nodes(), answered](service::Service& service) {
-      service.create_group(admission::testing::new_caller(), group, nodes,
-                           as_status<service::Done>(answered));
-    });
+    create_first_group(group, some_nodes(), made);
   }
   return machines_.wait([&] { return made == settings_.groups; }, limit_ns) &&
          (!settings_.store || create_store(limit_ns));

@@ -92,6 +92,8 @@ class Operators {
   bool equal_everywhere(std::string& missing);
 
  private:
+  /// Increments `made` when the group exists.
+  void create_first_group(GroupId group, std::vector<NodeId> nodes, uint64_t& made);
   using Done = Callback<void(Status)>;
   /// Runs later, on a worker of the node that is asked.
   using Question = std::function<void(service::Service&, Done)>;

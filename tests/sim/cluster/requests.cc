@@ -93,7 +93,8 @@ Request Requests::draw_for_explicit_group(GroupId group, uint64_t number) {
   constexpr double kShare = 0.04;
   constexpr double kRouted = 0.3;
   if (!random_.chance(kShare)) {
-    const bool is_routed = random_.chance(kRouted);
+    // Only a read of the host itself is recognized as a stale read by lease.
+    const bool is_routed = settings_.schedule != Schedule::kBrokenClocks && random_.chance(kRouted);
     Request request = draw(group, number, is_routed && random_.chance(settings_.repeatable_writes));
     request.is_routed = is_routed && request.kind != Kind::kScan;
     return request;
