@@ -190,7 +190,8 @@ def wait_until_recovered(bed: Testbed, bursts: list[Burst]) -> None:
         store.put("c", "")
     # Requests behind the lock stay until they time out. The short form waits for that only once.
     if bed.form.is_thorough or len(bursts) > 1 or Mode.LOCKED not in bursts[0].mode:
-        eventually(lambda: bed.charged_bytes() == 0, "requests that have ended hold no memory")
+        # A transaction keeps its memory until its ranges have worked off the burst's writes.
+        eventually(lambda: bed.charged_bytes() == 0, "requests that have ended hold no memory", 180)
 
 
 def crash_of(node: Any) -> str:
