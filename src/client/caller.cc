@@ -220,7 +220,12 @@ void Caller::send() {
 }
 
 /// The reader of a stream has its own loop, which knows where to resume.
-bool Caller::may_start_new_rounds() const { return is_repeatable_ && request_.retry && !sink_; }
+bool Caller::may_start_new_rounds() const {
+  // Without the time of its first attempt, a write whose key has been forgotten is applied again.
+  const bool is_safe_at_any_time =
+      changes_nothing(request_) || (is_repeatable_ && has_field(request_, kTimeField));
+  return is_safe_at_any_time && request_.retry && !sink_;
+}
 
 /// The last endpoint of a round may be a proxy that has chosen a frozen node, and a new connection
 /// can reach another node. The slow attempt stays open, because the request may simply take long.

@@ -296,6 +296,18 @@ TEST_F(CallerTest, OnlyEndpointFails_RepeatableRequestIsRetriedOnANewConnection)
   }
 }
 
+TEST_F(CallerTest, OnlyEndpointFails_WriteIsNotRetriedIfTheClusterOffersNoTime) {
+  int hosts = 0;
+  for (const std::string& failure :
+       {std::string(ScriptedServer::kSilence), std::string(ScriptedServer::kBreak), answer(502)}) {
+    const std::string host = "proxy" + std::to_string(++hosts);
+    const ScriptedServer& proxy = serve(host, {failure, answer(204)});
+    connect_to({host});
+    EXPECT_EQ(call(put_once()).status().code(), StatusCode::kUnknownOutcome) << host;
+    EXPECT_EQ(proxy.requests.size(), 1u) << host;
+  }
+}
+
 TEST_F(CallerTest, OnlyEndpointIsSlow_FirstAttemptStillCounts) {
   serve("a", {answer(200, "x")}).delay_ns = 14 * env::kSecond;
   connect_to({"a"});
@@ -315,13 +327,13 @@ TEST_F(CallerTest, RefusedConnectionOrBadResponse_FailsAtOnce) {
 }
 
 TEST_F(CallerTest, RefusalWhileASlowAttemptIsOpen_IsUnknown) {
-  serve("a", {ScriptedServer::kSilence, problem(507)});
+  serve("a", {ScriptedServer::kSilence, problem(507)}).probe_fields = "Multiraft-Time: 7000000\r\n";
   connect_to({"a"});
   EXPECT_EQ(call(put_once()).status().code(), StatusCode::kUnknownOutcome);
 }
 
 TEST_F(CallerTest, WriteInDoubt_NamesItsCauseOnce) {
-  serve("a", {answer(502)});
+  serve("a", {answer(502)}).probe_fields = "Multiraft-Time: 7000000\r\n";
   connect_to({"a"});
   const std::string message = call(put_once()).status().message();
   ASSERT_NE(message.find("502"), std::string::npos);
