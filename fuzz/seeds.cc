@@ -182,6 +182,8 @@ void kv_command_seeds() {
   const kv::Condition revision{kv::Condition::Kind::kRevision, kv::Revision(7)};
   command("put_if", kv::encode_put("key", "value", {revision, 0, {}}));
   command("put_once", kv::encode_put("key", "value", {{}, 60, "token"}));
+  command("put_stamped", kv::with_stamp(kv::encode_put("key", "value", {{}, 60, "token"}),
+                                        {kv::WallTime(1'000), 5}));
   command("delete_if", kv::encode_delete("key", {revision, 0, "token"}));
   command("delete_range", kv::encode_delete_range("a", "b"));
   kv::Transaction transaction;
