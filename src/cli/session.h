@@ -64,7 +64,7 @@ class Session {
   Answer judge_write(Result<client::Response> response) {
     return conclude(std::move(response), /*is_write=*/true);
   }
-  /// The same as call() for a request that changes nothing and is answered with a JSON object. It
+  /// The same as call() for a request that changes nothing and returns a JSON object. It
   /// never ends with Exit::kUnknown.
   Answer read(client::Request request);
   Answer get(std::string target) { return read(make_request("GET", std::move(target))); }

@@ -84,7 +84,7 @@ class Caller {
   std::unique_ptr<Connection> connection_;
   env::Address connected_to_;
 
-  /// An attempt that still waits for its response, while a later one is under way.
+  /// An attempt that still waits for its response, while a later one is in progress.
   struct SlowAttempt {
     std::unique_ptr<Connection> connection;
     env::Address address;

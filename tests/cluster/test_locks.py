@@ -194,7 +194,7 @@ def test_two_commands_never_run_together(new_cluster, ctl, tmp_path):
 
     def passes_on(fault):
         """The fault hits the holder or the cluster; returns once somebody else has the lock."""
-        token, parent = eventually(lines, "somebody holds the lock")[-1]
+        token, parent = eventually(lines, "a process holds the lock")[-1]
         pid = parent_of(parent_of(parent))
         ctl(cluster, "-g", "1", "lock", "x", "--ttl", "4", "--", "sh", "-c", STUBBORN, log)
         fault(pid)

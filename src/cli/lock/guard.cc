@@ -95,7 +95,7 @@ Guard::Report Guard::wait(const std::function<void(int)>& on_waiting) {
                     caught->signal);
       was_interrupted |= caught->signal == SIGINT && caught->was_sent_to_group;
     }
-    // A guard that somebody has stopped could not meet the deadline.
+    // A stopped guard could not meet the deadline.
     siginfo_t stopped{};
     waitid(P_PID, static_cast<id_t>(process_), &stopped, WSTOPPED | WNOHANG);
     if (stopped.si_pid != 0) kill(process_, SIGCONT);
