@@ -178,12 +178,13 @@ void kv_command_seeds() {
   const auto command = [&](const char* name, const SharedBytes& bytes) {
     put("kv/corpus/command", name,
         kv::takes_time(bytes) ? kv::with_time(bytes, now).view() : bytes.view());
+    if (!kv::has_idempotency_key(bytes) && !kv::is_load(bytes)) return;
+    put("kv/corpus/command", std::string(name) + "_stamped",
+        kv::with_time(kv::with_stamp(bytes, {kv::WallTime(1'000), 5}), now).view());
   };
   const kv::Condition revision{kv::Condition::Kind::kRevision, kv::Revision(7)};
   command("put_if", kv::encode_put("key", "value", {revision, 0, {}}));
   command("put_once", kv::encode_put("key", "value", {{}, 60, "token"}));
-  command("put_stamped", kv::with_stamp(kv::encode_put("key", "value", {{}, 60, "token"}),
-                                        {kv::WallTime(1'000), 5}));
   command("delete_if", kv::encode_delete("key", {revision, 0, "token"}));
   command("delete_range", kv::encode_delete_range("a", "b"));
   kv::Transaction transaction;
@@ -201,6 +202,8 @@ void kv_command_seeds() {
           kv::encode_step(
               {.kind = Step::kLock, .id = id, .coordinator = {NodeId(2), 9}, .part = transaction}));
   command("step_commit", kv::encode_step({.kind = Step::kCommit, .id = id, .decision = decision}));
+  command("step_commit_once",
+          kv::encode_step({.kind = Step::kCommit, .id = id, .decision = decision, .token = "t"}));
   command("step_finish", kv::encode_step({.kind = Step::kFinish, .id = id, .decision = decision}));
   command("step_abort", kv::encode_step({.kind = Step::kAbort, .id = id}));
   command("store", mvcc::encode_sweep({1, 2, 3}));

@@ -58,8 +58,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const kv::ResultCode code = kv::decode_command(payload, view);
   MR_ASSERT(kv::result_code_name(static_cast<uint64_t>(code)) != "UNKNOWN_CODE");
   if (code != kv::ResultCode::kApplied) return 0;
-  const SharedBytes command =
+  SharedBytes command =
       kv::is_keeping_absorb(payload) ? kv::encode_keeping_absorb(view.merge) : encode(view, grows);
+  if (view.stamp) command = kv::with_stamp(command, *view.stamp);
   MR_ASSERT(kv::takes_time(command) == static_cast<bool>(view.time));
   const SharedBytes again = view.time ? kv::with_time(command, view.time) : command;
   MR_ASSERT(again.view() == payload);
