@@ -13,6 +13,7 @@
 #include "service/authorization.h"
 #include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
+#include "service/health/procedure_problems.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"
 #include "service/replies.h"
@@ -339,8 +340,15 @@ void NodeAdministration::health(Callback<void(const Health&)> done) {
           const auto entry = context_.reports->find(node);
           return entry && entry->report.disk_low;
         };
-        executor_.post(
-            [done = std::move(done), health = assess_health(facts)]() mutable { done(health); });
+        Health health = assess_health(facts);
+        std::vector<Problem> problems;
+        add_procedure_problems(*view, *context_.reports, problems);
+        for (const Problem& problem : problems) {
+          health.reasons.push_back(problem.text());
+          if (health.status == "ok") health.status = "degraded";
+          if (problem.is_outage) health.status = "unavailable";
+        }
+        executor_.post([done = std::move(done), health]() mutable { done(health); });
       });
 }
 

@@ -31,7 +31,6 @@ void add_store_problems(const nodes::ReportTable& reports, const registry::Regis
   names.report(problems, "etcd stores that have used up their quota and refuse puts",
                "Delete keys and compact, or: multiraftctl group set GROUP --quota-bytes N");
   NameList unreachable;
-  NameList restoring;
   for (const auto& [port, id] : *view.stores()) {
     const registry::GroupRecord& group = *view.group(id);
     const bool has_port = std::ranges::any_of(group.members, [&](const auto& member) {
@@ -39,12 +38,9 @@ void add_store_problems(const nodes::ReportTable& reports, const registry::Regis
       return node && !node->etcd_host.empty();
     });
     if (!has_port) unreachable.add(id);
-    if (group.store->restoring) restoring.add(id);
   }
   unreachable.report(problems, "etcd stores that no client can reach",
                      "Start their members with -etcd HOST");
-  restoring.report(problems, "etcd stores that are closed until their restoration ends",
-                   "If it was interrupted, repeat it with --continue");
 }
 
 }  // namespace

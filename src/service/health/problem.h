@@ -1,0 +1,53 @@
+#pragma once
+// One problem of the cluster, as /v1/health, the console, the metrics and the alerts show it.
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+namespace multiraft::service {
+
+/// Health lists problems in this order, so a cause must come before its effects. Users match on
+/// these names, which therefore never change. docs/operate/health.md explains each of them.
+inline constexpr std::string_view kProblemCodes[] = {
+    "nodes_dead",        "nodes_unreachable",
+    "disk_stalled",      "engine_stalled",
+    "worker_stalled",    "disk_low",
+    "replicas_stopped",  "restore_incomplete",
+    "no_quorum",         "registry_unavailable",
+    "no_leader",         "keyspace_gaps",
+    "replicas_differ",   "replicas_behind",
+    "copies_missing",    "replication_unknown",
+    "rules_unmet",       "copies_set_aside",
+    "old_locks",         "clock_offset",
+    "store_port_failed", "store_full",
+    "store_unreachable", "store_restoring",
+    "security",
+};
+
+/// One of kProblemCodes. Any other text does not compile.
+class ProblemCode {
+ public:
+  consteval ProblemCode(const char* text) {
+    while (kProblemCodes[rank_] != text) ++rank_;
+  }
+  std::string_view name() const { return kProblemCodes[rank_]; }
+  size_t rank() const { return rank_; }
+
+ private:
+  size_t rank_ = 0;
+};
+
+struct Problem {
+  ProblemCode code;
+  std::string summary;  ///< What is wrong, and where. No final period.
+  std::string advice;   ///< What to do. It leads up to `command`, and has no final period.
+  /// The command that resolves the problem. If only a repair of the machine or waiting helps, it is
+  /// the command that shows the details or waits.
+  std::string command;
+  bool is_outage = false;  ///< Requests fail, so the cluster is "unavailable" and not "degraded".
+
+  std::string text() const { return summary + ". " + advice + ": " + command; }
+};
+
+}  // namespace multiraft::service
