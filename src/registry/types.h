@@ -124,6 +124,9 @@ struct GroupRecord {
   Agreement agreement = Agreement::kEqual;
   /// Only in an explicit group, and from its creation on.
   std::optional<StoreRecord> store = {};
+  /// The number of voters that an explicit group had before it lost some without a successor. 0: it
+  /// lacks none. Use target_voters() of registry/targets.h to learn how many it should have now.
+  uint32_t voters_to_regain = 0;
 
   bool differs() const { return agreement >= Agreement::kMinorityDiffers; }
   bool is_reserved() const { return range && range->version == 0; }

@@ -1,0 +1,26 @@
+#pragma once
+// How many voters each group should have. Health reports a group that has fewer, and placement adds
+// the missing ones. Pure functions.
+
+#include <cstdint>
+
+#include "registry/view.h"
+
+namespace multiraft::registry {
+
+/// From this cluster version on, the registry keeps GroupRecord::voters_to_regain.
+inline constexpr uint32_t kTargetsVersion = 4;
+
+/// The members that vote or are about to, without those that are being removed.
+uint32_t listed_voters(const GroupRecord& group);
+
+/// The number of voters that the group should have.
+///
+/// - An explicit group or a store should have as many as its operator gave it, even if some of
+///   their nodes have left the cluster since. More than three are expected only while the cluster
+///   has the nodes for them, so that a cluster can shrink from five nodes to three.
+/// - A range should have the voters of its rule. The built-in rule expects at most one per node.
+/// - Group 0 should have at least three in a cluster of three or more nodes.
+uint32_t target_voters(const RegistryView& view, const GroupRecord& group);
+
+}  // namespace multiraft::registry
