@@ -96,6 +96,10 @@ class NodeHostImpl final : public NodeHost {
     ask_owner(group, &Worker::unapplied_entries, env::posted_to(reply_on, std::move(done)));
   }
   void list(env::Executor& reply_on, Callback<void(std::vector<ReplicaStatus>)> done) override;
+  void take_progress(env::Executor& reply_on, Callback<void(ProgressChanges)> done) override {
+    gather(ProgressChanges(), std::mem_fn(&Worker::take_progress),
+           env::posted_to(reply_on, std::move(done)));
+  }
   void stats(env::Executor& reply_on, Callback<void(HostStats)> done) override;
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
            env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override;

@@ -125,6 +125,9 @@ class NodeHost {
   virtual void unapplied_entries(GroupId group, env::Executor& reply_on,
                                  Callback<void(Result<std::vector<raft::Entry>>)> done) = 0;
   virtual void list(env::Executor& reply_on, Callback<void(std::vector<ReplicaStatus>)> done) = 0;
+  /// Reports the replicas that were awake or were removed since the previous call, so there can be
+  /// only one caller. Replicas that hibernate are neither visited nor woken.
+  virtual void take_progress(env::Executor& reply_on, Callback<void(ProgressChanges)> done) = 0;
 
   /// The free disk space. Any thread.
   virtual const DiskGuard& disk() const = 0;

@@ -2,8 +2,10 @@
 // What the host answers to writes, reads and questions about replicas.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "env/clock.h"
 #include "multiraft/state_machine.h"
@@ -59,6 +61,25 @@ struct ReplicaStatus {
   /// applied.
   bool change_pending = false;
   std::string stopped;  ///< Why the replica serves nobody any more; empty if it does.
+};
+
+/// How far a replica has come and, if it leads, how far its members have.
+struct ReplicaProgress {
+  GroupId group;
+  bool has_leader = false;
+  bool has_state = false;  ///< False before its first snapshot, and while it installs one.
+  bool stopped = false;
+  bool hibernates = false;
+  LogIndex group_commit;  ///< The highest commit index that it has heard of.
+  LogIndex commit;
+  LogIndex applied;
+  LogIndex first_index;
+  std::optional<raft::RaftStatus> leading;
+};
+
+struct ProgressChanges {
+  std::vector<GroupId> removed;  ///< A successor of such a replica may be in `replicas`.
+  std::vector<ReplicaProgress> replicas;
 };
 
 }  // namespace multiraft::host

@@ -248,7 +248,10 @@ void Core::check_quorum_active(LeaderRole& leader) {
     become_follower(term_, kNoReplica);
     return;
   }
-  for (Progress& member : leader.progress) member.recent_active = member.id == id();
+  for (Progress& member : leader.progress) {
+    member.missed_check = !member.recent_active;
+    member.recent_active = member.id == id();
+  }
 }
 
 void Core::forget_leader() {

@@ -96,6 +96,7 @@ MemberProgress describe(const Progress& progress) {
   out.learner = progress.learner;
   out.paused = progress.paused();
   out.recent_active = progress.recent_active;
+  out.missed_check = progress.missed_check;
   out.pending_snapshot = progress.pending_snapshot();
   out.inflight_messages = progress.inflights.count();
   out.inflight_full = progress.inflights.full();

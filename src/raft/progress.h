@@ -59,7 +59,8 @@ class Progress {
   bool learner = false;
   /// True if the member was heard from since the last check of the quorum.
   bool recent_active = false;
-  bool patient = false;  ///< See Raft::set_patient().
+  bool missed_check = false;  ///< It was not `recent_active` at that check.
+  bool patient = false;       ///< See Raft::set_patient().
   /// The newest round of heartbeats that the member has answered (read_index.cc).
   uint64_t acked_round = 0;
   /// The newest round answered with a promise at least as long as this leader's own.

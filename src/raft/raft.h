@@ -240,6 +240,7 @@ struct MemberProgress {
   LogIndex pending_snapshot;
   size_t inflight_messages = 0;
   bool inflight_full = false;
+  bool missed_check = false;  ///< It was not `recent_active` at the last check of the quorum.
 };
 
 /// The state of one replica, for status reports and decisions of the host.

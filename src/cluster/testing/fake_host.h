@@ -91,6 +91,9 @@ class FakeHost final : public host::NodeHost {
   }
   void list(env::Executor& reply_on,
             Callback<void(std::vector<host::ReplicaStatus>)> done) override;
+  void take_progress(env::Executor& reply_on, Callback<void(host::ProgressChanges)> done) override {
+    reply_on.post([done = std::move(done)]() mutable { done({}); });
+  }
   void stats(env::Executor&, Callback<void(host::HostStats)>) override {}
   /// Never started, so there is always enough space.
   const host::DiskGuard& disk() const override { return disk_; }

@@ -42,6 +42,21 @@ ReplicaStatus Replica::status() const {
   return status;
 }
 
+ReplicaProgress Replica::progress() const {
+  ReplicaProgress result;
+  result.group = id();
+  result.has_leader = core_->leader() != raft::kNoReplica;
+  result.has_state = !unfilled() && !install_.under_way();
+  result.stopped = stopped();
+  result.hibernates = core_->hibernates();
+  result.commit = core_->commit_index();
+  result.group_commit = std::max(leader_commit_, result.commit);
+  result.applied = core_->applied_index();
+  result.first_index = log_.first_index();
+  if (core_->role() == raft::Role::kLeader && !silent()) result.leading = core_->status();
+  return result;
+}
+
 Result<std::vector<raft::Entry>> Replica::unapplied_entries() const {
   const LogIndex first = std::max(state_machine_->applied_index() + 1, log_.first_index());
   const LogIndex end = log_.last_index() + 1;
@@ -92,7 +107,9 @@ void Replica::step(raft::Message message) {
     // A replica with an unapplied change of the configuration cannot campaign.
     if (entry.type != raft::EntryType::kNormal) hurry();
   }
+  const LogIndex announced = type == raft::MessageType::kHeartbeat ? committed : message.commit;
   const Status stepped = core_->step(std::move(message));
+  if (announced > leader_commit_ && stepped && from == core_->leader()) leader_commit_ = announced;
   if (bytes > 0) {
     apply_pace_.appended(bytes, core_->commit_index());
   } else {

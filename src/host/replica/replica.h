@@ -51,6 +51,7 @@ class Replica {
   const raft::Raft& core() const { return *core_; }
   StateMachine& state_machine() { return *state_machine_; }
   ReplicaStatus status() const;
+  ReplicaProgress progress() const;
   Result<std::vector<raft::Entry>> unapplied_entries() const;
   /// True if this replica serves nobody any more: it received an impossible message, or reached a
   /// command that this program does not know.
@@ -306,6 +307,7 @@ class Replica {
   };
   CommitWait commit_wait_;
   LeaderContact contact_;
+  LogIndex leader_commit_;  ///< The highest commit index that a leader has sent.
 
   AppendTracker appends_;
 

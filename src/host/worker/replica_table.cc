@@ -27,7 +27,10 @@ void ReplicaTable::tick_next_slice() {
   next_slice_ = (next_slice_ + 1) % kTickSlices;
   // By index: the tick of one replica may bring others back into this slice.
   for (size_t i = 0, end = slice.size(); i < end; ++i) slice[i]->tick();
-  for (Replica* replica : slice) replica->scheduling.ticking = replica->needs_ticks();
+  for (Replica* replica : slice) {
+    replica->scheduling.ticking = replica->needs_ticks();
+    if (!replica->scheduling.ticking) fell_asleep_.insert(replica->id());
+  }
   std::erase_if(slice, [](const Replica* replica) { return !replica->scheduling.ticking; });
 }
 
@@ -58,6 +61,7 @@ std::unique_ptr<Replica> ReplicaTable::remove(GroupId group) {
   }
   unfilled_.erase(group);
   stopped_.erase(group);
+  removed_.push_back(group);
   for (std::vector<Replica*>* list : {&in_order_, &slice_of(group)}) {
     std::erase(*list, replica.get());
   }
@@ -100,6 +104,17 @@ void ReplicaTable::count(NodeId self, HostStats& stats) {
   std::erase_if(unfilled_, [this](GroupId group) { return !find(group)->unfilled(); });
   stats.groups_unfilled = unfilled_.size();
   stats.replicas_stopped = stopped_.size();
+}
+
+void ReplicaTable::take_progress(ProgressChanges& out) {
+  for (const GroupId group : std::exchange(removed_, {})) out.removed.push_back(group);
+  for (const GroupId group : std::exchange(fell_asleep_, {})) {
+    const Replica* replica = find(group);
+    if (replica && !replica->scheduling.ticking) out.replicas.push_back(replica->progress());
+  }
+  for (const std::vector<Replica*>& slice : tick_slices_) {
+    for (const Replica* replica : slice) out.replicas.push_back(replica->progress());
+  }
 }
 
 }  // namespace multiraft::host

@@ -54,6 +54,8 @@ class ReplicaTable {
   /// Adds the numbers of groups to `stats`; `self` is this node. Called every second and for the
   /// metrics, so it does not visit every group.
   void count(NodeId self, HostStats& stats);
+  /// See NodeHost::take_progress().
+  void take_progress(ProgressChanges& out);
 
  private:
   std::vector<Replica*>& slice_of(GroupId group);
@@ -65,6 +67,9 @@ class ReplicaTable {
   absl::flat_hash_map<uint64_t, absl::flat_hash_set<GroupId>> led_by_;  ///< By the leader's node.
   std::set<GroupId> unfilled_;                                          ///< Updated by count().
   std::set<GroupId> stopped_;
+  // -- Since the last take_progress().
+  absl::flat_hash_set<GroupId> fell_asleep_;
+  std::vector<GroupId> removed_;
 };
 
 }  // namespace multiraft::host

@@ -81,6 +81,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
            Callback<void(Result<SharedBytes>)> done);
   /// The counters of this worker, without those of the transport.
   HostStats stats();
+  void take_progress(ProgressChanges& out) { replicas_.take_progress(out); }
 
   // -- Creating and destroying replicas.
   /// `done` comes when the replica is durable, or with the reason why there is none.
