@@ -79,6 +79,7 @@ describe("hard settings", () => {
     await tab.sees("The cluster is healthy");
     await third.kill();
     await tab.sees("Dead nodes: 3");
+    await tab.sees("multiraftctl node remove 3");
     await second.kill();
     await tab.sees(/You see what it knew \d+ s ago.*silent nodes: 2, 3/);
     await tab.sees("2 dead");

@@ -83,6 +83,7 @@ Exit run_node_show(Session& session, const Arguments& arguments) {
 
 void show_health(Session& session, const json::value& health) {
   session.show_card({{"status", "status"},
+                     {"failure tolerance", "failure_tolerance"},
                      {"groups", "groups.total"},
                      {"without a leader", "groups.leaderless"},
                      {"lacking a member", "groups.under_replicated"},
@@ -93,6 +94,12 @@ void show_health(Session& session, const json::value& health) {
   if (!session.shows_tables()) return;
   for (const json::value& reason : list_in(health, "reasons")) {
     session.write("- " + printable_message(std::string_view(reason.as_string())) + "\n");
+  }
+  for (const json::value& problem : list_in(health, "problems")) {
+    if (text_in(problem, "severity") != "notice") continue;
+    const auto part = [&](const char* name) { return printable_message(text_in(problem, name)); };
+    session.write("Note: " + part("summary") + ". " + part("advice") + ": " + part("command") +
+                  "\n");
   }
 }
 
@@ -113,6 +120,49 @@ Exit run_health(Session& session, const Arguments& arguments) {
       return well ? Exit::kOk : Exit::kUnhealthy;
     }
     std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+}
+
+void show_stop_verdict(Session& session, const std::string& node, bool is_safe,
+                       const json::value& verdict) {
+  std::string text = "node " + node + (is_safe ? " can be stopped\n" : " must keep running\n");
+  for (const char* field : {"reasons", "warnings"}) {
+    for (const json::value& line : list_in(verdict, field)) {
+      if (!line.is_string()) continue;
+      text += "- " + printable_message(std::string_view(line.get_string())) + "\n";
+    }
+  }
+  session.show(text, verdict);
+  session.flush();
+}
+
+Exit run_ok_to_stop(Session& session, const Arguments& arguments) {
+  const std::string node = arguments.text("ID");
+  if (!parse_number(node)) return session.refuse_usage("ID is the number of a node");
+  const std::string target = "/v1/nodes/" + node + "/ok-to-stop" +
+                             (arguments.has("allow-small-groups") ? "?allow_small_groups" : "");
+  json::value shown;
+  for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
+    const Answer answer = session.get(target);
+    if (answer.exit == Exit::kUnavailable && arguments.has("wait")) continue;
+    if (answer.exit == Exit::kNotFound && text_in(answer.json(), "code") != "no_such_node") {
+      return session.fail(
+          Exit::kFailure,
+          "this endpoint is too old for ok-to-stop; name an upgraded node with --endpoints");
+    }
+    if (!answer) return answer.exit;
+    const json::value verdict = answer.json();
+    const json::value* ok = find_field(verdict, "ok");
+    if (ok == nullptr || !ok->is_bool()) {
+      return session.fail(Exit::kFailure, "the response does not say whether the node may stop");
+    }
+    const bool is_last = ok->get_bool() || !arguments.has("wait");
+    // Programs get one document, and people also see what the command is waiting for.
+    if (is_last || (session.shows_tables() && verdict != shown)) {
+      show_stop_verdict(session, node, ok->get_bool(), verdict);
+    }
+    if (is_last) return ok->get_bool() ? Exit::kOk : Exit::kUnhealthy;
+    shown = verdict;
   }
 }
 
@@ -137,6 +187,12 @@ std::vector<Command> cluster_commands() {
        {{"watch", "", "print the list again whenever a node has changed, until interrupted"}},
        run_node_list},
       {"node show", "Shows one node.", {{"ID", "the number of the node"}}, {}, run_node_show},
+      {"node ok-to-stop",
+       "Says whether all groups stay writable without a node; exit status 8 if not.",
+       {{"ID", "the number of the node"}},
+       {{"wait", "", "wait until the node can be stopped"},
+        {"allow-small-groups", "", "accept the outage of groups with fewer than three voters"}},
+       run_ok_to_stop},
   };
 }
 

@@ -1,7 +1,7 @@
 mr_module(cluster
   PUBLIC controller.h common/listener.h common/merge_meter.h common/merge_rules.h
          common/node_context.h common/node_files.h common/range_stats.h
-         common/range_stats_query.h
+         common/range_stats_query.h replication/progress_tracker.h replication/replication_view.h
          members/admin_operations.h members/change_requests.h members/leader_fitness.h
          placer/placement_board.h placer/placement_commands.h placer/placement_messages.h
          placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
@@ -17,6 +17,7 @@ mr_module(cluster
           members/registry_voters.cc members/replica_reconciler.cc placer/load_reporter.cc
           placer/node_survey.cc placer/placement_agent.cc placer/placement_commands.cc
           placer/placement_messages.cc placer/placer.cc placer/removal_check.cc
+          replication/progress_tracker.cc replication/replication_view.cc
           ranges/flush_hints.cc ranges/range_divider.cc ranges/range_keeper.cc
           ranges/range_merger.cc recovery/group_recovery.cc recovery/rebuild_plan.cc
           recovery/recovery_plan.cc recovery/registry_restore.cc recovery/replica_reports.cc
@@ -34,6 +35,8 @@ mr_test(cluster_plan_test
   SOURCES common/merge_rules_test.cc members/plan_test.cc members/registry_voters_test.cc
           recovery/rebuild_plan_test.cc recovery/recovery_plan_test.cc recovery/missed_merges_test.cc
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
+
+mr_test(progress_tracker_test SOURCES replication/progress_tracker_test.cc DEPS mr_cluster)
 
 mr_test(cluster_test
   SOURCES churn_test.cc controller_test.cc group_zero_test.cc common/messages_test.cc

@@ -69,6 +69,8 @@ Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
       join_server_(context_),
       rollback_guard_(context_, addresses_, files_.facts().boot_count) {
   if (options_.cluster_clock) context_.cluster_clock = options_.cluster_clock;
+  context_.reports = options_.reports;
+  context_.fresh_reports = options_.collect_reports;
   for (const auto& [group, replica] : found_.replicas) {
     if (group == registry::kRegistryGroup) context_.registry_replica = replica;
   }

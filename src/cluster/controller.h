@@ -20,6 +20,7 @@
 #include "cluster/placer/placement_options.h"
 #include "cluster/recovery/group_recovery.h"
 #include "host/node_host.h"
+#include "nodes/report_table.h"
 #include "registry/machine.h"
 #include "state_dir/node_identity.h"
 
@@ -54,6 +55,10 @@ struct ControllerOptions {
   int64_t registry_voter_patience_ns = 30 * env::kSecond;
   /// The time of day for the registry's records. Null: that of the machine.
   const env::Clock* cluster_clock = nullptr;
+  /// Optional, both or neither. With them, a change of members is also refused if it would rely on
+  /// voters that have not caught up. `reports` must outlive the controller.
+  const nodes::ReportTable* reports = nullptr;
+  nodes::ReportCollector collect_reports = {};
   /// Optional. Starts the parts of the node that must know its cluster, just before it is ready.
   std::function<void()> before_ready;
   /// Optional. Called before a range with a replica on this node is split. Makes the states of the

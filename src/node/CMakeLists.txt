@@ -1,5 +1,5 @@
 mr_module(node
   PUBLIC gossip.h kv_node.h node.h
-  SOURCES gossip.cc node.cc kv_node.cc report_exchange.cc
+  SOURCES gossip.cc node.cc kv_node.cc replica_inspector.cc report_exchange.cc
   DEPS mr_etcd_store mr_keyspace mr_service mr_upkeep mr_cluster mr_nodes mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
   PRIVATE_DEPS mr_wire)

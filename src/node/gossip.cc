@@ -98,14 +98,9 @@ void Gossip::on_leadership(GroupId group, const raft::SoftState& state, Term ter
       registry_lost_ns_.store(env_.clock().now().ns);
     }
   }
+  if (state.role != raft::Role::kLeader) return;
   {
     MutexLock lock(mutex_);
-    if (state.leader == raft::kNoReplica) {
-      leaderless_.insert(group.value);
-    } else {
-      leaderless_.erase(group.value);
-    }
-    if (state.role != raft::Role::kLeader) return;
     if (stopped_ || !options_.enabled) return;
     won_.emplace_back(group, term);
   }
@@ -140,11 +135,6 @@ std::optional<nodes::gossip::AgentStats> Gossip::stats() const {
 int64_t Gossip::registry_silence_ns() const {
   const int64_t lost_ns = registry_lost_ns_.load();
   return lost_ns == INT64_MAX ? 0 : env_.clock().now().ns - lost_ns;
-}
-
-bool Gossip::is_leaderless(GroupId group) const {
-  MutexLock lock(mutex_);
-  return leaderless_.contains(group.value);
 }
 
 // -- On the agent's thread.

@@ -2,8 +2,6 @@
 // Connects a node with gossip: tells the agent what this node knows (members of the cluster, groups
 // it leads, its disk), and sends exchanges over the transport.
 
-#include <absl/container/flat_hash_set.h>
-
 #include <atomic>
 #include <functional>
 #include <memory>
@@ -70,9 +68,6 @@ class Gossip {
   std::optional<nodes::gossip::AgentStats> stats() const;
   /// How long this node has known no leader of group 0; 0: it knows one.
   int64_t registry_silence_ns() const;
-  /// Whether a replica here has lost the group's leader and knows no other. Says nothing of groups
-  /// without a replica here.
-  bool is_leaderless(GroupId group) const;
 
  private:
   /// Null before start(); afterwards valid for as long as this object exists.
@@ -96,7 +91,6 @@ class Gossip {
   bool posted_ MR_GUARDED_BY(mutex_) = false;
   /// New leaderships that were not announced yet, because the registry here lacks the group.
   std::vector<std::pair<GroupId, Term>> won_ MR_GUARDED_BY(mutex_);
-  absl::flat_hash_set<uint64_t> leaderless_ MR_GUARDED_BY(mutex_);  ///< Groups.
   std::atomic<bool> draining_{false};
   /// Since when no leader of group 0 is known; the largest time: there is one.
   std::atomic<int64_t> registry_lost_ns_;

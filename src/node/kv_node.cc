@@ -162,7 +162,8 @@ void KvNode::start_services() {
   context_.leaders = process.leaders;
   context_.render_metrics = process.render_metrics;
   context_.registry_silence_ns = [this] { return node_.gossip().registry_silence_ns(); };
-  context_.is_leaderless = [this](GroupId group) { return node_.gossip().is_leaderless(group); };
+  context_.collect_reports = std::bind_front(&Node::collect_reports, &node_);
+  context_.security_problems = process.security_problems;
   context_.has_wrong_state = [this](GroupId group) {
     return has_wrong_state(*node_.controller().view(), group, options_.id);
   };

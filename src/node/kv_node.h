@@ -43,6 +43,8 @@ struct ProcessFacts {
   /// Must outlive the node. Null: no events are kept.
   const env::EventHistory* events = nullptr;
   std::function<service::LeaderGauge()> leaders = [] { return service::LeaderGauge(); };
+  /// Problems with certificates and other security files, for health. May be empty.
+  std::function<std::vector<std::string>()> security_problems = {};
   std::function<std::string(const host::HostStats&)> render_metrics = [](const host::HostStats&) {
     return std::string();
   };
@@ -114,6 +116,8 @@ class KvNode {
   service::WatchFeed& watch_feed() { return watch_feed_; }
   /// Any thread.
   KvNodeStats stats() const;
+  /// Any thread.
+  service::Health health() const { return context_.health.assess(context_.health_facts()); }
 
  private:
   upkeep::StateComparerOptions comparer_options();

@@ -44,8 +44,8 @@ class Node::HostReports final : public host::HostListener {
                   Callback<void(StatusCode, SharedBytes)> respond) override {
     if (request.kind == wire::RequestKind::kKeys) {
       serve_keys(from, std::move(request.payload), std::move(respond));
-    } else if (request.payload.view() == nodes::kSelfReportQuery) {
-      node_.report_exchange_->on_request(from, std::move(respond));
+    } else if (ReportExchange::is_query(request.payload.view())) {
+      node_.report_exchange_->on_request(from, request.payload.view(), std::move(respond));
     } else if (nodes::gossip::is_exchange(request.payload)) {
       node_.gossip_->on_request(std::move(request.payload), std::move(respond));
     } else {
@@ -121,6 +121,8 @@ Status Node::start(NodeOptions options) {
   // A node that has just joined did not know its cluster before.
   options.cluster.before_ready = [this] { gossip_->start(*host_, registry_.view()->cluster()); };
   options.cluster.cluster_clock = &cluster_clock_;
+  options.cluster.reports = &reports_;
+  options.cluster.collect_reports = std::bind_front(&Node::collect_reports, this);
   controller_ = std::make_unique<cluster::Controller>(*identity_, registry_, env_,
                                                       std::move(options.cluster), listener_);
   report_exchange_ = std::make_unique<ReportExchange>(
@@ -180,8 +182,13 @@ host::HostOptions Node::complete(NodeOptions& options) {
   return host;
 }
 
+void Node::collect_reports(Callback<void(nodes::FreshReports)> done) {
+  report_exchange_->collect(std::move(done));
+}
+
 void Node::drain() {
   if (!started()) return;
+  report_exchange_->announce_stop();
   gossip_->set_draining();
   std::promise<void> drained;
   const std::future<void> end = drained.get_future();

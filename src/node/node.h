@@ -108,6 +108,8 @@ class Node {
   // -- Any thread.
   nodes::ClusterClock& cluster_clock() { return cluster_clock_; }
   const nodes::ReportTable& reports() const { return reports_; }
+  /// After start(). See nodes::ReportCollector.
+  void collect_reports(Callback<void(nodes::FreshReports)> done);
   const ElectionCounts& elections() const { return elections_; }
 
   bool started() const { return host_ != nullptr; }

@@ -15,7 +15,7 @@ constexpr int64_t kFirstReportsNs = 100 * env::kMillisecond;
 constexpr int64_t kReportTimeoutNs = 3 * env::kSecond;
 /// A group may have its quorum although most nodes are down. It must not wait for their clocks.
 constexpr int64_t kClocksPatienceNs = 2 * env::kSecond;
-constexpr int64_t kWorkerStalledNs = 10 * env::kSecond;
+constexpr size_t kCollectionCallersMax = 64;
 /// In a larger cluster the nodes take turns, so that the cost per node does not grow.
 constexpr size_t kAskedPerRoundMax = 16;
 
@@ -29,7 +29,8 @@ ReportExchange::ReportExchange(NodeId self, const registry::RegistryEngine& regi
       clock_(clock),
       table_(table),
       log_(std::move(log)),
-      describe_(std::move(describe)) {}
+      describe_(std::move(describe)),
+      inspector_(self, registry, clock) {}
 
 void ReportExchange::start(host::NodeHost& host) {
   host_.store(&host);
@@ -57,8 +58,8 @@ void ReportExchange::round() {
   if (may_ask) ask_next(/*only_connected=*/!is_full);
   if (is_full) {
     next_full_round_ = now + kReportRoundNs;
-    inspect_replicas();
-    publish(self_, own_report(), clock_.own_error_ns());
+    publish_own();  // The inspection does not end if a worker hangs.
+    inspector_.inspect(*host_.load(), [this](const ReplicaInspector::Report&) { publish_own(); });
   }
   const bool hurries = is_young || (!clock_.is_settled() && (may_ask || view->empty()));
   host_.load()->executor(0).run_at(hurries ? now + kFirstReportsNs : next_full_round_,
@@ -85,28 +86,63 @@ void ReportExchange::ask_next(bool only_connected) {
       continue;
     }
     if (!asked_.insert(node).second) continue;
-    host.ask(node, wire::RequestKind::kAdmin, SharedBytes::copy_of(nodes::kSelfReportQuery),
-             kReportTimeoutNs, host.executor(0),
-             [this, node, asked_at = clock_.now_since_boot()](const Result<SharedBytes>& answer) {
-               if (!stopped_.load()) answered(node, asked_at, answer);
-             });
+    fetch(node, /*fresh=*/false, [this, node](std::optional<Entry> entry) {
+      asked_.erase(node);
+      if (!entry || !contains(others_, node)) return table_.erase(node);
+      publish(node, std::move(*entry), clock_.error_ns(node));
+    });
   }
 }
 
-void ReportExchange::answered(NodeId node, env::MonotonicTime asked_at,
-                              const Result<SharedBytes>& answer) {
-  asked_.erase(node);
-  std::optional<nodes::SelfReport> report;
-  if (answer && contains(others_, node)) report = nodes::decode_self_report(answer->view());
-  if (!report) return table_.erase(node);
-  clock_.sample(node, *report, clock_.now_since_boot() - asked_at);
-  clock_.decide(others_.size() + 1);
-  publish(node, std::move(*report), clock_.error_ns(node));
+void ReportExchange::fetch(NodeId node, bool fresh, Fetched done) {
+  auto answered = [this, node, fresh, asked_at = clock_.now_since_boot(),
+                   done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+    if (stopped_.load()) return;
+    std::optional<nodes::SelfReport> report;
+    if (answer && contains(others_, node)) report = nodes::decode_self_report(answer->view());
+    if (!report) return done(std::nullopt);
+    clock_.sample(node, *report, clock_.now_since_boot() - asked_at);
+    clock_.decide(others_.size() + 1);
+    fetch_replication(node, fresh, {std::move(*report)}, std::move(done));
+  };
+  host::NodeHost& host = *host_.load();
+  host.ask(node, wire::RequestKind::kAdmin, SharedBytes::copy_of(nodes::kSelfReportQuery),
+           kReportTimeoutNs, host.executor(0), std::move(answered));
 }
 
-void ReportExchange::publish(NodeId node, nodes::SelfReport report, int64_t clock_error_ns) {
+void ReportExchange::fetch_replication(NodeId node, bool fresh, Entry entry, Fetched done) {
+  // The node itself says whether it knows the query. Waiting for the cluster version would leave
+  // health without these reports during a rolling upgrade, when they matter most.
+  const uint64_t revision = entry.report.replication_revision;
+  if (revision == 0) return done(std::move(entry));
+  const auto known = table_.find(node);
+  if (!fresh && known && known->replication && known->replication->revision == revision) {
+    entry.replication = known->replication;
+    return done(std::move(entry));
+  }
+  auto answered = [this, entry = std::move(entry),
+                   done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+    if (stopped_.load()) return;
+    if (auto report = answer ? nodes::decode_replication_report(answer->view()) : std::nullopt) {
+      entry.replication = std::make_shared<const nodes::ReplicationReport>(std::move(*report));
+    }
+    done(std::move(entry));
+  };
+  const std::string_view query = fresh ? nodes::kFreshReplicationQuery : nodes::kReplicationQuery;
+  host::NodeHost& host = *host_.load();
+  host.ask(node, wire::RequestKind::kAdmin, SharedBytes::copy_of(query), kReportTimeoutNs,
+           host.executor(0), std::move(answered));
+}
+
+void ReportExchange::publish_own() {
+  if (stopped_.load()) return;
+  publish(self_, {own_report(), 0, inspector_.last_report()}, clock_.own_error_ns());
+}
+
+void ReportExchange::publish(NodeId node, Entry entry, int64_t clock_error_ns) {
   const bool is_wrong = nodes::ClusterClock::is_wrong(clock_error_ns);
-  table_.put(node, {std::move(report), is_wrong ? clock_error_ns : 0});
+  entry.clock_error_ns = is_wrong ? clock_error_ns : 0;
+  table_.put(node, std::move(entry));
   const auto clock = [node] { return "the clock of node " + to_string(node); };
   if (is_wrong && wrong_clocks_.insert(node).second) {
     log_(raft::LogLevel::kWarn,
@@ -117,56 +153,85 @@ void ReportExchange::publish(NodeId node, nodes::SelfReport report, int64_t cloc
   }
 }
 
+// -- Asking all nodes at once.
+
+void ReportExchange::collect(Callback<void(nodes::FreshReports)> done) {
+  host_.load()->executor(0).post([this, done = std::move(done)]() mutable {
+    if (stopped_.load()) return;
+    if (next_callers_.size() >= kCollectionCallersMax) return done(nullptr);
+    // A collection that is under way may have reports from before this call.
+    next_callers_.push_back(std::move(done));
+    if (!collection_) begin_collection();
+  });
+}
+
+void ReportExchange::begin_collection() {
+  const auto view = registry_.view();
+  if (!view->empty()) follow(*view);
+  const bool may_ask = view->cluster_version() >= nodes::kSelfReportsVersion;
+  collection_ = std::make_shared<Collection>();
+  collection_->callers = std::exchange(next_callers_, {});
+  collection_->missing = 1 + (may_ask ? others_.size() : 0);
+  const auto is_over = [this, weak = std::weak_ptr(collection_)] {
+    return stopped_.load() || weak.expired();
+  };
+  const auto add = [this, is_over](NodeId node, std::optional<Entry> entry) {
+    if (is_over()) return;
+    if (entry) collection_->table->put(node, std::move(*entry));
+    if (--collection_->missing == 0) end_collection();
+  };
+  if (may_ask) {
+    for (const NodeId node : others_) fetch(node, /*fresh=*/true, std::bind_front(add, node));
+  }
+  host::NodeHost& host = *host_.load();
+  host.executor(0).run_at(clock_.now() + kReportTimeoutNs, [this, is_over] {
+    if (!is_over()) end_collection();
+  });
+  inspector_.inspect(host, [this, is_over, add](ReplicaInspector::Report replication) {
+    if (!is_over()) add(self_, Entry{own_report(), 0, std::move(replication)});
+  });
+}
+
+void ReportExchange::end_collection() {
+  Collection ended = std::move(*std::exchange(collection_, nullptr));
+  for (auto& done : ended.callers) done(ended.table);
+  if (!next_callers_.empty()) begin_collection();
+}
+
 // -- Answering.
 
-void ReportExchange::on_request(NodeId from,
-                                Callback<void(StatusCode, SharedBytes)> respond) const {
+bool ReportExchange::is_query(std::string_view payload) {
+  return payload == nodes::kSelfReportQuery || payload == nodes::kReplicationQuery ||
+         payload == nodes::kFreshReplicationQuery;
+}
+
+void ReportExchange::on_request(NodeId from, std::string_view query,
+                                Callback<void(StatusCode, SharedBytes)> respond) {
   if (!from || host_.load() == nullptr) {
     return respond(StatusCode::kUnavailable,
                    SharedBytes::copy_of("this node is starting, or does not know the sender"));
   }
-  respond(StatusCode::kOk, SharedBytes::copy_of(nodes::encode(own_report())));
-}
-
-void ReportExchange::inspect_replicas() {
-  if (inspecting_since_ns_.load() != INT64_MAX) return;
-  inspecting_since_ns_.store(clock_.now().ns);
-  host::NodeHost& host = *host_.load();
-  host.stats(host.executor(0), [this, &host](const host::HostStats& stats) {
-    if (stopped_.load()) return;
-    // The list costs time for every replica.
-    if (stats.groups_without_leader == 0) return inspected(stats.replicas_stopped, {});
-    host.list(host.executor(0), [this, stopped = stats.replicas_stopped](
-                                    const std::vector<host::ReplicaStatus>& replicas) {
-      inspected(stopped, replicas);
-    });
-  });
-}
-
-void ReportExchange::inspected(uint64_t stopped, const std::vector<host::ReplicaStatus>& replicas) {
-  std::vector<GroupId> leaderless;
-  for (const host::ReplicaStatus& replica : replicas) {
-    if (replica.raft.soft_state.leader == raft::kNoReplica) leaderless.push_back(replica.group);
+  if (query == nodes::kSelfReportQuery) {
+    return respond(StatusCode::kOk, SharedBytes::copy_of(nodes::encode(own_report())));
   }
-  std::sort(leaderless.begin(), leaderless.end());
-  leaderless.resize(std::min(leaderless.size(), nodes::SelfReport::kLeaderlessMax));
-  inspecting_since_ns_.store(INT64_MAX);
-  const MutexLock lock(mutex_);
-  replicas_.replicas_stopped = stopped;
-  replicas_.leaderless = std::move(leaderless);
+  auto send = [respond = std::move(respond)](const ReplicaInspector::Report& report) mutable {
+    if (report) return respond(StatusCode::kOk, SharedBytes::copy_of(nodes::encode(*report)));
+    respond(StatusCode::kUnavailable, SharedBytes::copy_of("a worker has not responded yet"));
+  };
+  if (query == nodes::kReplicationQuery) return send(inspector_.last_report());
+  host_.load()->executor(0).post([this, send = std::move(send)]() mutable {
+    if (!stopped_.load()) inspector_.inspect(*host_.load(), std::move(send));
+  });
 }
 
 nodes::SelfReport ReportExchange::own_report() const {
   nodes::SelfReport report;
-  {
-    const MutexLock lock(mutex_);
-    report = replicas_;
-  }
+  inspector_.describe(report);
   const host::NodeHost& host = *host_.load();
   report.disk_low = host.disk().low();
   report.disk_stalled = host.disk_stalled_ns().has_value();
   report.engine_stalled = host.engine_stalled_ns().has_value();
-  report.worker_stalled = inspecting_since_ns_.load() < clock_.now().ns - kWorkerStalledNs;
+  report.stopping = stopping_.load();
   if (describe_) describe_(report);
   clock_.describe(report);
   return report;

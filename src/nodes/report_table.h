@@ -2,23 +2,28 @@
 // The last report of each node, this one included.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <utility>
 
 #include "base/mutex.h"
+#include "base/task.h"
 #include "multiraft/types.h"
+#include "nodes/replication_report.h"
 #include "nodes/self_report.h"
 
 namespace multiraft::nodes {
 
-/// One per process. Any thread.
+/// Any thread.
 class ReportTable {
  public:
   struct Entry {
     SelfReport report;
     /// How far the node's clock is ahead of the cluster's time; 0 unless ClusterClock::is_wrong().
     int64_t clock_error_ns = 0;
+    /// Null if the node is too old to have one, or has not sent it.
+    std::shared_ptr<const ReplicationReport> replication = {};
   };
 
   void put(NodeId node, Entry entry) {
@@ -41,5 +46,11 @@ class ReportTable {
   mutable Mutex mutex_;
   std::map<NodeId, std::shared_ptr<const Entry>> entries_ MR_GUARDED_BY(mutex_);
 };
+
+/// Reports that the nodes made after they were asked for. Null: too many callers are waiting.
+using FreshReports = std::shared_ptr<const ReportTable>;
+/// Asks all nodes now. Any thread may call it, and the callback runs on the first worker within a
+/// few seconds. Nodes that have not responded by then are missing from the table.
+using ReportCollector = std::function<void(Callback<void(FreshReports)>)>;
 
 }  // namespace multiraft::nodes

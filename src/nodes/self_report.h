@@ -40,6 +40,9 @@ struct SelfReport {
   /// The age of the oldest lock in its replicas, if that is at least kOldLockSeconds. Otherwise 0.
   uint64_t old_lock_s = 0;
   uint64_t idempotency_ample_bytes = 0;  ///< See kv::IdempotencyMemory.
+  /// Changes whenever its ReplicationReport does. 0: the node is too old to have one.
+  uint64_t replication_revision = 0;
+  bool stopping = false;  ///< The process is shutting down.
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

@@ -230,6 +230,9 @@ void probe_live(Call& call) {
 void probe_ready(Call& call) {
   http::Exchange& exchange = *call.exchange;
   std::vector<service::ReadinessCheck> checks = call.context.service.readiness();
+  if (http::has_parameter(call.path.query, "caught_up")) {
+    checks.push_back(call.context.admin.voters_caught_up());
+  }
   if (call.context.draining) checks.push_back({"draining", false, "the node is about to stop"});
 
   bool all_ok = true;

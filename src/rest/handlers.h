@@ -97,6 +97,8 @@ void change_member(Call& call);   ///< PATCH changes the role, DELETE removes th
 void take_snapshot(Call& call);
 void show_node(Call& call);
 void remove_node(Call& call);
+/// Parses the number in the path. If that fails, answers 404 with this reason.
+bool take_id(Call& call, std::string_view reason, uint64_t& id);
 void drain_node(Call& call);
 void list_operations(Call& call);
 void show_operation(Call& call);
@@ -126,6 +128,7 @@ void rebuild_registry(Call& call);
 
 // -- The state of the cluster (report_handler.cc, traffic_handler.cc).
 void show_health(Call& call);
+void check_node_stop(Call& call);
 void list_events(Call& call);  ///< As JSON, or as a stream if the client accepts that.
 void show_group_metrics(Call& call);
 void show_traffic(Call& call);

@@ -64,19 +64,31 @@ class EventStream final : public http::BodyStream {
 };
 
 std::string health_text(const service::Health& health) {
+  json::array reasons;
+  json::array problems;
+  for (const service::Problem& problem : health.problems) {
+    if (!problem.is_notice) reasons.emplace_back(problem.text());
+    problems.push_back(json::object{{"code", problem.code.name()},
+                                    {"severity", problem.severity()},
+                                    {"summary", problem.summary},
+                                    {"advice", problem.advice},
+                                    {"command", problem.command}});
+  }
   const json::object out{
-      {"status", health.status},
-      {"reasons", json::array(health.reasons.begin(), health.reasons.end())},
+      {"status", health.status()},
+      {"failure_tolerance", health.failure_tolerance},
+      {"reasons", std::move(reasons)},
+      {"problems", std::move(problems)},
       {"groups",
-       {{"total", health.groups},
-        {"leaderless", health.leaderless},
-        {"under_replicated", health.under_replicated},
+       {{"total", health.groups.total},
+        {"leaderless", health.groups.leaderless},
+        {"under_replicated", health.groups.under_replicated},
         {"differing", health.differing},
         {"not_compared", health.not_compared}}},
       {"ranges",
-       {{"total", health.ranges},
-        {"leaderless", health.ranges_leaderless},
-        {"under_replicated", health.ranges_under_replicated}}},
+       {{"total", health.ranges.total},
+        {"leaderless", health.ranges.leaderless},
+        {"under_replicated", health.ranges.under_replicated}}},
       {"nodes", {{"live", health.live}, {"suspect", health.suspect}, {"dead", health.dead}}}};
   return json::serialize(out) + "\n";
 }
@@ -84,14 +96,26 @@ std::string health_text(const service::Health& health) {
 }  // namespace
 
 void show_health(Call& call) {
-  call.context.admin.health([exchange = std::move(call.exchange)](service::Health health) {
+  call.context.admin.health([exchange = std::move(call.exchange)](const service::Health& health) {
     if (exchange->is_abandoned()) return;
-    if (const auto& problems = context_of(*exchange).options.process_problems) {
-      for (std::string& problem : problems()) health.reasons.push_back(std::move(problem));
-      if (health.status == "ok" && !health.reasons.empty()) health.status = "degraded";
-    }
     send_json(*exchange, health_text(health));
   });
+}
+
+void check_node_stop(Call& call) {
+  service::StopRequest request;
+  if (!take_id(call, "no_such_node", request.node.value)) return;
+  std::string wrong = call.query.take_flag("allow_small_groups", request.allow_small_groups);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  const auto show = [request](http::ExchangePtr exchange, const service::StopVerdict& verdict) {
+    const json::object out{
+        {"node", request.node.value},
+        {"ok", verdict.reasons.empty()},
+        {"reasons", json::array(verdict.reasons.begin(), verdict.reasons.end())},
+        {"warnings", json::array(verdict.warnings.begin(), verdict.warnings.end())}};
+    send_json(*exchange, json::serialize(out) + "\n");
+  };
+  call.context.admin.check_stop(request, if_ok(std::move(call.exchange), show));
 }
 
 void list_events(Call& call) {

@@ -25,7 +25,8 @@ TEST(Reports, Health_SaysWhatIsWrong) {
   EXPECT_EQ(answer.status, 200);
   const json::value body = json::parse(answer.body);
   EXPECT_EQ(body.at("status"), "degraded");
-  EXPECT_EQ(body.at("reasons").as_array().at(0), "dead nodes: 3");
+  EXPECT_EQ(body.at("reasons").as_array().at(0), "dead nodes: 3. Remove it: node remove 3");
+  EXPECT_EQ(body.at("problems").at(0).at("command"), "node remove 3");
   EXPECT_EQ(body.at("groups").at("total").to_number<int>(), 5);
 }
 

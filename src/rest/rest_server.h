@@ -29,8 +29,6 @@ struct RestOptions {
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
   const security::Policy* security = nullptr;  ///< Null: off. Must outlive the server.
-  /// More reasons for /v1/health, from the process around the node. Any thread; may be null.
-  std::function<std::vector<std::string>()> process_problems;
   /// Connections of each worker to each other node, for forwarded requests.
   size_t forward_connections_max = 128;
   int64_t stop_grace_ns = 5 * env::kSecond;  ///< For requests in progress during stop().

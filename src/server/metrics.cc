@@ -3,6 +3,7 @@
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
+#include <algorithm>
 #include <limits>
 #include <string_view>
 #include <utility>
@@ -425,6 +426,27 @@ void add_stores(const etcd::Stores& all, Families& f) {
             stores.leases_expired);
 }
 
+void add_health(const service::Health& health, Families& families) {
+  for (const std::string_view status : {"ok", "degraded", "unavailable"}) {
+    families.gauge("multiraft_health_status", "1 for the status that /v1/health has on this node",
+                   health.status() == status);
+    families.label_last("status", status);
+  }
+  for (const std::string_view code : service::kProblemCodes) {
+    const auto has_code = [code](const auto& problem) { return problem.code.name() == code; };
+    families.gauge("multiraft_health_problem", "1 while /v1/health lists a problem with this code",
+                   std::ranges::any_of(health.problems, has_code));
+    families.label_last("code", code);
+  }
+  families.gauge("multiraft_health_failure_tolerance",
+                 "How many more nodes may fail before some group stops accepting writes",
+                 health.failure_tolerance);
+  families.gauges("multiraft_health_groups", "Groups of the whole cluster that are not healthy",
+                  "state",
+                  {{"leaderless", health.groups.leaderless},
+                   {"under_replicated", health.groups.under_replicated}});
+}
+
 }  // namespace
 
 std::string render_metrics(node::KvNode& kv_node, const host::HostStats& host,
@@ -436,6 +458,7 @@ std::string render_metrics(node::KvNode& kv_node, const host::HostStats& host,
   add_merges(node.controller().merge_stats(), families);
   add_operations(node.controller().view()->operations(), families);
   add_process(input, node, kv, families);
+  add_health(kv_node.health(), families);
   add_groups(host, families);
   add_disk(host, families);
   add_log(host.log, families);

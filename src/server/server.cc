@@ -190,6 +190,7 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.process.version = MULTIRAFT_VERSION;
   options.process.events = &event_history();
   options.process.leaders = [this] { return watch_->leaders(); };
+  options.process.security_problems = [this] { return security_->problems(); };
   options.process.render_metrics = [this](const host::HostStats& stats) { return metrics(stats); };
   return options;
 }
@@ -350,7 +351,6 @@ Status ServerImpl::start_rest() {
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
   if (is_secure()) options.security = security_.get();
-  options.process_problems = [this] { return security_->problems(); };
   auto rest = rest::RestServer::start(options, *api_env_, std::move(routers));
   if (!rest) return rest.status();
   rest_ = std::move(*rest);

@@ -1,24 +1,27 @@
 mr_module(service
-  PUBLIC administration.h authorization.h event_watch.h group_backup.h group_finder.h health.h
+  PUBLIC administration.h authorization.h event_watch.h group_backup.h group_finder.h
          leader_gauge.h leader_transfer.h
          node_administration.h node_service.h range_directory.h range_hints.h
-         registry_ranges.h health/problem.h
+         registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
          txn/kept_views.h txn/lock_budget.h txn/lock_queue.h
-  SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc health.cc index_wait.cc
+  SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
           node_service.cc node_watches.cc range_hints.cc redirect_order.cc
-          registry_ranges.cc health/procedure_problems.cc
-          watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
+          registry_ranges.cc health/procedure_problems.cc health/group_census.cc
+          health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
+          watch/change_history.cc watch/watch.cc watch/watch_feed.cc
           watch/contact_probe.cc authorization.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           forgotten_stores.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test
-  SOURCES health_test.cc node_service_cluster_test.cc node_service_reads_test.cc
+  SOURCES node_service_cluster_test.cc node_service_reads_test.cc
           range_hints_test.cc redirect_order_test.cc watch/watch_test.cc
   DEPS mr_service mr_cluster_testing mr_env_posix mr_env_sim)
+
+mr_test(health_test SOURCES health/health_test.cc DEPS mr_service)
 
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_testing mr_env_sim)
 

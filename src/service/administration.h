@@ -17,7 +17,7 @@
 #include "registry/command.h"
 #include "service/event_watch.h"
 #include "service/group_backup.h"
-#include "service/health.h"
+#include "service/health/health.h"
 #include "service/service.h"
 
 namespace multiraft::service {
@@ -141,6 +141,10 @@ class Administration {
   virtual void list_users(const Caller& caller, Callback<void(Reply<Users>)> done) = 0;
 
   virtual void health(Callback<void(const Health&)> done) = 0;
+  /// Asks all nodes whether every group would keep a quorum of current voters without the node.
+  virtual void check_stop(StopRequest request, Callback<void(Reply<StopVerdict>)> done) = 0;
+  /// Whether the voters on this node have caught up with their leaders since it started.
+  virtual ReadinessCheck voters_caught_up() = 0;
   /// Events of this node with ids above `after`.
   virtual std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const = 0;
   virtual std::unique_ptr<EventWatch> watch_events(uint64_t after, Task wake) = 0;

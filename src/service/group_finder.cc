@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "cluster/replication/replication_view.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"
 #include "service/redirect_order.h"
 #include "service/replies.h"
-#include "service/reported_facts.h"
 
 namespace multiraft::service {
 
@@ -27,7 +27,7 @@ NodeId GroupFinder::rumoured_leader(GroupId group) const {
   const auto view = context_.controller->view();
   const registry::GroupRecord* record = view->group(group);
   const bool is_led =
-      !record || is_reported_as_led(*context_.reports, *view, *record).value_or(true);
+      !record || cluster::is_reported_as_led(*context_.reports, *view, *record).value_or(true);
   return is_led ? known->hint.leader : NodeId();
 }
 

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <vector>
 
 namespace multiraft::service {
 
@@ -13,26 +12,29 @@ class NameList {
   /// `remark` follows the id.
   template <class Id>
   void add(Id id, std::string_view remark = {}) {
+    add_named(id, [&] { return to_string(id).append(remark); });
+  }
+  /// Shows the result of `name()` in place of the id. Calls it only for entries that are shown.
+  template <class Id, class Name>
+  void add_named(Id id, const Name& name) {
     if (++count_ > kNamedMax) return;
+    if (count_ == 1) first_ = to_string(id);
     if (count_ > 1) text_ += ", ";
-    text_ += to_string(id);
-    text_ += remark;
+    text_ += name();
   }
   uint64_t count() const { return count_; }
+  /// The first id, for use in a command.
+  const std::string& first() const { return first_; }
   std::string text() const {
     return count_ > kNamedMax ? text_ + " and " + std::to_string(count_ - kNamedMax) + " more"
                               : text_;
-  }
-  /// Adds "WHAT: IDS. ADVICE" to `problems`, unless the list is empty.
-  void report(std::vector<std::string>& problems, const std::string& what,
-              const char* advice) const {
-    if (count_ > 0) problems.push_back(what + ": " + text() + ". " + advice);
   }
 
  private:
   static constexpr uint64_t kNamedMax = 5;
 
   std::string text_;
+  std::string first_;
   uint64_t count_ = 0;
 };
 

@@ -1,7 +1,5 @@
 #include "service/node_administration.h"
 
-#include <absl/container/flat_hash_set.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -13,11 +11,9 @@
 #include "service/authorization.h"
 #include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
-#include "service/health/procedure_problems.h"
-#include "service/node_directory.h"
+#include "service/health/stop_check.h"
 #include "service/node_service.h"
 #include "service/replies.h"
-#include "service/reported_facts.h"
 #include "service/store_guard.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_wait.h"
@@ -42,21 +38,6 @@ GroupId group_of(const Change& change) {
         }
       },
       change);
-}
-
-/// Asks the replica on this node first, then the reports of the voters. Gossip only says who led
-/// last, and nothing of a node that takes no part in it.
-bool is_led(const NodeServiceContext& context, const registry::RegistryView& view,
-            const registry::GroupRecord& group, std::optional<bool> is_rumoured) {
-  const registry::MemberRecord* own = group.member_on(context.node);
-  if (own && own->confirmed) {
-    if (context.is_leaderless(group.id)) return false;
-    if (is_rumoured.value_or(false)) return true;
-    // A replica that has just started has not lost a leader, but may not have found one either.
-    const auto entry = context.reports->find(context.node);
-    return !entry || entry->report.knows_leader(group.id).value_or(true);
-  }
-  return is_reported_as_led(*context.reports, view, group).value_or(is_rumoured.value_or(true));
 }
 
 /// The keys of a frozen range may have been written in its neighbour since.
@@ -312,44 +293,55 @@ void NodeAdministration::health(Callback<void(const Health&)> done) {
   // There may be very many groups, so this runs on the pool and not on a worker.
   context_.host->pool().post(
       env::BlockingPool::Lane::kUrgent, [this, done = std::move(done)]() mutable {
-        const auto view = context_.controller->view();
-        nodes::NodeTable& table = context_.host->transport().nodes();
-        const std::vector<NodeInfo> nodes =
-            list_known_nodes(*view, table, context_.node, context_.clock->now());
-        absl::flat_hash_set<uint64_t> live;
-        for (const NodeInfo& node : nodes) {
-          if (!node.dead) live.insert(node.id.value);
-        }
-        // Without gossip this node does not know the leaders of groups elsewhere.
-        const bool told = !table.members().empty();
-        const auto has_leader = [&](GroupId group) {
-          const auto known = table.leaders().find(group);
-          const bool is_rumoured = known && live.contains(known->hint.leader.value);
-          return is_led(context_, *view, *view->group(group),
-                        told ? std::optional(is_rumoured) : std::nullopt);
-        };
-        const host::DiskGuard& disk = context_.host->disk();
-        HealthFacts facts{*view,
-                          nodes,
-                          context_.registry_silence_ns() == 0,
-                          has_leader,
-                          disk.low() ? disk.no_space_status().message() : std::string(),
-                          context_.controller->placement_stats().problems};
-        facts.node_problems = reported_problems(*context_.reports, *view);
-        facts.reports_low_disk = [this](NodeId node) {
-          const auto entry = context_.reports->find(node);
-          return entry && entry->report.disk_low;
-        };
-        Health health = assess_health(facts);
-        std::vector<Problem> problems;
-        add_procedure_problems(*view, *context_.reports, problems);
-        for (const Problem& problem : problems) {
-          health.reasons.push_back(problem.text());
-          if (health.status == "ok") health.status = "degraded";
-          if (problem.is_outage) health.status = "unavailable";
-        }
-        executor_.post([done = std::move(done), health]() mutable { done(health); });
+        Health health = context_.health.assess(context_.health_facts());
+        executor_.post(
+            [done = std::move(done), health = std::move(health)]() mutable { done(health); });
       });
+}
+
+void NodeAdministration::check_stop(StopRequest request, Callback<void(Reply<StopVerdict>)> done) {
+  done = env::posted_to(executor_, std::move(done));
+  // An outdated registry may lack groups of the node, or the drain of another one.
+  auto collect = [this, request, done = std::move(done)](const Status& registry_read) mutable {
+    if (!registry_read) {
+      StopVerdict verdict;
+      verdict.reasons.push_back("node " + to_string(context_.node) +
+                                " cannot read the registry (group 0); see multiraftctl health");
+      return done({std::move(verdict)});
+    }
+    context_.collect_reports([this, request, done = std::move(done)](auto reports) mutable {
+      check_stop_with(request, std::move(reports), std::move(done));
+    });
+  };
+  if (context_.registry_silence_ns() > 0) return collect({StatusCode::kUnavailable, "no leader"});
+  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+                      [collect = std::move(collect)](const host::ReadPermit& permit) mutable {
+                        collect(permit.status);
+                      });
+}
+
+void NodeAdministration::check_stop_with(StopRequest request, nodes::FreshReports reports,
+                                         Callback<void(Reply<StopVerdict>)> done) {
+  if (!reports) {
+    return done({Error{StatusCode::kOverloaded, "too many checks are waiting; retry in a moment"}});
+  }
+  auto assess = [this, request, reports = std::move(reports), done = std::move(done)]() mutable {
+    const auto view = context_.controller->view();
+    if (!view->node(request.node)) {
+      const std::string text = "there is no node " + to_string(request.node);
+      return done({Error{StatusCode::kNotFound, text, {}, "no_such_node"}});
+    }
+    cluster::ReplicationView replication(*view, *reports, [&](NodeId node) {
+      return !reports->find(node) && context_.is_node_dead(node);
+    });
+    done({assess_stop(replication, request)});
+  };
+  context_.host->pool().post(env::BlockingPool::Lane::kUrgent, std::move(assess));
+}
+
+ReadinessCheck NodeAdministration::voters_caught_up() {
+  if (!context_.ready) return {"caught_up", false, "this node does not know its groups yet"};
+  return context_.health.caught_up(context_.health_facts());
 }
 
 std::vector<env::KeptEvent> NodeAdministration::events(uint64_t after, size_t limit) const {

@@ -1,6 +1,7 @@
 #pragma once
 // Implements Administration: changes go to the controller, answers come from the registry.
 
+#include "nodes/report_table.h"
 #include "service/administration.h"
 #include "service/group_finder.h"
 
@@ -28,6 +29,8 @@ class NodeAdministration final : public Administration {
   uint64_t unix_ms() const override;
   void list_users(const Caller& caller, Callback<void(Reply<Users>)> done) override;
   void health(Callback<void(const Health&)> done) override;
+  void check_stop(StopRequest request, Callback<void(Reply<StopVerdict>)> done) override;
+  ReadinessCheck voters_caught_up() override;
   std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const override;
   std::unique_ptr<EventWatch> watch_events(uint64_t after, Task wake) override;
   void group_metrics(Callback<void(std::string)> done) override;
@@ -45,6 +48,8 @@ class NodeAdministration final : public Administration {
 
   void start(registry::RegistryCommand command, const ChangeOptions& options, Started done);
   void start(MoveReplica move, const ChangeOptions& options, Started done);
+  void check_stop_with(StopRequest request, nodes::FreshReports reports,
+                       Callback<void(Reply<StopVerdict>)> done);
   Error view_missing(GroupId group, NodeId keeper) const;
   /// Runs the task once this node's registry is up to date, or cannot be brought up to date.
   void refresh_registry(Task task);

@@ -10,7 +10,6 @@
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"
-#include "service/reported_facts.h"
 
 namespace multiraft::service {
 namespace {
@@ -56,6 +55,21 @@ MemberInfo member_info(const registry::RegistryView& view, ReplicaId replica, bo
 }
 
 }  // namespace
+
+HealthFacts NodeServiceContext::health_facts() const {
+  const auto view = controller->view();
+  const env::MonotonicTime now = clock->now();
+  HealthFacts facts{node, now, view, *reports,
+                    list_known_nodes(*view, host->transport().nodes(), node, now)};
+  facts.registry_has_leader = registry_silence_ns() == 0;
+  facts.placement_problems = controller->placement_stats().problems;
+  if (security_problems) facts.security_problems = security_problems();
+  return facts;
+}
+
+bool NodeServiceContext::is_node_dead(NodeId other) const {
+  return other != node && is_dead(host->transport().nodes(), other, clock->now());
+}
 
 // -- Groups and nodes.
 
@@ -125,19 +139,15 @@ std::string_view NodeService::state_of(const registry::RegistryView& view,
   const registry::GroupRecord* record = view.group(info.id);
   // Without gossip, the leader of a group on other nodes is not known by name.
   const bool is_led =
-      info.leader || (record && !record->member_on(context_.node) &&
-                      is_reported_as_led(*context_.reports, view, *record).value_or(false));
+      info.leader ||
+      (record && !record->member_on(context_.node) &&
+       cluster::is_reported_as_led(*context_.reports, view, *record).value_or(false));
   if (!is_led) return "leaderless";
   if (!record) return "ok";
-  const env::MonotonicTime now = context_.clock->now();
-  const bool lacks_one = std::any_of(
-      record->members.begin(), record->members.end(), [&](const registry::MemberRecord& member) {
-        if (member.leaving) return false;
-        const NodeId node = member.replica.node();
-        return !member.confirmed ||
-               (node != context_.node && is_dead(context_.host->transport().nodes(), node, now));
-      });
-  return lacks_one ? "under_replicated" : "ok";
+  cluster::ReplicationView replication(view, *context_.reports,
+                                       [this](NodeId id) { return context_.is_node_dead(id); });
+  const bool is_complete = replication.of(*record).state == cluster::GroupReplication::State::kOk;
+  return is_complete ? "ok" : "under_replicated";
 }
 
 void NodeService::list_groups(GroupId from, size_t limit, Callback<void(Reply<GroupPage>)> done) {

@@ -17,6 +17,7 @@
 #include "kv/kv_engine.h"
 #include "nodes/report_table.h"
 #include "service/group_finder.h"
+#include "service/health/health_monitor.h"
 #include "service/leader_gauge.h"
 #include "service/node_administration.h"
 #include "service/registry_ranges.h"
@@ -49,8 +50,10 @@ struct NodeServiceContext {
   std::function<std::string(const host::HostStats&)> render_metrics;
   /// How long this node has known no leader of group 0; 0: it knows one. Any thread.
   std::function<int64_t()> registry_silence_ns = [] { return 0; };
-  /// Whether a replica on this node has lost its group's leader and knows no other.
-  std::function<bool(GroupId)> is_leaderless = [](GroupId) { return false; };
+  nodes::ReportCollector collect_reports;
+  /// May be empty. Any thread.
+  std::function<std::vector<std::string>()> security_problems;
+  mutable HealthMonitor health;
   /// Whether the replica here is known to differ from the majority. Any thread.
   std::function<bool(GroupId)> has_wrong_state = [](GroupId) { return false; };
   /// A read that begins at `key` was served from a range. Any thread.
@@ -72,6 +75,9 @@ struct NodeServiceContext {
   std::atomic<bool> ready{false};  ///< Set by the controller, forever.
   std::atomic<bool> draining{false};
 
+  // -- Any thread.
+  HealthFacts health_facts() const;
+  bool is_node_dead(NodeId other) const;
   /// Like NodeHost::read(), but a replica whose state is known to be wrong counts as missing, so
   /// that the request goes to another member.
   void read_trusted(GroupId group, host::ReadMode mode,

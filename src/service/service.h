@@ -156,7 +156,7 @@ struct GroupInfo {
   GroupId id;
   bool hosted = false;  ///< This node has a replica; if not, only id and members are set.
   std::string role;     ///< "leader", "follower", "candidate", "learner".
-  /// "ok"; "leaderless"; or "under_replicated": a member is dead, or does not vote yet.
+  /// "ok"; "leaderless"; or "under_replicated": a member is missing, dead or behind.
   std::string_view state = "ok";
   NodeId leader;
   Term term;

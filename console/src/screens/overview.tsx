@@ -71,14 +71,26 @@ function byState(total: number, leaderless: number, under_replicated: number) {
   return { ok: total - leaderless - under_replicated, under_replicated, leaderless };
 }
 
+function toleranceText(nodes: number) {
+  if (nodes === 0) return "The failure of one more node can make some keys unavailable.";
+  return `The cluster tolerates the failure of any ${nodes === 1 ? "one node" : `${nodes} nodes`}.`;
+}
+
 function Summary({ health }: { health: Api["Health"] }) {
   const { groups, ranges } = health;
   return <>
     <section class={`card health ${toneOf(health.status)}`} aria-label="Health">
       <h2>{HEADLINES[health.status]}</h2>
-      {health.reasons.length === 0
-        ? <p class="muted">All nodes answer, and every group has a leader and all its members.</p>
-        : <ul>{health.reasons.map((reason) => <li>{sentence(reason)}</li>)}</ul>}
+      {health.status !== "unavailable" && <p class="muted">
+        {health.status === "ok" && "Every group has all its copies, and they have caught up. "}
+        {toleranceText(health.failure_tolerance)}
+      </p>}
+      {health.problems.length > 0 && <ul>{health.problems.map(({ summary, advice, command }) =>
+        <li>
+          <strong>{sentence(summary)}</strong>
+          <p>{advice}: <code>{command}</code></p>
+        </li>)}
+      </ul>}
     </section>
     <div class="grid three">
       <Tile title="Nodes" states={health.nodes} />

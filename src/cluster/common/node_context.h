@@ -14,6 +14,7 @@
 #include "base/prng.h"
 #include "cluster/common/listener.h"
 #include "host/node_host.h"
+#include "nodes/report_table.h"
 #include "registry/command.h"
 #include "registry/machine.h"
 
@@ -51,6 +52,8 @@ class NodeContext {
   const Timing timing;
   Prng random;
   const env::Clock* cluster_clock = &env.clock();  ///< See ControllerOptions.
+  const nodes::ReportTable* reports = nullptr;     ///< See ControllerOptions.
+  nodes::ReportCollector fresh_reports;
 
   /// This node's replica of group 0; 0 before it has one.
   ReplicaId registry_replica;

@@ -35,6 +35,11 @@ bool removes(const registry::RegistryCommand& command, NodeId node) {
                                });
 }
 
+/// A voter that has just restarted needs a moment, which is no reason to refuse a change.
+env::MonotonicTime lag_deadline(NodeContext& context) {
+  return context.now() + std::min(3 * context.timing.election_ns, 3 * env::kSecond);
+}
+
 }  // namespace
 
 ChangeRequests::RequestPtr ChangeRequests::admit(int64_t wait_ns, Done done) {
@@ -79,8 +84,15 @@ void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMe
   std::vector<NodeId> voters = voters_after(*group, change);
   call_roll(context_, voters, Patience::kElection,
             [this, request, group = change.group, voters](const std::vector<NodeId>& answered) {
-              const std::string why = lost_quorum(group, voters, answered);
-              if (why.empty() || voters.empty()) return propose(request);
+              const std::string why = lost_quorum(group, voters, answered, nullptr);
+              if (voters.empty()) return propose(request);
+              if (why.empty()) {
+                const auto check = [group, voters, answered](ReplicationView& replication) {
+                  return lost_quorum(group, voters, answered, &replication);
+                };
+                return propose_unless_behind(request, check, context_.reports,
+                                             lag_deadline(context_));
+              }
               MR_COVERAGE("meta: change refused that would lose the quorum");
               refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
             });
@@ -89,9 +101,33 @@ void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMe
 void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNode& removal) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   std::string why = stuck_without(*view, removal.node, removal.successors);
-  if (why.empty()) why = lost_quorum_without(*view, removal.node, removal.successors);
+  if (why.empty()) why = lost_quorum_without(*view, removal.node, removal.successors, nullptr);
+  if (!why.empty()) return refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
+  const auto check = [removal](ReplicationView& replication) {
+    return lost_quorum_without(replication.registry(), removal.node, removal.successors,
+                               &replication);
+  };
+  propose_unless_behind(request, check, context_.reports, lag_deadline(context_));
+}
+
+/// The regular reports can be two seconds old, so only fresh ones can refuse a change.
+void ChangeRequests::propose_unless_behind(const RequestPtr& request, LagCheck check,
+                                           const nodes::ReportTable* reports,
+                                           env::MonotonicTime give_up_at, bool is_last) {
+  if (!reports || !request->done) return propose(request);
+  const auto view = context_.view();
+  ReplicationView replication(*view, *reports, [](NodeId) { return false; });
+  const std::string why = check(replication);
   if (why.empty()) return propose(request);
-  refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
+  if (is_last) return refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
+  context_.after(context_.timing.heartbeat_ns, [this, request, check, give_up_at] {
+    Callback<void(nodes::FreshReports)> retry = [this, request, check,
+                                                 give_up_at](const nodes::FreshReports& fresh) {
+      propose_unless_behind(request, check, fresh ? fresh.get() : context_.reports, give_up_at,
+                            context_.now() >= give_up_at);
+    };
+    context_.fresh_reports(context_.guard_posted(std::move(retry)));
+  });
 }
 
 void ChangeRequests::propose(const RequestPtr& request) {

@@ -4,7 +4,9 @@
 // for it. If the caller stops waiting, the operation continues.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -13,6 +15,8 @@
 #include "registry/command.h"
 
 namespace multiraft::cluster {
+
+class ReplicationView;
 
 struct ChangeOptions {
   int64_t wait_ns = 0;  ///< Time to wait for the operation to end.
@@ -69,6 +73,11 @@ class ChangeRequests {
   using RequestPtr = std::shared_ptr<Request>;
 
   RequestPtr admit(int64_t wait_ns, Done done);
+  /// Says why the change would leave a group without a quorum of current voters, if it would.
+  using LagCheck = std::function<std::string(ReplicationView&)>;
+  void propose_unless_behind(const RequestPtr& request, LagCheck check,
+                             const nodes::ReportTable* reports, env::MonotonicTime give_up_at,
+                             bool is_last = false);
   void judge_members(const RequestPtr& request, registry::ChangeMembers& change);
   void judge_removal(const RequestPtr& request, registry::RemoveNode& removal);
   void propose(const RequestPtr& request);

@@ -5,6 +5,24 @@
 #include "base/sorted_ids.h"
 
 namespace multiraft::cluster {
+namespace {
+
+/// New voters are not among them, because a member is promoted only after it has caught up.
+std::vector<NodeId> lagging_voters(GroupId id, ReplicationView* replication) {
+  const registry::GroupRecord* record = replication ? replication->registry().group(id) : nullptr;
+  if (!record) return {};
+  const GroupReplication group = replication->of(*record);
+  if (!group.has_leader()) return {};
+  std::vector<NodeId> lagging;
+  for (const nodes::Copy& copy : group.copies) {
+    const bool lags =
+        copy.state != nodes::CopyState::kCurrent && copy.state != nodes::CopyState::kUnknown;
+    if (copy.votes() && lags) insert_id(lagging, copy.node);
+  }
+  return lagging;
+}
+
+}  // namespace
 
 std::vector<NodeId> voters_after(const registry::GroupRecord& group,
                                  const registry::ChangeMembers& change) {
@@ -23,17 +41,25 @@ std::vector<NodeId> voters_after(const registry::GroupRecord& group,
 }
 
 std::string lost_quorum(GroupId group, const std::vector<NodeId>& voters,
-                        const std::vector<NodeId>& answered) {
+                        const std::vector<NodeId>& answered, ReplicationView* replication) {
+  const std::vector<NodeId> lagging = lagging_voters(group, replication);
   std::string silent;
+  std::string behind;
   size_t live = 0;
   for (const NodeId voter : voters) {
-    if (contains(answered, voter)) {
-      ++live;
-    } else {
+    if (!contains(answered, voter)) {
       silent += (silent.empty() ? "" : ", ") + to_string(voter);
+    } else if (contains(lagging, voter)) {
+      behind += (behind.empty() ? "" : ", ") + to_string(voter);
+    } else {
+      ++live;
     }
   }
   if (live > voters.size() / 2) return {};
+  if (!behind.empty()) {
+    return "group " + to_string(group) + " would accept no writes until node " + behind +
+           " has caught up; multiraftctl health shows what it is waiting for";
+  }
   return "group " + to_string(group) + " would have " + std::to_string(voters.size()) +
          (voters.size() == 1 ? " voter" : " voters") +
          " and no majority of live ones: no answer from " +
@@ -41,7 +67,7 @@ std::string lost_quorum(GroupId group, const std::vector<NodeId>& voters,
 }
 
 std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
-                                const std::vector<NodeId>& answered) {
+                                const std::vector<NodeId>& answered, ReplicationView* replication) {
   for (const GroupId id : view.groups_of(node)) {
     const registry::GroupRecord& group = *view.group(id);
     const registry::MemberRecord* member = group.member_on(node);
@@ -60,7 +86,9 @@ std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
     const std::vector<NodeId> voters = voters_after(group, change);
     // The registry refuses this with a better explanation.
     if (voters.empty()) continue;
-    if (std::string why = lost_quorum(id, voters, answered); !why.empty()) return why;
+    if (std::string why = lost_quorum(id, voters, answered, replication); !why.empty()) {
+      return why;
+    }
   }
   return {};
 }

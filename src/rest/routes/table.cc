@@ -172,6 +172,9 @@ std::span<const Route> all_routes() {
        Guard::kRepeatable},
       {kDelete, "/v1/nodes/{id}/drain", kOperator, kManagement, Body::kNone, "wait", Body::kJson,
        "200 404", "Ends the drain: the node may lead again", drain_node},
+      {kGet, "/v1/nodes/{id}/ok-to-stop", kMonitor, kLists, Body::kNone, "allow_small_groups",
+       Body::kJson, "200 404", "Says whether every group stays writable if the node stops",
+       check_node_stop},
       {kGet, "/v1/operations", kMonitor, kLists, Body::kNone, "limit page_token", Body::kJson,
        "200", "Lists the changes in progress and those that ended last", list_operations},
       {kGet, "/v1/operations/{id}", kMonitor, kManagement, Body::kNone, "wait", Body::kJson,
@@ -215,7 +218,7 @@ std::span<const Route> all_routes() {
 
       {kGet, "/livez", kAnyone, kProbes, Body::kNone, "", Body::kText, "200",
        "Says whether the process is alive", probe_live},
-      {kGet, "/readyz", kAnyone, kProbes, Body::kNone, "verbose", Body::kText, "200 503",
+      {kGet, "/readyz", kAnyone, kProbes, Body::kNone, "verbose caught_up", Body::kText, "200 503",
        "Says whether the node can serve requests", probe_ready},
       {kGet, "/metrics", kMonitor, kScrapes, Body::kNone, "", Body::kText, "200",
        "Metrics of the node, for Prometheus", show_metrics},

@@ -100,10 +100,20 @@ void FakeAdministration::operation(service::OperationId id, int64_t wait_ns,
 
 void FakeAdministration::health(Callback<void(const service::Health&)> done) {
   service::Health health;
-  health.status = "degraded";
-  health.reasons = {"dead nodes: 3"};
-  health.groups = 5;
+  health.problems.push_back({"nodes_dead", "dead nodes: 3", "Remove it", "node remove 3"});
+  health.groups.total = 5;
   done(health);
+}
+
+void FakeAdministration::check_stop(service::StopRequest request,
+                                    Callback<void(service::Reply<service::StopVerdict>)> done) {
+  service::StopVerdict verdict;
+  (request.allow_small_groups ? verdict.warnings : verdict.reasons).emplace_back("a small group");
+  done({std::move(verdict)});
+}
+
+service::ReadinessCheck FakeAdministration::voters_caught_up() {
+  return {"caught_up", false, "a voter is behind"};
 }
 
 std::vector<env::KeptEvent> FakeAdministration::events(uint64_t after, size_t limit) const {

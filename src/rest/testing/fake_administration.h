@@ -39,6 +39,9 @@ class FakeAdministration final : public service::Administration {
     done({known_users(), {}});
   }
   void health(Callback<void(const service::Health&)> done) override;
+  void check_stop(service::StopRequest request,
+                  Callback<void(service::Reply<service::StopVerdict>)> done) override;
+  service::ReadinessCheck voters_caught_up() override;
   std::vector<env::KeptEvent> events(uint64_t after, size_t limit) const override;
   std::unique_ptr<service::EventWatch> watch_events(uint64_t after, Task wake) override;
   void group_metrics(Callback<void(std::string)> done) override { done("fake_group 1\n"); }

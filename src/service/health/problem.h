@@ -46,7 +46,11 @@ struct Problem {
   /// the command that shows the details or waits.
   std::string command;
   bool is_outage = false;  ///< Requests fail, so the cluster is "unavailable" and not "degraded".
+  bool is_notice = false;  ///< Nothing is at risk, so the cluster remains "ok".
 
+  std::string_view severity() const {
+    return is_notice ? "notice" : is_outage ? "unavailable" : "degraded";
+  }
   std::string text() const { return summary + ". " + advice + ": " + command; }
 };
 

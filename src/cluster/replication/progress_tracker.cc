@@ -1,0 +1,97 @@
+#include "cluster/replication/progress_tracker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/sorted_ids.h"
+
+namespace multiraft::cluster {
+namespace {
+
+nodes::CopyState state_at_leader(const host::ReplicaProgress& leader,
+                                 const raft::MemberProgress& member, LogIndex due) {
+  using nodes::CopyState;
+  if (member.id == leader.leading->id) return CopyState::kCurrent;
+  // A leader that is awake clears recent_active at each check of its quorum, so that flag alone
+  // would make every member look unreachable for a moment.
+  if (!member.recent_active && (leader.hibernates || member.missed_check)) {
+    return CopyState::kUnreachable;
+  }
+  if (member.state == raft::ProgressState::kSnapshot || member.next_index < leader.first_index) {
+    return CopyState::kNeedsSnapshot;
+  }
+  const bool keeps_up =
+      member.state == raft::ProgressState::kReplicate && member.match_index >= due;
+  return keeps_up ? CopyState::kCurrent : CopyState::kBehind;
+}
+
+}  // namespace
+
+bool ProgressTracker::update(const host::ProgressChanges& changes, env::MonotonicTime now) {
+  bool changed = !changes.removed.empty();
+  for (const GroupId group : changes.removed) replicas_.erase(group);
+  for (const host::ReplicaProgress& replica : changes.replicas) {
+    const auto [entry, is_new] = replicas_.try_emplace(replica.group);
+    Verdict verdict = assess(replica, now, entry->second);
+    changed = changed || is_new || verdict != entry->second.verdict;
+    entry->second.verdict = std::move(verdict);
+  }
+  return changed;
+}
+
+ProgressTracker::Verdict ProgressTracker::assess(const host::ReplicaProgress& replica,
+                                                 env::MonotonicTime now, Tracked& tracked) {
+  // Without a leader, the replica did not know how far its group had come. And a replica that
+  // hibernates will not be reported again. In both cases an earlier index would hide a lag.
+  const bool starts_over = !tracked.verdict.has_leader || replica.hibernates;
+  if (starts_over) tracked.next_due = replica.group_commit;
+  if (starts_over || now - tracked.advanced_at >= kLagAllowedNs) {
+    tracked.due = std::exchange(tracked.next_due, replica.group_commit);
+    tracked.advanced_at = now;
+  }
+  const LogIndex reached = starts_over ? replica.commit : replica.applied;
+
+  Verdict verdict;
+  verdict.has_leader = replica.has_leader;
+  verdict.stopped = replica.stopped;
+  verdict.caught_up =
+      replica.has_leader && replica.has_state && !replica.stopped && reached >= tracked.due;
+  if (!replica.leading) return verdict;
+  const raft::ConfState& conf = replica.leading->conf_state;
+  for (const raft::MemberProgress& member : replica.leading->members) {
+    verdict.copies.push_back({member.id.node(), contains(conf.voters, member.id),
+                              contains(conf.voters_outgoing, member.id),
+                              state_at_leader(replica, member, tracked.due)});
+  }
+  return verdict;
+}
+
+nodes::ReplicationReport ProgressTracker::report() const {
+  nodes::ReplicationReport result;
+  std::map<std::vector<nodes::Copy>, uint32_t> indexes;
+  for (const auto& [group, tracked] : replicas_) {
+    const Verdict& verdict = tracked.verdict;
+    if (!verdict.caught_up) result.behind.push_back(group);
+    if (verdict.copies.empty()) continue;
+    const auto [index, is_new] =
+        indexes.try_emplace(verdict.copies, static_cast<uint32_t>(result.lineups.size()));
+    if (is_new) result.lineups.push_back({verdict.copies});
+    result.led.push_back({group, index->second});
+  }
+  return result;
+}
+
+std::vector<GroupId> ProgressTracker::leaderless() const {
+  std::vector<GroupId> groups;
+  for (const auto& [group, tracked] : replicas_) {
+    if (!tracked.verdict.has_leader) groups.push_back(group);
+  }
+  return groups;
+}
+
+uint64_t ProgressTracker::stopped() const {
+  return static_cast<uint64_t>(std::ranges::count_if(
+      replicas_, [](const auto& entry) { return entry.second.verdict.stopped; }));
+}
+
+}  // namespace multiraft::cluster

@@ -1,0 +1,51 @@
+#pragma once
+// Decides which replicas have caught up, from the progress that this node's host reports.
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "env/clock.h"
+#include "host/results.h"
+#include "nodes/replication_report.h"
+
+namespace multiraft::cluster {
+
+/// Remembers its verdict for each replica, so that groups which hibernate cost nothing. It has no
+/// clock and does no I/O. Use it on one thread.
+class ProgressTracker {
+ public:
+  /// Under load every follower lacks the newest entries. So a replica only needs to have what was
+  /// committed this long ago; the index that it must reach advances at this interval.
+  static constexpr int64_t kLagAllowedNs = 1'500 * env::kMillisecond;
+
+  /// Returns true if the result of one of the other methods may have changed.
+  bool update(const host::ProgressChanges& changes, env::MonotonicTime now);
+
+  /// Leaves `revision` and `unheard` to the caller.
+  nodes::ReplicationReport report() const;
+  std::vector<GroupId> leaderless() const;  ///< Ascending.
+  uint64_t stopped() const;
+
+ private:
+  struct Verdict {
+    bool has_leader = false;
+    bool stopped = false;
+    bool caught_up = false;
+    std::vector<nodes::Copy> copies;  ///< Empty unless the replica leads.
+    friend bool operator==(const Verdict&, const Verdict&) = default;
+  };
+  struct Tracked {
+    LogIndex due;  ///< What a replica must have now.
+    LogIndex next_due;
+    env::MonotonicTime advanced_at;
+    Verdict verdict;
+  };
+
+  static Verdict assess(const host::ReplicaProgress& replica, env::MonotonicTime now,
+                        Tracked& tracked);
+
+  std::map<GroupId, Tracked> replicas_;
+};
+
+}  // namespace multiraft::cluster

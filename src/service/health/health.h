@@ -1,0 +1,51 @@
+#pragma once
+// What a node says about the health of its cluster, and about stopping a node.
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "multiraft/types.h"
+#include "service/health/problem.h"
+
+namespace multiraft::service {
+
+struct GroupCounts {
+  uint64_t total = 0;
+  uint64_t leaderless = 0;
+  uint64_t under_replicated = 0;
+};
+
+struct Health {
+  std::vector<Problem> problems;  ///< Causes come before their effects.
+  /// How many more nodes may fail, whichever they are, before some group stops accepting writes.
+  uint64_t failure_tolerance = 0;
+  GroupCounts groups;         ///< Without group 0.
+  GroupCounts ranges;         ///< The part of `groups` that are ranges.
+  uint64_t differing = 0;     ///< Groups whose replicas have different states.
+  uint64_t not_compared = 0;  ///< Groups that are still to be compared after an upgrade.
+  // -- Nodes.
+  uint64_t live = 0;
+  uint64_t suspect = 0;
+  uint64_t dead = 0;
+
+  std::string_view status() const {
+    if (std::ranges::all_of(problems, &Problem::is_notice)) return "ok";
+    return std::ranges::any_of(problems, &Problem::is_outage) ? "unavailable" : "degraded";
+  }
+};
+
+struct StopRequest {
+  NodeId node;
+  /// Accepts the outage of groups with one or two voters, which no amount of waiting can prevent.
+  bool allow_small_groups = false;
+};
+
+struct StopVerdict {
+  std::vector<std::string> reasons;   ///< Why the node must keep running. Empty: it may stop.
+  std::vector<std::string> warnings;  ///< What was accepted, or could not be checked.
+};
+
+}  // namespace multiraft::service

@@ -1,0 +1,219 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "registry/testing/commands.h"
+#include "service/health/health_monitor.h"
+#include "service/health/names.h"
+#include "service/health/stop_check.h"
+
+namespace multiraft::service {
+namespace {
+
+using namespace registry::testing;
+using nodes::CopyState;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+/// Three nodes with the groups 0, 1 and 7, all of which node 1 leads.
+class HealthTest : public ::testing::Test {
+ protected:
+  HealthTest() {
+    apply_(bootstrap());
+    for (uint64_t node = 2; node <= 3; ++node) apply_(join(node));
+    apply_.settle_all();
+    apply_(apply_.registry_voters({1, 2, 3}));
+    apply_.settle_all();
+    apply_(create(7, {1, 2, 3}));
+    for (uint64_t id = 1; id <= 3; ++id) {
+      nodes_.emplace_back().id = NodeId(id);
+      said_[id].replication_revision = 2;
+    }
+    for (const uint64_t group : {0u, 1u, 7u}) lead(group);
+  }
+  void lead(uint64_t group) {
+    nodes::ReplicationReport& report = replication_[1];
+    report.led.push_back({GroupId(group), static_cast<uint32_t>(report.lineups.size())});
+    auto& copies = report.lineups.emplace_back().copies;
+    for (const uint64_t node : apply_.voters(group)) copies.push_back({NodeId(node), true});
+  }
+  nodes::Copy& in_group_7(size_t node) { return replication_[1].lineups[2].copies[node - 1]; }
+
+  HealthFacts facts() {
+    for (const NodeInfo& node : nodes_) reports_.erase(node.id);
+    for (const auto& [node, report] : said_) {
+      auto sent = std::make_shared<const nodes::ReplicationReport>(replication_[node]);
+      reports_.put(NodeId(node), {report, 0, report.replication_revision ? sent : nullptr});
+    }
+    return {NodeId(3), now_, apply_.registry.share(), reports_, nodes_};
+  }
+  Health assess() { return monitor_.assess(facts()); }
+  std::vector<std::string> reasons() {
+    std::vector<std::string> texts;
+    for (const Problem& problem : assess().problems) texts.push_back(problem.text());
+    return texts;
+  }
+  StopVerdict stop(uint64_t node, bool allow_small_groups = false) {
+    const HealthFacts known = facts();
+    cluster::ReplicationView replication = known.replication();
+    return assess_stop(replication, {NodeId(node), allow_small_groups});
+  }
+
+  Applied apply_;
+  std::vector<NodeInfo> nodes_;
+  std::map<uint64_t, nodes::SelfReport> said_;
+  std::map<uint64_t, nodes::ReplicationReport> replication_;
+  nodes::ReportTable reports_;
+  env::MonotonicTime now_;
+  HealthMonitor monitor_;
+};
+
+TEST_F(HealthTest, AllIsWell_ToleratesOneFailure) {
+  EXPECT_THAT(reasons(), IsEmpty());
+  EXPECT_EQ(assess().status(), "ok");
+  EXPECT_EQ(assess().failure_tolerance, 1u);
+  EXPECT_EQ(assess().groups.total, 2u);
+  for (uint64_t node = 1; node <= 3; ++node) EXPECT_THAT(stop(node).reasons, IsEmpty());
+}
+
+TEST_F(HealthTest, OneNodeIsDead_IsDegraded) {
+  nodes_[2].dead = true;
+  EXPECT_EQ(assess().status(), "degraded");
+  EXPECT_EQ(assess().groups.under_replicated, 2u);
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("node remove 3"), HasSubstr("group 1, group 7")));
+}
+
+TEST_F(HealthTest, MajorityIsDead_NamesTheNodesFirst) {
+  nodes_[0].dead = nodes_[1].dead = true;
+  const Health health = assess();
+  EXPECT_EQ(health.status(), "unavailable");
+  EXPECT_EQ(health.groups.leaderless, 2u);
+  EXPECT_EQ(health.problems.at(0).code.name(), "nodes_dead");
+  EXPECT_EQ(health.problems.at(0).command, "multiraftctl unsafe recover --lost 1,2");
+}
+
+TEST_F(HealthTest, VoterNeedsASnapshot_OnlyItsOwnNodeMayStop) {
+  in_group_7(3).state = CopyState::kNeedsSnapshot;
+  EXPECT_EQ(assess().failure_tolerance, 0u);
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("node 3 is waiting for a snapshot: group 7")));
+  EXPECT_THAT(stop(2).reasons, ElementsAre(HasSubstr("need node 2: group 7")));
+  EXPECT_THAT(stop(3).reasons, IsEmpty());
+  in_group_7(2).state = CopyState::kUnreachable;
+  EXPECT_EQ(assess().status(), "unavailable");
+}
+
+TEST_F(HealthTest, JointConfiguration_CountsItsWeakerHalf) {
+  in_group_7(1).outgoing_voter = in_group_7(2).outgoing_voter = true;
+  EXPECT_EQ(assess().failure_tolerance, 0u);
+  EXPECT_THAT(stop(2, true).reasons, ElementsAre(HasSubstr("membership change")));
+  EXPECT_THAT(stop(3).reasons, IsEmpty());
+}
+
+TEST_F(HealthTest, NodeThatStopsIsFullOrDoesNotReport_IsNotReliedOn) {
+  said_[2].disk_low = true;
+  EXPECT_THAT(stop(1).reasons, ElementsAre(HasSubstr("node 2 has a nearly full disk")));
+  said_[2].stopping = true;
+  EXPECT_THAT(stop(1).reasons, ElementsAre(HasSubstr("shutting down")));
+  said_.erase(2);
+  EXPECT_THAT(stop(1).reasons, ElementsAre(HasSubstr("node 2 does not respond")));
+  EXPECT_EQ(assess().status(), "degraded");
+  EXPECT_EQ(assess().failure_tolerance, 0u);
+}
+
+TEST_F(HealthTest, FollowersThatCannotReachEachOther_NeedTheirLeader) {
+  replication_[2].unheard = {NodeId(3)};
+  EXPECT_THAT(stop(1).reasons, ElementsAre(HasSubstr("node 2 does not hear from node 3")));
+  EXPECT_THAT(stop(2).reasons, IsEmpty());
+}
+
+TEST_F(HealthTest, GroupThatNoLeaderReports_ForbidsStopsAtOnce_AndBecomesAProblem) {
+  replication_[1].led.pop_back();
+  EXPECT_THAT(stop(2).reasons, ElementsAre(HasSubstr("no leader has reported")));
+  EXPECT_THAT(reasons(), IsEmpty());
+  now_ = now_ + HealthMonitor::kUnreportedNs;
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("no leader reports")));
+  said_[2].leaderless = said_[3].leaderless = {GroupId(7)};
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("without a known leader: group 7")));
+  EXPECT_EQ(assess().status(), "unavailable");
+}
+
+TEST_F(HealthTest, LeaderOfAnOlderVersion_UpgradedMembersSpeakForThemselves) {
+  said_[1].replication_revision = said_[2].replication_revision = 0;
+  EXPECT_THAT(reasons(), IsEmpty());
+  EXPECT_THAT(stop(2).reasons, IsEmpty());
+  EXPECT_THAT(stop(2).warnings, ElementsAre(HasSubstr("older version")));
+  replication_[3].behind = {GroupId(7)};
+  EXPECT_EQ(assess().status(), "degraded");
+  EXPECT_THAT(stop(2).reasons, ElementsAre(HasSubstr("node 3 is catching up")));
+}
+
+TEST_F(HealthTest, GroupOfTwo_IsHealthy_ButStopsOnlyWithConsent) {
+  apply_(create(8, {1, 3}));
+  lead(8);
+  EXPECT_EQ(assess().status(), "ok");
+  EXPECT_EQ(assess().failure_tolerance, 0u);
+  EXPECT_THAT(stop(3).reasons, ElementsAre(HasSubstr("--allow-small-groups")));
+  EXPECT_THAT(stop(3, true).reasons, IsEmpty());
+}
+
+TEST_F(HealthTest, RemovalUnderWay_CountsAsDoneForAStop) {
+  apply_(remove(7, 3));
+  EXPECT_THAT(stop(2).reasons, ElementsAre(HasSubstr("membership change")));
+}
+
+TEST_F(HealthTest, DeadNodeThatIsBeingRemoved_StillCountsWhereItVotes) {
+  apply_(create(8, {1, 2}));
+  nodes_[1].dead = true;
+  apply_(remove(8, 2));
+  EXPECT_EQ(assess().status(), "unavailable");
+  EXPECT_THAT(reasons().at(1), HasSubstr("serve nobody: group 8"));
+}
+
+TEST_F(HealthTest, Readiness_WaitsForOwnVoters_OnlyOnce) {
+  in_group_7(3).state = CopyState::kBehind;
+  EXPECT_FALSE(monitor_.caught_up(facts()).ok);
+  std::swap(in_group_7(3).state, in_group_7(2).state);
+  EXPECT_TRUE(monitor_.caught_up(facts()).ok);
+  in_group_7(3).state = CopyState::kBehind;
+  EXPECT_TRUE(monitor_.caught_up(facts()).ok);
+}
+
+TEST_F(HealthTest, Readiness_DoesNotWaitForeverForAGroupWithoutAQuorum) {
+  apply_(create(8, {2, 3}));
+  nodes_[1].dead = true;
+  replication_[3].behind = {GroupId(8)};
+  EXPECT_FALSE(monitor_.caught_up(facts()).ok);
+  now_ = now_ + HealthMonitor::kLeaderWaitNs;
+  EXPECT_TRUE(monitor_.caught_up(facts()).ok);
+}
+
+TEST_F(HealthTest, ReplicasThatDiffer_AreDegraded_AndWithoutAMajoritySayWhatToDo) {
+  registry::RecordComparison result = comparison_of(apply_.group(7));
+  result.agreement = registry::Agreement::kNoMajority;
+  apply_(result);
+  EXPECT_EQ(assess().status(), "degraded");
+  EXPECT_EQ(assess().differing, 1u);
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("-g 7 member set NODE")));
+  apply_(comparison_of(apply_.group(7)));
+  EXPECT_EQ(assess().status(), "ok");
+}
+
+TEST_F(HealthTest, DiskThatIsNearlyFull_IsDegraded) {
+  nodes_[0].disk_total_bytes = uint64_t{100} << 30;
+  nodes_[0].disk_free_bytes = 1 << 20;
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("full disks: 1")));
+  EXPECT_EQ(assess().status(), "degraded");
+}
+
+TEST(GroupName, OfARange_ShowsItsKeysAsShortAsciiText) {
+  registry::GroupRecord group;
+  group.id = GroupId(9);
+  group.range = registry::RangeRecord{"a\xff\n", std::string(500, 'm')};
+  EXPECT_EQ(group_name(group),
+            "keys \"a\\xff\\x0a\" to \"" + std::string(40, 'm') + "\"... (range 9)");
+}
+
+}  // namespace
+}  // namespace multiraft::service

@@ -1,0 +1,151 @@
+#include "service/health/node_problems.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+#include <string>
+
+#include "env/clock.h"
+#include "service/health/group_census.h"
+#include "service/health/names.h"
+
+namespace multiraft::service {
+namespace {
+
+constexpr size_t kPortProblemsShownMax = 16;
+/// See host/disk/disk_guard.h: below this a node refuses writes that make the state grow.
+constexpr uint64_t kDiskLowBytes = uint64_t{768} << 20;
+
+void add_store_problems(cluster::ReplicationView& replication, std::vector<Problem>& problems) {
+  const registry::RegistryView& view = replication.registry();
+  std::set<GroupId> full;
+  size_t port_problems = 0;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto& entry = replication.condition(node.id).entry;
+    if (!entry) continue;
+    full.insert(entry->report.full_stores.begin(), entry->report.full_stores.end());
+    for (const std::string& problem : entry->report.port_problems) {
+      if (++port_problems > kPortProblemsShownMax) break;
+      problems.push_back({"store_port_failed", "node " + to_string(node.id) + ": " + problem,
+                          "Remove the cause on that node, or give the store another port",
+                          "multiraftctl group set GROUP --etcd-port PORT"});
+    }
+  }
+  NameList names;
+  for (const GroupId group : full) names.add(group);
+  add_problem(problems, names,
+              {"store_full", "etcd stores that have used up their quota and refuse puts",
+               "Delete keys and compact, or raise the quota",
+               "multiraftctl group set " + names.first() + " --quota-bytes BYTES"});
+  NameList unreachable;
+  for (const auto& [port, id] : *view.stores()) {
+    const bool has_port = std::ranges::any_of(view.group(id)->members, [&](const auto& member) {
+      const registry::NodeRecord* node = view.node(member.replica.node());
+      return node && !node->etcd_host.empty();
+    });
+    if (!has_port) unreachable.add(id);
+  }
+  add_problem(problems, unreachable,
+              {"store_unreachable", "etcd stores that no client can reach",
+               "Start their members with -etcd HOST, or add a member that runs with it",
+               "multiraftctl -g " + unreachable.first() + " member add NODE"});
+}
+
+void add_reported_problems(cluster::ReplicationView& replication, std::vector<Problem>& problems) {
+  NameList disks;
+  NameList engines;
+  NameList workers;
+  NameList stopped;
+  NameList clocks;
+  NameList locks;
+  for (const registry::NodeRecord& node : replication.registry().nodes()) {
+    const auto& entry = replication.condition(node.id).entry;
+    if (!entry) continue;
+    if (entry->report.disk_stalled) disks.add(node.id);
+    if (entry->report.engine_stalled) engines.add(node.id);
+    if (entry->report.worker_stalled) workers.add(node.id);
+    if (entry->report.replicas_stopped > 0) stopped.add(node.id);
+    if (const uint64_t age_s = entry->report.old_lock_s; age_s != 0) {
+      locks.add(node.id, " (" + std::to_string(age_s) + " s)");
+    }
+    if (const int64_t error_ns = entry->clock_error_ns; error_ns != 0) {
+      clocks.add(node.id, " (" + std::to_string(std::abs(error_ns) / env::kSecond) +
+                              (error_ns > 0 ? " s ahead)" : " s behind)"));
+    }
+  }
+  add_problem(problems, disks,
+              {"disk_stalled", "nodes whose disk hangs",
+               "See \"A disk that hangs\" in docs/operate/disks.md. If the disk does not recover, "
+               "remove the node",
+               "multiraftctl node remove " + disks.first()});
+  add_problem(problems, engines,
+              {"engine_stalled", "nodes whose engine accepts no writes",
+               "See \"An engine that accepts no writes\" in docs/operate/disks.md, and read the "
+               "log on their machines",
+               "journalctl -u multiraft"});
+  add_problem(problems, workers,
+              {"worker_stalled", "nodes with a worker that does not respond",
+               "If this lasts, restart them on their machines", "systemctl restart multiraft"});
+  add_problem(problems, stopped,
+              {"replicas_stopped", "nodes with replicas that have stopped",
+               "See docs/operate/failures.md. The log on their machines gives the cause",
+               "journalctl -u multiraft"});
+  add_problem(
+      problems, locks,
+      {"old_locks", "nodes with keys that a transaction has locked for a long time",
+       "Bring back the range with the transaction's first key. To list the locks of a range",
+       "multiraftctl range show RANGE"});
+  add_problem(problems, clocks,
+              {"clock_offset", "nodes whose clock differs from the cluster's time",
+               "See \"Clocks\" in docs/operate/monitor.md, and set the clock on their machines",
+               "timedatectl set-ntp true"});
+}
+
+}  // namespace
+
+void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& replication,
+                  bool has_lost_quorum, Health& health) {
+  NameList dead;
+  NameList unreachable;
+  NameList low;
+  for (const NodeInfo& node : known) {
+    const std::string address = " (" + node.raft_address + ")";
+    if (node.dead) {
+      dead.add(node.id, address);
+      continue;
+    }
+    const cluster::NodeCondition& condition = replication.condition(node.id);
+    const bool is_suspect = node.state == "suspect";
+    ++(is_suspect ? health.suspect : health.live);
+    if (is_suspect || condition.state == nodes::CopyState::kUnknown) {
+      unreachable.add(node.id, address);
+    }
+    if (condition.disk_low || (node.disk_total_bytes > 0 && node.disk_free_bytes < kDiskLowBytes)) {
+      low.add(node.id);
+    }
+  }
+  health.dead = dead.count();
+
+  // A group without a quorum cannot remove a member, so `node remove` would be refused.
+  add_problem(
+      health.problems, dead,
+      {"nodes_dead", "dead nodes",
+       has_lost_quorum ? "Start them again, because groups are down without them. Only if they are "
+                         "lost permanently, recover, which can lose the latest writes"
+                       : "Start them again. If a node will not come back, remove it",
+       has_lost_quorum ? recovery_command(replication) : "multiraftctl node remove " + dead.first(),
+       has_lost_quorum});
+  add_problem(health.problems, unreachable,
+              {"nodes_unreachable", "nodes that do not answer everybody",
+               "Check that they run, and that TCP and UDP reach their Raft port",
+               "multiraftctl node show " + unreachable.first()});
+  add_problem(health.problems, low,
+              {"disk_low", "nodes with nearly full disks",
+               "Free disk space as described under \"A full disk\" in docs/operate/disks.md, and "
+               "check the result",
+               "multiraftctl node show " + low.first()});
+  add_reported_problems(replication, health.problems);
+  add_store_problems(replication, health.problems);
+}
+
+}  // namespace multiraft::service

@@ -1,0 +1,17 @@
+#pragma once
+// The part of health that concerns nodes: whether they respond, and what they report about
+// themselves.
+
+#include <vector>
+
+#include "cluster/replication/replication_view.h"
+#include "service/health/health.h"
+#include "service/service.h"
+
+namespace multiraft::service {
+
+/// Counts the nodes, and adds their problems. `has_lost_quorum`: some group has no live majority.
+void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& replication,
+                  bool has_lost_quorum, Health& health);
+
+}  // namespace multiraft::service
