@@ -10,7 +10,7 @@ mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc coverage_points.cc histories.cc key_watchers.cc machines.cc main.cc
-          merge_schedules.cc message_judge.cc placement_drill.cc
+          merge_schedules.cc message_judge.cc placement_drill.cc stop_drill.cc
           node_judge.cc operators.cc range_clients.cc range_judge.cc range_orders.cc
           range_schedules.cc replica_moves.cc requests.cc schedules.cc settings.cc voter_judge.cc
           watchers.cc wiretap.cc world.cc write_probe.cc placement_rules.cc

@@ -67,6 +67,8 @@ constexpr const char* kRequiredPoints[] = {
     "sim: change refused because of another one",
     "meta: change refused that would lose the quorum",
     "sim: all groups go on without one node",
+    "sim: stop refused beside a fault",
+    "sim: stop allowed beside a fault",
     // Ranges and their placement.
     "sim: range divides",
     "log of a replica that a split had made is started after a crash",

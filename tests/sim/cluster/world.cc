@@ -13,6 +13,7 @@
 #include "range_clients.h"
 #include "range_judge.h"
 #include "shrunk_limits.h"
+#include "stop_drill.h"
 #include "store_clients.h"
 #include "voter_judge.h"
 #include "watchers.h"
@@ -68,6 +69,8 @@ class World {
       disturb();
       recover();
       drill();
+      if (machines_.violation().empty())
+        run_stop_drill(machines_, operators_, settings_, recovery_ns());
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge(backups_.saved()));
