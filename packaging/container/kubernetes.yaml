@@ -8,6 +8,9 @@ spec:
   serviceName: multiraft-nodes
   # No pod is ready without a majority, so none may wait for another one.
   podManagementPolicy: Parallel
+  # A rolling update would stop a pod although another one is down or behind. After a change of the
+  # template, the script `rollout` replaces the pods. The null removes an earlier default.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   minReadySeconds: 10
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft}
@@ -71,7 +74,8 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: api}
+            # The disruption budget counts ready pods, so a pod that catches up must not be ready.
+            httpGet: {path: "/readyz?caught_up", port: api}
             periodSeconds: 2
             timeoutSeconds: 2
           resources:

@@ -2,6 +2,34 @@
 groups:
   - name: multiraft
     rules:
+      # These two cover everything that health reports. Later rules name some causes sooner.
+      - alert: MultiraftUnavailable
+        expr: >-
+          max without (instance, pod) (multiraft_health_status{status="unavailable"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Part of the cluster does not serve requests'
+          description: 'multiraftctl health names the cause and the command that resolves it; see docs/operate/health.md, "Problems"'
+      - alert: MultiraftUnhealthy
+        expr: >-
+          min without (instance, pod, status) (multiraft_health_status{status="ok"}) == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster has not been healthy for 15 minutes'
+          description: 'multiraftctl health names the cause and the command that resolves it; multiraft_health_problem shows which node reports it'
+      - alert: MultiraftNoMetrics
+        expr: >-
+          absent(up{job="multiraft"})
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Prometheus finds no node of the cluster'
+          description: 'Start the nodes, or correct the service discovery of the job "multiraft"'
       - alert: MultiraftNodeDown
         expr: >-
           up{job="multiraft"} == 0

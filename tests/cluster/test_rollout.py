@@ -1,0 +1,43 @@
+"""The order in which packaging/container/rollout replaces pods, with a stand-in for kubectl."""
+
+import os
+import subprocess
+
+import pytest
+from harness import ROOT
+
+# A pod is a file with its revision and readiness. The first stop of node 2 is refused, and a new
+# pod is not ready at the first look.
+KUBECTL = """#!/bin/bash
+case "$1 $2" in
+  "get statefulset") echo 2,2,3,new ;;
+  "get pod") cat "$3"; sed -i s/new,False/new,True/ "$3" ;;
+  "delete pod") grep -q new,False multiraft-? && exit 1; echo new,False, >"$3"; echo "$3" >>log ;;
+  *)
+    [[ $7 == node ]] && grep -q 0.2.0 "$2" && exit 2
+    echo "${9:-health}" >>log
+    [[ $9 != 2 || $(grep -cx 2 log) -gt 1 ]] || exit 8 ;;
+esac
+"""
+
+
+@pytest.mark.parametrize(
+    ("pods", "steps"),
+    [
+        ("old,False old,True old,True", "1 multiraft-0 3 multiraft-2 2 2 multiraft-1"),
+        ("0.2.0,True 0.2.0,True 0.2.0,True", "health multiraft-2 2 2 multiraft-1 1 multiraft-0"),
+        ("old,True new,False new,True", "1 multiraft-0"),
+    ],
+    ids=["a pod is down", "from 0.2.0", "after an interruption"],
+)
+def test_Pods_AreDeletedOneByOne_EachAfterItsCheck(tmp_path, pods, steps):
+    (tmp_path / "kubectl").write_text(KUBECTL)
+    (tmp_path / "kubectl").chmod(0o755)
+    assert os.access(tmp_path / "kubectl", os.X_OK), "the real kubectl would run"
+    for ordinal, pod in enumerate(pods.split()):
+        (tmp_path / f"multiraft-{ordinal}").write_text(f"{pod},\n")
+    env = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    script = ROOT / "packaging/container/rollout"
+    for _ in range(2):
+        subprocess.run([script], cwd=tmp_path, env=env, check=True, timeout=120)
+        assert (tmp_path / "log").read_text().split() == steps.split()
