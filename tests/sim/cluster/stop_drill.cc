@@ -30,10 +30,12 @@ class StopDrill {
     if (ids.size() < 3) return;
     for (size_t i = 0; i < 3; ++i) std::swap(ids[i], ids[i + random_.below(ids.size() - i)]);
     const uint64_t stopped = ids[0];
-    const uint64_t asked = random_.chance(0.5) ? stopped : ids[2];
+    // In a small cluster, the faulty node is usually the only one that may stop.
+    const uint64_t faulty = random_.chance(0.25) ? stopped : ids[1];
+    const uint64_t asked = random_.chance(0.5) ? ids[faulty == stopped ? 1 : 0] : ids[2];
     machines_.say(stopped, "is to be stopped as soon as that is safe");
 
-    begin_fault(ids[1], ids[2]);
+    begin_fault(faulty, ids[2]);
     // A disk shows that it hangs only at a write, and other faults need some timeouts to show.
     const bool has_written = commit_in({registry::kRegistryGroup}, 20 * election_ns_);
     machines_.pass(4 * election_ns_);
@@ -45,7 +47,9 @@ class StopDrill {
       if (!await_consent(stopped, asked)) return;
     }
     const std::set<GroupId> groups = groups_that_can_spare(stopped);
-    machines_.crash(stopped, env::CrashMode::kKeepNone, /*down_ns=*/-1);
+    if (machines_.node(stopped).running()) {
+      machines_.crash(stopped, env::CrashMode::kKeepNone, /*down_ns=*/-1);
+    }
     if (commit_in(groups, limit_ns_)) return;
     machines_.violate("UNSAFE STOP: without node " + std::to_string(stopped) + ", " + detail_);
   }
