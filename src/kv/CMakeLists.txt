@@ -30,7 +30,7 @@ mr_test(kv_aged_test SOURCES rocks/rocks_aged_test.cc answer_budget_test.cc DEPS
 mr_test(kv_test
   SOURCES command_test.cc commands_test.cc kv_engine_test.cc merges_test.cc model_test.cc
           outcome_test.cc ranges_test.cc snapshot_format_test.cc memory/cow_map_test.cc
-          rocks/flush_tracker_test.cc rocks/pending_rows_test.cc rocks/rocks_engine_test.cc
+          rocks/flush_tracker_test.cc rocks/flush_gate_test.cc rocks/pending_rows_test.cc rocks/rocks_engine_test.cc
           rocks/rocks_keys_test.cc rocks/rocks_memtable_test.cc rocks/rocks_prefetch_test.cc
           rocks/rocks_space_test.cc rocks/rocks_verify_test.cc rocks/write_pressure_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)

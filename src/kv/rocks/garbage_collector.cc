@@ -194,10 +194,14 @@ bool GarbageCollector::has_room(uint64_t output_bytes) const {
   rocksdb::DB& db = engine_.db();
   uint64_t free_bytes = 0;
   if (!db.GetEnv()->GetFreeSpace(db.GetName(), &free_bytes).ok()) return true;
-  return std::min(output_bytes, db.GetOptions().max_compaction_bytes) <= free_bytes / 2;
+  // Before RocksDB 9.11, a part of a manual compaction can exceed its limit.
+  constexpr bool kLimitsParts = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 911;
+  if (kLimitsParts) output_bytes = std::min(output_bytes, db.GetOptions().max_compaction_bytes);
+  return output_bytes <= free_bytes / 2;
 }
 
 bool GarbageCollector::compact(const KeySpan& span, std::atomic<bool>& cancelled) {
+  if (!engine_.can_flush()) return false;  // A manual compaction begins with a flush.
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.allow_write_stall = true;

@@ -421,7 +421,7 @@ void RocksEngine::request_flush() {
   options.wait = false;
   options.allow_write_stall = true;  // False would mean to wait until a stall is over.
   // After a failed flush the database stops, and the next commit reports it.
-  db_->Flush(options).PermitUncheckedError();
+  (void)listener_->flush(*db_, options);
 }
 
 Status RocksEngine::keeps_up() const {
@@ -438,7 +438,7 @@ Status RocksEngine::flush() {
   const uint64_t epoch = tracker().open_epoch();
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
-  MR_RETURN_IF_ERROR(from_rocks(db_->Flush(options), "flush " + options_.directory));
+  MR_RETURN_IF_ERROR(listener_->flush(*db_, options));
   // The database may return a moment before its listeners are notified.
   tracker().wait_for(epoch);
   return Status::ok();
@@ -465,10 +465,10 @@ std::string RocksEngine::staging_path() {
 }
 
 Status RocksEngine::ingest(const std::vector<std::string>& paths) {
+  MR_RETURN_IF_ERROR(can_flush());  // An ingestion flushes a memtable that overlaps with it.
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;            // A link instead of a copy, on one file system.
   options.snapshot_consistency = true;  // Readers with a snapshot keep the old state.
-  options.write_global_seqno = false;   // Do not change the synced files; the manifest has it.
   return from_rocks(db_->IngestExternalFile(paths, options), "ingest into " + options_.directory);
 }
 

@@ -247,6 +247,7 @@ class RocksEngine final : public KvEngine {
   const rocksdb::Options& rocks_options() const { return rocks_options_; }
   size_t store_buffer_bytes() const { return options_.store_buffer_bytes; }
   FlushTracker& tracker() { return listener_->tracker(); }
+  Status can_flush() const { return listener_->can_flush(); }
   ExpiryIndex& expiry() { return *expiry_; }
   GarbageCollector& garbage() { return *garbage_; }
   /// The batch of the calling thread.

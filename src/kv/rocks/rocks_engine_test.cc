@@ -213,7 +213,8 @@ TEST_F(RocksTest, Quota_UsedUp_CommitIsRefusedAndHeals) {
   }
   ASSERT_TRUE(status.is_ok()) << status.to_string();
   EXPECT_EQ(contents_of(*machine_).size(), 11u);
-  EXPECT_TRUE(engine_->flush().is_ok());
+  // RocksDB accepts writes a moment before it reports the end of its recovery.
+  while (engine_->flush().code() == StatusCode::kNoSpace) std::this_thread::yield();
   EXPECT_EQ(machine_->durable_index(), LogIndex(11));
 }
 
@@ -250,6 +251,22 @@ TEST_F(RocksTest, Descriptors_UsedUp_FlushIsRefusedAndHeals) {
   ASSERT_TRUE(status.is_ok()) << status.to_string();
   EXPECT_EQ(contents_of(*machine_).size(), 11u);
   EXPECT_EQ(machine_->durable_index(), LogIndex(11));
+}
+
+TEST_F(RocksTest, RetriesDuringARecovery_DoNotReachTheDatabase) {
+  machine_ = open_group(*engine_);
+  fill(*machine_, 10);
+  disk_->set_error(EMFILE);
+  ASSERT_EQ(engine_->flush().code(), StatusCode::kOverloaded);
+  EXPECT_EQ(machine_->restore(LogIndex(20), Term(1)).status().code(), StatusCode::kOverloaded);
+  disk_->set_error(0);
+  // Each retry has something new to flush. If RocksDB saw them, it would never recover.
+  for (int writes = 0; !engine_->flush(); ++writes) {
+    if (writes < 1'000) apply(*machine_, {encode_put("again", "1")});
+    (void)engine_->commit(0);
+    std::this_thread::yield();
+  }
+  EXPECT_TRUE(machine_->restore(LogIndex(2'000), Term(1)).is_ok());
 }
 
 TEST_F(RocksTest, Reclaim_WhatWasDeleted_LeavesTheDisk) {

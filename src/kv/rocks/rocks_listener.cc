@@ -1,9 +1,48 @@
 #include "kv/rocks/rocks_listener.h"
 
+#include <rocksdb/system_clock.h>
+
 #include <cstdlib>
 #include <string>
 
+#include "kv/rocks/passing_errors.h"
+#include "kv/rocks/rocks_engine.h"
+
 namespace multiraft::kv {
+namespace {
+
+uint64_t rocks_now_ns() { return rocksdb::SystemClock::Default()->NowNanos(); }
+
+bool is_temporary(const rocksdb::Status& error) { return error.IsNoSpace() || passes(error); }
+
+}  // namespace
+
+Status RocksListener::can_flush() const { return gate_.check(rocks_now_ns()); }
+
+Status RocksListener::flush(rocksdb::DB& db, const rocksdb::FlushOptions& options) {
+  const uint64_t openings = gate_.openings();
+  MR_RETURN_IF_ERROR(gate_.admit(rocks_now_ns()));
+  const rocksdb::Status flushed = db.Flush(options);
+  Status status = from_rocks(flushed, "flush " + db.GetName());
+  if (status && options.wait) gate_.open();
+  if (is_temporary(flushed)) gate_.close(status, openings, rocks_now_ns());
+  return status;
+}
+
+void RocksListener::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
+                                      rocksdb::Status* error) {
+  // Flushes continue after a compaction has failed, unless the error stops the whole database.
+  const bool stops_flushes = reason != rocksdb::BackgroundErrorReason::kCompaction ||
+                             error->severity() >= rocksdb::Status::kHardError;
+  if (!stops_flushes || !is_temporary(*error)) return;
+  gate_.close(from_rocks(*error, "RocksDB has not recovered yet"), gate_.openings(),
+              rocks_now_ns());
+}
+
+// If the recovery has failed permanently, callers should get that error from the database.
+void RocksListener::OnErrorRecoveryEnd(const rocksdb::BackgroundErrorRecoveryInfo&) {
+  gate_.open();
+}
 
 void RocksListener::OnMemTableSealed(const rocksdb::MemTableInfo& info) {
   tracker_.sealed(info.first_seqno);
@@ -12,6 +51,7 @@ void RocksListener::OnMemTableSealed(const rocksdb::MemTableInfo& info) {
 // Called when the table file, and the manifest that names it, are synced; in memtable order.
 void RocksListener::OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) {
   tracker_.flushed(info.largest_seqno);
+  gate_.open();
   measure(*db);
 }
 

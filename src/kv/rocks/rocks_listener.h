@@ -5,6 +5,7 @@
 #include <rocksdb/listener.h>
 
 #include "base/mutex.h"
+#include "kv/rocks/flush_gate.h"
 #include "kv/rocks/flush_tracker.h"
 #include "kv/rocks/write_pressure.h"
 
@@ -17,6 +18,13 @@ class RocksListener final : public rocksdb::EventListener {
   FlushTracker& tracker() { return tracker_; }
   const WritePressure& pressure() const { return pressure_; }
 
+  /// Fails while the database is recovering from a temporary error (flush_gate.h).
+  Status can_flush() const;
+  /// Flushes, unless the database is recovering.
+  Status flush(rocksdb::DB& db, const rocksdb::FlushOptions& options);
+
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override;
+  void OnErrorRecoveryEnd(const rocksdb::BackgroundErrorRecoveryInfo& info) override;
   void OnMemTableSealed(const rocksdb::MemTableInfo& info) override;
   void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) override;
   void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
@@ -26,6 +34,7 @@ class RocksListener final : public rocksdb::EventListener {
  private:
   void measure(rocksdb::DB& db);
 
+  FlushGate gate_;
   FlushTracker tracker_;
   /// Held from a measurement until its result is stored. Otherwise a flush could overwrite the
   /// result of a later compaction, and writes would be refused with no work left to correct that.

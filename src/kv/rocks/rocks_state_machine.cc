@@ -132,6 +132,8 @@ class RocksStateMachine final : public KvStateMachine {
                                                  engine_.db(), view.at(), snapshot));
   }
   Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
+    // The snapshot could not be installed, so it is refused before its transfer.
+    MR_RETURN_IF_ERROR(engine_.can_flush());
     return make_rocks_writer(state_, index, term);
   }
   Result<uint64_t> hash() override {
