@@ -1,7 +1,11 @@
 #include "env/posix/posix_file.h"
 
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 
 #include <array>
 #include <cerrno>
@@ -21,6 +25,20 @@ alignas(4096) char zeros[kZeroBytes];
 std::string at(const char* call, const std::string& path, uint64_t offset, uint64_t size) {
   return std::string(call) + " " + path + " at offset " + std::to_string(offset) + " (" +
          std::to_string(size) + " bytes)";
+}
+
+/// On btrfs, zeros are compressed and later writes go to new blocks, so the zeros would reserve
+/// nothing. The flag takes effect only for an empty file. If it is refused, the file still works.
+void disable_copy_on_write(int fd) {
+  struct statfs system;
+  int flags = 0;
+  if (::fstatfs(fd, &system) != 0 || system.f_type != BTRFS_SUPER_MAGIC) return;
+  if (::ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0) return;
+  // An inherited request for compression contradicts the flag, and must be removed first.
+  flags &= ~FS_COMPR_FL;
+  (void)::ioctl(fd, FS_IOC_SETFLAGS, &flags);
+  flags |= FS_NOCOW_FL;
+  (void)::ioctl(fd, FS_IOC_SETFLAGS, &flags);
 }
 
 /// off_t is signed: a larger offset would look like an error or like another position.
@@ -135,6 +153,7 @@ Status PosixFile::truncate(uint64_t size) {
 
 Status PosixFile::zero(uint64_t offset, uint64_t size) {
   constexpr size_t kParts = 16;
+  if (offset == 0) disable_copy_on_write(fd_.get());
   while (size > 0) {
     std::array<std::string_view, kParts> parts;
     uint64_t n = 0;

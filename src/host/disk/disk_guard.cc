@@ -150,8 +150,10 @@ void DiskGuard::keep_reserve() {
     return;
   }
   auto file = fs.open(reserve_path_, env::OpenMode::kCreate);
-  // Writes real zeros: some file systems let a file reserve more space than there is.
-  reserve_held_ = file && (*file)->zero(0, thresholds_.reserve_bytes) && (*file)->sync_data();
+  // Writes real zeros: some file systems let a file reserve more space than there is. An
+  // existing file is emptied first, because only then can btrfs stop compressing it.
+  reserve_held_ = file && (*file)->truncate(0) && (*file)->zero(0, thresholds_.reserve_bytes) &&
+                  (*file)->sync_data();
   if (!reserve_held_) (void)fs.remove(reserve_path_);
 }
 
