@@ -1,5 +1,5 @@
 mr_module(server
-  PUBLIC logging.h options.h security_plan.h server.h
+  PUBLIC config_file.h logging.h options.h security_plan.h server.h
   SOURCES address_wait.cc descriptor_plan.cc disk_budget.cc logging.cc memory_plan.cc metrics.cc
           node_options.cc node_reporter.cc options.cc process_watch.cc restore_job.cc server.cc
           config_file.cc security_plan.cc store_ports.cc

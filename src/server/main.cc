@@ -129,6 +129,10 @@ int serve(const CommandLine& line, env::Environment& env, env::StopSignal& stop_
   for (const std::string& name : line.unknown_variables) {
     log_event(Severity::kWarn, "environment variable is not a known setting", {{"name", name}});
   }
+  for (const Setting& setting : line.overridden) {
+    log_event(Severity::kWarn, "setting is overridden by a flag or an environment variable",
+              {{"name", setting.name}, {"ignored", setting.place}});
+  }
   std::optional<ExitStatus> status;
   while (!(status = serve_once(options, env, stop_signal))) {
     // The server is destroyed, so the directory is not locked any more.

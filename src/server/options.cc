@@ -275,13 +275,21 @@ std::string variable_of(std::string_view name) {
   return variable;
 }
 
+void note_overridden(Setting setting, std::vector<Setting>& overridden) {
+  if (flag(setting.name).CurrentValue() != setting.value) overridden.push_back(std::move(setting));
+}
+
 /// An empty variable counts as not set, because compose files pass it that way.
-Status read_environment(std::set<std::string>& given) {
+Status read_environment(std::set<std::string>& given, std::vector<Setting>& overridden) {
   for (const std::string name : kFlagNames) {
-    if (given.contains(name) || !is_setting(name)) continue;
+    if (!is_setting(name)) continue;
     const std::string variable = variable_of(name);
     const char* value = std::getenv(variable.c_str());
     if (!value || *value == '\0') continue;
+    if (given.contains(name)) {
+      note_overridden({name, value, "environment variable " + variable}, overridden);
+      continue;
+    }
     MR_RETURN_IF_ERROR(assign(name, value, "environment variable " + variable));
     given.insert(name);
   }
@@ -317,7 +325,8 @@ Status read_allowed_hosts(const std::string& list, std::vector<std::string>& hos
 constexpr std::array<std::string_view, 4> kPathFlags = {"state_dir", "restore", "gossip_keys",
                                                         "security_dir"};
 
-Status read_file(const std::string& path, env::FileSystem& fs, const std::set<std::string>& given) {
+Status read_file(const std::string& path, env::FileSystem& fs, const std::set<std::string>& given,
+                 std::vector<Setting>& overridden) {
   const auto settings = read_config_file(fs, path);
   if (!settings) return settings.status();
   for (const auto& [name, value, place] : *settings) {
@@ -325,12 +334,33 @@ Status read_file(const std::string& path, env::FileSystem& fs, const std::set<st
     if (!is_setting(name) || name == "config") {
       return usage(place + ": -" + name + " cannot be given in this file");
     }
-    if (given.contains(name)) continue;
+    if (given.contains(name)) {
+      note_overridden({name, value, place}, overridden);
+      continue;
+    }
     if (std::ranges::find(kPathFlags, name) != kPathFlags.end()) {
       const Status checked = check_typed_path(fs, value);
       if (!checked) return usage(place + ": " + checked.message());
     }
     MR_RETURN_IF_ERROR(assign(name, value, place));
+  }
+  return Status::ok();
+}
+
+/// A node that ignores the directory with its data would start as a new, empty cluster. A node that
+/// also overrides the id is another node, which only shares the settings.
+Status check_overridden_state_dir(const CommandLine& line, env::FileSystem& fs) {
+  const auto has_state = [&fs](const std::string& directory) {
+    const Result<bool> exists = fs.exists(directory + "/node");
+    return !exists || *exists;  // The user of the service may be unable to look there.
+  };
+  const std::string& used = line.options.state_dir;
+  if (std::ranges::count(line.overridden, "id", &Setting::name) > 0) return Status::ok();
+  for (const Setting& ignored : line.overridden) {
+    if (ignored.name != "state_dir" || !has_state(ignored.value) || has_state(used)) continue;
+    return usage(ignored.place + ": state_dir " + ignored.value + " is overridden by " + used +
+                 ", where the node would start without its data. Move the data there, or remove "
+                 "one of the two settings; the systemd unit sets -state_dir");
   }
   return Status::ok();
 }
@@ -637,13 +667,14 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
     line.action = CommandLine::Action::kOpenApi;
     return line;
   }
-  MR_RETURN_IF_ERROR(read_environment(given));
+  MR_RETURN_IF_ERROR(read_environment(given, line.overridden));
   line.unknown_variables = unknown_variables();
   if (const std::string path = absl::GetFlag(FLAGS_config); !path.empty()) {
-    MR_RETURN_IF_ERROR(read_file(path, fs, given));
+    MR_RETURN_IF_ERROR(read_file(path, fs, given, line.overridden));
   }
   MR_RETURN_IF_ERROR(check_paths(fs));
   MR_RETURN_IF_ERROR(check(line.options));
+  MR_RETURN_IF_ERROR(check_overridden_state_dir(line, fs));
   MR_RETURN_IF_ERROR(check_gossip(line.options, fs));
   MR_RETURN_IF_ERROR(check_security(line.options));
   if (absl::GetFlag(FLAGS_check_config)) line.action = CommandLine::Action::kCheckConfig;

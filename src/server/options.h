@@ -12,6 +12,7 @@
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 #include "nodes/gossip/packet.h"
+#include "server/config_file.h"
 
 namespace multiraft::server {
 
@@ -83,6 +84,8 @@ struct CommandLine {
   ServerOptions options;
   /// Variables with our prefix that are no settings; they cause a warning.
   std::vector<std::string> unknown_variables;
+  /// Settings that a flag or a variable replaces by another value; they cause a warning.
+  std::vector<Setting> overridden;
 };
 
 /// kInvalidArgument has a text for the operator; the process then ends with status 2.

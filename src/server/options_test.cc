@@ -206,6 +206,17 @@ TEST_F(Options, StateInADirectoryNamedWithAComment_IsFoundAgain) {
   EXPECT_EQ(line->options.state_dir, "data # SSD");
 }
 
+TEST_F(Options, OverriddenStateDir_IsRefusedOnlyIfTheNodeWouldLoseItsData) {
+  ASSERT_TRUE(files_.create_directories("old"));
+  ASSERT_TRUE(files_.write_file_atomically("old/node", "state"));
+  ASSERT_TRUE(files_.write_file_atomically("c", "id = 1\nstate_dir = old\n"));
+  EXPECT_THAT(refusal({"-config=c", "-state_dir=new"}), ::testing::HasSubstr("c:2: state_dir old"));
+  EXPECT_TRUE(parse({"-config=c", "-state_dir=old/"}));
+  const auto other_node = parse({"-config=c", "-state_dir=new", "-id=2"});
+  ASSERT_TRUE(other_node);
+  EXPECT_EQ(other_node->overridden.size(), 2u);
+}
+
 TEST_F(Options, ListsAndKeys_MayHaveBlanks) {
   const std::string key(64, 'a');
   ASSERT_TRUE(files_.write_file_atomically("k", "\ufeff" + key + " \n  \n'" + key + "' # old"));
