@@ -336,8 +336,10 @@ Status Runner::run_load() {
     const Result<Present> present = find(row.key);
     if (!present) return present.status();
     const StoredValue loaded = *decode_stored(row.stored);
-    // The piece comes a second time, or a client has written the key meanwhile.
-    if (*present && (*present)->revision >= loaded.revision) continue;
+    // The piece comes a second time, or a client has written the key meanwhile. Revisions of
+    // different histories do not say which value is newer. They are compared only for a load
+    // without a stamp, because replicas of 0.2.0 apply such an entry in this way.
+    if (*present && (command_.stamp || (*present)->revision >= loaded.revision)) continue;
     if (*present) drop_expiry(row.key, **present);
     rows_.put(Space::kData, row.key, ValueHead(loaded.revision, loaded.expires_at), loaded.value);
     if (!loaded.expires_at) continue;
@@ -569,7 +571,14 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = std::move(*result);
       continue;
     }
-    if (view.stamp) MR_RETURN_IF_ERROR(idempotency_.note_load(view, descriptor, revision, rows));
+    if (view.stamp) {
+      const Result<bool> is_admitted = idempotency_.admit_load(view, descriptor, revision, rows);
+      if (!is_admitted) return is_admitted.status();
+      if (!*is_admitted) {
+        results[i] = {static_cast<uint64_t>(ResultCode::kEnded), {}};
+        continue;
+      }
+    }
     Outcome outcome;
     MR_RETURN_IF_ERROR(Runner(rows, view, revision).run(outcome));
     results[i] = encode_outcome(outcome, command.index);

@@ -63,7 +63,8 @@ enum class ResultCode : uint64_t {
   kStaleRange = 8,  ///< The range has another version than the command expects: nothing changed.
   kLocked = 9,      ///< A transaction across ranges holds one of the keys: nothing changed.
   kFenced = 10,     ///< For a step: a backup keeps new locks out for a moment.
-  /// A step has no such record or fence; a store command is too late; a lookup has found nothing.
+  /// A step has no such record or fence; a store command or a load is too late; a lookup has found
+  /// nothing.
   kEnded = 11,
   /// The group cannot tell whether an earlier attempt was applied: nothing changed.
   /// Outcome::revision is a time that the group would accept as Stamp::first_attempt.
@@ -168,7 +169,9 @@ struct LoadedRow {
   friend bool operator==(const LoadedRow&, const LoadedRow&) = default;
 };
 
-/// Part of a backup. A key that has been written since, or was loaded before, stays as it is.
+/// Part of a backup. With a Stamp it never replaces a key, and its floor is a fencing token: the
+/// result is kEnded if the group has applied a stamped load with a higher floor. Without a Stamp it
+/// replaces keys that have lower revisions.
 struct Load {
   /// All later revisions of the group are above this one, and those of the rows are not.
   Revision floor;

@@ -59,9 +59,9 @@ void Horizon::forget(WallTime time, WallTime now) {
 }
 
 void Horizon::note_load(Revision floor, WallTime now) {
-  if (floor == loaded_floor_) return;
+  // The floor directly above the last one only seals that restore.
+  if (!loaded_floor_ || floor > loaded_floor_ + 1) forget(now, now);
   loaded_floor_ = floor;
-  forget(now, now);
 }
 
 void Horizon::merge(const Horizon& other) {

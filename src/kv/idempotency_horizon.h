@@ -42,6 +42,8 @@ class Horizon {
   /// A piece of a backup is loaded. Backups bring no idempotency keys, so the first piece of each
   /// restore counts as forgetting everything.
   void note_load(Revision floor, WallTime now);
+  /// The highest floor of a stamped load so far.
+  Revision loaded_floor() const { return loaded_floor_; }
   /// Adds what a neighbour has forgotten.
   void merge(const Horizon& other);
 

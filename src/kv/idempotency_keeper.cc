@@ -233,17 +233,17 @@ void IdempotencyKeeper::remember(const KeyedRequest& request, Outcome outcome, R
   table_->add({row, command.options.token.size(), request.revision(), execution});
 }
 
-Status IdempotencyKeeper::note_load(const CommandView& command, const RangeDescriptor& descriptor,
-                                    Revision revision, RowStore& rows) {
+Result<bool> IdempotencyKeeper::admit_load(const CommandView& command,
+                                           const RangeDescriptor& descriptor, Revision revision,
+                                           RowStore& rows) {
   // A range that has not claimed its keys yet has no place for the row.
-  if (descriptor.kind == RangeDescriptor::Kind::kRange && descriptor.version == 0) {
-    return Status::ok();
-  }
+  if (descriptor.kind == RangeDescriptor::Kind::kRange && descriptor.version == 0) return true;
   MR_RETURN_IF_ERROR(load_horizon(descriptor, rows));
   if (!horizon_) horizon_.emplace();
+  if (command.load.floor < horizon_->loaded_floor()) return false;
   horizon_->note_load(command.load.floor, command.time);
   store_horizon(descriptor, revision, rows);
-  return Status::ok();
+  return true;
 }
 
 // -- Splits and merges.

@@ -51,9 +51,9 @@ class IdempotencyKeeper {
   Result<std::optional<ApplyResult>> begin(const KeyedRequest& request, RowStore& rows);
   /// Follows a begin() that has returned no response.
   void remember(const KeyedRequest& request, Outcome outcome, RowStore& rows);
-  /// A stamped piece of a backup is being applied.
-  Status note_load(const CommandView& command, const RangeDescriptor& descriptor, Revision revision,
-                   RowStore& rows);
+  /// A stamped piece of a backup is being applied. False if it must be refused (see Load).
+  Result<bool> admit_load(const CommandView& command, const RangeDescriptor& descriptor,
+                          Revision revision, RowStore& rows);
 
   /// Null if it is not loaded. The next command with an idempotency key loads it.
   const IdempotencyTable* table();

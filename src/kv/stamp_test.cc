@@ -9,6 +9,7 @@
 #include "kv/command.h"
 #include "kv/idempotency_horizon.h"
 #include "kv/snapshot_format.h"
+#include "kv/stored_value.h"
 #include "kv/testing/keyspace_ranges.h"
 
 namespace multiraft::kv {
@@ -197,6 +198,33 @@ TEST_P(StampedKeys, RequestFromBeforeARestore_IsRefused) {
   now_ = now_ + 1;
   EXPECT_EQ(run("k", paid).code, ResultCode::kForgotten);
   EXPECT_EQ(run("k", stamped(put_with_key("k", "new", "new"))).code, ResultCode::kApplied);
+}
+
+SharedBytes stamped_piece(uint64_t floor, std::string_view key) {
+  const std::string stored = std::string(ValueHead(Revision(900)).view()) + "saved";
+  return with_stamp(encode_load({Revision(floor), {{key, stored}}}), {});
+}
+
+TEST_P(StampedKeys, Load_KeepsAKeyWithALowerRevision) {
+  const Revision written = run("k", encode_put("k", "new")).revision;
+  ASSERT_EQ(run("k", stamped_piece(1'000, "k")).code, ResultCode::kApplied);
+  const WriteOptions unchanged{.condition = {Condition::Kind::kRevision, written}};
+  EXPECT_EQ(run("k", encode_delete("k", unchanged)).code, ResultCode::kApplied);
+}
+
+TEST_P(StampedKeys, LoadAfterTheSeal_IsRefusedInBothHalvesOfASplit) {
+  ASSERT_EQ(run("k", stamped_piece(1'000, "k")).code, ResultCode::kApplied);
+  now_ = now_ + 1'000;
+  const SharedBytes waiting = stamped(put_with_key("b", "v", "t"));
+  now_ = now_ + 1'000;
+  ASSERT_EQ(run("k", with_stamp(encode_load({Revision(1'001)}), {})).code, ResultCode::kApplied);
+  EXPECT_EQ(run("b", waiting).code, ResultCode::kApplied) << "a seal forgets no request";
+  ranges_.split("m");
+  for (const char* key : {"a", "z"}) {
+    EXPECT_EQ(run(key, stamped_piece(1'000, key)).code, ResultCode::kEnded);
+    EXPECT_EQ(run(key, encode_delete(key)).code, ResultCode::kNotFound);
+    EXPECT_EQ(run(key, stamped_piece(1'002, key)).code, ResultCode::kApplied);
+  }
 }
 
 TEST_P(StampedKeys, KeysThatWereForgottenBeforeTheFirstStamp_AreCovered) {
