@@ -1,2 +1,3 @@
 mr_fuzz(backup_stream stream_fuzz.cc mr_backup)
 mr_fuzz(backup_archive archive_fuzz.cc mr_backup)
+mr_fuzz(backup_restore_json restore_json_fuzz.cc mr_backup)

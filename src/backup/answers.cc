@@ -190,6 +190,26 @@ Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspa
   return *count;
 }
 
+Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
+                std::string_view end,
+                const std::function<void(const std::vector<std::string>&)>& on_page) {
+  std::string target = keyspace + "/kv?keys_only=true&limit=1000&";
+  if (!end.empty()) target += key_parameter("end", end) + "&";
+  // The token replaces the start, because three long keys would not fit into a request line.
+  for (std::string from = key_parameter("start", start);;) {
+    const auto answer = get(client, target + from);
+    if (!answer) return answer.status();
+    const json::value* items = field(*answer, "items");
+    if (items == nullptr || !items->is_array()) return no_answer("a list of keys");
+    std::vector<std::string> page;
+    for (const json::value& item : items->as_array()) page.push_back(key(item, "key"));
+    on_page(page);
+    const std::string next = text(*answer, "next_page_token");
+    if (next.empty()) return Status::ok();
+    from = "page_token=" + next;
+  }
+}
+
 Result<ClusterId> ask_cluster(client::Client& client) {
   const auto answer = get(client, "/v1/cluster");
   if (!answer) return answer.status();

@@ -1,6 +1,7 @@
 #pragma once
 // What nodes answer to a program that saves or restores a cluster.
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,10 @@ Result<std::vector<NodeId>> ask_live_nodes(client::Client& client);
 /// of the keyspace.
 Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
                                std::string_view start = {}, std::string_view end = {});
+/// Lists these keys, and passes them to `on_page` in ascending order.
+Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
+                std::string_view end,
+                const std::function<void(const std::vector<std::string>&)>& on_page);
 
 enum class GroupKind : uint8_t { kMissing, kNative, kRestoringStore, kOpenStore };
 Result<GroupKind> ask_group_kind(client::Client& client, GroupId group);

@@ -10,11 +10,12 @@
 #include <map>
 
 #include "backup/answers.h"
+#include "backup/key_loader.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
-#include "client/problem.h"
 #include "kv/revision_floor.h"
+#include "kv/snapshot_format.h"
 #include "registry/types.h"
 
 namespace multiraft::backup {
@@ -22,13 +23,12 @@ namespace {
 
 namespace json = boost::json;
 
-/// One log entry.
-constexpr size_t kPieceBytes = 1 * limits::kMiB;
 /// For one step: long enough for an election, a move or a slow disk.
 constexpr int64_t kPatienceNs = 300 * env::kSecond;
-/// A node learns of a new group, a split or a merge a moment after it has happened.
-constexpr int kLookupsMax = 150;
-constexpr int64_t kLookupPauseNs = 200 * env::kMillisecond;
+constexpr int64_t kPlacementPollNs = 200 * env::kMillisecond;
+/// Each record of progress is a write to the registry. A resumed run repeats at most so many
+/// pieces.
+constexpr uint64_t kPiecesPerRecord = 8;
 constexpr size_t kGroupsAtOnce = 100;
 constexpr size_t kBordersAtOnce = 20;
 
@@ -63,12 +63,6 @@ class LabelFilter {
   std::string dropped_;
 };
 
-Status not_found_in_time(GroupId group) {
-  return {StatusCode::kUnavailable,
-          group ? "the nodes do not know group " + to_string(group)
-                : std::string("the ranges change faster than they can be found")};
-}
-
 }  // namespace
 
 // -- The cluster.
@@ -89,58 +83,120 @@ Status Restorer::run() {
   MR_RETURN_IF_ERROR(
       read_file(env_.file_system(), options_.directory, archive_.files.front(), registry_reader));
   const registry::RegistryView& former = registry_reader.registry();
+  MR_RETURN_IF_ERROR(journal_.read());
+  const Result<bool> has_work = check_history();
+  if (!has_work || !*has_work) return has_work.status();
   MR_RETURN_IF_ERROR(find_stores(former));
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
-  MR_RETURN_IF_ERROR(create_groups(former));
-  // Also where there are no keys, the revisions go on above those of the former cluster.
-  for (const GroupId group : explicit_groups()) MR_RETURN_IF_ERROR(send(group));
-  MR_RETURN_IF_ERROR(is_part() ? restore_part() : restore_all(former));
-  for (const auto& store : stores_) MR_RETURN_IF_ERROR(open_store(store.first));
+
+  const Result<kv::Revision> floor = journal_.start(source_, scope_, file_numbers_.size(), floor_);
+  if (!floor) return floor.status();
+  floor_ = *floor;
+  if (options_.on_started) options_.on_started();
+  const Status restored = restore(former);
   options_.progress("");
-  return Status::ok();
+  if (!restored) {
+    options_.warn(journal_.is_recorded()
+                      ? "the keys of an unfinished restore are unavailable until it is resumed "
+                        "with --continue, or given up with multiraftctl backup abandon"
+                      : "keys may be missing and placement may stay paused until the restore is "
+                        "repeated with --continue");
+  }
+  return restored;
+}
+
+Result<bool> Restorer::check_history() {
+  if (!journal_.is_recorded()) {
+    options_.warn(
+        "below cluster version 4 a restore is not recorded: keep clients away from its keys until "
+        "it has finished, and do not run it again afterwards");
+  }
+  if (const registry::RestoreRecord* unfinished = journal_.unfinished()) {
+    const bool is_same = unfinished->source == source_;
+    if (!is_same || !options_.goes_on) {
+      return Status(StatusCode::kConflict,
+                    (is_same ? "" : "another backup or part is being restored: ") +
+                        registry::explain(*unfinished));
+    }
+    resumed_at_ = unfinished->position;
+    return true;
+  }
+  const registry::RestoreRecord* earlier = journal_.latest_of(source_);
+  if (earlier == nullptr || options_.repeats) return true;
+  // Without --continue the target must be empty, for example because it was lost once more.
+  const bool has_finished = earlier->state == registry::RestoreState::kFinished;
+  if (!options_.goes_on && (is_part() || !has_finished)) return true;
+  const std::string ended =
+      std::string(has_finished ? "this restore has already finished"
+                               : "this restore was abandoned") +
+      ", so nothing is loaded. To run it once more, which also brings back what was deleted since, "
+      "use multiraftctl backup restore --again";
+  if (!options_.goes_on || !(has_finished || options_.accepts_abandoned)) {
+    return Status(StatusCode::kConflict, ended);
+  }
+  options_.warn(ended);
+  return false;
+}
+
+Status Restorer::restore(const registry::RegistryView& former) {
+  if (resumed_at_.file == 0) MR_RETURN_IF_ERROR(create_groups(former));
+  // Also where there are no keys, the revisions continue above those of the former cluster.
+  MR_RETURN_IF_ERROR(raise_floors(former, floor_));
+  MR_RETURN_IF_ERROR(is_part() ? load_files() : restore_all(former));
+  // This seals the groups. Otherwise a delayed copy of a piece could bring back a key that a client
+  // deletes after the end.
+  if (journal_.is_recorded()) MR_RETURN_IF_ERROR(raise_floors(former, floor_ + 1));
+  for (const auto& store : stores_) MR_RETURN_IF_ERROR(open_store(store.first));
+  return journal_.finish();
+}
+
+Status Restorer::raise_floors(const registry::RegistryView& former, kv::Revision floor) {
+  KeyLoader loader(client_, env_, floor);
+  for (const GroupId group : explicit_groups()) {
+    options_.progress("raises the revisions of group " + to_string(group));
+    MR_RETURN_IF_ERROR(loader.raise_group(group));
+  }
+  for (const Span& keys : scope_.spans) MR_RETURN_IF_ERROR(loader.raise_ranges(keys));
+  return !is_part() && former.ranges().size() > 0 ? loader.raise_ranges({}) : Status::ok();
 }
 
 Status Restorer::check_all_empty(const registry::RegistryView& former) {
   for (const GroupId group : explicit_groups()) {
     MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(group)));
   }
-  for (const RangePart& part : range_parts_) MR_RETURN_IF_ERROR(check_empty("/v1", part.keys));
+  for (const Span& keys : scope_.spans) MR_RETURN_IF_ERROR(check_empty("/v1", keys));
   return !is_part() && former.ranges().size() > 0 ? check_empty("/v1") : Status::ok();
 }
 
 Status Restorer::restore_all(const registry::RegistryView& former) {
-  if (former.ranges().size() > 0) MR_RETURN_IF_ERROR(raise_ranges());
-  // The rules say where ranges may be cut and where their keys may be, so they come first.
-  MR_RETURN_IF_ERROR(set_rules(former.rules()));
-  MR_RETURN_IF_ERROR(divide_ranges(former));
-  return load_with_placement_paused(former);
-}
-
-/// Placement would merge the ranges that are still empty, and move those that are being filled.
-Status Restorer::load_with_placement_paused(const registry::RegistryView& former) {
-  const bool pauses = former.ranges().size() > 0 || former.placement_paused();
-  bool stays_paused = former.placement_paused();
-  if (pauses) {
+  if (resumed_at_.file == 0) MR_RETURN_IF_ERROR(prepare_ranges(former));
+  // The record of a restore holds placement. Without one, this run has to pause and resume it.
+  bool resumes_placement = false;
+  if (!journal_.is_recorded() && former.ranges().size() > 0) {
     const auto placement = ask_placement(client_);
     if (!placement) return placement.status();
-    // A pause that an interrupted restoration has left is not the operator's.
-    stays_paused |= placement->is_paused && !options_.goes_on;
-    const std::vector<placement::Rule>& rules = former.rules();
-    const auto restricts = [](const placement::Rule& rule) { return !rule.constraints.empty(); };
-    if (std::any_of(rules.begin(), rules.end(), restricts)) MR_RETURN_IF_ERROR(await_moves());
+    // A pause that an interrupted run has left is not the operator's.
+    resumes_placement = !former.placement_paused() && (!placement->is_paused || options_.goes_on);
     MR_RETURN_IF_ERROR(pause_placement(true));
   }
-  for (const ArchiveFile& file : archive_.files) {
-    const Status loaded = file.name == kRegistryFile ? Status::ok() : load(file);
-    if (!loaded && pauses) options_.warn("placement stays paused until the restoration has ended");
-    MR_RETURN_IF_ERROR(loaded);
-  }
+  MR_RETURN_IF_ERROR(load_files());
   if (former.placement_paused()) {
+    MR_RETURN_IF_ERROR(pause_placement(true));
     options_.warn("placement is paused, as it was when the backup was taken");
   }
   // After the keys, so that no client with a former token sees or changes a part of them.
   MR_RETURN_IF_ERROR(set_users(*former.users()));
-  return pauses && !stays_paused ? pause_placement(false) : Status::ok();
+  return resumes_placement ? pause_placement(false) : Status::ok();
+}
+
+Status Restorer::prepare_ranges(const registry::RegistryView& former) {
+  // The rules say where ranges may be cut and where their keys may be, so they come first.
+  MR_RETURN_IF_ERROR(set_rules(former.rules()));
+  MR_RETURN_IF_ERROR(divide_ranges(former));
+  const auto restricts = [](const placement::Rule& rule) { return !rule.constraints.empty(); };
+  const bool may_move =
+      former.ranges().size() > 0 && std::ranges::any_of(former.rules(), restricts);
+  return may_move ? await_moves() : Status::ok();
 }
 
 /// Lets the empty ranges go to the nodes that their rules allow, so that no key is ever on another.
@@ -150,7 +206,7 @@ Status Restorer::await_moves() {
   constexpr int kLooksIfUnmet = 15;
   options_.progress("waits for placement to follow the rules");
   const env::MonotonicTime deadline = env_.clock().now() + kPatienceNs;
-  for (int quiet_looks = 0; env_.clock().now() < deadline; wait_for(env_, kLookupPauseNs)) {
+  for (int quiet_looks = 0; env_.clock().now() < deadline; wait_for(env_, kPlacementPollNs)) {
     const auto placement = ask_placement(client_);
     if (!placement) return placement.status();
     quiet_looks = placement->moves == 0 ? quiet_looks + 1 : 0;
@@ -161,14 +217,6 @@ Status Restorer::await_moves() {
 
 Status Restorer::pause_placement(bool paused) {
   return call("/v1/placement", json::serialize(json::object{{"paused", paused}}), "PUT");
-}
-
-Status Restorer::restore_part() {
-  for (const ArchiveFile& file : archive_.files) {
-    if (!is_range_group(file.group) && file.name != kRegistryFile) MR_RETURN_IF_ERROR(load(file));
-  }
-  for (const RangePart& part : range_parts_) MR_RETURN_IF_ERROR(load(part.file, part.keys));
-  return Status::ok();
 }
 
 Status Restorer::choose_files() {
@@ -199,8 +247,16 @@ Status Restorer::choose_files() {
       if (!keys.end.empty() && keys.end <= keys.start) continue;
     }
     chosen.push_back(file);
-    if (is_range) range_parts_.push_back({file, std::move(keys)});
+    if (!is_range) {
+      scope_.groups.push_back(file.group);
+      continue;
+    }
+    if (scope_.spans.empty() || scope_.spans.back().end != keys.start) scope_.spans.push_back(keys);
+    scope_.spans.back().end = keys.end;
+    chosen_keys_[file.name] = std::move(keys);
   }
+  std::ranges::sort(scope_.groups);
+  source_.part = std::max<uint64_t>(kv::crc64(encode_fields(scope_)), 1);
   archive_.files = std::move(chosen);
   archive_.missing.clear();
   return Status::ok();
@@ -210,6 +266,10 @@ Status Restorer::check() {
   auto archive = read_archive(env_.file_system(), options_.directory);
   if (!archive) return archive.status();
   archive_ = std::move(*archive);
+  source_ = {archive_.cluster, archive_.taken_ms};
+  for (const ArchiveFile& file : archive_.files) {
+    file_numbers_.emplace(file.name, file_numbers_.size());
+  }
   const bool needs_all = options_.only_groups.empty() || options_.only_keys;
   if (!archive_.missing.empty() && needs_all && !options_.accepts_partial) {
     return {StatusCode::kConflict, options_.directory + " is a partial backup that lacks " +
@@ -234,9 +294,6 @@ Status Restorer::check() {
   kv::Revision highest;
   for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);
   floor_ = kv::revision_floor(highest, now_ms());
-  if (floor_ > kv::kLoadFloorMax) {
-    return {StatusCode::kInvalidArgument, "its revisions are too high to go on from"};
-  }
   return Status::ok();
 }
 
@@ -267,7 +324,9 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
     const registry::GroupRecord* group = former.group(id);
     if (group == nullptr) continue;
     // In a cluster that is in use the group may exist, with other members.
-    if (is_part() && ask_key_count(client_, "/v1/groups/" + to_string(id))) continue;
+    const Result<GroupKind> kind = is_part() ? ask_group_kind(client_, id) : GroupKind::kMissing;
+    if (!kind) return kind.status();
+    if (*kind != GroupKind::kMissing) continue;
     groups.push_back(
         json::object{{"id", id.value}, {"members", json::parse(placer.members_json(*group))}});
     if (groups.size() == kGroupsAtOnce) MR_RETURN_IF_ERROR(create());
@@ -282,33 +341,9 @@ Status Restorer::check_empty(const std::string& keyspace, const Span& keys) {
   if (*count == 0) return Status::ok();
   return {StatusCode::kConflict,
           keyspace + "/kv has " + std::to_string(*count) +
-              (is_part() ? " keys already where the backup would go. To keep them and add those "
-                           "of the backup, also keys that were deleted since, add --continue"
-                         : " keys already: a backup is restored into a new cluster. Where that "
-                           "was interrupted, go on with --continue")};
-}
-
-/// A range passes its revisions on when it splits or merges, so every later range is raised too.
-Status Restorer::raise_ranges() {
-  std::string key;
-  for (int lookups = 0; lookups < kLookupsMax;) {
-    const auto range = ask_ranges(client_, key);
-    if (!range) return range.status();
-    const Result<bool> raised = post(range->group, kv::Load{floor_});
-    if (!raised) return raised.status();
-    // If it has split meanwhile, the new range may have begun below the floor.
-    const auto again = ask_ranges(client_, key);
-    if (!again) return again.status();
-    if (!*raised || again->group != range->group) {
-      ++lookups;
-      wait_for(env_, kLookupPauseNs);
-      continue;
-    }
-    lookups = 0;
-    key = again->end;
-    if (key.empty()) return Status::ok();
-  }
-  return not_found_in_time(GroupId());
+              " keys already where the backup would go. To keep them and add those of the backup, "
+              "also keys that were deleted since, add " +
+              (journal_.latest_of(source_) != nullptr ? "--again" : "--continue")};
 }
 
 /// Beforehand, so that each range gets its part at once.
@@ -365,6 +400,9 @@ Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
 }
 
 Status Restorer::call(std::string target, std::string body, std::string method) {
+  // This fails if another run has taken over, so that a run that was suspended for a long time does
+  // not bring back the users and rules that were removed since.
+  MR_RETURN_IF_ERROR(journal_.advance({}));
   const auto response =
       client_.call({std::move(method), std::move(target), {}, std::move(body), "application/json"});
   if (!response) return response.status();
@@ -373,82 +411,45 @@ Status Restorer::call(std::string target, std::string body, std::string method) 
 
 // -- Keys.
 
-RecordSink Restorer::sender_to(GroupId group, const Span& keys) {
-  return [this, group, keys](const kv::Record& record) -> Status {
+Status Restorer::load_files() {
+  MR_RETURN_IF_ERROR(journal_.advance({1, 0}));
+  for (const ArchiveFile& file : archive_.files) {
+    const uint64_t number = file_numbers_.at(file.name);
+    if (file.name == kRegistryFile || number < resumed_at_.file) continue;
+    const GroupId group = is_range_group(file.group) ? GroupId() : file.group;
+    MR_RETURN_IF_ERROR(load(group, chosen_keys_[file.name], number, [&](StateReader& reader) {
+      return read_file(env_.file_system(), options_.directory, file, reader);
+    }));
+  }
+  return journal_.advance({file_numbers_.size(), 0});
+}
+
+Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
+                      const std::function<Status(StateReader&)>& read) {
+  KeyLoader loader(client_, env_, floor_);
+  registry::RestorePosition position{file_number, 0};
+  const auto send = [&]() -> Status {
+    if (loader.gathered_bytes() == 0) return Status::ok();
+    bytes_loaded_ += loader.gathered_bytes();
+    if (!journal_.is_recorded() && !stores_.contains(group)) {
+      MR_RETURN_IF_ERROR(loader.drop_existing(group));
+    }
+    MR_RETURN_IF_ERROR(loader.send(group));
+    options_.progress(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
+    return ++pieces_loaded_ % kPiecesPerRecord == 0 ? journal_.advance(position) : Status::ok();
+  };
+  const RecordSink skip = reporting_sink([this] { options_.progress("skips the loaded keys"); });
+  StateReader reader([&](const kv::Record& record) -> Status {
     if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
+    ++position.row;
+    if (position <= resumed_at_) return skip(record);
     if (record.key < keys.start || (!keys.end.empty() && record.key >= keys.end)) {
       return Status::ok();
     }
-    rows_.emplace_back(record.key, record.stored);
-    row_bytes_ += record.key.size() + record.stored.size();
-    const bool full = row_bytes_ >= kPieceBytes || rows_.size() == limits::kTransactionItemsMax;
-    return full ? send(group) : Status::ok();
-  };
-}
-
-Status Restorer::load(const ArchiveFile& file, const Span& keys) {
-  const bool is_range = file.name.starts_with("range-");
-  const GroupId group = is_range ? GroupId() : file.group;
-  StateReader reader(sender_to(group, keys));
-  MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, file, reader));
-  return rows_.empty() ? Status::ok() : send(group);
-}
-
-/// `group` 0: to the ranges that hold the keys.
-Status Restorer::send(GroupId group) {
-  size_t first = 0;
-  do {
-    const Result<size_t> end = send_piece(group, first);
-    if (!end) return end.status();
-    first = *end;
-  } while (first < rows_.size());
-  bytes_loaded_ += row_bytes_;
-  row_bytes_ = 0;
-  rows_.clear();
-  options_.progress(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
-  return Status::ok();
-}
-
-Result<size_t> Restorer::send_piece(GroupId group, size_t first) {
-  for (int lookups = 0; lookups < kLookupsMax; ++lookups) {
-    if (lookups > 0) wait_for(env_, kLookupPauseNs);
-    GroupId to = group;
-    size_t end = rows_.size();
-    if (!group) {
-      const auto range = ask_ranges(client_, rows_[first].first);
-      if (!range) return range.status();
-      to = range->group;
-      if (!range->end.empty()) {
-        const auto behind = std::lower_bound(
-            rows_.begin() + static_cast<std::ptrdiff_t>(first), rows_.end(), range->end,
-            [](const auto& row, const std::string& border) { return row.first < border; });
-        end = static_cast<size_t>(behind - rows_.begin());
-      }
-      if (end == first) continue;  // The range is not the key's any more.
-    }
-    kv::Load piece{floor_};
-    for (size_t i = first; i < end; ++i) piece.rows.push_back({rows_[i].first, rows_[i].second});
-    const Result<bool> loaded = post(to, piece);
-    if (!loaded) return loaded.status();
-    if (*loaded) return end;
-  }
-  return not_found_in_time(group);
-}
-
-/// A piece that was applied already changes nothing when it comes again.
-Result<bool> Restorer::post(GroupId group, const kv::Load& piece) {
-  const std::string target = "/v1/groups/" + to_string(group) + "/load";
-  std::string body(kv::encode_load(piece).view());
-  const auto answer =
-      client_.call({"POST", target, {}, std::move(body), "application/octet-stream"});
-  if (!answer) return answer.status();
-  if (answer->status == 204) return true;
-  const std::string_view code = client::problem_code(*answer);
-  if (code == "range_moved" || code == "no_such_group") return false;
-  const Status refused = problem_of(*answer);
-  if (answer->status != 421) return refused;
-  return Status(refused.code(),
-                refused.message() + ". Name all nodes in --endpoints, and add --continue");
+    return loader.add(record) ? send() : Status::ok();
+  });
+  MR_RETURN_IF_ERROR(read(reader));
+  return send();
 }
 
 }  // namespace multiraft::backup

@@ -3,6 +3,7 @@
 // the keys must still be empty.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -12,6 +13,7 @@
 
 #include "backup/archive.h"
 #include "backup/placer.h"
+#include "backup/restore_journal.h"
 #include "backup/retrying_client.h"
 #include "backup/save.h"
 #include "backup/state_reader.h"
@@ -28,31 +30,33 @@ namespace multiraft::backup {
 /// group are above all that the former cluster can have given out: a client that has seen an ETag
 /// there never meets it on another value here. Idempotency keys are not brought back.
 ///
-/// Blocks; one thread. After an error it may be repeated with `goes_on`.
+/// Blocks; one thread. After an error, a new Restorer with `goes_on` resumes from the position that
+/// the cluster has recorded. An existing key is never replaced.
 class Restorer {
  public:
-  /// The keys [start, end) of the sharded keyspace. An empty `end` is its end.
-  struct Span {
-    std::string start;
-    std::string end;
-  };
+  using Span = registry::RestoreSpan;
   struct Options {
     std::string directory;
-    bool goes_on = false;          ///< Groups need not be empty.
-    bool accepts_partial = false;  ///< Groups and ranges that the backup lacks stay empty.
-    bool is_checked = false;       ///< The caller has run check_archive().
+    bool goes_on = false;            ///< Resumes an unfinished restore. Groups need not be empty.
+    bool repeats = false;            ///< Runs even if the same restore has ended before.
+    bool accepts_abandoned = false;  ///< An abandoned restore counts as finished.
+    bool accepts_partial = false;    ///< Groups and ranges that the backup lacks stay empty.
+    bool is_checked = false;         ///< The caller has run check_archive().
     /// With either of these only a part is restored, and no rules or borders. Groups and ranges
     /// have their numbers in the backup.
     std::vector<GroupId> only_groups;
     std::optional<Span> only_keys;
     Progress progress;
     Progress warn;  ///< For what cannot be brought back as it was.
+    /// Called once the cluster has recorded this run, before any other change. May be null.
+    std::function<void()> on_started;
   };
   /// `client` and `env` outlive it. `client` takes no other calls meanwhile.
   Restorer(client::Client& client, env::Environment& env, Options options);
 
   /// Changes nothing before backup and cluster have been checked. kConflict: the cluster has keys
-  /// already, or is the one that was saved and gets all of the backup, or the backup is partial.
+  /// already, or is the one that was saved and gets all of the backup, or the backup is partial,
+  /// or this run contradicts the cluster's record of restores.
   Status run();
 
   /// The backup of a single etcd store, and the new group that gets it.
@@ -66,33 +70,30 @@ class Restorer {
   Status run(const StoreFile& file);
 
  private:
-  /// A file of a range, and those of its keys that are restored.
-  struct RangePart {
-    ArchiveFile file;
-    Span keys;
-  };
-
   bool is_part() const { return !options_.only_groups.empty() || options_.only_keys; }
   Status check();
   /// Reduces the archive to the chosen files and checks them.
   Status choose_files();
   Status check_all_empty(const registry::RegistryView& former);
-  Status restore_part();
+  /// Compares this run with the recorded restores. False if there is nothing left to do.
+  Result<bool> check_history();
+  Status restore(const registry::RegistryView& former);
   Status restore_all(const registry::RegistryView& former);
-  Status load_with_placement_paused(const registry::RegistryView& former);
+  Status prepare_ranges(const registry::RegistryView& former);
   Status await_moves();
   Status pause_placement(bool paused);
   Status check_empty(const std::string& keyspace, const Span& keys = {});
   /// The explicit groups of the backup, also those that it lacks. Without the stores.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
-  Status raise_ranges();
+  Status raise_floors(const registry::RegistryView& former, kv::Revision floor);
   Status set_rules(const std::vector<placement::Rule>& rules);
   Status set_users(const auth::UserTable& users);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
-  Status load(const ArchiveFile& file, const Span& keys = {});
-  /// Gathers the rows with these keys, and sends them to `group` whenever they fill a piece.
-  RecordSink sender_to(GroupId group, const Span& keys);
+  Status load_files();
+  /// Loads these keys of the file that `read` reads. Group 0 stands for the sharded keyspace.
+  Status load(GroupId group, const Span& keys, uint64_t file_number,
+              const std::function<Status(StateReader&)>& read);
   // -- restore_stores.cc
   /// Fills stores_, and drops from the archive the stores that need or can get no restoration.
   Status find_stores(const registry::RegistryView& former);
@@ -100,13 +101,6 @@ class Restorer {
   Result<bool> needs_restoration(GroupId store);
   Status create_stores(const registry::RegistryView& former, Placer& placer);
   Status open_store(GroupId store);
-  /// Sends the rows that have gathered.
-  Status send(GroupId group);
-  /// Sends the rows from `first` on that belong to one group, at least one if there are any.
-  /// Returns where the next piece begins.
-  Result<size_t> send_piece(GroupId group, size_t first);
-  /// False if the group is not, or not yet, the one to ask.
-  Result<bool> post(GroupId group, const kv::Load& piece);
   Status call(std::string target, std::string body, std::string method = "POST");
   uint64_t now_ms() const;
 
@@ -115,11 +109,15 @@ class Restorer {
   env::Environment& env_;
   const Options options_;
   Archive archive_;
-  std::vector<RangePart> range_parts_;  ///< If only a part is restored.
+  RestoreJournal journal_{client_};
+  registry::RestoreSource source_;
+  registry::RestoreScope scope_;
+  registry::RestorePosition resumed_at_;
+  std::map<std::string, uint64_t> file_numbers_;  ///< The place of each file in the manifest.
+  std::map<std::string, Span> chosen_keys_;  ///< By the name of a file. The default is all keys.
   std::map<GroupId, registry::StoreSettings> stores_;
   kv::Revision floor_;
-  std::vector<std::pair<std::string, std::string>> rows_;  ///< Keys and what is stored for them.
-  size_t row_bytes_ = 0;
+  uint64_t pieces_loaded_ = 0;
   uint64_t bytes_loaded_ = 0;
 };
 

@@ -80,7 +80,12 @@ Result<bool> Restorer::needs_restoration(GroupId store) {
   const Result<GroupKind> kind = ask_group_kind(client_, store);
   if (!kind) return kind.status();
   if (*kind == GroupKind::kMissing) return true;
-  if (options_.goes_on && *kind == GroupKind::kRestoringStore) return true;
+  if (options_.goes_on && *kind == GroupKind::kRestoringStore) {
+    // The rows of two backups do not make a valid store.
+    if (journal_.restores().empty() || journal_.restores().back().source == source_) return true;
+    return Status(StatusCode::kConflict, "store " + to_string(store) +
+                                             " may hold a part of another backup. Delete it first");
+  }
   if (options_.goes_on && *kind != GroupKind::kNative) {
     options_.warn("store " + to_string(store) +
                   " is in use, so nothing is loaded into it. To replace it, delete it first");
@@ -132,9 +137,10 @@ Status Restorer::run(const StoreFile& file) {
   for (const NodeId node : file.voters) voters.emplace_back(node.value);
   MR_RETURN_IF_ERROR(
       call(kNewStoreTarget, new_store_json(file.group, std::move(voters), std::move(store))));
-  StateReader reader(sender_to(file.group, {}));
-  MR_RETURN_IF_ERROR(read_path(env_.file_system(), file.path, reader).status());
-  if (!rows_.empty()) MR_RETURN_IF_ERROR(send(file.group));
+  stores_[file.group] = summary.header.store->settings;
+  MR_RETURN_IF_ERROR(load(file.group, {}, 0, [&](StateReader& reader) {
+    return read_path(env_.file_system(), file.path, reader).status();
+  }));
   options_.progress("");
   return open_store(file.group);
 }

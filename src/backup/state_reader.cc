@@ -105,6 +105,17 @@ Status read_file(env::FileSystem& fs, const std::string& directory, const Archiv
   return Status::ok();
 }
 
+RecordSink reporting_sink(std::function<void()> report) {
+  return [report = std::move(report), bytes = size_t{0}](const kv::Record& record) mutable {
+    bytes += record.key.size() + record.stored.size();
+    if (bytes >= 4 * limits::kMiB) {
+      bytes = 0;
+      report();
+    }
+    return Status::ok();
+  };
+}
+
 Status check_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive,
                      const std::function<void(const ArchiveFile&)>& on_file) {
   if (archive.files.empty() || archive.files.front().name != kRegistryFile ||
@@ -115,7 +126,7 @@ Status check_archive(env::FileSystem& fs, const std::string& directory, const Ar
   std::optional<std::string> next_key;  // Where the next range must begin, if there must be one.
   for (const ArchiveFile& file : archive.files) {
     if (on_file) on_file(file);
-    StateReader reader;
+    StateReader reader(on_file ? reporting_sink([&] { on_file(file); }) : nullptr);
     MR_RETURN_IF_ERROR(read_file(fs, directory, file, reader));
     if (file.group == registry::kRegistryGroup && reader.registry().ranges().size() > 0) {
       next_key = "";

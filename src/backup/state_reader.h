@@ -20,6 +20,9 @@ namespace multiraft::backup {
 
 using RecordSink = std::function<Status(const kv::Record&)>;
 
+/// Discards the rows, but calls `report` every few MiB, so that a long read shows progress.
+RecordSink reporting_sink(std::function<void()> report);
+
 struct StateSummary {
   StreamHeader header;
   kv::RangeDescriptor descriptor;  ///< Not of the registry.
@@ -66,7 +69,8 @@ Status read_file(env::FileSystem& fs, const std::string& directory, const Archiv
                  StateReader& reader);
 
 /// Reads all of a backup, and checks that its files belong together: it has a registry, a file for
-/// each range's keys, and nothing is damaged. `on_file` is called before each file; may be null.
+/// each range's keys, and nothing is damaged. `on_file` is called before each file, and
+/// repeatedly within a large one; may be null.
 Status check_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive,
                      const std::function<void(const ArchiveFile&)>& on_file = nullptr);
 

@@ -184,8 +184,32 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
   options.directory = directory;
   options.accepts_partial = arguments.has("partial");
+  options.repeats = arguments.has("again");
+  options.goes_on |= options.repeats;
   const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run();
   return restored ? Exit::kOk : explain_remote(session, restored);
+}
+
+Exit run_restore_status(Session& session, const Arguments&) {
+  const std::vector<Column> columns = {
+      {"STATE", "state"},           {"KIND", "kind"},
+      {"SAVED CLUSTER", "cluster"}, {"TAKEN (UNIX MS)", "taken_unix_ms"},
+      {"FILES DONE", "files_done"}, {"FILES", "files"}};
+  return session.show_rows(columns, session.get("/v1/restores"), "restores");
+}
+
+Exit run_abandon(Session& session, const Arguments& arguments) {
+  backup::RestoreJournal journal(session.client());
+  if (const Status read = journal.read(); !read) return explain_remote(session, read);
+  if (journal.unfinished() == nullptr) {
+    session.complain("no restore is unfinished, so there is nothing to abandon");
+    return Exit::kOk;
+  }
+  const std::string plan =
+      "gives up the unfinished restore: the loaded keys stay, and the others will be missing";
+  if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
+  const Status abandoned = journal.abandon();
+  return abandoned ? Exit::kOk : explain_remote(session, abandoned);
 }
 
 Exit run_restore_store(Session& session, const Arguments& arguments) {
@@ -226,13 +250,24 @@ std::vector<Command> backup_commands() {
       {"backup restore",
        "Brings a backup into a new cluster, or a part of it into any cluster.",
        {kDirectory},
-       {{"continue", "", "the restoration was interrupted: groups may have keys"},
+       {{"continue", "", "resume an interrupted restore, or keep the keys that exist"},
+        {"again", "", "like --continue, but also if the same restore has ended before"},
         {"only", "GROUPS", "only these groups and ranges of the backup, as 7,8"},
         {"start", "KEY", "only the keys of the sharded keyspace from this one on"},
         {"end", "KEY", "only the keys of the sharded keyspace before this one"},
         {"partial", "", "accept a partial backup: what it lacks stays empty"},
         {"yes", "", "do not ask"}},
        run_restore},
+      {"backup status",
+       "Lists the restores of this cluster, with their progress.",
+       {},
+       {},
+       run_restore_status},
+      {"backup abandon",
+       "Gives up an unfinished restore, so that the keys loaded so far are served.",
+       {},
+       {{"yes", "", "do not ask"}},
+       run_abandon},
       {"group restore",
        "Creates an etcd store from a file, with the settings in that file unless others are given.",
        {{"GROUP", "the number of the new group"},

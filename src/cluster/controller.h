@@ -81,6 +81,8 @@ class Controller final : public host::HostListener {
   std::shared_ptr<const registry::RegistryView> view() const { return registry_.view(); }
   /// Whether that has any store. Cheap enough for every request.
   bool has_stores() const { return registry_.has_stores(); }
+  /// The same for a restore that is running or was interrupted.
+  bool has_unfinished_restore() const { return registry_.has_unfinished_restore(); }
 
   /// Starts a change that may take a while, and waits for its end as long as the options say.
   /// change_requests.h describes the commands and the results.

@@ -246,7 +246,9 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
   }
   const service::Error& error = reply.error();
   if (may_resend(*call, error)) return resend(std::move(call), std::move(reply));
-  if (error.code != StatusCode::kWrongNode && !is_refusal(error.code)) {
+  // A restore closes its keys on all members, so asking another one would not help.
+  if ((error.code != StatusCode::kWrongNode && !is_refusal(error.code)) ||
+      error.reason == service::kRestoring) {
     return finish(std::move(call), std::move(reply));
   }
   if (error.reason == service::kAtLeader) {

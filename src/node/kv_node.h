@@ -97,6 +97,8 @@ class KvNode {
   Status start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine);
   /// The program considers the node ready for clients, forever. Any thread.
   void set_ready() { context_.ready = true; }
+  /// While this is set, the node serves no keys. Any thread.
+  void set_expects_restore(bool expects) { context_.expects_restore = expects; }
   /// Announces that the node stops, and waits until others have taken its leaderships, at most for
   /// Node::kDrainNs. The services still answer. Not on a worker.
   void drain();

@@ -34,6 +34,7 @@ class RegistryWriter {
   size_t users_written_ = 0;
   bool header_written_ = false;
   bool remaining_written_ = false;
+  bool restores_written_ = false;
   bool placement_written_ = false;
 };
 
@@ -53,6 +54,7 @@ class RegistryReader {
 
  private:
   static bool read_operations(ByteReader& in, RegistryView& view);
+  static bool read_restores(ByteReader& in, RegistryView& view);
   static bool read_placement(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
 };

@@ -91,6 +91,7 @@ struct CommandFields {
        c.change.client_ca, c.change.requests_per_s, c.change.ends_restoration);
   }
   void operator()(SetEtcdHost& c) { io(c.node, c.uuid, c.host); }
+  void operator()(UpdateRestore& c) { io(c); }
 };
 
 /// The commands up to this number exist in clusters of this version.
@@ -105,6 +106,7 @@ constexpr Addition kAdditions[] = {
     {40, kGivingUpVersion},     // FillGap.
     {44, kUsersVersion},        // RevokeToken.
     {46, kStoresVersion},       // SetEtcdHost.
+    {47, kRestoresVersion},     // UpdateRestore.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 

@@ -15,6 +15,7 @@
 #include "multiraft/types.h"
 #include "placement/rule.h"
 #include "registry/operation.h"
+#include "registry/restore.h"
 #include "registry/types.h"
 
 namespace multiraft::registry {
@@ -454,15 +455,14 @@ struct SetEtcdHost {
 };
 
 /// The position in this list, from 1, is the number of the command in the log: only append here.
-using CommandVariant =
-    std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
-                 SetRole, UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed,
-                 RaiseClusterVersion, RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed,
-                 ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
-                 ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
-                 DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
-                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
-                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost>;
+using CommandVariant = std::variant<
+    Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved, SetRole,
+    UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed, RaiseClusterVersion,
+    RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed, ChangeMembers, RemoveNode,
+    DrainNode, NodeDrained, CancelOperation, EnableRanges, ReserveSplit, SplitDone, DropReservation,
+    RecoverGroups, LearnGroups, PutRule, DeleteRule, PausePlacement, PlaceReplicas, MergeRanges,
+    MergeDecided, RangeThawed, ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes,
+    FillGap, PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, UpdateRestore>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.

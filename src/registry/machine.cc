@@ -167,6 +167,7 @@ void RegistryEngine::publish(std::shared_ptr<const RegistryView> view) {
   MutexLock lock(mutex_);
   view_.swap(view);
   has_stores_ = !view_->stores()->empty();
+  has_unfinished_restore_ = view_->unfinished_restore() != nullptr;
 }
 
 Result<std::unique_ptr<StateMachine>> RegistryEngine::open(GroupId group) {

@@ -28,8 +28,9 @@ class RegistryEngine final : public StateMachineEngine {
     MutexLock lock(mutex_);
     return view_;
   }
-  /// Takes no lock.
+  /// These two take no lock.
   bool has_stores() const { return has_stores_; }
+  bool has_unfinished_restore() const { return has_unfinished_restore_; }
 
  private:
   friend class RegistryStateMachine;
@@ -40,6 +41,7 @@ class RegistryEngine final : public StateMachineEngine {
   std::shared_ptr<const RegistryView> view_ MR_GUARDED_BY(mutex_) =
       std::make_shared<const RegistryView>();
   std::atomic<bool> has_stores_{false};
+  std::atomic<bool> has_unfinished_restore_{false};
   RegistryStateMachine* open_ = nullptr;
 };
 

@@ -72,6 +72,7 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
   if (view_->nodes_ != nodes_before) changed.reset();
   shrink_ranges(changed);
   follow_operations(changed);
+  rewind_restore(command);
   edit().version_ = LogIndex(new_version());
   return outcome;
 }

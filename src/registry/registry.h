@@ -105,6 +105,11 @@ class Registry {
   /// Makes `users` the table of the registry, if `user` can be put into it.
   RegistryOutcome store_user(auth::UserTable users, auth::User user);
 
+  // -- registry_restores.cc
+  RegistryOutcome run(const UpdateRestore& command);
+  /// After each command: if it may have lost loaded keys, an unfinished restore must start over.
+  void rewind_restore(const RegistryCommand& command);
+
   // -- registry_stores.cc
   RegistryOutcome run(const ChangeStore& command);
   RegistryOutcome run(const SetEtcdHost& command);

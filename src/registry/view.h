@@ -15,6 +15,7 @@
 #include "placement/rule.h"
 #include "registry/operation.h"
 #include "registry/range_map.h"
+#include "registry/restore.h"
 #include "registry/types.h"
 
 namespace multiraft::registry {
@@ -71,6 +72,19 @@ class RegistryView {
   /// The same with the default rule, for finding the rule of some keys.
   const placement::RuleSet& rule_set() const { return rules_->set; }
   bool placement_paused() const { return placement_paused_; }
+  /// True if an operator has paused placement, or a full restore is loading keys. Placement would
+  /// merge the ranges that are still empty, and move those that are being filled.
+  bool is_placement_held() const {
+    const RestoreRecord* const restore = unfinished_restore();
+    return placement_paused_ || (restore && restore->is_full() && restore->position.file > 0);
+  }
+
+  const Restores& restores() const { return *restores_; }
+  /// The restore that is running or was interrupted; null if there is none.
+  const RestoreRecord* unfinished_restore() const {
+    const bool exists = !restores_->empty() && restores_->back().state == RestoreState::kUnfinished;
+    return exists ? &restores_->back() : nullptr;
+  }
 
   /// Never null.
   const std::shared_ptr<const auth::UserTable>& users() const { return users_; }
@@ -151,6 +165,7 @@ class RegistryView {
     placement::RuleSet set;
   };
   std::shared_ptr<const Rules> rules_;
+  std::shared_ptr<const Restores> restores_ = std::make_shared<const Restores>();
   bool placement_paused_ = false;
   std::shared_ptr<const auth::UserTable> users_ = std::make_shared<const auth::UserTable>();
 

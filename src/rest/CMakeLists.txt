@@ -7,7 +7,7 @@ mr_module(rest
           stream_relay.cc remote_stream.cc watch/position_text.cc watch/event_streams.cc
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
           watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc routes/schema.cc
-          console_handler.cc traffic_history.cc traffic_handler.cc
+          console_handler.cc traffic_history.cc traffic_handler.cc restore_handlers.cc
           answers.cc charged_text.cc safeguards.cc
           access/audit_log.cc access/authenticator.cc access/gate.cc access/hosts.cc
           access/user_handler.cc

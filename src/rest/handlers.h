@@ -118,6 +118,10 @@ void delete_rule(Call& call);
 void move_replica(Call& call);
 void merge_ranges(Call& call);
 
+// -- The records of restores (restore_handlers.cc).
+void list_restores(Call& call);
+void update_restore(Call& call);
+
 // -- Backups of groups, and the way back (recovery_handler.cc).
 void send_backup(Call& call);
 void load_backup(Call& call);

@@ -106,6 +106,11 @@ void load_backup(Call& call) {
       [exchange =
            std::move(call.exchange)](const service::Reply<service::WriteAnswer>& reply) mutable {
         if (exchange->is_abandoned()) return;
+        if (reply.is_ok() && reply.value().outcome.code == kv::ResultCode::kEnded) {
+          return send_error(*exchange, {StatusCode::kConflict,
+                                        "this piece is too late: its restore has ended, or a later "
+                                        "run has taken over. See multiraftctl backup status"});
+        }
         if (reply.is_ok()) return send_no_content(*exchange);
         if (forward_if_elsewhere(exchange, reply.error())) return;
         service::Error error = reply.error();

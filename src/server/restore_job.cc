@@ -42,12 +42,15 @@ class StoppableClient final : public client::Client {
 }  // namespace
 
 Status RestoreJob::check(env::FileSystem& fs, const std::string& state_dir,
-                         const std::string& directory) {
+                         const std::string& directory,
+                         const std::function<void(const std::string&)>& on_progress) {
   const auto has_state = fs.exists(state_dir + "/node");
   if (!has_state) return has_state.status();
   if (*has_state) return Status::ok();  // begin() decides.
   const auto archive = backup::read_archive(fs, directory);
-  const Status status = archive ? backup::check_archive(fs, directory, *archive) : archive.status();
+  const auto on_file = [&](const backup::ArchiveFile& file) { on_progress("checks " + file.name); };
+  const Status status =
+      archive ? backup::check_archive(fs, directory, *archive, on_file) : archive.status();
   if (!status) return {StatusCode::kConflict, "-restore: " + status.message()};
   if (archive->missing.empty()) return Status::ok();
   return {StatusCode::kConflict, "-restore: " + directory +
@@ -99,7 +102,13 @@ void RestoreJob::run() {
   restore.is_checked = true;
   restore.progress = options_.on_progress;
   restore.warn = options_.on_warning;
-  Status status = backup::Restorer(stoppable, env_, std::move(restore)).run();
+  restore.accepts_abandoned = true;
+  restore.on_started = options_.on_started;
+  Status status = backup::Restorer(stoppable, env_, restore).run();
+  // An operator may have abandoned the restore or taken it over. The record says what is left.
+  if (status.code() == StatusCode::kConflict) {
+    status = backup::Restorer(stoppable, env_, restore).run();
+  }
   if (stops_) return;
   // Durable before the node serves, or a second load could bring back keys that clients deleted.
   env::FileSystem& fs = env_.file_system();

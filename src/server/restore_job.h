@@ -22,6 +22,8 @@ class RestoreJob {
     std::string token;      ///< The admin's; or empty.
     std::function<void(const std::string&)> on_progress;
     std::function<void(const std::string&)> on_warning;
+    /// The cluster has recorded the restore. Not called if nothing is left to do.
+    std::function<void()> on_started;
     /// On the thread of the job. kCancelled never comes.
     std::function<void(const Status&)> on_end;
   };
@@ -29,7 +31,8 @@ class RestoreJob {
   /// Before the state directory is opened, so that a refusal leaves it empty. Reads all of the
   /// backup if the node is new. kConflict if it is missing, damaged or partial.
   static Status check(env::FileSystem& fs, const std::string& state_dir,
-                      const std::string& directory);
+                      const std::string& directory,
+                      const std::function<void(const std::string&)>& on_progress);
   /// At every start, before the cluster is made; `directory` is empty without -restore. A flag that
   /// has done its work is ignored for as long as it stays. Otherwise kConflict if the state
   /// directory belongs to a cluster already.

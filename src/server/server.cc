@@ -23,6 +23,7 @@
 #include "server/node_reporter.h"
 #include "server/process_watch.h"
 #include "server/restore_job.h"
+#include "server/restore_progress.h"
 #include "server/security_plan.h"
 #include "server/store_ports.h"
 #include "state_dir/repair.h"
@@ -198,7 +199,8 @@ Status ServerImpl::open_state() {
   MR_RETURN_IF_ERROR(legacy::migrate(
       env_, {options_.state_dir, options_.state_dir + "/kv", options_.id, options_.memory_engine}));
   if (!options_.restore.empty()) {
-    MR_RETURN_IF_ERROR(RestoreJob::check(env_.file_system(), options_.state_dir, options_.restore));
+    MR_RETURN_IF_ERROR(RestoreJob::check(env_.file_system(), options_.state_dir, options_.restore,
+                                         RestoreProgress(env_.clock())));
   }
   if (Status status = node_.open(options_.id, options_.state_dir, options_.join.empty()); !status) {
     return Status(StatusCode::kConflict, status.message());
@@ -264,17 +266,19 @@ Status ServerImpl::prepare_restore() {
   job.state_dir = options_.state_dir;
   job.endpoint = options_.api;
   job.token = security_->admin_token();
-  job.on_progress = [this, next = env::MonotonicTime{}](const std::string& text) mutable {
-    const env::MonotonicTime now = env_.clock().now();
-    if (text.empty() || now < next) return;
-    next = now + 10 * env::kSecond;
-    log_event(Severity::kInfo, "restore", {{"progress", text}});
-  };
+  job.on_progress = RestoreProgress(env_.clock());
+  // The keys are closed from the start. Later the record in the registry keeps them closed.
+  kv_node_.set_expects_restore(true);
+  job.on_started = [this] { kv_node_.set_expects_restore(false); };
   job.on_warning = [](const std::string& text) {
     log_event(Severity::kWarn, "restore", {{"note", text}});
   };
   job.on_end = [this](const Status& status) {
-    if (status) return caught_up_.store(true);
+    if (status) {
+      kv_node_.set_expects_restore(false);
+      env::notify_service_manager("STATUS=");
+      return caught_up_.store(true);
+    }
     log_event(Severity::kError, "backup not restored", {{"reason", status.message()}});
     shutdown_request_.request(status_of_fatal(status.code()));
   };

@@ -59,7 +59,7 @@ using registry::StoreRecord;
 using Change =
     std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
                  PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders,
-                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore>;
+                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, registry::UpdateRestore>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 
@@ -72,6 +72,11 @@ struct ChangeAnswer {
 struct OperationPage {
   std::vector<std::shared_ptr<const OperationRecord>> operations;  ///< Sorted by id.
   bool more = false;
+};
+
+struct RestoreList {
+  bool is_recorded = false;  ///< False while the cluster version is too low for records.
+  registry::Restores restores = {};
 };
 
 struct SnapshotAnswer {
@@ -122,6 +127,9 @@ class Administration {
   /// Returns the operation when it ends, or its current state after `wait_ns`.
   virtual void operation(OperationId id, int64_t wait_ns,
                          Callback<void(Reply<OperationPage>)> done) = 0;
+
+  /// The restores of backups, as up to date as list_operations().
+  virtual void list_restores(Callback<void(Reply<RestoreList>)> done) = 0;
 
   /// What placement does and why, also with `range` unless that is 0.
   virtual void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) = 0;

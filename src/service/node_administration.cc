@@ -18,6 +18,7 @@
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/reported_facts.h"
+#include "service/restore_gate.h"
 #include "service/store_guard.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_wait.h"
@@ -175,8 +176,8 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
     }
     done({answer_of(std::move(result))});
   };
-  if (std::holds_alternative<ChangeStore>(change)) {
-    // The caller shows the new settings, which the registry here may not have yet.
+  if (is_one_of<ChangeStore, registry::UpdateRestore>(change)) {
+    // The caller relies on the new record, which the registry here may not have yet.
     answer = [this, then = std::move(answer)](cluster::ChangeResult result) mutable {
       refresh_registry([then = std::move(then), result = std::move(result)]() mutable {
         then(std::move(result));
@@ -229,13 +230,27 @@ void NodeAdministration::start(MoveReplica move, const ChangeOptions& options, S
   });
 }
 
-void NodeAdministration::refresh_registry(Task task) {
+void NodeServiceContext::refresh_registry(env::Executor& executor, Task task) const {
   // What this node knows is better than no answer.
-  if (context_.registry_silence_ns() > 0) return task();
-  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
-                      [this, task = std::move(task)](const host::ReadPermit&) mutable {
-                        on(executor_, std::move(task));
-                      });
+  if (registry_silence_ns() > 0) return task();
+  host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+             [&executor, task = std::move(task)](const host::ReadPermit&) mutable {
+               on(executor, std::move(task));
+             });
+}
+
+void NodeAdministration::refresh_registry(Task task) {
+  context_.refresh_registry(executor_, std::move(task));
+}
+
+void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) {
+  refresh_registry([this, done = std::move(done)]() mutable {
+    const auto view = context_.controller->view();
+    if (view->empty()) {
+      return done({Error{StatusCode::kUnavailable, "this node does not know the registry yet"}});
+    }
+    done({RestoreList{view->cluster_version() >= registry::kRestoresVersion, view->restores()}});
+  });
 }
 
 void NodeAdministration::list_operations(OperationId from, size_t limit,
@@ -427,6 +442,14 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  // A backup of half of the keys would pass for a complete one.
+  if (is_restoring(context_)) {
+    auto retry = [this, caller, group, view, wake = std::move(wake)](auto reply) mutable {
+      backup(caller, group, view, std::move(wake), std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry),
+                                  StatusCode::kConflict);
+  }
   if (backups_.use_count() > kBackupsMax) {
     return done({Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
                                                     " backups already, as many as it may"}});

@@ -20,6 +20,7 @@ class NodeAdministration final : public Administration {
                        Callback<void(Reply<OperationPage>)> done) override;
   void operation(OperationId id, int64_t wait_ns,
                  Callback<void(Reply<OperationPage>)> done) override;
+  void list_restores(Callback<void(Reply<RestoreList>)> done) override;
   void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
   void force_placement(const Caller& caller, Callback<void(Reply<PlacementStatus>)> done) override;
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override;

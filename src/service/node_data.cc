@@ -13,6 +13,7 @@
 #include "service/index_wait.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/restore_gate.h"
 #include "service/store_guard.h"
 #include "service/txn/lock_wait.h"
 
@@ -72,11 +73,11 @@ SharedBytes saving_memory(const SharedBytes& command) {
 }
 
 /// A backup brings no idempotency keys. The stamp makes the group refuse the retries of requests
-/// from before the restore, which would otherwise pass for new ones.
+/// from before the restore, which would otherwise pass for new ones. It also makes the group
+/// keep existing keys and refuse late pieces (kv::Load).
 SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command) {
   if (view.cluster_version() < kv::kStampsVersion || view.store(group) != nullptr) return command;
-  SharedBytes stamped = kv::with_stamp(command, {});
-  return stamped.size() + sizeof(kv::WallTime) <= limits::kProposalBytesMax ? stamped : command;
+  return kv::with_stamp(command, {});
 }
 
 size_t bytes_of(const ScanAnswer& answer) {
@@ -116,6 +117,12 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   if (is_closed_store(*context_.controller, group, kv::is_load(command.view()))) {
     return done({is_a_store(group)});
   }
+  if (is_command_restoring(context_, group, command)) {
+    auto retry = [this, caller, group, command](auto reply) mutable {
+      write(caller, group, std::move(command), std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
+  }
   if (kv::is_stamped(command)) {
     // The router that has stamped it has seen the cluster version, although this node may not have.
     if (is_short_of_idempotency_memory(context_, group)) command = saving_memory(command);
@@ -129,7 +136,9 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     }
   }
   if (kv::is_load(command.view())) {
-    command = stamped_load(*context_.controller->view(), group, std::move(command));
+    const auto view = context_.controller->view();
+    if (is_late_piece(*view, command)) return done({WriteAnswer{{.code = kv::ResultCode::kEnded}}});
+    command = stamped_load(*view, group, std::move(command));
   }
   if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
     return done({range_too_large(group)});
@@ -329,6 +338,12 @@ void NodeService::read(const Caller& caller, GroupId group, std::string key,
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
+  if (is_key_restoring(context_, group, key)) {
+    auto retry = [this, caller, group, key, options](auto reply) mutable {
+      read(caller, group, std::move(key), options, std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
+  }
   permit(group, options,
          [this, account = caller.account, group, options, key = std::move(key),
           done = std::move(done)](const host::ReadPermit& permit) mutable {
@@ -400,6 +415,12 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
+  if (is_span_restoring(context_, group, query.start, query.end)) {
+    auto retry = [this, caller, group, query, options](auto reply) mutable {
+      scan(caller, group, std::move(query), options, std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
+  }
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
@@ -447,6 +468,12 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
                                    Callback<void(Reply<WriteAnswer>)> done) {
   if (Refusal refused = authorize_command(caller, group, command)) return done({*refused});
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
+  if (is_command_restoring(context_, group, command)) {
+    auto retry = [this, caller, group, command](auto reply) mutable {
+      read_transaction(caller, group, std::move(command), std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
+  }
   if (is_range_group(group)) done = or_through_log(caller.account, group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.

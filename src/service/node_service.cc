@@ -11,6 +11,7 @@
 #include "service/node_directory.h"
 #include "service/replies.h"
 #include "service/reported_facts.h"
+#include "service/restore_gate.h"
 
 namespace multiraft::service {
 namespace {
@@ -424,6 +425,7 @@ std::vector<ReadinessCheck> NodeService::readiness() {
                      : ""},
           {"registry", registry.ok, std::move(registry.detail)},
           {"groups", groups.ok, std::move(groups.detail)},
+          restore_readiness(context_),
           std::move(disk),
           std::move(engine),
           std::move(version)};

@@ -71,6 +71,12 @@ struct NodeServiceContext {
   std::shared_ptr<KeptViews> kept_views;
   std::atomic<bool> ready{false};  ///< Set by the controller, forever.
   std::atomic<bool> draining{false};
+  /// The node was started to restore a backup, and the registry may not have recorded that yet.
+  std::atomic<bool> expects_restore{false};
+
+  /// Runs the task on `executor`, which is the calling thread, once this node's registry is up to
+  /// date or cannot be brought up to date.
+  void refresh_registry(env::Executor& executor, Task task) const;
 
   /// Like NodeHost::read(), but a replica whose state is known to be wrong counts as missing, so
   /// that the request goes to another member.

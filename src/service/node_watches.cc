@@ -8,6 +8,7 @@
 #include "service/authorization.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/restore_gate.h"
 #include "service/store_guard.h"
 #include "service/watch/contact_probe.h"
 
@@ -74,6 +75,12 @@ void NodeService::watch(const Caller& caller, GroupId group, WatchRequest reques
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
+  if (is_span_restoring(context_, group, request.key, request.keys_end())) {
+    auto retry = [this, caller, group, request, wake = std::move(wake)](auto reply) mutable {
+      watch(caller, group, std::move(request), std::move(wake), std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
+  }
   find_watch(group, std::move(request), std::move(wake), std::move(done));
 }
 

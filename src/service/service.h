@@ -61,6 +61,8 @@ inline constexpr std::string_view kRangeMoved = "range_moved";
 inline constexpr std::string_view kForbidden = "forbidden";
 /// With kOverloaded: the range accepts no more data until it is split.
 inline constexpr std::string_view kRangeTooLarge = "range_too_large";
+/// A restore of a backup has closed the keys until it ends. Nothing was applied.
+inline constexpr std::string_view kRestoring = "restoring";
 /// With kWrongNode: the range is here, but the request must wait for locked keys at its leader.
 inline constexpr std::string_view kAtLeader = "at_leader";
 

@@ -94,7 +94,7 @@ def roles_for(method, path):
         return ["nothing", *ROLES]
     if re.search(r"^/v1/(auth|unsafe)/|/(backup|load|cut)$", path):
         return ["admin"]
-    if (method, path) == ("DELETE", "/v1/groups/{group}"):
+    if (method, path) in [("DELETE", "/v1/groups/{group}"), ("POST", "/v1/restores")]:
         return ["admin"]
     if re.search(r"/(txn|batch)$", path):
         return ["reader", "writer", "admin"]

@@ -57,7 +57,7 @@ Placer::Placer(NodeContext& context, const PlacementOptions& options, PlacementB
 
 void Placer::on_registry() {
   const auto before = std::exchange(view_, context_.followed);
-  planner_.set_options(planner_options(options_, context_.timing, view_->placement_paused()));
+  planner_.set_options(planner_options(options_, context_.timing, view_->is_placement_held()));
   if (&before->rules() != &view_->rules()) planner_.set_rules(view_->rules());
   if (&before->nodes() != &view_->nodes()) {
     survey_.follow(*view_);
@@ -221,7 +221,7 @@ std::vector<std::string> Placer::problems() const {
 PlacementStatus Placer::status(GroupId range) const {
   PlacementStatus status;
   status.enabled = options_.enabled;
-  status.paused = context_.view()->placement_paused();
+  status.paused = context_.view()->is_placement_held();
   status.summary = board_.read().summary;
   if (awaits_labels()) status.summary.waiting = "some nodes have not answered yet";
   for (const registry::NodeRecord& node : view_->nodes()) {

@@ -37,6 +37,7 @@ std::string text_of(const service::DrainNode& c) {
 std::string text_of(const service::CancelOperation& c) {
   return "cancel " + to_string(c.operation);
 }
+std::string text_of(const registry::UpdateRestore& c) { return "restore " + std::to_string(c.run); }
 std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }
 std::string text_of(const service::DeleteRule& c) { return "delete rule " + c.id; }
 std::string text_of(const service::PausePlacement& c) { return c.paused ? "pause" : "resume"; }

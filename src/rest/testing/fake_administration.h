@@ -29,6 +29,9 @@ class FakeAdministration final : public service::Administration {
                        Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     explain_placement({}, std::move(done));
   }
+  void list_restores(Callback<void(service::Reply<service::RestoreList>)> done) override {
+    done({service::RestoreList()});
+  }
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override {
     done(std::make_shared<placement::RuleSet>());
   }

@@ -151,7 +151,8 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
                           : (reply.error().code == StatusCode::kWrongNode && !redirects) ||
                                 reply.error().reason == service::kRangeMoved ||
                                 reply.error().code == StatusCode::kUnavailable;
-        if (is_elsewhere && asks_others) {
+        const bool is_closed = !reply.is_ok() && reply.error().reason == service::kRestoring;
+        if (is_elsewhere && asks_others && !is_closed) {
           return watch_anywhere(std::move(exchange), caller, std::move(spec));
         }
         add_position(*exchange, reply.position);

@@ -5,6 +5,16 @@
 namespace multiraft::service {
 namespace {
 
+void add_unfinished_restore(const registry::RegistryView& view, std::vector<Problem>& problems) {
+  const registry::RestoreRecord* const restore = view.unfinished_restore();
+  if (restore == nullptr) return;
+  problems.push_back({"restore_incomplete",
+                      registry::summary_of(*restore) + ", so its keys are unavailable",
+                      "If it was interrupted, give it up with multiraftctl backup abandon, or "
+                      "resume it with the same flags as before",
+                      "multiraftctl backup restore DIR --continue", /*is_outage=*/true});
+}
+
 void add_restoring_stores(const registry::RegistryView& view, std::vector<Problem>& problems) {
   NameList stores;
   for (const auto& [port, id] : *view.stores()) {
@@ -22,6 +32,7 @@ void add_restoring_stores(const registry::RegistryView& view, std::vector<Proble
 void add_procedure_problems(const registry::RegistryView& view,
                             [[maybe_unused]] const nodes::ReportTable& reports,
                             std::vector<Problem>& problems) {
+  add_unfinished_restore(view, problems);
   add_restoring_stores(view, problems);
 }
 

@@ -114,6 +114,12 @@ RANGE_CASES: dict[str, Case] = {
     "POST /v1/ranges/{id}/merge": missing(OPERATION, "POST", f"/v1/ranges/{MISSING}/merge"),
     "POST /v1/ranges/{id}/move": missing(
         OPERATION, "POST", f"/v1/ranges/{MISSING}/move", {"from": 1, "to": 2}),
+    "GET /v1/restores": Fixed("the registry keeps 64 small records", sample("GET", "/v1/restores")),
+    "POST /v1/restores": Fixed(
+        ONE_CHANGE,
+        sample("POST", "/v1/restores", {"action": "abandon", "run": "2"}),
+        expected=("409",),
+    ),
     "GET /v1/placement": listing("/v1/placement", many_ranges),
     "PUT /v1/placement": Fixed(ONE_CHANGE, sample("PUT", "/v1/placement", {"paused": True})),
     "GET /v1/placement/rules": listing("/v1/placement/rules", many_rules),

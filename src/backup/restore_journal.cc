@@ -1,0 +1,83 @@
+#include "backup/restore_journal.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "backup/answers.h"
+#include "base/assert.h"
+#include "client/problem.h"
+#include "kv/command.h"
+
+namespace multiraft::backup {
+namespace {
+
+using Action = registry::UpdateRestore::Action;
+
+constexpr const char* kRestoresPath = "/v1/restores";
+static_assert(registry::kRestoreRunMax < kv::kLoadFloorMax.value, "the seal needs a higher floor");
+
+}  // namespace
+
+Status RestoreJournal::read() {
+  const auto response = client_.call({"GET", kRestoresPath, {}, {}, {}});
+  if (!response) return response.status();
+  // The node runs 0.2.0 or an earlier release.
+  if (response->status == 404 && client::problem_code(*response) == "no_such_path") {
+    return Status::ok();
+  }
+  if (response->status != 200) return problem_of(*response);
+  Result<RestoreHistory> history = parse_restores(response->body);
+  if (history) history_ = std::move(*history);
+  return history.status();
+}
+
+const registry::RestoreRecord* RestoreJournal::unfinished() const {
+  if (restores().empty()) return nullptr;
+  const registry::RestoreRecord& last = restores().back();
+  return last.state == registry::RestoreState::kUnfinished ? &last : nullptr;
+}
+
+const registry::RestoreRecord* RestoreJournal::latest_of(
+    const registry::RestoreSource& source) const {
+  const auto found = std::find_if(restores().rbegin(), restores().rend(),
+                                  [&](const auto& restore) { return restore.source == source; });
+  return found == restores().rend() ? nullptr : &*found;
+}
+
+Result<kv::Revision> RestoreJournal::start(const registry::RestoreSource& source,
+                                           registry::RestoreScope scope, uint64_t files,
+                                           kv::Revision floor_min) {
+  const uint64_t previous = restores().empty() ? 0 : restores().back().run;
+  run_ = std::max(floor_min.value, previous + registry::kRestoreRunStep);
+  if (run_ > registry::kRestoreRunMax) {
+    return Status(StatusCode::kInvalidArgument, "the revisions are too high to continue from");
+  }
+  const Action action = unfinished() != nullptr ? Action::kResume : Action::kBegin;
+  MR_RETURN_IF_ERROR(record({action, run_, previous, source, std::move(scope), files}));
+  return kv::Revision(run_);
+}
+
+Status RestoreJournal::advance(registry::RestorePosition position) {
+  return record({.action = Action::kAdvance, .run = run_, .position = position});
+}
+
+Status RestoreJournal::finish() { return record({Action::kFinish, run_}); }
+
+Status RestoreJournal::abandon() {
+  MR_ASSERT(unfinished() != nullptr);
+  return record({Action::kAbandon, unfinished()->run});
+}
+
+Status RestoreJournal::record(const registry::UpdateRestore& update) {
+  if (!is_recorded()) return Status::ok();
+  const auto response =
+      client_.call({"POST", kRestoresPath, {}, restore_update_json(update), "application/json"});
+  if (!response) return response.status();
+  if (response->status == 413) {
+    return {StatusCode::kInvalidArgument,
+            "too many groups and ranges are chosen: restore them with several commands"};
+  }
+  return response->status == 204 ? Status::ok() : problem_of(*response);
+}
+
+}  // namespace multiraft::backup

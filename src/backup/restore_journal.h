@@ -1,0 +1,48 @@
+#pragma once
+// One run's access to the cluster's record of a restore.
+
+#include <cstdint>
+
+#include "backup/restore_json.h"
+#include "kv/types.h"
+#include "multiraft/client.h"
+#include "multiraft/status.h"
+#include "registry/restore.h"
+
+namespace multiraft::backup {
+
+/// Call read() first. If the cluster is too old to record restores, the steps succeed without
+/// recording anything. A step returns kConflict if this run is no longer the current one.
+/// Blocks; one thread.
+class RestoreJournal {
+ public:
+  /// `client` outlives it.
+  explicit RestoreJournal(client::Client& client) : client_(client) {}
+
+  Status read();
+  // The next four describe the cluster as read() has found it.
+  bool is_recorded() const { return history_.is_recorded; }
+  const registry::Restores& restores() const { return history_.restores; }
+  /// Null if all restores have ended.
+  const registry::RestoreRecord* unfinished() const;
+  /// Null if this source has not been restored before.
+  const registry::RestoreRecord* latest_of(const registry::RestoreSource& source) const;
+
+  /// Begins a restore, or takes over the unfinished one. Returns the floor for the pieces of this
+  /// run, which is at least `floor_min`.
+  Result<kv::Revision> start(const registry::RestoreSource& source, registry::RestoreScope scope,
+                             uint64_t files, kv::Revision floor_min);
+  Status advance(registry::RestorePosition position);
+  Status finish();
+  /// Ends the unfinished restore, which must exist, without completing it.
+  Status abandon();
+
+ private:
+  Status record(const registry::UpdateRestore& update);
+
+  client::Client& client_;
+  RestoreHistory history_;
+  uint64_t run_ = 0;
+};
+
+}  // namespace multiraft::backup

@@ -1,0 +1,174 @@
+#include "backup/restore_json.h"
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/numbers.h>
+
+#include <array>
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <utility>
+
+namespace multiraft::backup {
+namespace {
+
+namespace json = boost::json;
+
+// In the order of their enumerations.
+constexpr std::array kStateNames = {"unfinished", "finished", "abandoned"};
+constexpr std::array kActionNames = {"begin", "resume", "advance", "finish", "abandon"};
+
+// The following functions return false if the value does not have the expected form.
+
+bool read_value(const json::value& value, uint64_t& out) {
+  if (value.is_string()) return absl::SimpleAtoi(std::string(value.get_string()), &out);
+  if (!value.is_uint64() && !(value.is_int64() && value.get_int64() >= 0)) return false;
+  out = value.to_number<uint64_t>();
+  return true;
+}
+
+bool read_value(const json::value& value, GroupId& out) { return read_value(value, out.value); }
+
+bool read_value(const json::value& value, registry::RestoreSpan& out) {
+  const auto read_key = [&value](const char* name, std::string& bytes) {
+    const json::value* encoded = value.get_object().if_contains(name);
+    return encoded != nullptr && encoded->is_string() &&
+           absl::Base64Unescape(std::string(encoded->get_string()), &bytes);
+  };
+  return value.is_object() && read_key("start_base64", out.start) &&
+         read_key("end_base64", out.end);
+}
+
+template <class T>
+bool read_value(const json::value& value, std::vector<T>& out) {
+  if (!value.is_array()) return false;
+  for (const json::value& item : value.get_array()) {
+    if (!read_value(item, out.emplace_back())) return false;
+  }
+  return true;
+}
+
+Status wrong_field(std::string_view name, std::string_view why) {
+  return {StatusCode::kInvalidArgument, "\"" + std::string(name) + "\" " + std::string(why)};
+}
+
+/// Reads an optional field and removes it, so that only unknown fields remain in the end.
+template <class T>
+Status take_field(json::object& object, const char* name, T& out) {
+  const json::value* value = object.if_contains(name);
+  if (value != nullptr && !read_value(*value, out)) {
+    return wrong_field(name, "does not have the form that /openapi.json describes");
+  }
+  object.erase(name);
+  return Status::ok();
+}
+
+template <class Enum, class Names>
+Status take_word(json::object& object, const char* name, const Names& words, Enum& out) {
+  const json::value* value = object.if_contains(name);
+  std::string allowed = "must be one of:";
+  for (size_t i = 0; i < words.size(); ++i) {
+    allowed.append(" ").append(words[i]);
+    if (value == nullptr || !value->is_string() || value->get_string() != words[i]) continue;
+    out = static_cast<Enum>(i);
+    object.erase(name);
+    return Status::ok();
+  }
+  return wrong_field(name, allowed);
+}
+
+/// The fields that a record and an update have in common.
+template <class T>
+Status take_shared_fields(json::object& object, T& out) {
+  if (!object.contains("run")) return wrong_field("run", "is missing");
+  MR_RETURN_IF_ERROR(take_field(object, "run", out.run));
+  MR_RETURN_IF_ERROR(take_field(object, "cluster", out.source.cluster.value));
+  MR_RETURN_IF_ERROR(take_field(object, "taken_unix_ms", out.source.taken_ms));
+  MR_RETURN_IF_ERROR(take_field(object, "part", out.source.part));
+  MR_RETURN_IF_ERROR(take_field(object, "groups", out.scope.groups));
+  MR_RETURN_IF_ERROR(take_field(object, "spans", out.scope.spans));
+  MR_RETURN_IF_ERROR(take_field(object, "files", out.files));
+  MR_RETURN_IF_ERROR(take_field(object, "files_done", out.position.file));
+  return take_field(object, "rows_done", out.position.row);
+}
+
+template <class T>
+json::object shared_fields(const T& in) {
+  json::array groups;
+  for (const GroupId group : in.scope.groups) groups.emplace_back(to_string(group));
+  json::array spans;
+  for (const registry::RestoreSpan& span : in.scope.spans) {
+    spans.push_back(json::object{{"start_base64", absl::Base64Escape(span.start)},
+                                 {"end_base64", absl::Base64Escape(span.end)}});
+  }
+  return {{"run", std::to_string(in.run)},
+          {"cluster", to_string(in.source.cluster)},
+          {"taken_unix_ms", in.source.taken_ms},
+          {"part", std::to_string(in.source.part)},
+          {"groups", std::move(groups)},
+          {"spans", std::move(spans)},
+          {"files", in.files},
+          {"files_done", in.position.file},
+          {"rows_done", in.position.row}};
+}
+
+Status parse_object(std::string_view body, json::object& out) {
+  boost::system::error_code error;
+  json::value document = json::parse({body.data(), body.size()}, error);
+  if (error || !document.is_object()) {
+    return {StatusCode::kInvalidArgument, "the body is not a JSON object"};
+  }
+  out = std::move(document.get_object());
+  return Status::ok();
+}
+
+}  // namespace
+
+std::string restores_json(const RestoreHistory& history) {
+  json::array list;
+  for (const registry::RestoreRecord& restore : history.restores) {
+    json::object object = shared_fields(restore);
+    object["state"] = kStateNames[static_cast<size_t>(restore.state)];
+    object["kind"] = restore.is_full() ? "full" : "partial";
+    object["started_unix_ms"] = restore.started_ms;
+    list.push_back(std::move(object));
+  }
+  return json::serialize(
+      json::object{{"recorded", history.is_recorded}, {"restores", std::move(list)}});
+}
+
+Result<RestoreHistory> parse_restores(std::string_view body) {
+  json::object document;
+  MR_RETURN_IF_ERROR(parse_object(body, document));
+  if (!document["recorded"].is_bool() || !document["restores"].is_array()) {
+    return Status(StatusCode::kInvalidArgument, "the response is not a list of restores");
+  }
+  RestoreHistory history{document["recorded"].get_bool()};
+  for (json::value& item : document["restores"].get_array()) {
+    if (!item.is_object()) return wrong_field("restores", "must contain objects");
+    registry::RestoreRecord& restore = history.restores.emplace_back();
+    MR_RETURN_IF_ERROR(take_word(item.get_object(), "state", kStateNames, restore.state));
+    MR_RETURN_IF_ERROR(take_field(item.get_object(), "started_unix_ms", restore.started_ms));
+    MR_RETURN_IF_ERROR(take_shared_fields(item.get_object(), restore));
+  }
+  return history;
+}
+
+std::string restore_update_json(const registry::UpdateRestore& update) {
+  json::object object = shared_fields(update);
+  object["action"] = kActionNames[static_cast<size_t>(update.action)];
+  object["previous_run"] = std::to_string(update.previous_run);
+  return json::serialize(object);
+}
+
+Result<registry::UpdateRestore> parse_restore_update(std::string_view body) {
+  json::object object;
+  MR_RETURN_IF_ERROR(parse_object(body, object));
+  registry::UpdateRestore update;
+  MR_RETURN_IF_ERROR(take_word(object, "action", kActionNames, update.action));
+  MR_RETURN_IF_ERROR(take_field(object, "previous_run", update.previous_run));
+  MR_RETURN_IF_ERROR(take_shared_fields(object, update));
+  if (object.empty()) return update;
+  return wrong_field(std::string(object.begin()->key()), "is not a known field");
+}
+
+}  // namespace multiraft::backup

@@ -1,0 +1,44 @@
+#pragma once
+// Keeps requests away from the keys of an unfinished restore, which would otherwise look missing.
+// Without such a restore, each check reads two atomic flags.
+
+#include <string_view>
+#include <utility>
+
+#include "service/node_service.h"
+
+namespace multiraft::service {
+
+/// True if, by the registry on this node, a restore has closed any of the keys [start, end).
+bool is_span_restoring(const NodeServiceContext& context, GroupId group, std::string_view start,
+                       std::string_view end);
+bool is_key_restoring(const NodeServiceContext& context, GroupId group, std::string_view key);
+/// The same for the keys of a client's command. Pieces of backups and the release of locks pass.
+bool is_command_restoring(const NodeServiceContext& context, GroupId group,
+                          std::string_view command);
+/// True if any restore is unfinished.
+bool is_restoring(const NodeServiceContext& context);
+
+/// True for a piece of a restore that has ended. A group refuses such a piece itself once it has
+/// been sealed, but an abandoned restore seals nothing.
+bool is_late_piece(const registry::RegistryView& view, std::string_view command);
+
+/// Fails during a full restore.
+ReadinessCheck restore_readiness(const NodeServiceContext& context);
+Error restoring_error(const NodeServiceContext& context, StatusCode code);
+
+/// Refuses a request for closed keys. The restore may have ended a moment ago, and its caller may
+/// know that before this node does. So the registry here is first brought up to date, and if the
+/// restore has ended, `retry` is called with `done`.
+template <class T, class Retry>
+void refuse_while_restoring(const NodeServiceContext& context, env::Executor& executor,
+                            Callback<void(Reply<T>)> done, Retry retry,
+                            StatusCode code = StatusCode::kUnavailable) {
+  context.refresh_registry(
+      executor, [&context, code, done = std::move(done), retry = std::move(retry)]() mutable {
+        if (is_restoring(context)) return done({restoring_error(context, code)});
+        retry(std::move(done));
+      });
+}
+
+}  // namespace multiraft::service

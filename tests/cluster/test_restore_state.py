@@ -1,0 +1,206 @@
+"""A restore is a recorded state: interrupted, resumed, taken over, repeated and abandoned."""
+
+import contextlib
+import http.server
+import json
+import socket
+import threading
+
+import pytest
+from harness import STEADY, eventually
+from test_backup import ctl
+from test_backup_faults import one_node, write
+
+LARGE_KEYS = [f"large-{n:02}" for n in range(12)]  # Each fills one piece.
+LAST_PIECE = b"last of all"
+
+
+@contextlib.contextmanager
+def relay(nodes, before=lambda path, body: None):
+    """Passes requests to the first node that does not redirect them, and keeps the pieces of the
+    backup. If before(path, body) returns a status and a code, the request gets those instead."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            if self.path.endswith("/load"):
+                server.pieces.append((self.path, sent))
+            if refusal := before(self.path, sent):
+                status, body = refusal[0], b'{"code":"%s"}' % refusal[1].encode()
+            else:
+                responses = (node.request(self.command, self.path, sent or None) for node in nodes)
+                response = next(each for each in responses if each.status != 307)
+                status, body = response.status, response.body
+            self.send_response_only(status)
+            kind = "application/json" if status < 400 else "application/problem+json"
+            self.send_header("Content-Type", kind)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_PUT = do_POST = do_GET
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.url = f"http://127.0.0.1:{server.server_port}"
+        server.pieces = []
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            yield server
+        finally:
+            server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def saved(new_shared_cluster):
+    """A backup with group 7, a rule and two ranges. Its revisions exceed those of a new group."""
+    node = one_node(new_shared_cluster)
+    ctl(node, "group", "create", 7, 1)
+    ctl(node, "rule", "set", "default", "--voters", 1)
+    for _ in range(30):
+        for path in ("/v1/groups/7/kv/k", "/v1/kv/a", "/v1/kv/n"):
+            write(node, path)
+    for key in LARGE_KEYS:
+        assert node.ask("PUT", f"/v1/kv/{key}", bytes(1 << 20)).status == 204
+    assert node.ask("PUT", "/v1/kv/z", LAST_PIECE).status == 204
+    ctl(node, "range", "split", "m")
+    eventually(lambda: len(node.ask("GET", "/v1/ranges").json()["ranges"]) == 2, "two ranges")
+    directory = node.state_dir.parent / "backup"
+    ctl(node, "backup", "save", directory)
+    node.stop()
+    return directory
+
+
+def restore(node, saved, *flags, status=0):
+    return ctl(node, "backup", "restore", saved, "--yes", *flags, status=status)
+
+
+def interrupt(nodes, saved, *flags):
+    """Runs a restore whose last piece does not arrive, and returns the path and body of that."""
+    with relay(nodes, lambda _, body: LAST_PIECE in body and (400, "bad_request")) as front:
+        assert "--continue" in restore(front, saved, *flags, status=1)
+    return front.pieces[-1]
+
+
+def is_closed(node, method, path, body=None):
+    response = node.request(method, path, body)
+    return response.status == 503 and response.json()["code"] == "restoring"
+
+
+def states(node):
+    listed = json.loads(ctl(node, "backup", "status", "-o", "json"))
+    return [each["state"] for each in listed["restores"]]
+
+
+def test_InterruptedRestore_StaysClosed_Resumes_AndIsNotRepeated(new_cluster, saved, tmp_path):
+    cluster = new_cluster().start(2)
+    one, two = cluster[1], cluster[2]
+    interrupt(cluster, saved)
+    assert one.ask("POST", "/v1/groups/0/snapshot").status == 200
+    one.kill()
+    one.start()
+
+    def refuses(node):
+        with contextlib.suppress(OSError):
+            assert node.request("GET", "/v1/kv/z").status != 404
+            return is_closed(node, "GET", "/v1/kv/z")
+
+    for node in cluster:
+        eventually(lambda node=node: refuses(node), "the keys are closed")
+        assert is_closed(node, "PUT", "/v1/groups/7/kv/k", b"v")
+        assert node.request("GET", "/readyz").status == 503
+    eventually(lambda: "restore of a backup" in two.request("GET", "/v1/health").text(), "health")
+    assert one.ask("GET", "/v1/placement").json()["paused"]
+    assert "has not finished" in ctl(two, "backup", "save", tmp_path / "half", status=4)
+    assert "--continue" in restore(two, saved, status=4)
+    assert "another backup or part" in restore(two, saved, "--only", 7, "--continue", status=4)
+
+    with relay(cluster) as front:
+        restore(front, saved, "--continue")
+    assert not any(LARGE_KEYS[0].encode() in body for _, body in front.pieces)
+    assert not is_closed(two, "GET", "/v1/kv/z")
+    assert two.ask("GET", "/v1/kv?count_only=true").json()["count"] == len(LARGE_KEYS) + 3
+    assert not one.wait_ready().ask("GET", "/v1/placement").json()["paused"]
+
+    ctl(one, "del", "z")
+    ctl(one, "placement", "pause")
+    restore(two, saved, "--continue")
+    assert (one.ask("GET", "/v1/kv/z").status, states(two)) == (404, ["finished"])
+    restore(two, saved, "--again")
+    assert one.ask("GET", "/v1/kv/z").body == LAST_PIECE
+    assert one.ask("GET", "/v1/placement").json()["paused"]
+
+
+def test_PartialRestore_ClosesOnlyItsKeys_UntilItIsAbandoned(new_cluster, saved):
+    node = one_node(new_cluster)
+    ctl(node, "range", "split", "c")
+    part = ("--start", "n", "--end", "zz")
+    late_piece = interrupt([node], saved, *part)
+    assert is_closed(node, "DELETE", "/v1/kv/n")
+    assert is_closed(node, "GET", "/v1/kv?start=d")
+    assert is_closed(node, "DELETE", "/v1/kv?prefix=z")
+    assert is_closed(node, "GET", "/v1/watch?prefix=z")
+    for operations in ([{"get": {"key": "z"}}], [{"put": {"key": k, "value": ""}} for k in "az"]):
+        assert is_closed(node, "POST", "/v1/txn", {"then": operations})
+    for path in ("/v1/kv/a", "/v1/kv/m", "/v1/kv/zz", "/v1/groups/1/kv/z"):
+        write(node, path)
+    node.wait_ready()
+
+    for _ in range(2):
+        ctl(node, "backup", "abandon", "--yes")
+    assert node.ask("POST", *late_piece).status == 409
+    assert (node.ask("GET", "/v1/kv/z").status, states(node)) == (404, ["abandoned"])
+    assert "abandoned" in restore(node, saved, *part, "--continue", status=4)
+    restore(node, saved, *part)
+    assert node.ask("GET", "/v1/kv/z").body == LAST_PIECE
+    for wrong in ([], {"action": "end", "run": "2"}, {"action": "begin", "run": "2", "files": -1}):
+        assert node.ask("POST", "/v1/restores", json.dumps(wrong).encode()).status == 400
+
+
+def test_RunThatWasTakenOver_BringsNoDeletedKeyBack(new_cluster, saved):
+    node = one_node(new_cluster)
+    interrupt([node], saved, "--start", "n")
+
+    def overtake(_, body):
+        if LAST_PIECE in body and states(node) == ["unfinished"]:
+            restore(node, saved, "--start", "n", "--continue")
+            ctl(node, "del", "z")
+
+    with relay([node], overtake) as front:
+        assert "too late" in restore(front, saved, "--start", "n", "--continue", status=4)
+    assert [node.ask("GET", f"/v1/kv/{key}").status for key in "nz"] == [200, 404]
+
+
+@pytest.mark.parametrize("is_recorded", [True, False])
+def test_Restore_KeepsNewerKeysWithLowerRevisions(new_cluster, saved, is_recorded):
+    node = one_node(new_cluster)
+    ctl(node, "group", "create", 7, 1)
+    paths = ("/v1/groups/7/kv/k", "/v1/kv/z")
+    for path in paths:
+        assert node.ask("PUT", path, b"new").status == 204
+
+    def as_old_release(path, _):
+        return not is_recorded and path == "/v1/restores" and (404, "no_such_path")
+
+    with relay([node], as_old_release) as front:
+        restore(front, saved, "--continue")
+    assert [node.ask("GET", path).body for path in (*paths, "/v1/kv/n")] == [b"new", b"new", b"v"]
+    assert any(LAST_PIECE in body for _, body in front.pieces) == is_recorded
+    assert not node.ask("GET", "/v1/placement").json()["paused"]
+
+
+def test_RestoringNode_AsksSystemdForTime_AndReportsNoKeyAsMissing(new_cluster, saved, monkeypatch):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("")
+        systemd.settimeout(60)
+        monkeypatch.setenv("NOTIFY_SOCKET", "@" + systemd.getsockname()[1:].decode())
+        node = new_cluster(flags=STEADY).add(1).start([f"-restore={saved}"])
+        assert systemd.recv(4096).startswith(b"EXTEND_TIMEOUT_USEC=")
+
+    def is_restored():
+        with contextlib.suppress(OSError):
+            status = node.request("GET", "/v1/groups/7/kv/k").status
+            assert status != 404
+            return status == 200
+
+    eventually(is_restored, "the restore ends")
+    assert states(node) == ["finished"]
