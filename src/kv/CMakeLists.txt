@@ -10,7 +10,7 @@ mr_module(kv
           rocks/rocks_listener.cc rocks/rocks_memtable.cc rocks/rocks_options.cc
           rocks/rocks_reader.cc rocks/rocks_removal.cc rocks/rocks_rows.cc rocks/rocks_sizes.cc
           rocks/rocks_snapshot.cc rocks/rocks_state_machine.cc rocks/rocks_verify.cc
-          rocks/rocks_witnesses.cc
+          rocks/rocks_witnesses.cc rocks/block_size.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
           idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "kv/rocks/block_size.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_memtable.h"
 #include "kv/rocks/write_pressure.h"
@@ -56,6 +57,7 @@ std::shared_ptr<rocksdb::TableFactory> table_factory(const RocksOptions& options
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
   table.metadata_block_size = 4 * limits::kKiB;
+  table.flush_block_policy_factory = make_block_size_policy();
   table.pin_top_level_index_and_filter = true;
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
