@@ -61,7 +61,7 @@ bool is_file_name(std::string_view name) {
 
 std::string encode(const Archive& archive) {
   std::string text = std::string(kTitle);
-  text.append(archive.missing.empty() ? kWholeVersion : kPartialVersion).append("\n");
+  text.append(archive.is_partial() ? kPartialVersion : kWholeVersion).append("\n");
   text += "cluster " + to_string(archive.cluster) + "\n";
   text += "taken " + std::to_string(archive.taken_ms) + "\n";
   for (const ArchiveFile& file : archive.files) {
@@ -69,6 +69,7 @@ std::string encode(const Archive& archive) {
             " " + to_string(file.revision) + "\n";
   }
   for (const GroupId group : archive.missing) text += "missing " + to_string(group) + "\n";
+  for (const GroupId range : archive.undecided) text += "undecided " + to_string(range) + "\n";
   return text + checksum_line(text);
 }
 
@@ -97,6 +98,8 @@ Result<Archive> decode_archive(std::string_view text) {
       archive.taken_ms = words.number();
     } else if (kind == "missing") {
       archive.missing.emplace_back(words.number());
+    } else if (kind == "undecided") {
+      archive.undecided.emplace_back(words.number());
     } else if (kind == "file") {
       ArchiveFile file;
       file.name = words.next();

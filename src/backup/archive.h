@@ -27,6 +27,10 @@ struct Archive {
   uint64_t taken_ms = 0;  ///< When it was complete, since 1970.
   std::vector<ArchiveFile> files;
   std::vector<GroupId> missing{};  ///< Of a partial backup: groups and ranges that were not saved.
+  /// Of a partial backup: ranges whose locked keys were saved with their earlier values.
+  std::vector<GroupId> undecided{};
+
+  bool is_partial() const { return !missing.empty() || !undecided.empty(); }
   friend bool operator==(const Archive&, const Archive&) = default;
 };
 

@@ -196,6 +196,7 @@ Result<std::optional<StateSummary>> Saver::save_range(GroupId range, const std::
   auto without_locks = save(range, name, reader);
   view_.clear();
   if (!without_locks) return saved;  // Older nodes do not know the parameter.
+  archive_.undecided.push_back(range);
   undecided_.push_back(std::move(*locked));
   return without_locks;
 }

@@ -72,6 +72,10 @@ void show(Session& session, const backup::Archive& archive, json::array files) {
   if (!missing.empty()) {
     session.complain("the backup is partial; it lacks the groups " + json::serialize(missing));
   }
+  for (const GroupId range : archive.undecided) {
+    session.complain("the backup is partial; it may lack the last transactions in range " +
+                     to_string(range));
+  }
   session.show_rows(columns,
                     json::object{{"cluster", to_string(archive.cluster)},
                                  {"taken_unix_ms", archive.taken_ms},
@@ -101,7 +105,7 @@ Exit run_save(Session& session, const Arguments& arguments) {
                      "their earlier values. The oldest are:" +
                      keys);
   }
-  return saved->missing.empty() && saver.undecided().empty() ? Exit::kOk : Exit::kUnhealthy;
+  return saved->is_partial() ? Exit::kUnhealthy : Exit::kOk;
 }
 
 Exit run_inspect(Session& session, const Arguments& arguments) {
@@ -134,7 +138,7 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   }
   session.show_progress("");
   show(session, *archive, std::move(files));
-  return exit == Exit::kOk && !archive->missing.empty() ? Exit::kUnhealthy : exit;
+  return exit == Exit::kOk && archive->is_partial() ? Exit::kUnhealthy : exit;
 }
 
 /// Reads --only, --start and --end. Returns what is wrong, or nothing.

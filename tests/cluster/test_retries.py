@@ -154,6 +154,7 @@ def test_PartialBackup_KeepsTheRangeOfAStuckLock(lone_range, new_cluster, tmp_pa
 
     saved = backup(member, "save")
     assert saved.returncode == 8 and "The oldest are: z" in saved.stderr, saved
+    assert "\nundecided " in (tmp_path / "b/MANIFEST").read_text()
     restored = new_cluster(flags=STEADY).start(1)[1]
     assert backup(restored, "restore", "--yes").returncode in (0, 8)
     assert restored.ask("GET", "/v1/kv/m").body == b"healthy"
