@@ -28,13 +28,13 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, Done done) {
                       reads ? request : SharedBytes(), std::move(done)};
   // It must not keep a whole frame alive while it waits for a leader or a lock.
   forwarded.read = std::move(forwarded.read).trimmed();
-  execute(std::move(forwarded), std::move(*decoded), /*is_postponed=*/false);
+  execute(std::move(forwarded), std::move(*decoded));
 }
 
-void PeerServer::execute(Forwarded forwarded, RangeRequest request, bool is_postponed) {
+void PeerServer::execute(Forwarded forwarded, RangeRequest request) {
   const Caller caller{.account = forwarded.account, .forwarded = true};
   ranges_.call(caller, std::move(request), RangeCaller::Repeat::kNothing,
-               [this, is_postponed, forwarded = std::move(forwarded)](RangeReply reply) mutable {
+               [this, forwarded = std::move(forwarded)](RangeReply reply) mutable {
                  const bool may_pass = !reply.is_ok() && !forwarded.read.empty() &&
                                        reply.error().code == StatusCode::kOverloaded &&
                                        (pacer_.is_sending() || !postponed_.empty());
@@ -43,7 +43,6 @@ void PeerServer::execute(Forwarded forwarded, RangeRequest request, bool is_post
                  } else {
                    respond(std::move(forwarded), std::move(reply));
                  }
-                 if (is_postponed) is_resuming_ = false;
                  resume_later();
                });
 }
@@ -69,14 +68,14 @@ void PeerServer::resume() {
     postponed_.pop_front();
     late.done(encode_reply(late.refusal));
   }
-  if (postponed_.empty() || pacer_.has_waiting()) {
-    is_resuming_ = false;
-    return resume_later();
-  }
+  is_resuming_ = false;
+  // The next read does not wait for the end of this one, which may find its key locked.
+  resume_later();
+  if (postponed_.empty() || pacer_.has_waiting()) return;
   Forwarded next = std::move(postponed_.front());
   postponed_.pop_front();
   Result<RangeRequest> request = decode_request(next.read);
-  execute(std::move(next), std::move(*request), /*is_postponed=*/true);
+  execute(std::move(next), std::move(*request));
 }
 
 void PeerServer::respond(Forwarded forwarded, RangeReply reply) {

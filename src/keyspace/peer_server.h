@@ -37,7 +37,7 @@ class PeerServer {
     RangeReply refusal{};
   };
 
-  void execute(Forwarded forwarded, RangeRequest request, bool is_postponed);
+  void execute(Forwarded forwarded, RangeRequest request);
   void postpone(Forwarded forwarded, RangeReply refusal);
   void resume_later();
   void resume();
@@ -46,7 +46,7 @@ class PeerServer {
   RangeCaller& ranges_;
   AnswerPacer pacer_;
   std::deque<Forwarded> postponed_;
-  bool is_resuming_ = false;  ///< A postponed read is running, or a timer is set for the next one.
+  bool is_resuming_ = false;  ///< A timer is set for the next postponed read.
 };
 
 }  // namespace multiraft::keyspace
