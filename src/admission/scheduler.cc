@@ -48,7 +48,7 @@ void Scheduler::next_turn() {
     } else if (now >= next.deadline) {
       next.account.tenant().count_denial(Resource::kWorker);
       status = {StatusCode::kOverloaded,
-                "the request has waited too long behind other reads: try again in a moment"};
+                "the request has waited too long behind other requests: try again in a moment"};
     }
     waiting_.charge(next.flow, measure([&] { next.work(status); }));
   }
