@@ -1,9 +1,9 @@
 mr_module(admission
   PUBLIC account.h accounts.h apply_cost.h caller.h controller.h fair_queue.h meter.h read_pool.h
-         scheduler.h share.h tenants.h
-  SOURCES accounts.cc read_pool.cc scheduler.cc share.cc tenants.cc
+         scheduler.h share.h tenants.h write_windows.h
+  SOURCES accounts.cc read_pool.cc scheduler.cc share.cc tenants.cc write_windows.cc
   DEPS mr_env mr_base absl::function_ref)
 
 mr_test(admission_test
-  SOURCES read_pool_test.cc scheduler_test.cc share_test.cc
+  SOURCES read_pool_test.cc scheduler_test.cc share_test.cc write_windows_test.cc
   DEPS mr_admission mr_env_posix mr_env_sim)

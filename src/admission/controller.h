@@ -1,5 +1,5 @@
 #pragma once
-// The admission control of one node: its tenants, a scheduler for each worker, and the read pool.
+// The admission control of one node: its tenants, the queues of each worker, and the read pool.
 
 #include <memory>
 #include <vector>
@@ -8,6 +8,7 @@
 #include "admission/read_pool.h"
 #include "admission/scheduler.h"
 #include "admission/tenants.h"
+#include "admission/write_windows.h"
 #include "base/assert.h"
 
 namespace multiraft::admission {
@@ -16,10 +17,12 @@ namespace multiraft::admission {
 class Controller {
  public:
   Controller(env::BlockingPool& pool, const env::Clock& clock,
-             const std::vector<env::Executor*>& workers)
+             const std::vector<env::Executor*>& workers,
+             size_t write_bytes_per_worker = limits::kPendingWriteBytesPerWorkerMax)
       : read_pool_(pool, clock, *workers.front()) {
     for (env::Executor* worker : workers) {
       schedulers_.push_back(std::make_unique<Scheduler>(*worker, clock));
+      windows_.push_back(std::make_unique<WriteWindows>(*worker, clock, write_bytes_per_worker));
     }
   }
 
@@ -27,17 +30,23 @@ class Controller {
   const Account& background() const { return background_; }
   ReadPool& read_pool() { return read_pool_; }
   Scheduler& scheduler(size_t worker) const { return *schedulers_[worker]; }
-  Scheduler& scheduler_of(const env::Executor& worker) const {
-    for (const std::unique_ptr<Scheduler>& scheduler : schedulers_) {
-      if (&scheduler->executor() == &worker) return *scheduler;
+  Scheduler& scheduler_of(const env::Executor& worker) const { return scheduler(index_of(worker)); }
+  WriteWindows& windows_of(const env::Executor& worker) const {
+    return *windows_[index_of(worker)];
+  }
+
+ private:
+  size_t index_of(const env::Executor& worker) const {
+    for (size_t i = 0; i < schedulers_.size(); ++i) {
+      if (&schedulers_[i]->executor() == &worker) return i;
     }
     MR_UNREACHABLE("the executor is not a worker");
   }
 
- private:
   const std::shared_ptr<Tenants> tenants_ = std::make_shared<Tenants>();
   const Account background_ = open_background_account(*tenants_);
   std::vector<std::unique_ptr<Scheduler>> schedulers_;
+  std::vector<std::unique_ptr<WriteWindows>> windows_;
   ReadPool read_pool_;
 };
 

@@ -353,6 +353,15 @@ SharedBytes with_time(std::string_view command, WallTime time) {
   });
 }
 
+std::optional<size_t> count_named_keys(std::string_view payload) {
+  const CommandKind kind = kind_of(payload);
+  if (kind == CommandKind::kDeleteRange) return std::nullopt;
+  ByteReader in(payload);
+  in.u32();  // The version, the kind, the flags and the size of the token.
+  if (kind == CommandKind::kTransaction) return size_t{in.u16()} + in.u16() + in.u16();
+  return kind == CommandKind::kExpire ? in.u32() : 1;
+}
+
 bool grows(std::string_view payload) {
   switch (kind_of(payload)) {
     case CommandKind::kPut:

@@ -274,6 +274,10 @@ uint64_t fingerprint_of(std::string_view command);
 /// A command that returns the stored response to a request whose first key is `key`.
 SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp stamp);
 
+/// How many keys a command other than a step reads or writes, from its first bytes alone. nullopt
+/// if it names a span.
+std::optional<size_t> count_named_keys(std::string_view payload);
+
 /// True if the command may need additional disk space, because it puts something.
 bool grows(std::string_view payload);
 

@@ -9,6 +9,7 @@
 #include "cluster/members/leader_fitness.h"
 #include "keyspace/watch/watches.h"
 #include "kv/command.h"
+#include "service/admitted_write.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
 #include "upkeep/expiry_sweeper.h"
@@ -55,12 +56,13 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
                             std::bind_front(&etcd::Stores::on_applied, stores_.get())};
+  const uint64_t buffer_bytes = options.host.buffer_bytes;
   const int64_t election_ns = options.host.election_ns;
   const int64_t request_timeout_ns = options.host.request_timeout_ns;
   context_.stored_cluster = node_.facts().cluster;  // The controller owns the facts afterwards.
   MR_RETURN_IF_ERROR(node_.start(std::move(options)));
   start_upkeep();
-  start_services();
+  start_services(buffer_bytes);
   start_expiry();
   stores_->start({options_.id, &node_.host(), admission_.get(),
                   [this] { return node_.controller().view(); }, election_ns, request_timeout_ns});
@@ -143,12 +145,13 @@ void KvNode::stop_upkeep() {
 
 // -- Services.
 
-void KvNode::start_services() {
+void KvNode::start_services(uint64_t buffer_bytes) {
   host::NodeHost& host = node_.host();
   std::vector<env::Executor*> workers;
   workers.reserve(host.workers());
   for (uint32_t i = 0; i < host.workers(); ++i) workers.push_back(&host.executor(i));
-  admission_ = std::make_unique<admission::Controller>(host.pool(), env_.clock(), workers);
+  admission_ = std::make_unique<admission::Controller>(
+      host.pool(), env_.clock(), workers, host::worker_share(buffer_bytes, host.workers()));
   context_.node = options_.id;
   context_.host = &host;
   context_.controller = &node_.controller();
@@ -185,8 +188,11 @@ void KvNode::start_services() {
   for (uint32_t i = 0; i < host.workers(); ++i) {
     context_.lock_queues.push_back(std::make_shared<service::LockQueue>(
         host.executor(i), env_.clock(), locks,
-        [&host, i](GroupId range, SharedBytes command, service::LockQueue::Written done) {
-          host.write(range, std::move(command), host.executor(i), std::move(done));
+        [&host, &windows = admission_->windows_of(host.executor(i)), i](
+            const admission::Account& account, GroupId range, SharedBytes command,
+            service::LockQueue::Written done) {
+          service::write_admitted(host, windows, host.executor(i), account, range,
+                                  std::move(command), std::move(done));
         },
         [this, &host, i](NodeId coordinator, env::MonotonicTime since) {
           return coordinator != options_.id &&
@@ -249,6 +255,7 @@ void KvNode::stop() {
     routers_[i]->executor().run_and_wait([this, i] {
       routers_[i]->stop();
       context_.lock_queues[i]->stop();
+      admission_->windows_of(routers_[i]->executor()).stop();
     });
   }
   node_.stop();

@@ -121,7 +121,7 @@ class KvNode {
   void flush_in_background(Task done);
   void start_upkeep();
   void stop_upkeep();
-  void start_services();
+  void start_services(uint64_t buffer_bytes);
   void start_expiry();
   void serve_keys(NodeId from, const SharedBytes& request,
                   Callback<void(Result<SharedBytes>)> done);

@@ -1,6 +1,6 @@
 mr_module(service
   PUBLIC administration.h authorization.h event_watch.h group_backup.h group_finder.h health.h
-         leader_gauge.h leader_transfer.h
+         admitted_write.h leader_gauge.h leader_transfer.h
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
@@ -8,7 +8,7 @@ mr_module(service
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc health.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
           node_service.cc node_watches.cc range_hints.cc redirect_order.cc
-          registry_ranges.cc
+          admitted_write.cc registry_ranges.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
           watch/contact_probe.cc authorization.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc

@@ -9,6 +9,7 @@
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/txn/step.h"
+#include "service/admitted_write.h"
 #include "service/authorization.h"
 #include "service/index_wait.h"
 #include "service/node_service.h"
@@ -146,17 +147,15 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   }
   // Most writes meet no lock, so they only go to the queue once they have.
   SharedBytes kept = is_range_group(group) && !step ? command : SharedBytes();
-  context_.host->write(
-      group, std::move(command), executor_,
+  write_admitted(
+      *context_.host, context_.admission->windows_of(executor_), executor_, caller.account, group,
+      std::move(command),
       [this, account = caller.account, group, kept = std::move(kept),
        done = std::move(done)](host::WriteResult result) mutable {
         if (result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
             !kept.empty()) {
           MR_COVERAGE("service: write meets a lock");
           return write_in_turn(std::move(account), group, std::move(kept), std::move(done));
-        }
-        if (result.status.code() == StatusCode::kOverloaded) {
-          account.tenant().count_denial(admission::Resource::kWrites);
         }
         answer_write(group, std::move(result), std::move(done));
       });

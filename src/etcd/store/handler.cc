@@ -1,5 +1,7 @@
 #include "etcd/store/handler.h"
+#include "admission/controller.h"
 #include "base/assert.h"
+#include "etcd/store/write_size.h"
 
 namespace multiraft::etcd {
 namespace {
@@ -75,6 +77,28 @@ void Handler::propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message
       [self = shared_from_this(), done = std::move(done)](mvcc::Applied& applied) mutable {
         done(applied);
       });
+}
+
+void Handler::propose_in_turn(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
+                              Proposals::Done done) {
+  const Context& context = store_->context();
+  admission::WriteWindows& windows = context.node.admission->windows_of(context.executor);
+  const admission::WriteWindows::Write size = measure_write(store_->group(), kind, *request);
+  // The windows outlive the stores, so a waiting write must not keep its handler alive.
+  auto start = [&windows, handler = weak_from_this(), kind, request = std::move(request),
+                done = std::move(done)](const Status& status,
+                                        admission::WriteWindows::Slot slot) mutable {
+    const std::shared_ptr<Handler> self = handler.lock();
+    if (self == nullptr || self->has_ended()) return;
+    if (!status) return self->fail(to_error(status));
+    self->propose(
+        kind, std::move(request),
+        [&windows, slot = std::move(slot), done = std::move(done)](mvcc::Applied& applied) mutable {
+          done(applied);
+          windows.finish(std::move(slot));
+        });
+  };
+  windows.run(account_, size, std::move(start));
 }
 
 // A linearizable permit arrives once a quorum has confirmed the leader's commit index and this

@@ -51,6 +51,10 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   /// Proposes a request that is valid. `done` also comes after the end of the call.
   void propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
                Proposals::Done done);
+  /// The same, once the store's write window has room. If the write is refused there or the call
+  /// ends first, the call fails and `done` is not called.
+  void propose_in_turn(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
+                       Proposals::Done done);
   /// As RowReader::read(), once the replica is as current as `mode` says. `done` gets the value; an
   /// error fails the call. It does not come after the end of the call.
   template <class Work, class Done>

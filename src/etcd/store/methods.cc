@@ -126,7 +126,7 @@ std::shared_ptr<Handler> start_method(std::shared_ptr<Store> store,
 }
 
 void write(Handler& handler, mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request) {
-  handler.propose(kind, std::move(request), [&handler](const mvcc::Applied& applied) {
+  handler.propose_in_turn(kind, std::move(request), [&handler](const mvcc::Applied& applied) {
     if (!handler.has_ended()) handler.reply(Reply::of(applied.answer, handler.store().signature()));
   });
 }

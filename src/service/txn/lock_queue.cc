@@ -291,22 +291,24 @@ void LockQueue::propose(GroupId group, Range& its_range, Place place) {
     }
   }
   place->is_proposed = true;
-  propose_(
-      group, place->command, if_alive(lifetime_, [this, group, place](host::WriteResult result) {
-        Range& range = ranges_.at(group);
-        const bool is_locked =
-            result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked);
-        if (is_locked && place->may_wait) {
-          // The key was locked under another leader. Keeping higher keys could cause a deadlock.
-          leave_lines(range, *place);
-          place->locks.reset();
-          place->is_proposed = false;
-          place->rests = true;
-        } else {
-          answer(range, place, std::move(result));
-        }
-        look(group, false);
-      }));
+  propose_(place->account, group, place->command,
+           if_alive(lifetime_, [this, group, place](host::WriteResult result) {
+             Range& range = ranges_.at(group);
+             const bool is_locked =
+                 result.status &&
+                 result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked);
+             if (is_locked && place->may_wait) {
+               // The key was locked under another leader. Keeping higher keys could cause a
+               // deadlock.
+               leave_lines(range, *place);
+               place->locks.reset();
+               place->is_proposed = false;
+               place->rests = true;
+             } else {
+               answer(range, place, std::move(result));
+             }
+             look(group, false);
+           }));
 }
 
 /// In a task of its own, because the callback may come back with the next request.

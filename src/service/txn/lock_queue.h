@@ -38,7 +38,7 @@ class LockQueue {
   using Reader = std::shared_ptr<const kv::KvReader>;
   using Written = Callback<void(host::WriteResult)>;
   /// Calls back on this thread, and never during the call.
-  using Propose = std::function<void(GroupId, SharedBytes, Written)>;
+  using Propose = std::function<void(const admission::Account&, GroupId, SharedBytes, Written)>;
   /// Whether a coordinator has been found silent or restarted since one of its steps arrived.
   using HasFailed = std::function<bool(NodeId, env::MonotonicTime since)>;
 

@@ -54,7 +54,8 @@ class LockQueueTest : public ::testing::Test {
                                       {nullptr, nullptr, &tables_}};
   size_t proposed_ = 0;
   LockQueue queue_{*executor_, env_.clock(), std::make_shared<LockBudget>(tables_, kLockBytes),
-                   [this](GroupId, const SharedBytes&, const LockQueue::Written&) { ++proposed_; },
+                   [this](const admission::Account&, GroupId, const SharedBytes&,
+                          const LockQueue::Written&) { ++proposed_; },
                    [](NodeId, env::MonotonicTime) { return false; }};
   const admission::Account account_ = admission::testing::new_account();
   std::map<StatusCode, size_t> ended_;

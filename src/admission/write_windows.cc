@@ -1,0 +1,138 @@
+#include "admission/write_windows.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "base/coverage.h"
+#include "base/small_limits.h"
+
+namespace multiraft::admission {
+namespace {
+
+/// A window allows 125 MB or 120,000 rows per second, until it reaches its largest size.
+constexpr int64_t kWindowNsPerCost = 8;
+constexpr int64_t kWindowTickNs = 50 * env::kMillisecond;
+/// A waiting write with its callbacks.
+constexpr size_t kWaitingWriteBytes = 2'048;
+constexpr size_t kIdleWindowsKept = 256;
+
+}  // namespace
+
+WriteWindows::Slot::Slot(std::shared_ptr<Window> window, Cost cost, env::MonotonicTime now)
+    : window_(std::move(window)), cost_(cost), since_(now) {
+  window_->used.fetch_add(cost_, std::memory_order_relaxed);
+}
+
+WriteWindows::Slot::~Slot() {
+  if (window_ != nullptr) window_->used.fetch_sub(cost_, std::memory_order_relaxed);
+}
+
+bool WriteWindows::Window::has_room() const {
+  const auto for_distance = static_cast<Cost>(fastest_ns.value_or(0) / kWindowNsPerCost);
+  const Cost largest = limit_of("write window", kCostMax, kRowCost);
+  return used.load(std::memory_order_relaxed) < std::min(std::max(for_distance, kCostMin), largest);
+}
+
+const std::shared_ptr<WriteWindows::Window>& WriteWindows::window_of(Key key) {
+  if (const auto found = windows_.find(key); found != windows_.end()) return found->second;
+  // Empty windows stay for a while, so that an ordinary write allocates nothing.
+  if (windows_.size() >= prune_at_) {
+    std::erase_if(windows_, [](const auto& each) { return each.second.use_count() == 1; });
+    prune_at_ = 2 * windows_.size() + kIdleWindowsKept;
+  }
+  std::shared_ptr<Window>& added = windows_[key] = std::make_shared<Window>();
+  added->key = key;
+  return added;
+}
+
+std::optional<WriteWindows::Slot> WriteWindows::try_enter(const Account& account,
+                                                          const Write& write) {
+  const Key key{account.tenant().id(), write.group};
+  const std::shared_ptr<Window>& window = window_of(key);
+  if ((waiting_.contains(key) || !window->has_room()) && !lifetime_.ended()) return std::nullopt;
+  if (window->used.load(std::memory_order_relaxed) == 0) window->fastest_ns.reset();
+  return Slot(window, write.cost, clock_.now());
+}
+
+bool WriteWindows::has_memory(Key key, size_t bytes) const {
+  const auto queue = waiting_.find(key);
+  const size_t own = bytes + (queue == waiting_.end() ? 0 : queue->second.bytes);
+  const size_t reserve = own <= bytes_max_ / 64 ? bytes_max_ / 16 : 0;
+  return own <= limits::kPendingWriteBytesPerGroupMax &&
+         waiting_bytes_ + bytes <= bytes_max_ + reserve;
+}
+
+void WriteWindows::enqueue(const Account& account, const Write& write, Start start) {
+  const Key key{account.tenant().id(), write.group};
+  const size_t bytes = kWaitingWriteBytes + write.bytes;
+  if (!has_memory(key, bytes)) {
+    account.tenant().count_denial(Resource::kWrites);
+    return executor_.defer([start = std::move(start)]() mutable { start(no_memory(), {}); });
+  }
+  MR_COVERAGE("admission: write waits for its window");
+  const env::MonotonicTime now = clock_.now();
+  const int64_t wait_ns = std::min(kWaitNsMax, (account.wait_until(now) - now) / 2);
+  Queue& queue = waiting_[key];
+  queue.writes.push_back({account, write.cost, bytes, now + wait_ns, std::move(start)});
+  queue.bytes += bytes;
+  waiting_bytes_ += bytes;
+  schedule_tick();
+}
+
+void WriteWindows::finish(Slot slot) {
+  const std::shared_ptr<Window> window = std::move(slot.window_);
+  if (window == nullptr) return;
+  window->used.fetch_sub(slot.cost_, std::memory_order_relaxed);
+  window->fastest_ns = std::min(window->fastest_ns.value_or(INT64_MAX), clock_.now() - slot.since_);
+  advance(window->key);
+}
+
+Status WriteWindows::check(const Waiting& waiting) const {
+  if (lifetime_.ended()) {
+    return {StatusCode::kUnavailable, "this node is shutting down: send the write to another one"};
+  }
+  if (waiting.account.has_ended()) return nobody_waits();
+  if (clock_.now() < waiting.deadline) return Status::ok();
+  waiting.account.tenant().count_denial(Resource::kWrites);
+  return {StatusCode::kOverloaded,
+          "the write has waited too long behind earlier writes to this group, and was not applied: "
+          "retry in a moment, and send fewer writes at once"};
+}
+
+void WriteWindows::advance(Key key) {
+  // A callback may add or finish writes, so the queue is looked up again after each one.
+  for (auto queue = waiting_.find(key); queue != waiting_.end(); queue = waiting_.find(key)) {
+    const std::shared_ptr<Window>& window = window_of(key);
+    const Status status = check(queue->second.writes.front());
+    if (status && !window->has_room()) return;
+    Waiting next = std::move(queue->second.writes.front());
+    queue->second.writes.pop_front();
+    queue->second.bytes -= next.bytes;
+    waiting_bytes_ -= next.bytes;
+    if (queue->second.writes.empty()) waiting_.erase(queue);
+    next.start(status, status ? Slot(window, next.cost, clock_.now()) : Slot());
+  }
+}
+
+void WriteWindows::advance_all() {
+  std::vector<Key> keys;
+  keys.reserve(waiting_.size());
+  for (const auto& each : waiting_) keys.push_back(each.first);
+  for (const Key& key : keys) advance(key);
+}
+
+void WriteWindows::schedule_tick() {
+  if (waiting_.empty() || std::exchange(is_tick_scheduled_, true)) return;
+  executor_.run_at(clock_.now() + kWindowTickNs, if_alive(lifetime_, [this] {
+                     is_tick_scheduled_ = false;
+                     advance_all();
+                     schedule_tick();
+                   }));
+}
+
+void WriteWindows::stop() {
+  lifetime_.end();
+  advance_all();
+}
+
+}  // namespace multiraft::admission

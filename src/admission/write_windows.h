@@ -1,0 +1,130 @@
+#pragma once
+// Limits the work that each tenant has on its way through the log of a group.
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "admission/account.h"
+#include "admission/meter.h"
+#include "base/lifetime.h"
+#include "base/limits.h"
+#include "base/task.h"
+#include "env/clock.h"
+#include "env/executor.h"
+#include "multiraft/types.h"
+
+namespace multiraft::admission {
+
+/// The cost that is assumed for a write to a span, whose number of keys is not known in advance.
+inline constexpr Cost kUnknownSpanCost = 256 * kRowCost;
+
+/// A proposed write can be neither refused nor overtaken, and every replica has to apply it. So a
+/// tenant may have only a window of work in progress in each group. Its further writes wait here,
+/// where they delay nobody else and can still be refused.
+///
+/// One per worker, used on its thread, for the requests that this worker serves.
+class WriteWindows {
+  struct Window;
+
+ public:
+  /// The size of a window between nearby nodes. The write that exceeds it is the last to enter.
+  static constexpr Cost kCostMin = 2 * limits::kMiB;
+  /// A window grows with the time that replication takes, so that distance does not limit the rate.
+  static constexpr Cost kCostMax = 16 * limits::kMiB;
+  /// A write waits for at most this time or half of its own, and keeps the rest for its commit.
+  static constexpr int64_t kWaitNsMax = 2'500 * env::kMillisecond;
+
+  /// The part of a window that one write occupies. Pass it to finish(). It may also be destroyed on
+  /// any thread, but then the waiting writes notice the room a little later.
+  class Slot {
+   public:
+    Slot() = default;
+    Slot(Slot&&) noexcept = default;
+    Slot& operator=(Slot&&) = delete;
+    ~Slot();
+
+   private:
+    friend class WriteWindows;
+    Slot(std::shared_ptr<Window> window, Cost cost, env::MonotonicTime now);
+
+    std::shared_ptr<Window> window_;
+    Cost cost_ = 0;
+    env::MonotonicTime since_;
+  };
+  /// After an error the slot is empty, and the write must not be proposed.
+  using Start = Callback<void(const Status&, Slot)>;
+
+  struct Write {
+    GroupId group;
+    Cost cost = 0;
+    size_t bytes = 0;  ///< What it keeps in memory while it waits.
+  };
+
+  /// `bytes_max` is the memory for waiting writes. Short queues may exceed it by a sixteenth, so
+  /// that a flood does not cause refusals for other tenants.
+  WriteWindows(env::Executor& executor, const env::Clock& clock, size_t bytes_max)
+      : executor_(executor), clock_(clock), bytes_max_(bytes_max) {}
+
+  /// Calls `start` once, now or later. An error is never reported during this call. The writes of a
+  /// tenant to one group start in the order of their arrival.
+  template <class SomeStart>
+  void run(const Account& account, const Write& write, SomeStart start) {
+    if (std::optional<Slot> slot = try_enter(account, write)) {
+      return start(Status::ok(), std::move(*slot));
+    }
+    enqueue(account, write, std::move(start));
+  }
+  /// The write has been applied or has failed. This may start waiting writes.
+  void finish(Slot slot);
+  /// Refuses the waiting writes. Later ones start at once, and the stopping host refuses them.
+  void stop();
+
+ private:
+  using Key = std::pair<uint64_t, GroupId>;  ///< With the id of the tenant.
+  struct Window {
+    Key key;
+    std::atomic<Cost> used{0};
+    /// The shortest time that a write has taken since the window was last empty.
+    std::optional<int64_t> fastest_ns;
+
+    bool has_room() const;
+  };
+  struct Waiting {
+    Account account;
+    Cost cost = 0;
+    size_t bytes = 0;
+    env::MonotonicTime deadline;
+    Start start;
+  };
+  struct Queue {
+    std::list<Waiting> writes;
+    size_t bytes = 0;
+  };
+
+  const std::shared_ptr<Window>& window_of(Key key);
+  std::optional<Slot> try_enter(const Account& account, const Write& write);
+  bool has_memory(Key key, size_t bytes) const;
+  void enqueue(const Account& account, const Write& write, Start start);
+  Status check(const Waiting& waiting) const;
+  void advance(Key key);
+  void advance_all();
+  void schedule_tick();
+
+  env::Executor& executor_;
+  const env::Clock& clock_;
+  const size_t bytes_max_;
+  std::map<Key, std::shared_ptr<Window>> windows_;
+  std::map<Key, Queue> waiting_;  ///< No queue is empty.
+  size_t waiting_bytes_ = 0;
+  size_t prune_at_ = 0;
+  bool is_tick_scheduled_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace multiraft::admission

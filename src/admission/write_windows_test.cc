@@ -1,0 +1,126 @@
+#include "admission/write_windows.h"
+
+#include <gtest/gtest.h>
+
+#include <list>
+#include <string>
+#include <vector>
+
+#include "admission/testing/callers.h"
+#include "env/sim/sim_environment.h"
+
+namespace multiraft::admission {
+namespace {
+
+class WriteWindowsTest : public ::testing::Test {
+ protected:
+  static constexpr Cost kHalf = WriteWindows::kCostMin / 2;
+  static constexpr size_t kMemory = limits::kMiB;
+
+  /// Adds one write for each character, which is appended to `started_` when the write starts.
+  void write(const Account& account, const std::string& marks,
+             const WriteWindows::Write& shape = {GroupId(1), kHalf}) {
+    for (const char mark : marks) {
+      windows_.run(account, shape, [this, mark](const Status& status, WriteWindows::Slot slot) {
+        if (!status) return refusals_.push_back(status.code());
+        started_ += mark;
+        slots_.push_back(std::move(slot));
+      });
+    }
+  }
+  void finish_oldest() {
+    windows_.finish(std::move(slots_.front()));
+    slots_.pop_front();
+  }
+
+  env::SimEnvironment env_;
+  std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
+  WriteWindows windows_{*executor_, env_.clock(), kMemory};
+  Tenants tenants_;
+  const Account noisy_ = testing::new_account(tenants_.of_user("noisy"));
+  const Account quiet_ = testing::new_account(tenants_.of_user("quiet"));
+  std::list<WriteWindows::Slot> slots_;
+  std::string started_;
+  std::vector<StatusCode> refusals_;
+};
+
+TEST_F(WriteWindowsTest, FullWindow_DelaysNoOtherTenantOrGroup_AndKeepsTheOrder) {
+  write(noisy_, "abcd");
+  write(quiet_, "Q");
+  write(noisy_, "G", {GroupId(2), kHalf});
+  EXPECT_EQ(started_, "abQG");
+  finish_oldest();
+  EXPECT_EQ(started_, "abQGc");
+  finish_oldest();
+  EXPECT_EQ(started_, "abQGcd");
+}
+
+TEST_F(WriteWindowsTest, WriteLargerThanAnyWindow_RunsAlone) {
+  write(noisy_, "ab", {GroupId(1), 2 * WriteWindows::kCostMax});
+  EXPECT_EQ(started_, "a");
+  finish_oldest();
+  EXPECT_EQ(started_, "ab");
+}
+
+TEST_F(WriteWindowsTest, StuckGroup_RefusesTheWaitingWrites_AndReleasesTheirMemory) {
+  write(noisy_, "abcd", {GroupId(1), kHalf, kMemory / 3});
+  env_.advance(WriteWindows::kWaitNsMax + env::kSecond);
+  EXPECT_EQ(started_, "ab");
+  EXPECT_EQ(refusals_, std::vector(2, StatusCode::kOverloaded));
+  write(noisy_, "e", {GroupId(1), kHalf, kMemory / 2});
+  finish_oldest();
+  EXPECT_EQ(started_, "abe");
+}
+
+TEST_F(WriteWindowsTest, FloodThatFillsTheMemory_IsRefused_WhileAnotherTenantMayWait) {
+  write(quiet_, "PQ");
+  executor_->post([this] {
+    write(noisy_, std::string(1'000, 'a'));
+    write(quiet_, "R");
+  });
+  env_.advance(env::kMillisecond);
+  EXPECT_GT(refusals_.size(), 400U);
+  finish_oldest();
+  EXPECT_EQ(started_, "PQaaR");
+}
+
+TEST_F(WriteWindowsTest, WaitingWriteOfAClientThatHasGone_IsNotStarted) {
+  write(noisy_, "abc");
+  noisy_.end();
+  finish_oldest();
+  EXPECT_EQ(started_, "ab");
+  EXPECT_EQ(refusals_, std::vector{StatusCode::kCancelled});
+}
+
+TEST_F(WriteWindowsTest, DistantGroup_GetsALargerWindow) {
+  write(noisy_, std::string(100, 'a'));
+  env_.advance(200 * env::kMillisecond);
+  finish_oldest();
+  EXPECT_EQ(slots_.size(), WriteWindows::kCostMax / kHalf);
+}
+
+TEST_F(WriteWindowsTest, DelayFromTheWritesThemselves_DoesNotEnlargeTheWindow) {
+  write(noisy_, std::string(100, 'a'));
+  finish_oldest();
+  env_.advance(200 * env::kMillisecond);
+  finish_oldest();
+  EXPECT_EQ(slots_.size(), 2U);
+}
+
+TEST_F(WriteWindowsTest, DroppedSlots_FreeTheWindow) {
+  write(noisy_, "abc");
+  slots_.clear();
+  env_.advance(env::kSecond);
+  EXPECT_EQ(started_, "abc");
+}
+
+TEST_F(WriteWindowsTest, Stop_LeavesNoWriteWaiting) {
+  write(noisy_, "abc");
+  windows_.stop();
+  write(noisy_, "d");
+  EXPECT_EQ(started_, "abd");
+  EXPECT_EQ(refusals_, std::vector{StatusCode::kUnavailable});
+}
+
+}  // namespace
+}  // namespace multiraft::admission

@@ -1,0 +1,41 @@
+#pragma once
+// The way from a request's account into the log of a group.
+
+#include <string_view>
+#include <utility>
+
+#include "admission/write_windows.h"
+#include "host/node_host.h"
+
+namespace multiraft::service {
+
+/// An estimate of the work that a command causes on each replica. It is 0 for the steps that end
+/// transactions, which must never wait behind the writes that wait for their locks.
+admission::Cost cost_of_command(std::string_view command);
+
+/// Like NodeHost::write(), but the command first waits for room in its tenant's window. `windows`
+/// and `executor` are those of the calling worker.
+template <class Done>
+void write_admitted(host::NodeHost& host, admission::WriteWindows& windows, env::Executor& executor,
+                    const admission::Account& account, GroupId group, SharedBytes command,
+                    Done done) {
+  const admission::WriteWindows::Write write{group, cost_of_command(command), command.size()};
+  if (write.cost == 0) return host.write(group, std::move(command), executor, std::move(done));
+  auto start = [&host, &windows, &executor, account, group, command = std::move(command),
+                done = std::move(done)](const Status& status,
+                                        admission::WriteWindows::Slot slot) mutable {
+    if (!status) return done(host::WriteResult::failure(status));
+    host.write(group, std::move(command), executor,
+               [&windows, account = std::move(account), slot = std::move(slot),
+                done = std::move(done)](host::WriteResult result) mutable {
+                 if (result.status.code() == StatusCode::kOverloaded) {
+                   account.tenant().count_denial(admission::Resource::kWrites);
+                 }
+                 windows.finish(std::move(slot));
+                 done(std::move(result));
+               });
+  };
+  windows.run(account, write, std::move(start));
+}
+
+}  // namespace multiraft::service
