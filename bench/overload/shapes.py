@@ -24,7 +24,9 @@ def measure(name: str, options: argparse.Namespace, report: Report) -> list[str]
                 continue
             results.append(burst.run(bed, bursts))
             add_row(report, title, name, results[-1:])
-            faults += [f"{title}: {fault}" for fault in results[-1].faults()]
+            for fault in results[-1].faults():
+                faults.append(f"{title}: {fault}")
+                print(f"  {faults[-1]}", flush=True)  # A full run is long, so show it at once.
     if not results:
         raise SystemExit(f"no shape matches '{options.match}'")
     add_row(report, ALL, name, results)

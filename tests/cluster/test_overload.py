@@ -3,6 +3,7 @@
 import collections
 import concurrent.futures
 import contextlib
+import signal
 import socket
 import threading
 
@@ -66,6 +67,32 @@ def test_DeletionOfManyLongKeys_NeedsLittleMemory(node):
     assert node.request("DELETE", "/v1/kv?prefix=k/", timeout=60).status == 204
     assert peak_mib(node) - before < 64
     assert node.request("GET", "/v1/kv?prefix=k/&count_only=true").json()["count"] == 0
+
+
+def test_LongKeysThatDifferOnlyAtTheEnd_DoNotStayInMemory(node):
+    """The index of a table file cannot shorten such keys."""
+    fill(node, [f"{n:06}".rjust(4096, "k") for n in range(40_000)])
+    assert node.stop() == 0
+    node.start().wait_ready()
+    assert node.ask("GET", "/v1/kv/" + "000007".rjust(4096, "k")).status == 200
+    assert node.metric("multiraft_engine_block_cache_bytes") < 64 * MIB
+
+
+def test_BurstBeyondTheWriteWindow_IsRefused_AndNeverApplied(new_cluster):
+    cluster = new_cluster(flags=[*STEADY, "-workers=1"]).start(3)
+    leader, followers = cluster.leader(), cluster.followers()
+    bodies = [{"then": [put(f"{n:02}/{k}") for k in range(1000)]} for n in range(60)]
+    for follower in followers:
+        follower.signal(signal.SIGSTOP)
+    with contextlib.ExitStack() as stack:
+        requests = [request_bytes("POST", "/v1/groups/1/txn", body) for body in bodies]
+        responses = [send(stack, leader, data) for data in requests]
+        refused = [n for n, each in enumerate(responses) if each.readline().split()[1] == b"429"]
+    for follower in followers:
+        follower.signal(signal.SIGCONT)
+    assert len(refused) >= 50
+    assert leader.ask("PUT", "/v1/groups/1/kv/later", b"").status == 204
+    assert {leader.ask("GET", f"/v1/groups/1/kv/{n:02}/0").status for n in refused} == {404}
 
 
 @pytest.mark.parametrize("home_bytes", [8, 4096])
