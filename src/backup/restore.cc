@@ -271,10 +271,17 @@ Status Restorer::check() {
     file_numbers_.emplace(file.name, file_numbers_.size());
   }
   const bool needs_all = options_.only_groups.empty() || options_.only_keys;
-  if (!archive_.missing.empty() && needs_all && !options_.accepts_partial) {
+  const auto is_chosen = [this](GroupId range) {
+    return std::ranges::count(options_.only_groups, range) > 0;
+  };
+  const bool is_partial =
+      needs_all ? archive_.is_partial() : std::ranges::any_of(archive_.undecided, is_chosen);
+  if (is_partial && !options_.accepts_partial) {
     return {StatusCode::kConflict, options_.directory + " is a partial backup that lacks " +
                                        std::to_string(archive_.missing.size()) +
-                                       " groups or ranges. To restore the rest, add --partial"};
+                                       " groups or ranges, and has undecided transactions in " +
+                                       std::to_string(archive_.undecided.size()) +
+                                       " ranges. To restore it anyway, add --partial"};
   }
   // A user who has mistyped the endpoint should not have to wait.
   const auto cluster = ask_cluster(options_.is_checked ? client_ : direct_client_);

@@ -52,7 +52,7 @@ Status RestoreJob::check(env::FileSystem& fs, const std::string& state_dir,
   const Status status =
       archive ? backup::check_archive(fs, directory, *archive, on_file) : archive.status();
   if (!status) return {StatusCode::kConflict, "-restore: " + status.message()};
-  if (archive->missing.empty()) return Status::ok();
+  if (!archive->is_partial()) return Status::ok();
   return {StatusCode::kConflict, "-restore: " + directory +
                                      " is a partial backup. Start without -restore, then run "
                                      "multiraftctl backup restore --partial"};
