@@ -38,6 +38,11 @@ void NodeTable::set_member(MemberView member) {
   members_[member.node.value] = std::move(member);
 }
 
+void NodeTable::erase_member(NodeId node) {
+  MutexLock lock(mutex_);
+  members_.erase(node.value);
+}
+
 std::optional<MemberView> NodeTable::member(NodeId node) const {
   MutexLock lock(mutex_);
   const auto found = members_.find(node.value);

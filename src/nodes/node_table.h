@@ -48,11 +48,12 @@ class NodeTable {
   std::optional<env::Address> address(NodeId node) const;
 
   void set_member(MemberView member);
+  void erase_member(NodeId node);
   /// nullopt if gossip does not know the node.
   std::optional<MemberView> member(NodeId node) const;
   std::vector<MemberView> members() const;  ///< Sorted by id.
 
-  /// The node has left forever. Its gossip state stays, because others may not know it yet.
+  /// The node has left forever. Its gossip state stays until gossip calls erase_member().
   void forget(NodeId node);
 
  private:

@@ -149,6 +149,28 @@ TEST(Gossip, RemovedNode_StaysRemoved_UnlessItReturnsWithAnotherHome) {
   EXPECT_TRUE(world.run_until([&] { return world.all_see(2, MemberState::kLive); }, kLong));
 }
 
+TEST(Gossip, RemovedNode_IsForgottenOnceItIsGone_AndOthersDoNotBringItBack) {
+  constexpr int64_t kForgetNs = 100 * env::kSecond;
+  World world({.nodes = 5, .swim = {.forget_after_ns = kForgetNs}});
+  const auto forgotten = [&](size_t node) {
+    return world.swim(node).forget_former_members(world.now());
+  };
+  world.run_for(5 * env::kSecond);
+  world.with(0, [&](Swim& swim) { swim.expel(world.now(), NodeId(3)); });
+  world.kill(3);
+  world.run_for(2 * kForgetNs);
+  EXPECT_TRUE(forgotten(0).empty()) << "node 3 still runs, and the dead node 4 is still listed";
+
+  world.kill(2);
+  world.run_for(2 * kForgetNs);
+  EXPECT_EQ(forgotten(0), std::vector{NodeId(3)});
+  EXPECT_TRUE(forgotten(1).empty()) << "its registry still lists node 3";
+  world.run_for(2 * kForgetNs);
+  EXPECT_EQ(world.swim(0).member(NodeId(3)), nullptr);
+  world.kill(4);
+  EXPECT_TRUE(world.run_until([&] { return world.all_see(4, MemberState::kDead); }, kLong));
+}
+
 TEST(Gossip, LeaderHint_ReachesEverybodyWithinTwoSeconds) {
   for (const double loss : {0.0, 0.1}) {
     World world({.nodes = 100, .loss = loss});

@@ -167,7 +167,11 @@ void Agent::tick() {
   const env::MonotonicTime now = env_.clock().now();
   if (now >= next_look_ && options_.current_keys) codec_.set_keys(options_.current_keys());
   if (now >= next_look_) look_at_contacts(now);
-  if (now >= next_watch_) watch_datagrams(now);
+  if (now >= next_watch_) {
+    watch_datagrams(now);
+    table_.leaders().expire(now);
+    for (const NodeId node : swim_->forget_former_members(now)) table_.erase_member(node);
+  }
   swim_->tick(now);
   settle();
 }
@@ -207,7 +211,6 @@ void Agent::watch_datagrams(env::MonotonicTime now) {
   }
   if (!blocked) warned_ = false;
   watched_ = stats;
-  table_.leaders().expire(now);
 }
 
 void Agent::send(const Swim::Outgoing& out) {

@@ -74,12 +74,15 @@ void Swim::set_record(env::MonotonicTime now, MemberRecord record) {
 }
 
 void Swim::introduce(env::MonotonicTime now, NodeId node, MemberRecord record) {
+  has_list_ = true;
   if (node == self_.node) return;
   Member* member = find(node);
   const bool returns = member && member->state == MemberState::kRemoved && record.home != 0 &&
                        member->record.home != record.home;
-  if (member && !returns) return;
-  if (!member) member = &add(now, node);
+  const bool is_new = member == nullptr;
+  if (is_new) member = &add(now, node);
+  member->is_listed = true;
+  if (!is_new && !returns) return;
   MemberUpdate update;
   update.record = std::move(record);
   adopt(now, *member, update);
@@ -89,9 +92,29 @@ void Swim::introduce(env::MonotonicTime now, NodeId node, MemberRecord record) {
 
 void Swim::expel(env::MonotonicTime now, NodeId node) {
   Member* member = find(node);
-  if (!member || node == self_.node || member->state == MemberState::kRemoved) return;
+  if (!member || node == self_.node) return;
+  member->is_listed = false;
+  if (member->state == MemberState::kRemoved) return;
   set_state(now, *member, MemberState::kRemoved, self_.node);
   queue(now, update_of(*member, true));
+}
+
+std::vector<NodeId> Swim::forget_former_members(env::MonotonicTime now) {
+  const auto is_former = [&](const Member& member) {
+    return !member.is_listed && !is_alive(member.state) &&
+           now - std::max(member.changed_at, member.heard_at) >= options_.forget_after_ns;
+  };
+  std::vector<NodeId> forgotten;
+  for (const Member& member : members_) {
+    if (is_former(member)) forgotten.push_back(member.node);
+  }
+  if (forgotten.empty()) return forgotten;
+  std::erase_if(members_, is_former);
+  places_.clear();
+  for (size_t i = 0; i < members_.size(); ++i) places_[members_[i].node.value] = i;
+  std::erase_if(probe_order_, [&](NodeId node) { return !places_.contains(node.value); });
+  next_probe_place_ = probe_order_.size();  // The next probe starts a new round.
+  return forgotten;
 }
 
 void Swim::announce(env::MonotonicTime now, const LeaderHint& hint) {
@@ -166,6 +189,8 @@ void Swim::apply(env::MonotonicTime now, const MemberUpdate& update, bool from_e
   if (!member) {
     // Without a record the node can be neither contacted nor described. An exchange will bring it.
     if (!update.has_record || members_.size() >= kMembersMax) return;
+    // Nodes forget a former member at different times, and must not remind each other of it.
+    if (has_list_ && !is_alive(update.state)) return;
     member = &add(now, update.node);
   }
   const bool same_home = update.record.home == member->record.home;

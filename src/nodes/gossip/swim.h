@@ -54,6 +54,8 @@ struct SwimOptions {
   int64_t exchange_interval_ns = 30 * env::kSecond;
   /// A member that the transport heard from so recently is alive, even if datagrams are lost.
   int64_t vouched_ns = 1'500 * env::kMillisecond;
+  /// A former member is remembered for this long, so that late news cannot bring it back.
+  int64_t forget_after_ns = 3'600 * env::kSecond;
 };
 
 /// Counters since the start.
@@ -83,6 +85,7 @@ class Swim {
     env::MonotonicTime changed_at;
     env::MonotonicTime heard_at{INT64_MIN};  ///< Time of its last datagram.
     env::MonotonicTime vouched_at{INT64_MIN};
+    bool is_listed = false;  ///< True between introduce() and expel().
   };
   struct Outgoing {
     env::Address to;
@@ -108,6 +111,9 @@ class Swim {
   void introduce(env::MonotonicTime now, NodeId node, MemberRecord record);
   /// The node has left the cluster forever.
   void expel(env::MonotonicTime now, NodeId node);
+  /// Forgets the members that are not listed and have been gone for `forget_after_ns`, and returns
+  /// them. Invalidates pointers to members.
+  std::vector<NodeId> forget_former_members(env::MonotonicTime now);
   void announce(env::MonotonicTime now, const LeaderHint& hint);
   /// The transport heard from the node at this time.
   void vouch(NodeId node, env::MonotonicTime at);
@@ -207,6 +213,7 @@ class Swim {
   Prng random_;
   Member self_;
   bool leaving_ = false;
+  bool has_list_ = false;  ///< True once introduce() was called.
   std::vector<Member> members_;
   absl::flat_hash_map<uint64_t, size_t> places_;  ///< Positions in members_.
   size_t alive_ = 0;
