@@ -108,11 +108,13 @@ def test_TwoThatDifferWhileTheThirdIsDown_RaiseTheAlarm_AndItsReturnRepairsThem(
     wait_repaired(cluster, path, value)
 
 
-@pytest.mark.parametrize("way_out", ["spare node", "node remove"])
-def test_VoterThatDiesAfterTheVerdict_HoldsNothingUp(new_cluster, way_out):
+@pytest.mark.parametrize(
+    "kind, way_out", [("range", "spare node"), ("range", "node remove"), ("group", "node remove")]
+)
+def test_VoterThatDiesAfterTheVerdict_HoldsNothingUp(new_cluster, kind, way_out):
     flags = ["-election_ms=1500", "-compare_every_s=2", "-engine=memory", "-dead_after_s=1"]
     cluster = new_cluster(flags=flags).start(3)
-    group, path, value = store(cluster, "range")
+    group, path, value = store(cluster, kind)
     right = cluster.leader(group)
     lost, victim = cluster.others(right)
 
