@@ -131,6 +131,10 @@ std::string take_group(const json::value& value, service::NewGroup& group) {
       wrong = take_members(field.value(), group.members);
     } else if (field.key() == "etcd") {
       wrong = take_store(field.value(), group.store.emplace());
+    } else if (field.key() == "target_voters") {
+      std::optional<uint32_t> target;
+      wrong = take_setting(field, target);
+      group.target_voters = target.value_or(0);
     } else {
       wrong = "a group has the unknown field " + quoted_name(field.key());
     }

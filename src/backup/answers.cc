@@ -117,11 +117,17 @@ Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range) {
   return locked;
 }
 
-Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
-  std::vector<KeptRange> kept;
+Result<uint64_t> ask_cluster_version(client::Client& client) {
   const auto cluster = get(client, "/v1/cluster");
   if (!cluster) return cluster.status();
-  if (number(*cluster, "cluster_version").value_or(0) < kv::kStepsVersion) return kept;
+  return number(*cluster, "cluster_version").value_or(0);
+}
+
+Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
+  std::vector<KeptRange> kept;
+  const auto version = ask_cluster_version(client);
+  if (!version) return version.status();
+  if (*version < kv::kStepsVersion) return kept;
   const auto answer = client.call({"POST", "/v1/ranges/cut", {}, {}, {}});
   // A cut changes no keys, so it does not matter whether it was made.
   if (!answer) return Status(StatusCode::kUnavailable, answer.status().message());

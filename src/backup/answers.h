@@ -33,6 +33,7 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 /// Makes nodes keep states of all ranges that hold no half transaction. In the order of their keys;
 /// empty if the cluster is too old for transactions across ranges.
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client);
+Result<uint64_t> ask_cluster_version(client::Client& client);
 /// The nodes that are live, ids ascending.
 Result<std::vector<NodeId>> ask_live_nodes(client::Client& client);
 /// How many keys in [start, end) there are below "/v1" or "/v1/groups/7". An empty `end` is the end

@@ -5,6 +5,8 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "registry/targets.h"
+
 namespace multiraft::backup {
 namespace {
 
@@ -24,7 +26,8 @@ bool contains(const std::vector<NodeId>& nodes, NodeId node) {
 
 }  // namespace
 
-Placer::Placer(const std::vector<NodeId>& nodes) {
+Placer::Placer(const std::vector<NodeId>& nodes, uint64_t cluster_version)
+    : has_targets_(cluster_version >= registry::kTargetsVersion) {
   for (const NodeId node : nodes) load_.emplace_back(0, node);
 }
 
@@ -46,14 +49,17 @@ std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
   return chosen;
 }
 
-std::string Placer::members_json(const registry::GroupRecord& former) {
+std::string Placer::group_json(const registry::GroupRecord& former) {
   const std::vector<NodeId> voters = place(nodes_of(former, true), {});
   json::array members;
   for (const NodeId node : voters) members.emplace_back(node.value);
   for (const NodeId node : place(nodes_of(former, false), voters)) {
     members.push_back(json::object{{"id", node.value}, {"type", "learner"}});
   }
-  return json::serialize(members);
+  json::object group{{"id", former.id.value}, {"members", std::move(members)}};
+  const uint32_t target = std::max(registry::listed_voters(former), former.voters_to_regain);
+  if (has_targets_ && target > voters.size()) group["target_voters"] = target;
+  return json::serialize(group);
 }
 
 }  // namespace multiraft::backup

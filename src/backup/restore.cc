@@ -256,7 +256,9 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   const auto nodes = ask_live_nodes(client_);
   if (!nodes) return nodes.status();
   if (nodes->empty()) return {StatusCode::kUnavailable, "no node of the cluster is live"};
-  Placer placer(*nodes);
+  const auto version = ask_cluster_version(client_);
+  if (!version) return version.status();
+  Placer placer(*nodes, *version);
   json::array groups;
   const auto create = [&]() -> Status {
     if (groups.empty()) return Status::ok();
@@ -268,8 +270,7 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
     if (group == nullptr) continue;
     // In a cluster that is in use the group may exist, with other members.
     if (is_part() && ask_key_count(client_, "/v1/groups/" + to_string(id))) continue;
-    groups.push_back(
-        json::object{{"id", id.value}, {"members", json::parse(placer.members_json(*group))}});
+    groups.push_back(json::parse(placer.group_json(*group)));
     if (groups.size() == kGroupsAtOnce) MR_RETURN_IF_ERROR(create());
   }
   MR_RETURN_IF_ERROR(create());

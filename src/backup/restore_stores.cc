@@ -99,9 +99,9 @@ Status Restorer::create_stores(const registry::RegistryView& former, Placer& pla
     const Result<GroupKind> kind = ask_group_kind(client_, id);
     if (!kind) return kind.status();
     if (group == nullptr || *kind != GroupKind::kMissing) continue;
-    MR_RETURN_IF_ERROR(
-        call(kNewStoreTarget, new_store_json(id, boost::json::parse(placer.members_json(*group)),
-                                             closed_store_json(settings))));
+    boost::json::value request = boost::json::parse(placer.group_json(*group));
+    request.as_object()["etcd"] = closed_store_json(settings);
+    MR_RETURN_IF_ERROR(call(kNewStoreTarget, boost::json::serialize(request)));
   }
   return Status::ok();
 }

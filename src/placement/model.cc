@@ -401,6 +401,8 @@ RangeIndex Model::put_range(const Range& given) {
     if (is_range_group(range.id)) starts_[range.start] = index;
   }
   range.sticky = given.sticky;
+  const bool has_new_target =
+      std::exchange(range.target_voters, given.target_voters) != given.target_voters;
   const auto planned = planned_.find(index);
   if (planned != planned_.end()) {
     const ActionKind kind = planned->second.kind;
@@ -413,7 +415,7 @@ RangeIndex Model::put_range(const Range& given) {
     }
     planned_.erase(planned);
   }
-  const bool has_news = moves_borders || range.merging != given.merging;
+  const bool has_news = moves_borders || has_new_target || range.merging != given.merging;
   set_merging(index, given.merging);
   if (!is_new && members_of(range) == given.members) return has_news ? index : kNowhere;
   set_members(index, given.members);

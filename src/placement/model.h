@@ -38,6 +38,7 @@ struct RangeState {
   uint32_t rule = 0;     ///< Index in the rule set.
   bool merging = false;  ///< Also if the merge is only planned.
   bool sticky = false;
+  uint32_t target_voters = 0;  ///< See Range.
 
   bool has_load = false;
   bool is_measured = false;

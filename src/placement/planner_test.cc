@@ -382,6 +382,41 @@ TEST(ExplicitGroups, TakePartOnlyWhenAsked) {
   EXPECT_THAT(briefly(cluster.plan()), ElementsAre("move_replica 3>4 dead_node"));
 }
 
+TEST(ExplicitGroups, BelowTheirTarget_GetVotersWhenNodesJoin_AndKeepTheirLearners) {
+  for (const bool repairs : {false, true}) {
+    SmallCluster cluster({.explicit_groups = repairs});
+    for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
+    cluster.add_range(GroupId(7), {1, 2, 3});
+    cluster.change_range(GroupId(7),
+                         [](Range& group, Load&) { group.members[2].role = Role::kLearner; });
+    EXPECT_THAT(cluster.plan(), IsEmpty());
+    cluster.change_range(GroupId(7), [](Range& group, Load&) { group.target_voters = 3; });
+    EXPECT_THAT(cluster.plan(), IsEmpty());
+    cluster.add_node(4);
+    cluster.add_node(5);
+    const std::vector<Action> actions = cluster.settle();
+    ASSERT_EQ(actions.size(), 1u);
+    EXPECT_EQ(actions[0].kind, ActionKind::kAddReplica);
+    EXPECT_EQ(actions[0].role, Role::kVoter);
+  }
+}
+
+TEST(ExplicitGroups, RefillTowardsANodeThatDies_GoesToAnotherNode) {
+  SmallCluster cluster;
+  for (uint64_t node = 1; node <= 4; ++node) cluster.add_node(node);
+  cluster.add_range(GroupId(7), {1, 2, 3});
+  cluster.change_range(GroupId(7), [](Range& group, Load&) {
+    group.target_voters = 3;
+    group.members[2].phase = Phase::kComing;
+  });
+  cluster.silence(3);
+  cluster.pass(6 * kMinuteMs);
+  const std::vector<Action> actions = cluster.settle();
+  ASSERT_EQ(actions.size(), 2u);
+  EXPECT_EQ(actions[0].kind, ActionKind::kCancelMove);
+  EXPECT_EQ(actions[1].to, NodeId(4));
+}
+
 TEST(ExplicitGroups, AreNeitherSpreadNorBalanced_AndTakeNoSpace) {
   SmallCluster cluster({.explicit_groups = true});
   for (uint64_t node = 1; node <= 4; ++node)

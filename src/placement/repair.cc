@@ -10,6 +10,12 @@
 namespace multiraft::placement {
 namespace {
 
+/// True if the present members stay whatever happens to their nodes. Missing voters are still
+/// added.
+bool is_left_to_users(const Round& round, const RangeState& range) {
+  return !is_range_group(range.id) && !round.options().explicit_groups;
+}
+
 class Repair {
  public:
   Repair(const Round& round, const RangeState& range)
@@ -23,6 +29,9 @@ class Repair {
     if (fit_.is_perfect()) return {};
     if (round_.options().essentials_only && !is_essential()) return {{}, Obstacle::kOff};
     if (!has_majority(model_, range_)) return {{}, Obstacle::kNoMajority};
+    if (is_left_to_users(round_, range_)) {
+      return range_.is_changing() ? Step{{}, Obstacle::kUnderWay} : add();
+    }
     // Only a replica that is being renewed comes this far; see awaits_a_repair().
     if (range_.is_changing()) {
       return replace(has_dead_voter() ? Presence::kDead : Presence::kDeparting);
@@ -134,7 +143,8 @@ class Repair {
       const Step step = replace(Presence::kDeparting);
       if (step.obstacle != Obstacle::kNoNode) return step;
     }
-    if (voters() < wanted_.voters && voters() < range_.replicas.size())
+    // The learners of an explicit group were chosen not to vote.
+    if (is_range_group(range_.id) && voters() < wanted_.voters && voters() < range_.replicas.size())
       return change_role(/*promotes=*/true);
     return {{}, Obstacle::kNoNode};
   }
@@ -250,7 +260,8 @@ std::string_view obstacle_text(Obstacle obstacle) {
 
 Step next_repair(const Round& round, RangeIndex index) {
   const RangeState& range = round.model().ranges()[index];
-  if (!is_range_group(range.id) && !round.options().explicit_groups) {
+  if (is_left_to_users(round, range) &&
+      range.replicas.size() >= wanted_by(round.model(), range).all()) {
     return {{}, Obstacle::kNotAsked};
   }
   if (round.model().is_busy(index) && !awaits_a_repair(round.model(), index)) {

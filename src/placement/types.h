@@ -60,6 +60,8 @@ struct Range {
   std::vector<Member> members;
   bool merging = false;  ///< It is being merged with a neighbour. The planner leaves both alone.
   bool sticky = false;   ///< The border at `start` was requested, and has not expired.
+  /// For an explicit group that has lost voters: how many it should have. 0: those in `members`.
+  uint32_t target_voters = 0;
   friend bool operator==(const Range&, const Range&) = default;
 };
 
@@ -129,7 +131,7 @@ struct Options {
   /// Only adds missing replicas and empties nodes that leave the cluster.
   bool essentials_only = false;
   /// Also replace replicas of explicit groups on dead nodes, and balance their leaders. Otherwise
-  /// explicit groups only count as load of their nodes.
+  /// explicit groups only count as load of their nodes, and get the voters that their target lacks.
   bool explicit_groups = false;
   /// Size at which a range is split. Tolerances and minimum sizes are derived from it.
   uint64_t range_bytes_max = uint64_t{128} << 20;

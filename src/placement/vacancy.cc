@@ -28,6 +28,7 @@ Headcount wanted_by(const Model& model, const RangeState& range) {
     if (replica.member.phase == Phase::kLeaving) continue;
     ++(replica.member.role == Role::kVoter ? given.voters : given.learners);
   }
+  given.voters = std::max(given.voters, range.target_voters);
   return given;
 }
 

@@ -2,6 +2,7 @@ mr_module(registry
   PUBLIC codec.h command.h machine.h operation.h range_map.h registry.h store.h
          targets.h types.h view.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc targets.cc
+          codec_targets.cc registry_targets.cc
           registry_groups.cc registry_merges.cc registry_operations.cc registry_placement.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc
           registry_users.cc registry_stores.cc store.cc
@@ -9,7 +10,7 @@ mr_module(registry
 
 mr_test(registry_test
   SOURCES codec_test.cc machine_test.cc range_map_test.cc registry_merges_test.cc
-          registry_operations_test.cc
+          registry_operations_test.cc targets_test.cc
           registry_placement_test.cc registry_ranges_test.cc registry_recovery_test.cc registry_test.cc
           registry_comparisons_test.cc registry_users_test.cc registry_stores_test.cc
   DEPS mr_registry mr_env_sim rapidcheck rapidcheck_gtest)

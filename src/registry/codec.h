@@ -14,7 +14,7 @@ namespace multiraft::registry {
 /// Encodes a state piece by piece. The size of the pieces does not change the bytes.
 class RegistryWriter {
  public:
-  /// The backup of a cluster without users and stores has the format of cluster version 2, so that
+  /// A backup has the oldest format that can hold its users, stores and targets, so that
   /// older programs can read it. What that leaves out says nothing about a restored cluster.
   enum class Purpose : uint8_t { kSnapshot, kBackup };
 
@@ -25,6 +25,8 @@ class RegistryWriter {
   void next(size_t bytes_target, std::string& piece);
 
  private:
+  void write_targets(ByteWriter& out) const;
+
   std::shared_ptr<const RegistryView> view_;
   uint32_t version_;
   std::vector<const GroupRecord*> groups_;
@@ -35,6 +37,7 @@ class RegistryWriter {
   bool header_written_ = false;
   bool remaining_written_ = false;
   bool placement_written_ = false;
+  bool targets_written_ = false;
 };
 
 /// Begins an entry of group 0 that is no command, but has the records that a command of an old
@@ -55,6 +58,7 @@ class RegistryReader {
   static bool read_operations(ByteReader& in, RegistryView& view);
   static bool read_placement(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
+  static bool read_targets(ByteReader& in, RegistryView& view);
 };
 
 /// Equal states have equal hashes.

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/field_codec.h"
+#include "registry/targets.h"
 
 namespace multiraft::registry {
 namespace {
@@ -17,10 +18,23 @@ bool creates_stores(const CreateGroups& c) {
                      [](const NewGroup& group) { return group.store.has_value(); });
 }
 
+bool has_targets(const CreateGroups& c) {
+  return std::ranges::any_of(c.groups,
+                             [](const NewGroup& group) { return group.target_voters != 0; });
+}
+
 /// Lists the fields of every command, in the order of their encoding.
 template <class Io>
 struct CommandFields {
   Io& io;
+  /// True if optional fields follow. The encoder writes them only if they are needed.
+  bool continues([[maybe_unused]] bool are_needed) const {
+    if constexpr (Io::kDecodes) {
+      return io.in.remaining() > 0;
+    } else {
+      return are_needed;
+    }
+  }
   void operator()(Bootstrap& c) {
     io(c.cluster, c.node, c.uuid, c.raft_address, c.api_address, c.initial_group, c.versions);
   }
@@ -42,15 +56,13 @@ struct CommandFields {
   }
   void operator()(CreateGroups& c) {
     io(c.groups);
-    // The stores follow the list of groups only if there are any, so older programs can read the
-    // rest.
-    if constexpr (Io::kDecodes) {
-      if (io.in.remaining() == 0) return;
-    } else if (!creates_stores(c)) {
-      return;
-    }
+    // Stores and targets follow the list of groups only if there are any, so that older versions
+    // can read the other commands.
+    if (!continues(creates_stores(c) || has_targets(c))) return;
     for (NewGroup& group : c.groups) io(group.store);
-    io.require(creates_stores(c));
+    if (!continues(has_targets(c))) return io.require(creates_stores(c));
+    for (NewGroup& group : c.groups) io(group.target_voters);
+    io.require(has_targets(c));
   }
   void operator()(DeleteGroup& c) { io(c.group, c.now_ms); }
   void operator()(ReplicasDestroyed& c) { io(c.replicas); }
@@ -158,6 +170,7 @@ Status status_of(RegistryCode code, const std::string& text) {
 
 uint32_t version_needed(const RegistryCommand& command) {
   const auto* creation = std::get_if<CreateGroups>(&command);
+  if (creation && has_targets(*creation)) return kTargetsVersion;
   if (creation && creates_stores(*creation)) return kStoresVersion;
   const Addition* addition = kAdditions;
   while (addition->last_number < command.index() + 1) ++addition;

@@ -140,6 +140,8 @@ struct NewGroup {
   std::vector<MemberPlace> members;  ///< In any order; at least one voter.
   /// Makes it a store. The registry sets id, epoch and version. Encoded behind all groups.
   std::optional<StoreRecord> store = {};
+  /// The number of voters that placement adds up to; 0: only `members`. Encoded behind all stores.
+  uint32_t target_voters = 0;
 
   static constexpr size_t kEncodedBytesMin = 12;
   friend bool operator==(const NewGroup&, const NewGroup&) = default;

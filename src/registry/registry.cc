@@ -60,6 +60,7 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
   }
   index_ = index;
   const auto nodes_before = view_->nodes_;
+  const auto before = can_shrink_groups(command) ? std::make_unique<RegistryView>(*view_) : nullptr;
   std::optional<GroupId> changed;  // The group that the command names, if it is about a single one.
   RegistryOutcome outcome = std::visit(
       [&](const auto& c) {
@@ -67,6 +68,7 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
         return run(c);
       },
       command);
+  if (outcome.is_ok()) outcome.changed |= update_targets(command, before.get(), changed);
   if (!outcome.changed) return outcome;
   // A change of the nodes may concern every range.
   if (view_->nodes_ != nodes_before) changed.reset();
@@ -259,7 +261,11 @@ RegistryOutcome Registry::run(const RestoreRegistry& c) {
   view.version_base_ = view.version_.value;
   view.put_group(founded(kRegistryGroup, {c.replica}));
   GroupRecord registry = *view.group(kRegistryGroup);
-  if (c.new_cluster) become_cluster(c);
+  if (c.new_cluster) {
+    const RegistryView before = view;
+    become_cluster(c);
+    remember_lost_voters(before);
+  }
   // A store may have other settings from the lost registry. It now gets those that this one shows.
   for (const auto stores = view.stores(); const auto& [port, id] : *stores) {
     GroupRecord group = *view.group(id);

@@ -97,6 +97,13 @@ class Registry {
   RegistryOutcome run(const RecordCopy& command);
   void replace_differing(GroupRecord& group, const std::vector<ReplicaId>& differing);
   void distrust_all_groups();
+  // -- registry_targets.cc
+  static bool can_shrink_groups(const RegistryCommand& command);
+  /// Runs after each successful command. `before` is the earlier state if can_shrink_groups().
+  /// Returns true if it has changed the group that the command names.
+  bool update_targets(const RegistryCommand& command, const RegistryView* before,
+                      std::optional<GroupId> named);
+  void remember_lost_voters(const RegistryView& before);
   // -- registry_users.cc
   RegistryOutcome run(const PutUser& command);
   RegistryOutcome run(const DeleteUser& command);

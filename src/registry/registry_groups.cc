@@ -56,6 +56,13 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
   if (std::adjacent_find(members.begin(), members.end(), same_node) != members.end()) {
     return refused(invalid("a node is listed twice"));
   }
+  if (wanted.target_voters != 0 &&
+      (wanted.target_voters < voters.size() ||
+       wanted.target_voters + learners.size() > limits::kGroupMembersMax)) {
+    return refused(invalid("target_voters must be between " + std::to_string(voters.size()) +
+                           ", the number of listed voters, and " +
+                           std::to_string(limits::kGroupMembersMax - learners.size())));
+  }
   if (wanted.store) {
     const RegistryOutcome wrong = judge_store(wanted.group, wanted.store->settings);
     if (!wrong.is_ok()) return refused(wrong);
@@ -107,6 +114,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     while (view_->group(id) || view_->remaining_count(id) > 0) ++id.value;
   }
   GroupRecord group = found_group(id, voters);
+  if (wanted.target_voters > voters.size()) group.voters_to_regain = wanted.target_voters;
   for (const NodeId node : learners) add_member(group, take_serial(node), false);
   if (wanted.store) group.store = new_store(group.founders.front());
   edit().put_group(std::move(group));

@@ -105,6 +105,7 @@ json::object group_json(const service::GroupInfo& group) {
   out["id"] = api::group_id_json(group.id);
   out["kind"] = is_range_group(group.id) ? "range" : group.store ? "etcd" : "explicit";
   if (group.store) out["etcd"] = store_json(group);
+  if (group.target_voters != 0) out["target_voters"] = group.target_voters;
   out["hosted"] = group.hosted;
   out["state"] = group.state;
   if (group.hosted) {

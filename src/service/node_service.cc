@@ -6,6 +6,7 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/range_stats_query.h"
+#include "registry/targets.h"
 #include "service/authorization.h"
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
@@ -72,6 +73,7 @@ GroupInfo NodeService::describe(const registry::RegistryView& view, GroupId id) 
       info.endpoints.push_back(registry::store_url(*node, *group->store));
     }
   }
+  info.target_voters = registry::target_voters(view, *group);
   info.store = group->store;
   if (info.store) context_.describe_store(info);
   return info;

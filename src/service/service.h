@@ -174,6 +174,7 @@ struct GroupInfo {
   std::vector<std::string> endpoints;          ///< The URLs of that store at its members.
   /// Of that store, as far as the replica here has applied it.
   std::optional<uint64_t> store_revision, store_bytes;
+  uint32_t target_voters = 0;  ///< See registry::target_voters(). 0: the registry lacks the group.
 };
 
 /// A part of the list of groups, sorted by id.

@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "cluster/placer/placement_commands.h"
+#include "registry/targets.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -32,6 +33,12 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   options.merge_after_ms = to_ms(given.merge_after_ns);
   if (given.range_bytes_max != 0) options.range_bytes_max = given.range_bytes_max;
   return options;
+}
+
+bool is_regaining_voters(const registry::RegistryView& view, const registry::GroupRecord& group) {
+  if (group.voters_to_regain == 0) return false;
+  return registry::listed_voters(group) < registry::target_voters(view, group) ||
+         !registry::is_at_rest(group);
 }
 
 }  // namespace
@@ -64,6 +71,10 @@ void Placer::on_registry() {
     for (const registry::NodeRecord& node : before->nodes()) {
       if (!view_->node(node.id)) planner_.erase_node(node.id);
     }
+    // Targets depend on the number of nodes.
+    view_->for_each_group([&](const registry::GroupRecord& group) {
+      if (group.voters_to_regain != 0) put_range(group.id);
+    });
   }
   registry::RegistryView::for_each_change(*before, *view_, [&](GroupId id) { put_range(id); });
   plan_soon();
@@ -76,7 +87,8 @@ void Placer::put_range(GroupId id) {
     loads_.erase(id);
     return;
   }
-  const placement::Range range = planned_range(*group, context_.unix_ms());
+  placement::Range range = planned_range(*group, context_.unix_ms());
+  if (group->voters_to_regain != 0) range.target_voters = registry::target_voters(*view_, *group);
   if (range.sticky) sticky_.emplace(group->range->sticky_until_ms, id);
   planner_.put_range(range);
 }
@@ -93,7 +105,8 @@ void Placer::expire_sticky_borders() {
 
 bool Placer::is_placed(const registry::GroupRecord* group) const {
   if (!group || group->id == registry::kRegistryGroup) return false;
-  return group->range ? !group->is_reserved() : options_.repairs_groups && options_.enabled;
+  if (group->range) return !group->is_reserved();
+  return options_.enabled && (options_.repairs_groups || is_regaining_voters(*view_, *group));
 }
 
 void Placer::put_loads(NodeId leader, const std::vector<LedRange>& ranges) {

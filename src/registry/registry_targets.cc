@@ -1,0 +1,67 @@
+// Keeps GroupRecord::voters_to_regain. A list of members that shrinks because a node has gone no
+// longer says what the operator wants, whereas a list that the operator shortens does.
+
+#include <algorithm>
+#include <utility>
+
+#include "registry/registry.h"
+#include "registry/rules.h"
+#include "registry/targets.h"
+
+namespace multiraft::registry {
+namespace {
+
+template <class... Commands>
+bool is_any_of(const RegistryCommand& command) {
+  return (std::holds_alternative<Commands>(command) || ...);
+}
+
+/// True if the command can take voters from a group although nobody asked for a smaller group.
+bool loses_members(const RegistryCommand& command) {
+  return is_any_of<MarkNodeLeaving, RemoveNode, GiveUpNodes, RecoverGroups, PlaceReplicas>(command);
+}
+
+bool chooses_members(const RegistryCommand& command) {
+  return is_any_of<ChangeMembers, RemoveMember, SetRole>(command);
+}
+
+}  // namespace
+
+bool Registry::can_shrink_groups(const RegistryCommand& command) {
+  return loses_members(command) || chooses_members(command);
+}
+
+bool Registry::update_targets(const RegistryCommand& command, const RegistryView* before,
+                              std::optional<GroupId> named) {
+  if (loses_members(command)) remember_lost_voters(*before);
+  const GroupRecord* group = named ? view_->group(*named) : nullptr;
+  if (!group || group->voters_to_regain == 0) return false;
+
+  const auto* change = std::get_if<ChangeMembers>(&command);
+  const bool is_chosen =
+      (change && change->whole) ||
+      (chooses_members(command) && listed_voters(*group) < listed_voters(*before->group(*named)));
+  // A voter that is still being added does not count, because its addition may be cancelled.
+  const bool is_regained = voters_without(*group, {}) >= group->voters_to_regain;
+  if (!is_chosen && !is_regained) return false;
+  GroupRecord complete = *group;
+  complete.voters_to_regain = 0;
+  edit().put_group(std::move(complete));
+  return true;
+}
+
+void Registry::remember_lost_voters(const RegistryView& before) {
+  if (view_->cluster_version() < kTargetsVersion) return;
+  std::vector<GroupRecord> shrunk;
+  RegistryView::for_each_change(before, *view_, [&](GroupId id) {
+    const GroupRecord* former = before.group(id);
+    const GroupRecord* group = view_->group(id);
+    if (!former || !group || group->range || id == kRegistryGroup) return;
+    const uint32_t voters = listed_voters(*former);
+    if (voters <= std::max(listed_voters(*group), group->voters_to_regain)) return;
+    shrunk.emplace_back(*group).voters_to_regain = voters;
+  });
+  for (GroupRecord& group : shrunk) edit().put_group(std::move(group));
+}
+
+}  // namespace multiraft::registry
