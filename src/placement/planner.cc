@@ -177,10 +177,10 @@ void Planner::State::give_up_stuck_moves(Round& round) {
     // Changes of explicit groups belong to their users, except for a repair or a refill whose new
     // node is dead.
     if (!is_range_group(range.id)) {
-      const bool is_repair = options_.explicit_groups && leaving != nullptr &&
-                             model_.nodes()[leaving->node].standing.presence == Presence::kDead;
-      const bool is_refill = range.target_voters != 0 && leaving == nullptr;
-      if (!(is_repair || is_refill) || !is_dead) continue;
+      const bool replaces = options_.explicit_groups && leaving != nullptr &&
+                            model_.nodes()[leaving->node].standing.presence == Presence::kDead;
+      const bool is_repair = replaces || (range.target_voters != 0 && leaving == nullptr);
+      if (!is_repair || !is_dead) continue;
     }
     const uint64_t since_ms = std::max(range.busy_ms, started_ms_);
     const uint64_t limit_ms =

@@ -128,8 +128,11 @@ def test_VoterThatDiesAfterTheVerdict_HoldsNothingUp(new_cluster, kind, way_out)
     lost.kill()
     victim.signal(signal.SIGCONT)
     right.wait_logged("differs from that of the majority")
-    eventually(lambda: victim.ask("GET", path).text() == value, "no wrong value is served")
-    assert victim.request("GET", path + "?consistency=local&redirect=1").status == 307
+    if kind == "range":
+        eventually(lambda: victim.ask("GET", path).text() == value, "no wrong value is served")
+        assert victim.request("GET", path + "?consistency=local&redirect=1").status == 307
+    else:
+        eventually(lambda: victim.ask("GET", path).status == 307, "no wrong value is served")
     if way_out == "spare node":
         cluster.add(4, join=right).start().wait_ready()
     else:

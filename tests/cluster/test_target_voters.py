@@ -49,7 +49,7 @@ def test_ReplacedNode_GetsTheVoters_ExceptWhereTheOperatorHasAcceptedFewer(new_c
     for group in ("7", "8"):
         ctl(cluster[1], "group", "create", group, "1,2,3")
     ctl(cluster[1], "node", "remove", "3", "--yes")
-    ctl(cluster[1], "-g", "7", "member", "set", "1,2", "--yes")
+    ctl(cluster[1], "-g", "7", "member", "set", "1,2")
     eventually(lambda: target(cluster[1], 7) == 2, "the lower target")
     assert target(cluster[1], 8) == 3
 
