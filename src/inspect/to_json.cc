@@ -86,7 +86,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVari
         "MergeDecided",     "RangeThawed",       "ResumeMerge",     "KeepBorders",
         "RecordComparison", "RecordCopy",        "GiveUpNodes",     "FillGap",
         "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken",
-        "ChangeStore",      "SetEtcdHost"};
+        "ChangeStore",      "SetEtcdHost",       "RevokeKey",       "ReinstateKey",
+        "SetNodeKey"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

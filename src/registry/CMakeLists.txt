@@ -1,10 +1,11 @@
 mr_module(registry
   PUBLIC codec.h command.h machine.h operation.h range_map.h registry.h store.h
-         types.h view.h
+         types.h view.h key_table.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc
           registry_groups.cc registry_merges.cc registry_operations.cc registry_placement.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc
           registry_users.cc registry_stores.cc store.cc
+          key_table.cc registry_keys.cc
   DEPS mr_auth mr_placement mr_base absl::flat_hash_map)
 
 mr_test(registry_test
@@ -12,4 +13,5 @@ mr_test(registry_test
           registry_operations_test.cc
           registry_placement_test.cc registry_ranges_test.cc registry_recovery_test.cc registry_test.cc
           registry_comparisons_test.cc registry_users_test.cc registry_stores_test.cc
+          registry_keys_test.cc
   DEPS mr_registry mr_env_sim rapidcheck rapidcheck_gtest)

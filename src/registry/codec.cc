@@ -20,9 +20,16 @@ constexpr uint32_t kOldestVersion = 3;
 constexpr uint32_t kRangesSnapshotVersion = 4;
 /// From cluster version 3 on: adds the results of comparisons, users, and stores.
 constexpr uint32_t kSnapshotVersion = 5;
+/// From cluster version 4 on: adds the keys of nodes and the revocations.
+constexpr uint32_t kVersion4Snapshot = 6;
 
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
+  const bool has_revocations = !view.keys()->revoked.empty() || !view.keys()->pending.empty();
+  if (view.cluster_version() >= kRevocationsVersion &&
+      (purpose == RegistryWriter::Purpose::kSnapshot || has_revocations)) {
+    return kVersion4Snapshot;
+  }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
       view.stores()->empty()) {
     return kRangesSnapshotVersion;
@@ -241,6 +248,8 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   while (users_written_ < users.size() && piece.size() < bytes_target) {
     fields(io, *users[users_written_++]);
   }
+  if (version_ < kVersion4Snapshot || users_written_ < users.size()) return;
+  if (!std::exchange(keys_written_, true)) io(*view_->keys());
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -253,6 +262,13 @@ bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
     if (in.failed() || !ascends || !users.put(std::move(user))) return false;
   }
   view.users_ = std::make_shared<const auth::UserTable>(std::move(users));
+  return !in.failed();
+}
+
+bool RegistryReader::read_keys(ByteReader& in, RegistryView& view) {
+  KeyTable table;
+  FieldDecoder{in}(table);
+  view.keys_ = std::make_shared<const KeyTable>(std::move(table));
   return !in.failed();
 }
 
@@ -293,10 +309,10 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   ByteReader in(bytes);
   const uint32_t version = in.u32();
   if (in.failed() || version < kOldestVersion) return corrupt("unknown version");
-  if (version > kSnapshotVersion) {
+  if (version > kVersion4Snapshot) {
     return Status(StatusCode::kUnsupported,
                   "registry snapshot of version " + std::to_string(version) +
-                      ", and this program knows " + std::to_string(kSnapshotVersion) +
+                      ", and this program knows " + std::to_string(kVersion4Snapshot) +
                       ": a newer version of multiraft has written it, upgrade this node");
   }
   RegistryView view;
@@ -338,6 +354,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
+  if (version >= kVersion4Snapshot && !read_keys(in, view)) return corrupt("malformed revocations");
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
       version != version_to_write(view, RegistryWriter::Purpose::kBackup)) {

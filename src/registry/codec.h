@@ -35,6 +35,7 @@ class RegistryWriter {
   bool header_written_ = false;
   bool remaining_written_ = false;
   bool placement_written_ = false;
+  bool keys_written_ = false;
 };
 
 /// Begins an entry of group 0 that is no command, but has the records that a command of an old
@@ -54,6 +55,7 @@ class RegistryReader {
  private:
   static bool read_operations(ByteReader& in, RegistryView& view);
   static bool read_placement(ByteReader& in, RegistryView& view);
+  static bool read_keys(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
 };
 

@@ -91,6 +91,9 @@ struct CommandFields {
        c.change.client_ca, c.change.requests_per_s, c.change.ends_restoration);
   }
   void operator()(SetEtcdHost& c) { io(c.node, c.uuid, c.host); }
+  void operator()(RevokeKey& c) { io(c.revocation); }
+  void operator()(ReinstateKey& c) { io(c.fingerprint); }
+  void operator()(SetNodeKey& c) { io(c.node, c.uuid, c.fingerprint); }
 };
 
 /// The commands up to this number exist in clusters of this version.
@@ -105,6 +108,7 @@ constexpr Addition kAdditions[] = {
     {40, kGivingUpVersion},     // FillGap.
     {44, kUsersVersion},        // RevokeToken.
     {46, kStoresVersion},       // SetEtcdHost.
+    {49, kRevocationsVersion},  // SetNodeKey.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 

@@ -14,6 +14,7 @@
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
+#include "registry/key_table.h"
 #include "registry/operation.h"
 #include "registry/types.h"
 
@@ -453,6 +454,26 @@ struct SetEtcdHost {
   friend bool operator==(const SetEtcdHost&, const SetEtcdHost&) = default;
 };
 
+/// Withdraws all certificates with one key. kConflict: a member uses the key.
+struct RevokeKey {
+  Revocation revocation;
+  friend bool operator==(const RevokeKey&, const RevokeKey&) = default;
+};
+
+/// Deletes a revocation.
+struct ReinstateKey {
+  std::string fingerprint;
+  friend bool operator==(const ReinstateKey&, const ReinstateKey&) = default;
+};
+
+/// A node reports the key of its certificate; see NodeKeys.
+struct SetNodeKey {
+  NodeId node;
+  StateDirId uuid;
+  std::string fingerprint;
+  friend bool operator==(const SetNodeKey&, const SetNodeKey&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using CommandVariant =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -462,7 +483,8 @@ using CommandVariant =
                  ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
-                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost>;
+                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
+                 ReinstateKey, SetNodeKey>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.

@@ -307,7 +307,7 @@ void Registry::finish_departure(NodeId id) {
   if (view_->range_count_of(id) > 0) return;  // Placement moves them.
   GroupRecord registry = *view_->group(kRegistryGroup);
   if (!has_replica_on(registry, id)) {
-    edit().erase_node(id);
+    erase_node(id, FormerKeys::kRevoke);
     edit().erase_remaining([id](const RemainingReplica& r) { return r.replica.node() == id; });
     return;
   }

@@ -105,6 +105,17 @@ class Registry {
   /// Makes `users` the table of the registry, if `user` can be put into it.
   RegistryOutcome store_user(auth::UserTable users, auth::User user);
 
+  // -- registry_keys.cc
+  RegistryOutcome run(const RevokeKey& command);
+  RegistryOutcome run(const ReinstateKey& command);
+  RegistryOutcome run(const SetNodeKey& command);
+  /// A recovery keeps the keys valid, because a node that returns must be able to learn of it.
+  enum class FormerKeys : uint8_t { kRevoke, kKeepValid };
+  /// Erases the records of a node and of its keys.
+  void erase_node(NodeId node, FormerKeys former);
+  /// Makes `table` that of the registry, and decides its pending revocations if that is possible.
+  RegistryOutcome store_keys(KeyTable table);
+
   // -- registry_stores.cc
   RegistryOutcome run(const ChangeStore& command);
   RegistryOutcome run(const SetEtcdHost& command);

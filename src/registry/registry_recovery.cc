@@ -82,7 +82,7 @@ RegistryOutcome Registry::run(const GiveUpNodes& c) {
   if (!serials_left(replicas)) return serials_used_up();
   for (const NodeId node : c.nodes) {
     take_over_targets(node);
-    edit().erase_node(node);
+    erase_node(node, FormerKeys::kKeepValid);
     edit().erase_remaining([node](const RemainingReplica& r) { return r.replica.node() == node; });
   }
   for (const NodeId node : c.nodes) {
@@ -275,7 +275,7 @@ void Registry::become_cluster(const RestoreRegistry& c) {
   view.operations_ = {};
   view.erase_remaining([](const RemainingReplica&) { return true; });
   for (const NodeRecord& node : std::vector<NodeRecord>(view.nodes())) {
-    if (node.id != c.node) view.erase_node(node.id);
+    if (node.id != c.node) erase_node(node.id, FormerKeys::kKeepValid);
   }
   std::vector<GroupId> groups;
   for (const GroupRecord* group : view.groups()) {

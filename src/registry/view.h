@@ -13,6 +13,7 @@
 #include "auth/user_table.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
+#include "registry/key_table.h"
 #include "registry/operation.h"
 #include "registry/range_map.h"
 #include "registry/types.h"
@@ -74,6 +75,8 @@ class RegistryView {
 
   /// Never null.
   const std::shared_ptr<const auth::UserTable>& users() const { return users_; }
+  /// Never null. Another object whenever it has changed.
+  const std::shared_ptr<const KeyTable>& keys() const { return keys_; }
 
   const OperationTable& operations() const { return operations_; }
   /// Replicas of deleted groups whose nodes have not confirmed their removal yet, by group.
@@ -153,6 +156,7 @@ class RegistryView {
   std::shared_ptr<const Rules> rules_;
   bool placement_paused_ = false;
   std::shared_ptr<const auth::UserTable> users_ = std::make_shared<const auth::UserTable>();
+  std::shared_ptr<const KeyTable> keys_ = std::make_shared<const KeyTable>();
 
   OperationTable operations_;
   std::shared_ptr<const std::vector<RemainingReplica>> remaining_ =
