@@ -34,6 +34,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   uint64_t ttl = 0;
   if (api::parse_new_token_body(input, ttl).empty()) MR_ASSERT(ttl <= api::kTokenTtlSecondsMax);
   auth::Token token;
+  if (std::string note; api::parse_revocation_body(input, note).empty()) {
+    MR_ASSERT(note.size() <= input.size());
+  }
   if (api::parse_stored_token_body(input, token).empty()) {
     MR_ASSERT(auth::UserTable().put({"user", {}, {token}}).is_ok());
     MR_ASSERT(api::is_utf8(api::token_text(token)));

@@ -8,10 +8,12 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "fuzz/input.h"
 #include "security/certificates.h"
 #include "security/directory.h"
 #include "security/names.h"
+#include "security/trust_records.h"
 
 using namespace multiraft;
 using namespace multiraft::security;
@@ -28,8 +30,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (const Certificate& each : *certificates) {
       const auto again = parse_certificates(to_pem(each));
       MR_ASSERT(again && names_of(again->front().get()) == names_of(each.get()));
+      MR_ASSERT(key_fingerprint(again->front().get()) == key_fingerprint(each.get()));
       MR_ASSERT(valid_until(again->front().get()) == valid_until(each.get()));
     }
+  }
+  // The fuzzer would never find the checksum of the file `trust`.
+  const std::string file = encode_fields(crc32c(text)).append(text);
+  if (const auto records = decode_trust_records(file)) {
+    MR_ASSERT(encode_trust_records(*records) == file);
+    for (const std::string& revoked : records->revoked) MR_ASSERT(records->is_revoked(revoked));
   }
   const auto key = parse_private_key(text);
   MR_ASSERT(key || key.status().code() == StatusCode::kInvalidArgument);

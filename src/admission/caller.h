@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <utility>
 
 #include "admission/account.h"
 
@@ -19,12 +20,22 @@ struct Caller {
   bool forwarded = false;
   /// The request as a whole was allowed, so the calls that carry it out are not checked again.
   bool is_authorized = false;
-  /// Null: everything is allowed. That is a node, the program that embeds one, or a client of a
-  /// cluster that asks for no credentials.
+  /// Null: the caller may do nothing, unless it is unrestricted.
   std::shared_ptr<const auth::User> user = nullptr;
   /// For a write with an idempotency key: the time that its client sends with every attempt, in
   /// milliseconds since 1970. 0: the client sends none.
   uint64_t first_attempt_ms = 0;
+  /// Without a user, everything is allowed. This is a node, the program that embeds one, or a
+  /// client of a cluster that asks for no credentials.
+  bool is_unrestricted = false;
+
+  static Caller unrestricted(admission::Account payer) {
+    return {.account = std::move(payer), .is_unrestricted = true};
+  }
+  /// For a request that another node has authorized and forwarded.
+  static Caller forwarded_by_node(admission::Account payer) {
+    return {.account = std::move(payer), .forwarded = true, .is_unrestricted = true};
+  }
 };
 
 }  // namespace multiraft

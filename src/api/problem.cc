@@ -33,12 +33,13 @@ Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
       return make(404, "no_such_group", "There is no such group", error.detail);
     case StatusCode::kNotFound:
       return make(404, "no_such_member",
-                  error.reason == "no_such_node"        ? "There is no such node"
-                  : error.reason == "no_such_operation" ? "There is no such operation"
-                  : error.reason == "no_such_rule"      ? "There is no such rule"
-                  : error.reason == "no_such_user"      ? "There is no such user"
-                  : error.reason == "no_such_token"     ? "There is no such token"
-                                                        : "There is no such member",
+                  error.reason == "no_such_node"         ? "There is no such node"
+                  : error.reason == "no_such_operation"  ? "There is no such operation"
+                  : error.reason == "no_such_rule"       ? "There is no such rule"
+                  : error.reason == "no_such_user"       ? "There is no such user"
+                  : error.reason == "no_such_token"      ? "There is no such token"
+                  : error.reason == "no_such_revocation" ? "There is no such revocation"
+                                                         : "There is no such member",
                   error.detail);
     case StatusCode::kConflict:
     case StatusCode::kAlreadyExists:

@@ -136,6 +136,25 @@ std::string parse_stored_token_body(std::string_view body, auth::Token& token) {
   return take_time(object, "expires_at", token.expires_ms);
 }
 
+std::string parse_revocation_body(std::string_view body, std::string& note) {
+  if (body.empty()) return {};
+  json::value document;
+  std::string wrong = parse_object(body, {"note"}, document);
+  if (!wrong.empty() || !document.get_object().contains("note")) return wrong;
+  const auto text = string_field(document.get_object(), "note");
+  if (!text) return "\"note\" must be a string";
+  note = *text;
+  return {};
+}
+
+std::string revocation_text(std::string_view fingerprint, std::string_view note, bool is_pending) {
+  std::string out;
+  append_quoted(out += "{\"fingerprint\":", fingerprint);
+  append_quoted(out += ",\"note\":", note);
+  append_quoted(out += ",\"state\":", is_pending ? "pending" : "revoked");
+  return out + "}";
+}
+
 std::string grants_text(const std::vector<auth::Grant>& grants) {
   std::string out = "[";
   for (const auth::Grant& grant : grants) {

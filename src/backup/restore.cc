@@ -91,6 +91,8 @@ Status Restorer::run() {
   const registry::RegistryView& former = registry_reader.registry();
   MR_RETURN_IF_ERROR(find_stores(former));
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
+  // Revocations come first, so that a revoked certificate never sees any restored key.
+  MR_RETURN_IF_ERROR(restore_revocations(former));
   MR_RETURN_IF_ERROR(create_groups(former));
   // Also where there are no keys, the revisions go on above those of the former cluster.
   for (const GroupId group : explicit_groups()) MR_RETURN_IF_ERROR(send(group));

@@ -88,7 +88,8 @@ class Restorer {
   Status create_groups(const registry::RegistryView& former);
   Status raise_ranges();
   Status set_rules(const std::vector<placement::Rule>& rules);
-  Status set_users(const auth::UserTable& users);  ///< In restore_users.cc.
+  Status set_users(const auth::UserTable& users);                    ///< In restore_users.cc.
+  Status restore_revocations(const registry::RegistryView& former);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
   Status load(const ArchiveFile& file, const Span& keys = {});
   /// Gathers the rows with these keys, and sends them to `group` whenever they fill a piece.

@@ -1,4 +1,4 @@
-// The part of Restorer that brings back users and the hashes of their tokens.
+// The part of Restorer that brings back users, the hashes of their tokens, and revocations.
 
 #include <absl/strings/escaping.h>
 #include <absl/time/time.h>
@@ -7,7 +7,9 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "backup/answers.h"
 #include "backup/restore.h"
+#include "base/returned_rights.h"
 
 namespace multiraft::backup {
 namespace {
@@ -37,7 +39,43 @@ std::string token_body(const auth::Token& token) {
   return boost::json::serialize(body);
 }
 
+bool is_secure(RetryingClient& cluster) {
+  const auto response = cluster.call({"GET", "/v1/auth/whoami", {}, {}, {}});
+  return response && response->status == 200 &&
+         response->body.find("\"security\":\"off\"") == std::string::npos;
+}
+
 }  // namespace
+
+Status Restorer::restore_revocations(const registry::RegistryView& former) {
+  if (is_part()) {
+    if (stores_.empty() || !is_secure(client_)) return Status::ok();
+    options_.warn(
+        "a restored store has the client_ca of the backup, and a partial restore brings back no "
+        "revocations. Check both with multiraftctl group show and security revocations");
+    return Status::ok();
+  }
+  for (const auto* list : {&former.keys()->revoked, &former.keys()->pending}) {
+    for (const registry::Revocation& each : *list) {
+      const auto response =
+          client_.call({"PUT",
+                        "/v1/auth/revocations/" + each.fingerprint,
+                        {},
+                        boost::json::serialize(boost::json::object{{"note", each.note}}),
+                        "application/json"});
+      if (!response) return response.status();
+      if (response->status / 100 == 2) continue;
+      if (response->status != 409) return problem_of(*response);
+      // For example, a node of the new cluster uses this key. That must not cost the data.
+      options_.warn("the key " + each.fingerprint +
+                    " is no longer revoked: " + problem_of(*response).message());
+    }
+  }
+  if (!former.users()->users().empty() || is_secure(client_)) {
+    options_.warn(returned_rights_warning("after the backup was taken"));
+  }
+  return Status::ok();
+}
 
 Status Restorer::set_users(const auth::UserTable& users) {
   for (const auto& user : users.users()) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "cli/revocation_notes.h"
 #include "cli/session.h"
 #include "cli/store_options.h"
 
@@ -216,6 +217,7 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
   if (!known) return known.exit;
   const json::value document = known.json();
   const size_t count = list_in(document, "groups").size();
+  explain_certificate_of_removed_node(session, node);
   if (!session.is_confirmed(
           arguments,
           "Node " + node + " (" + text_in(document, "state") + ") will leave its " +

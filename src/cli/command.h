@@ -84,6 +84,7 @@ std::vector<Command> unsafe_commands();
 std::vector<Command> change_commands();
 std::vector<Command> watch_commands();
 std::vector<Command> security_commands();
+std::vector<Command> revocation_commands();
 std::vector<Command> bench_commands();
 std::vector<Command> tool_commands();
 

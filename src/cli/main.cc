@@ -39,7 +39,9 @@ int run(int argc, const char* const* argv) {
   }
   Arguments globals = line.arguments;
   // MULTIRAFTCTL_SECURITY_DIR may name the very directory that is about to be created.
-  if (line.command->name.starts_with("security ")) globals.set("security-dir", "");
+  for (const Command& offline : security_commands()) {
+    if (offline.name == line.command->name) globals.set("security-dir", "");
+  }
   auto options = Session::read_options(globals);
   auto client = options ? client::Client::create(options->client)
                         : Result<std::unique_ptr<client::Client>>(options.status());

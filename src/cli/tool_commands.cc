@@ -50,7 +50,7 @@ const std::vector<Command>& commands() {
     for (auto part : {key_commands(), lock_commands(), cluster_commands(), group_commands(),
                       change_commands(), range_commands(), placement_commands(), watch_commands(),
                       backup_commands(), user_commands(), unsafe_commands(), security_commands(),
-                      bench_commands(), tool_commands()}) {
+                      revocation_commands(), bench_commands(), tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;

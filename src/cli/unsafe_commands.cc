@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/typed_text.h"
+#include "cli/revocation_notes.h"
 #include "cli/session.h"
 #include "client/problem.h"
 
@@ -120,6 +121,7 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   if (!total.is_object()) return Exit::kFailure;
   const Exit exit = complete_recovery(session, *lost, removes, total);
   explain_losses(session, total, removes);
+  warn_of_rights_after_recovery(session);
   if (removes && !lost->empty() && list_in(total, "removed").empty()) {
     session.complain(
         "the cluster's version is too old to give up nodes and ranges: take the lost nodes out "

@@ -185,7 +185,10 @@ void Caller::set_first_attempt() {
 
 void Caller::ask(const env::Address& address) {
   set_authorization(address);
-  if (connection_ && connection_->is_open() && connected_to_ == address) return send();
+  if (connection_ && connection_->is_open() && connected_to_ == address &&
+      !connection_->is_outdated()) {
+    return send();
+  }
   connection_.reset();
   env::Network& network = credentials_.tls ? *credentials_.tls : env_.network();
   const auto on_connected = [this, address,

@@ -72,6 +72,8 @@ void Connection::exchange(const Request& request, BodySink sink, Limits limits, 
   set_deadline(limits_.answer_ns);
 }
 
+bool Connection::is_outdated() const { return env::is_outdated(*stream_); }
+
 /// Always reading: so it notices when the server closes an idle connection.
 void Connection::read() {
   stream_->read_some(buffer_, [this](Result<size_t> n) { on_read(n); });

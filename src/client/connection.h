@@ -39,6 +39,8 @@ class Connection {
   /// True if it can send a request: as far as known, the server has not closed it. An answer may
   /// come before the request is known to be written; then the connection cannot be used again.
   bool is_open() const { return open_ && !writing_; }
+  /// As in env::AuthenticatedStream: the next request should use a new connection.
+  bool is_outdated() const;
   /// True if the sink got a part of the last answer, so that the request must not be repeated.
   bool has_delivered() const { return delivered_; }
   /// True if the last response was not HTTP or was too long, so that a retry would not help.

@@ -10,6 +10,7 @@ mr_module(cluster
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc
           common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc
+          lifecycle/trust_link.cc
           lifecycle/removal_watcher.cc lifecycle/rollback_guard.cc members/admin_operations.cc
           members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc
           members/leader_fitness.cc members/leader_hints.cc members/leadership_drain.cc

@@ -132,6 +132,7 @@ void Controller::ClusterAgent::start() {
   }
   context_.after(kClaimsWithinNs, [this] { progress_.established = true; });
   resync();
+  trust_link_.start();
   departure_.start();
   divider_.start();
   registry_changed();
@@ -290,6 +291,7 @@ void Controller::ClusterAgent::registry_changed() {
   if (context_.leads_registry()) notices_.on_registry_change(*before, *after);
   departure_.on_registry(*after);
   registration_.publish();
+  trust_link_.update();
   registration_.raise_version();
   check_ready();
 }
@@ -378,6 +380,7 @@ void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& 
       restore_->on_leadership();
     }
     registration_.raise_version();
+    trust_link_.update();
     if (state.leader == raft::kNoReplica && !is_restoring()) search_.on_leader_lost();
   }
   if (state.role == raft::Role::kLeader) on_leading(group);

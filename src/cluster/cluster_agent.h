@@ -18,6 +18,7 @@
 #include "cluster/lifecycle/removal_watcher.h"
 #include "cluster/lifecycle/return_check.h"
 #include "cluster/lifecycle/rollback_guard.h"
+#include "cluster/lifecycle/trust_link.h"
 #include "cluster/members/admin_operations.h"
 #include "cluster/members/change_requests.h"
 #include "cluster/members/deletion_reporter.h"
@@ -128,6 +129,7 @@ class Controller::ClusterAgent {
   ChangeRequests changes_;
   NodeSearch search_;
   Registration registration_;
+  TrustLink trust_link_{context_, options_};
   RemovalWatcher departure_;
   ReturnCheck return_check_;
   RemovalNotices notices_;

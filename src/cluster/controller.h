@@ -56,6 +56,11 @@ struct ControllerOptions {
   const env::Clock* cluster_clock = nullptr;
   /// Optional. Starts the parts of the node that must know its cluster, just before it is ready.
   std::function<void()> before_ready;
+  /// Only on a secure node. Called when the leader of group 0 has first confirmed this node's
+  /// registry, and then whenever its revocations or stores change.
+  std::function<void(const registry::RegistryView&)> on_trust_records;
+  /// Required with `on_trust_records`: the key to report in registry::SetNodeKey.
+  std::function<std::string()> certificate_key;
   /// Optional. Called before a range with a replica on this node is split. Makes the states of the
   /// ranges durable without blocking, then calls `done` on any thread, also after a failure.
   std::function<void(Task done)> flush_engine;

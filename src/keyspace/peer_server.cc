@@ -32,7 +32,7 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, Done done) {
 }
 
 void PeerServer::execute(Forwarded forwarded, RangeRequest request, bool is_postponed) {
-  const Caller caller{.account = forwarded.account, .forwarded = true};
+  const Caller caller = Caller::forwarded_by_node(forwarded.account);
   ranges_.call(caller, std::move(request), RangeCaller::Repeat::kNothing,
                [this, is_postponed, forwarded = std::move(forwarded)](RangeReply reply) mutable {
                  const bool may_pass = !reply.is_ok() && !forwarded.read.empty() &&

@@ -187,7 +187,7 @@ class Router {
   /// What a client sends as Caller::first_attempt_ms. 0 while the cluster has no stamps.
   uint64_t time_for_retries_ms() const;
   /// For a request of the program that runs the node.
-  Caller local_caller() const { return {accounts().for_client()}; }
+  Caller local_caller() const { return Caller::unrestricted(accounts().for_client()); }
 
   // -- Counters of requests, or parts of them. Any thread.
   uint64_t forwards() const;

@@ -267,8 +267,7 @@ TEST_F(RouterTest, ExplicitGroup_FollowsTheSameRules) {
                                done);
     });
   };
-  EXPECT_EQ(write({.account = kClient.account, .forwarded = true}).error().code,
-            StatusCode::kWrongNode);
+  EXPECT_EQ(write(Caller::forwarded_by_node(kClient.account)).error().code, StatusCode::kWrongNode);
   freeze(2);
   const env::MonotonicTime began = env_.clock().now();
   EXPECT_TRUE(write(gateway().local_caller()).is_ok());
@@ -281,7 +280,7 @@ TEST_F(RouterTest, ForwardedRequest_IsChargedToItsUser_OnceAllNodesKnowTenants) 
   nodes_[2] = std::make_unique<TestNode>(*this, options);
   add_range(kRange, "", "", {2});
   const auto knows_user = [&] {
-    const Caller ada{gateway().accounts().for_user("ada")};
+    const Caller ada = Caller::unrestricted(gateway().accounts().for_user("ada"));
     await<Routed<service::ReadAnswer>>([&](auto done) { gateway().read(ada, "k", {}, done); });
     return std::ranges::count(options.tenants->stats(), "user:ada", &admission::TenantStats::label);
   };
@@ -363,7 +362,7 @@ TEST_F(RouterTest, Scan_GetsPastEmptyRanges_AndARetryKeepsItsProgress) {
 
 TEST_F(RouterTest, ForwardedScan_EndsWithAnEmptyPageWhereItsRangesEnd) {
   add_lettered_ranges(3);
-  const Caller forwarded{.account = kClient.account, .forwarded = true};
+  const Caller forwarded = Caller::forwarded_by_node(kClient.account);
   EXPECT_EQ(scan(node(2).router, {"", "", 10}, forwarded).value().page.next, "b");
   EXPECT_EQ(code_of(scan(node(2).router, {"b", "", 10}, forwarded)), StatusCode::kWrongNode);
 }

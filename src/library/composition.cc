@@ -132,6 +132,7 @@ Status check(const Options& options) {
 security::NodeSecurityOptions security_options(const Options& options) {
   security::NodeSecurityOptions security;
   security.directory = options.security_dir;
+  if (!options.log_in_memory) security.state_dir = options.state_dir;
   security.is_permissive = options.security_permissive;
   security.peer_names = options.peer_names;
   return security;

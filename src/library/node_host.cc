@@ -16,6 +16,7 @@
 #include "library/public_types.h"
 #include "library/reports.h"
 #include "library/waiting.h"
+#include "node/secure_node.h"
 #include "service/leader_transfer.h"
 #include "state_dir/repair.h"
 
@@ -151,10 +152,7 @@ Status EmbeddedNode::start() {
   address_ = options_.advertise.empty() ? listen->to_string() : options_.advertise;
   auto node = node_options(options_, *listen, address_);
   if (!node) return node.status();
-  if (security_->mode() != security::Mode::kOff) {
-    node->gossip.current_keys = [this] { return security_->gossip_keys(); };
-    node->gossip.has_former_nodes = options_.security_permissive;
-  }
+  node::connect_security(*security_, *node);
   MR_RETURN_IF_ERROR(bind_engine(*env_, options_));
   // This cannot be undone, so it comes after all checks of the options.
   if (options_.force_new_cluster) MR_RETURN_IF_ERROR(node_.separate());

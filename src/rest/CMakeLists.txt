@@ -11,6 +11,7 @@ mr_module(rest
           answers.cc charged_text.cc safeguards.cc
           access/audit_log.cc access/authenticator.cc access/gate.cc access/hosts.cc
           access/user_handler.cc
+          access/revocation_handler.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json absl::strings)
 foreach(name answers fields operations requests)

@@ -11,7 +11,6 @@
 #include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/operation_text.h"
-#include "security/client_authority.h"
 
 namespace multiraft::rest {
 namespace {
@@ -36,7 +35,8 @@ std::vector<service::MemberInfo> members_after_change(const service::GroupInfo& 
 }
 
 /// Says why a store with this `client_ca` would admit nobody here, or everybody; or nothing.
-std::string judge_client_ca(const std::string& pem, security::Mode mode) {
+std::string judge_client_ca(const std::string& pem, const Context& context) {
+  const security::Mode mode = context.security_mode();
   if (pem.empty()) {
     if (mode != security::Mode::kStrict) return {};
     return "on a secure cluster a store needs \"client_ca\", the authority of its clients: "
@@ -45,7 +45,7 @@ std::string judge_client_ca(const std::string& pem, security::Mode mode) {
   if (mode == security::Mode::kOff) {
     return "\"client_ca\" needs TLS, and this node runs without -security_dir";
   }
-  const Status usable = security::check_client_authority(pem);
+  const Status usable = context.options.security->check_client_ca(pem);
   return usable ? std::string() : "\"client_ca\" " + usable.message();
 }
 
@@ -152,8 +152,7 @@ void create_groups(Call& call) {
   for (const service::NewGroup& group : request.groups) {
     // A backup may come from a cluster with other security. Its data matters more than its port.
     if (!group.store || group.store->restoring) continue;
-    std::string wrong =
-        judge_client_ca(group.store->settings.client_ca, call.context.security_mode());
+    std::string wrong = judge_client_ca(group.store->settings.client_ca, call.context);
     if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   }
   start_change(call, service::CreateGroups{std::move(request.groups)},
@@ -164,7 +163,7 @@ void change_store(Call& call) {
   service::ChangeStore request{call.path.group, {}};
   std::string wrong = api::parse_store_change_body(call.body, request.change);
   if (wrong.empty() && request.change.client_ca) {
-    wrong = judge_client_ca(*request.change.client_ca, call.context.security_mode());
+    wrong = judge_client_ca(*request.change.client_ca, call.context);
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   start_change(call, std::move(request), then_describe(call.path.group, group_text));

@@ -231,6 +231,11 @@ void probe_ready(Call& call) {
   http::Exchange& exchange = *call.exchange;
   std::vector<service::ReadinessCheck> checks = call.context.service.readiness();
   if (call.context.draining) checks.push_back({"draining", false, "the node is about to stop"});
+  if (const security::Policy* policy = call.context.options.security;
+      policy != nullptr && policy->freshness() != security::Freshness::kConfirmed) {
+    checks.push_back(
+        {"credentials", false, "this node has not heard from group 0 since its start"});
+  }
 
   bool all_ok = true;
   std::string lines;

@@ -144,6 +144,11 @@ void create_token(Call& call);
 void restore_token(Call& call);
 void revoke_token(Call& call);
 
+// -- Below /v1/auth/revocations (access/revocation_handler.cc).
+void list_revocations(Call& call);
+void revoke_certificate(Call& call);
+void reinstate_certificate(Call& call);
+
 // -- The console (console_handler.cc).
 void serve_console(Call& call);
 void to_console(Call& call);

@@ -44,6 +44,7 @@ void log_failure(const http::Exchange& exchange, const RequestState& state,
 void RequestState::clear() {
   route = nullptr;
   user.reset();
+  is_unrestricted = false;
   is_forwarded = false;
   first_attempt_ms = 0;
   is_retry = false;

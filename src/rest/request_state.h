@@ -23,6 +23,7 @@ struct Route;
 struct RequestState final : http::HandlerState {
   const Route* route = nullptr;            ///< Null: the request has none.
   std::shared_ptr<const auth::User> user;  ///< As in Caller.
+  bool is_unrestricted = false;            ///< As in Caller.
   bool is_forwarded = false;               ///< As in Caller.
   uint64_t first_attempt_ms = 0;           ///< As in Caller.
   bool is_retry = false;  ///< The client says that an earlier attempt may have been applied.
@@ -58,7 +59,8 @@ struct RequestState final : http::HandlerState {
     return {.account = *account,
             .forwarded = is_forwarded,
             .user = user,
-            .first_attempt_ms = first_attempt_ms};
+            .first_attempt_ms = first_attempt_ms,
+            .is_unrestricted = is_unrestricted};
   }
   void clear() override;
   void on_abandoned() override {

@@ -148,6 +148,7 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
   if (auto problem = take_retry_fields(head, state_of(exchange))) return problem;
   state_of(exchange).is_event_source =
       path.route->path.ends_with("/watch") && accepts_events(head.accept);
+  state_of(exchange).is_unrestricted = !gate_;
   if (auto problem = gate_ ? gate_->admit(exchange, path, head) : std::nullopt) return problem;
   open_account(exchange);
   if (is_range_group(path.group) && family.subject == Subject::kGroupKeys) {

@@ -1,13 +1,14 @@
 # OpenSSL's types occur in private headers only.
 mr_module(security
-  PUBLIC authority.h client_network.h directory.h node_security.h policy.h client_authority.h
+  PUBLIC authority.h client_network.h directory.h node_security.h policy.h trust_records.h
          tenant_gate.h
   SOURCES acceptor.cc certificates.cc client_network.cc connect.cc names.cc tls_context.cc
           tls_session.cc tls_stream.cc authority.cc credentials.cc directory.cc node_security.cc
           refusal_log.cc client_authority.cc tenant_gate.cc
+          issuers.cc live_trust.cc trust.cc trust_file.cc trust_records.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS mr_nodes mr_wire OpenSSL::SSL OpenSSL::Crypto)
 
 mr_test(security_test
-  SOURCES names_test.cc node_security_test.cc
+  SOURCES names_test.cc node_security_test.cc trust_records_test.cc
   DEPS mr_security mr_env_posix OpenSSL::SSL OpenSSL::Crypto)

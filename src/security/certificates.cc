@@ -56,6 +56,13 @@ std::string text_of(const ASN1_STRING* string) {
   return text;
 }
 
+std::string hex_digits_of(const std::array<unsigned char, 32>& bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  for (const unsigned char byte : bytes) text.append({kDigits[byte >> 4], kDigits[byte & 15]});
+  return text;
+}
+
 bool set_random_serial(X509* certificate) {
   const std::unique_ptr<BIGNUM, decltype(&BN_free)> serial(BN_new(), BN_free);
   return serial && BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
@@ -171,6 +178,17 @@ std::vector<std::string> names_of(const X509* certificate) {
   return names;
 }
 
+std::string key_fingerprint(const X509* certificate) {
+  unsigned char* der = nullptr;
+  const int size = std::max(0, i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), &der));
+  std::array<unsigned char, 32> hash{};
+  const int hashed =
+      EVP_Digest(der, static_cast<size_t>(size), hash.data(), nullptr, EVP_sha256(), nullptr);
+  OPENSSL_free(der);
+  MR_ASSERT_MSG(hashed == 1, "OpenSSL does not compute SHA-256");
+  return hex_digits_of(hash);
+}
+
 std::string date_text(int64_t seconds) {
   const std::time_t moment = seconds;
   std::tm parts{};
@@ -189,10 +207,7 @@ std::string random_secret() {
   std::array<unsigned char, 32> bytes{};
   const int made = RAND_priv_bytes(bytes.data(), static_cast<int>(bytes.size()));
   MR_ASSERT_MSG(made == 1, "OpenSSL has no random numbers");
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (const unsigned char byte : bytes) text.append({kDigits[byte >> 4], kDigits[byte & 15]});
-  return text;
+  return hex_digits_of(bytes);
 }
 
 Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t now) {
@@ -248,20 +263,25 @@ Authorities::Verdict Authorities::verify(X509* leaf, STACK_OF(X509) * others, Pu
   }
   verdict.error = X509_V_OK;
   const STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context.get());
-  for (int i = 1; i < sk_X509_num(chain); ++i) {
-    verdict.issuers_valid_until =
-        std::min(verdict.issuers_valid_until, valid_until(sk_X509_value(chain, i)));
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    X509* link = sk_X509_value(chain, i);
+    X509_up_ref(link);
+    verdict.chain.emplace_back(link, X509_free);
+    if (i == 0) continue;
+    verdict.issuers_valid_until = std::min(verdict.issuers_valid_until, valid_until(link));
   }
   return verdict;
 }
 
 Authorities::Verdict Authorities::verify(const Identity& identity, Purpose purpose,
                                          int64_t now) const {
-  STACK_OF(X509)* others = sk_X509_new_null();
-  for (const Certificate& each : identity.chain) sk_X509_push(others, each.get());
-  const Verdict verdict = verify(identity.leaf(), others, purpose, now);
-  sk_X509_free(others);
-  return verdict;
+  return verify(identity.leaf(), stack_of(identity.chain).get(), purpose, now);
+}
+
+std::shared_ptr<STACK_OF(X509)> stack_of(const std::vector<Certificate>& certificates) {
+  STACK_OF(X509)* stack = sk_X509_new_null();
+  for (const Certificate& each : certificates) sk_X509_push(stack, each.get());
+  return {stack, [](STACK_OF(X509) * unused) { sk_X509_free(unused); }};
 }
 
 }  // namespace multiraft::security

@@ -42,6 +42,9 @@ int64_t valid_until(const X509* certificate);
 std::string common_name_of(const X509* certificate);
 /// The DNS names and URIs among its alternative names, and its common name.
 std::vector<std::string> names_of(const X509* certificate);
+/// As in env::Peer. Unlike a hash of the whole certificate, it does not cover the signature, which
+/// anybody can replace by an equally valid one if it is ECDSA.
+std::string key_fingerprint(const X509* certificate);
 /// "2031-05-17T08:00:00Z".
 std::string date_text(int64_t seconds);
 /// Why the last call of OpenSSL on this thread has failed. Clears its errors.
@@ -65,6 +68,9 @@ Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t n
 
 // -- Verifying.
 
+/// The form in which OpenSSL takes a chain. The certificates must outlive the result.
+std::shared_ptr<STACK_OF(X509)> stack_of(const std::vector<Certificate>& certificates);
+
 /// The certificates of a file such as ca.crt. Each is trusted, whether it is a root or not.
 class Authorities {
  public:
@@ -72,6 +78,7 @@ class Authorities {
   struct Verdict {
     int error = X509_V_OK;
     int64_t issuers_valid_until = INT64_MAX;  ///< The earliest end among those that were needed.
+    std::vector<Certificate> chain = {};      ///< From the leaf to the trusted certificate.
   };
 
   explicit Authorities(std::vector<Certificate> certificates = {});

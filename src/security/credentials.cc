@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "security/names.h"
-
 namespace multiraft::security {
 namespace {
 
@@ -14,85 +12,6 @@ constexpr int64_t kNodeLifetimeSeconds = 90 * kDaySeconds;
 constexpr int64_t kRenewAfterSeconds = 30 * kDaySeconds;
 /// The admin token opens everything, so it must not be guessed.
 constexpr size_t kAdminTokenBytesMin = 32;
-
-Judgement refusal(int error, std::string why) { return {error, std::move(why), {}}; }
-
-std::string describe_error(int error) {
-  switch (error) {
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-      return "it is from another authority than those in ca.crt";
-    case X509_V_ERR_CERT_HAS_EXPIRED:
-      return "it has expired, or its authority has";
-    case X509_V_ERR_CERT_NOT_YET_VALID:
-      return "it is not valid yet; check the clocks";
-    case X509_V_ERR_INVALID_PURPOSE:
-      return "its usages do not fit; a node needs serverAuth and clientAuth, a user clientAuth";
-    default:
-      return X509_verify_cert_error_string(error);
-  }
-}
-
-/// Decides who is a node and who is a user.
-struct Trust {
-  Authorities of_nodes;
-  Authorities of_clients;
-  std::vector<std::string> peer_names;
-  const env::Clock* clock = nullptr;
-
-  int64_t now() const { return clock->wall_ns() / env::kSecond; }
-
-  bool has_peer_name(const X509* leaf) const {
-    for (const std::string& name : names_of(leaf)) {
-      for (const std::string& pattern : peer_names) {
-        if (matches_pattern(pattern, name)) return true;
-      }
-    }
-    return peer_names.empty();
-  }
-
-  /// Even if the authority of clients is itself below one of nodes.
-  bool is_of_client(X509* leaf, STACK_OF(X509) * others) const {
-    return of_clients.verify(leaf, others, Purpose::kAny, now()).error == X509_V_OK;
-  }
-
-  Judgement judge_node(X509* leaf, STACK_OF(X509) * others, Purpose purpose) const {
-    if (is_of_client(leaf, others)) {
-      return refusal(X509_V_ERR_CERT_REJECTED, "it is that of a client, not of a node");
-    }
-    const int error = of_nodes.verify(leaf, others, purpose, now()).error;
-    if (error != X509_V_OK) return refusal(error, describe_error(error));
-    if (!has_peer_name(leaf)) {
-      return refusal(
-          X509_V_ERR_CERT_REJECTED,
-          "no name of \"" + printable_name(common_name_of(leaf)) + "\" matches -peer_names");
-    }
-    Judgement accepted;
-    accepted.peer.is_node = true;
-    return accepted;
-  }
-
-  Judgement judge_caller(X509* leaf, STACK_OF(X509) * others) const {
-    const int error = of_clients.verify(leaf, others, Purpose::kClient, now()).error;
-    if (error == X509_V_ERR_CERT_HAS_EXPIRED) return refusal(error, describe_error(error));
-    if (error != X509_V_OK) {
-      Judgement as_node = judge_node(leaf, others, Purpose::kClient);
-      if (as_node.error == X509_V_OK) return as_node;
-      return refusal(as_node.error, "not a user's (" +
-                                        std::string(X509_verify_cert_error_string(error)) +
-                                        "), and not a node's (" + as_node.why + ")");
-    }
-    Judgement accepted;
-    accepted.peer.user = common_name_of(leaf);
-    if (accepted.peer.user.empty() || accepted.peer.user != printable_name(accepted.peer.user)) {
-      return refusal(X509_V_ERR_CERT_REJECTED, "its common name is not the name of a user");
-    }
-    return accepted;
-  }
-};
 
 Status check_dates(const Files& files, const std::string& name, const X509* leaf, int64_t now) {
   if (now > valid_until(leaf)) {
@@ -130,39 +49,27 @@ Result<Identity> issued_identity(const Files& files, const std::vector<std::stri
   return identity;
 }
 
-/// Returns when the first of its authorities expires.
-Result<int64_t> check_own_identity(const Files& files, const std::string& name, const Trust& trust,
-                                   const Identity& identity) {
+/// Adds the node's own certificate to `issuers`, and checks it as other nodes will. Returns when
+/// the first of its CAs expires.
+Result<int64_t> add_own_identity(const Files& files, const std::string& name,
+                                 const std::shared_ptr<Issuers>& issuers, const Identity& identity,
+                                 int64_t now) {
   const std::string start = "does not make a node: ";
-  if (trust.of_clients.verify(identity, Purpose::kAny, trust.now()).error == X509_V_OK) {
-    return files.error(name, start + "client-ca.crt covers it. Clients need their own authority");
+  if (issuers->of_users.anchors.verify(identity, Purpose::kAny, now).error == X509_V_OK) {
+    return files.error(name, start +
+                                 "client-ca.crt covers it, so one CA would identify both nodes "
+                                 "(ca.crt) and users. Give users a CA of their own");
   }
-  Authorities::Verdict verdict;
-  for (const Purpose purpose : {Purpose::kServer, Purpose::kClient}) {
-    verdict = trust.of_nodes.verify(identity, purpose, trust.now());
-    if (verdict.error != X509_V_OK) return files.error(name, start + describe_error(verdict.error));
+  const auto verdict = issuers->of_nodes.anchors.verify(identity, Purpose::kAny, now);
+  if (verdict.error != X509_V_OK) {
+    return files.error(name, start + describe_verify_error(verdict.error));
   }
-  if (!trust.has_peer_name(identity.leaf())) {
-    return files.error(name, start + "none of its names matches -peer_names");
-  }
+  issuers->set_own_chain(verdict.chain);
+  MR_RETURN_IF_ERROR(issuers->check_purposes(files));
+  const Identification self =
+      Trust{issuers}.identify(identity.leaf(), stack_of(identity.chain).get(), {}, now);
+  if (self.kind != PeerKind::kNode) return files.error(name, start + self.why);
   return verdict.issuers_valid_until;
-}
-
-Result<std::shared_ptr<const Trust>> read_trust(const Files& files,
-                                                const CredentialOptions& options,
-                                                const env::Clock& clock) {
-  auto trust = std::make_shared<Trust>();
-  trust->peer_names = options.peer_names;
-  trust->clock = &clock;
-  auto of_nodes = files.parse(kAuthorityFile, parse_certificates);
-  if (!of_nodes) return of_nodes.status();
-  trust->of_nodes = Authorities(std::move(*of_nodes));
-  if (files.has(kClientAuthorityFile)) {
-    auto of_clients = files.parse(kClientAuthorityFile, parse_certificates);
-    if (!of_clients) return of_clients.status();
-    trust->of_clients = Authorities(std::move(*of_clients));
-  }
-  return std::shared_ptr<const Trust>(std::move(trust));
 }
 
 Status read_secrets(const Files& files, Credentials& credentials) {
@@ -182,23 +89,16 @@ Status read_secrets(const Files& files, Credentials& credentials) {
 }
 
 Result<std::shared_ptr<const TlsContext>> make_tenant_server(
-    const std::shared_ptr<const Trust>& trust, const Identity& identity, Authorities of_tenant) {
+    const std::shared_ptr<const LiveTrust>& trust, const Identity& identity, CaSet of_tenant) {
   TlsContext::Options options;
   options.is_server = options.needs_certificate = options.offers_http2 = true;
   options.identity = &identity;
-  options.named_issuers = of_tenant.certificates();
-  options.judge = [trust, tenant = std::move(of_tenant)](X509* leaf, STACK_OF(X509) * others) {
-    const int error = tenant.verify(leaf, others, Purpose::kClient, trust->now()).error;
-    if (error == X509_V_OK) return Judgement();
-    Judgement as_node = trust->judge_node(leaf, others, Purpose::kClient);
-    if (as_node.error == X509_V_OK) return as_node;
-    return refusal(error, std::string("the store's client_ca does not cover it (") +
-                              X509_verify_cert_error_string(error) + ")");
-  };
+  options.named_issuers = of_tenant.anchors.certificates();
+  options.judge = PeerJudge{trust, {.store = std::make_shared<const CaSet>(std::move(of_tenant))}};
   return TlsContext::make(options);
 }
 
-Status make_contexts(const std::shared_ptr<const Trust>& trust, const Identity& identity,
+Status make_contexts(const std::shared_ptr<const LiveTrust>& trust, const Identity& identity,
                      Credentials& credentials) {
   TlsContext::Options options;
   const auto make = [&options](std::shared_ptr<const TlsContext>& context) {
@@ -206,28 +106,23 @@ Status make_contexts(const std::shared_ptr<const Trust>& trust, const Identity& 
     if (made) context = std::move(*made);
     return made.status();
   };
-  credentials.tenant_server = [trust, identity](Authorities of_tenant) {
+  credentials.tenant_server = [trust, identity](CaSet of_tenant) {
     return make_tenant_server(trust, identity, std::move(of_tenant));
   };
   options.identity = &identity;
   options.is_between_nodes = true;
   // Host names are not compared: any node may be reached under any address, and the protocol above
   // checks which node it is.
-  options.judge = [trust](X509* leaf, STACK_OF(X509) * others) {
-    return trust->judge_node(leaf, others, Purpose::kServer);
-  };
+  const Issuers& issuers = *credentials.issuers;
+  options.judge = PeerJudge{trust, {}, issuers.own_key};
   MR_RETURN_IF_ERROR(make(credentials.node_client));
   options.is_server = true;
-  options.judge = [trust](X509* leaf, STACK_OF(X509) * others) {
-    return trust->judge_node(leaf, others, Purpose::kClient);
-  };
+  options.judge = PeerJudge{trust};
   MR_RETURN_IF_ERROR(make(credentials.raft_server));
   options.is_between_nodes = false;
-  options.judge = [trust](X509* leaf, STACK_OF(X509) * others) {
-    return trust->judge_caller(leaf, others);
-  };
-  const std::vector<Certificate>& of_clients = trust->of_clients.certificates();
-  options.named_issuers = of_clients.empty() ? trust->of_nodes.certificates() : of_clients;
+  options.judge = PeerJudge{trust, {.has_users = true}};
+  const CaSet& named = issuers.of_users.names.empty() ? issuers.of_nodes : issuers.of_users;
+  options.named_issuers = named.anchors.certificates();
   return make(credentials.api_server);
 }
 
@@ -244,24 +139,26 @@ std::vector<std::string> credential_files() {
           kClientAuthorityFile, kGossipKeysFile,   kAdminTokenFile};
 }
 
-Result<std::shared_ptr<const Credentials>> make_credentials(const Files& files,
-                                                            const CredentialOptions& options,
-                                                            const env::Clock& clock) {
-  const auto read = read_trust(files, options, clock);
+Result<std::shared_ptr<const Credentials>> make_credentials(
+    const Files& files, const CredentialOptions& options,
+    const std::shared_ptr<const LiveTrust>& trust) {
+  Result<Issuers> read = Issuers::read(files);
   if (!read) return read.status();
-  const Trust& trust = **read;
+  const auto issuers = std::make_shared<Issuers>(std::move(*read));
+  issuers->peer_names = options.peer_names;
   auto credentials = std::make_shared<Credentials>();
-  const int64_t now = trust.now();
+  credentials->issuers = issuers;
+  const int64_t now = trust->clock().wall_ns() / env::kSecond;
   const bool is_given = files.has(kCertificateFile) || files.has(kKeyFile);
   const Result<Identity> identity =
       is_given ? operators_identity(files, now) : issued_identity(files, options.hosts, now);
   if (!identity) return identity.status();
   if (!is_given) credentials->issued_at = now;
   const std::string origin = is_given ? kCertificateFile : kAuthorityKeyFile;
-  const Result<int64_t> authority_end = check_own_identity(files, origin, trust, *identity);
+  const Result<int64_t> authority_end = add_own_identity(files, origin, issuers, *identity, now);
   if (!authority_end) return authority_end.status();
   MR_RETURN_IF_ERROR(read_secrets(files, *credentials));
-  if (const Status made = make_contexts(*read, *identity, *credentials); !made) {
+  if (const Status made = make_contexts(trust, *identity, *credentials); !made) {
     return files.error(origin, made.message());
   }
 
@@ -273,7 +170,7 @@ Result<std::shared_ptr<const Credentials>> make_credentials(const Files& files,
     credentials->expiries.push_back({"authority", advice, *authority_end});
   }
   int64_t clients_end = 0;
-  for (const Certificate& each : trust.of_clients.certificates()) {
+  for (const Certificate& each : issuers->of_users.anchors.certificates()) {
     clients_end = std::max(clients_end, valid_until(each.get()));
   }
   if (clients_end != 0) {

@@ -13,6 +13,7 @@
 #include "nodes/gossip/packet.h"
 #include "security/certificates.h"
 #include "security/directory.h"
+#include "security/live_trust.h"
 #include "security/tls_context.h"
 
 namespace multiraft::security {
@@ -29,7 +30,8 @@ struct Credentials {
   std::shared_ptr<const TlsContext> api_server;   ///< Accepts nodes, users and anonymous clients.
   std::shared_ptr<const TlsContext> node_client;  ///< Connects to either port of a node.
   /// Makes the context of a server that accepts only nodes and the clients of these authorities.
-  std::function<Result<std::shared_ptr<const TlsContext>>(Authorities)> tenant_server;
+  std::function<Result<std::shared_ptr<const TlsContext>>(CaSet)> tenant_server;
+  std::shared_ptr<const Issuers> issuers;
   std::vector<nodes::gossip::Key> gossip_keys;
   std::vector<std::string> admin_tokens;
   std::vector<Expiry> expiries;
@@ -49,10 +51,11 @@ struct CredentialOptions {
 std::vector<std::string> credential_files();
 
 /// kInvalidArgument names the file and the cause. The node's own certificate must pass the checks
-/// that other nodes will make. `clock` must outlive the result and all of its connections.
-Result<std::shared_ptr<const Credentials>> make_credentials(const Files& files,
-                                                            const CredentialOptions& options,
-                                                            const env::Clock& clock);
+/// that other nodes will make. The contexts judge peers by `trust`, into which the caller puts
+/// the new issuers.
+Result<std::shared_ptr<const Credentials>> make_credentials(
+    const Files& files, const CredentialOptions& options,
+    const std::shared_ptr<const LiveTrust>& trust);
 
 /// The certificate in the file `certificates` to which the key in the file `key` belongs.
 Result<Identity> find_authority(const Files& files, const std::string& certificates,

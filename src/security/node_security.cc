@@ -10,17 +10,21 @@
 #include "base/assert.h"
 #include "base/mutex.h"
 #include "security/acceptor.h"
+#include "security/client_authority.h"
 #include "security/connect.h"
 #include "security/credentials.h"
 #include "security/names.h"
 #include "security/refusal_log.h"
 #include "security/tenant_gate.h"
+#include "security/trust_file.h"
 #include "wire/handshake.h"
 
 namespace multiraft::security {
 namespace {
 
 constexpr int64_t kLookIntervalNs = env::kSecond;
+/// How long Freshness::kStarting lasts at most.
+constexpr int64_t kStartingNs = 5 * env::kSecond;
 constexpr int64_t kWarnBeforeExpirySeconds = 14 * kDaySeconds;
 
 /// A final refusal in the protocol between nodes, so that a node without TLS ends and says why.
@@ -60,10 +64,31 @@ class WatchedDirectory final : public NodeSecurity {
   }
   uint64_t generation() const override { return generation_.load(std::memory_order_acquire); }
   bool is_admin_token(std::string_view token) const override;
+  Freshness freshness() const override {
+    if (is_confirmed_.load(std::memory_order_acquire)) return Freshness::kConfirmed;
+    return env_.clock().now().ns < isolated_at_ns_.load() ? Freshness::kStarting
+                                                          : Freshness::kIsolated;
+  }
+  bool is_revoked(const std::string& fingerprint) const override {
+    return trust_->get().records->is_revoked(fingerprint);
+  }
+  Status check_revocable(const std::string& fingerprint) const override;
+  Status check_client_ca(std::string_view pem) const override {
+    return check_client_authority(pem, trust_->get(), now());
+  }
 
   Status start() override;
   void reload() override {
     if (thread_) thread_->post([this] { look(/*is_asked=*/true); });
+  }
+  void follow_registry(RegistryTrust records) override;
+  std::string certificate_key() const override {
+    const auto credentials = current();
+    return credentials->issued_at || !credentials->issuers ? "" : credentials->issuers->own_key;
+  }
+  std::vector<std::string> conflicts() const override {
+    const Trust trust = trust_->get();
+    return trust.issuers->conflicts_with(*trust.records);
   }
   std::unique_ptr<env::Environment> environment(Port port) override;
   std::unique_ptr<TenantGate> start_tenant_gate(const std::string& name) override {
@@ -90,6 +115,9 @@ class WatchedDirectory final : public NodeSecurity {
     return Files::read(env_.file_system(), options_.directory, credential_files());
   }
   Status adopt(const Files& files);
+  void adopt_records();
+  void save_records();
+  void enforce(Trust trust);
   void look_later();
   void look(bool is_asked);
   void follow_files(bool is_asked);
@@ -102,13 +130,19 @@ class WatchedDirectory final : public NodeSecurity {
   RefusalLog refused_{env_, "TLS connection refused"};
   RefusalLog failed_{env_, "TLS connection to a node failed"};
   std::atomic<uint64_t> generation_{0};
+  const std::shared_ptr<LiveTrust> trust_ = std::make_shared<LiveTrust>(env_.clock());
+  std::atomic<bool> is_confirmed_{false};  ///< A copy from `trust_` that needs no lock.
+  std::atomic<int64_t> isolated_at_ns_{INT64_MAX};
 
   mutable Mutex mutex_;
   std::shared_ptr<const Credentials> credentials_ MR_GUARDED_BY(mutex_) =
       std::make_shared<Credentials>();
   std::string failure_ MR_GUARDED_BY(mutex_);  ///< Why the present files are not in force.
+  std::optional<RegistryTrust> next_records_ MR_GUARDED_BY(mutex_);
 
   // -- Used on the thread only, once it runs.
+  TrustFile trust_file_{env_.file_system(), options_.state_dir};
+  bool has_failed_to_save_ = false;
   Files in_force_;
   std::optional<Files> last_seen_;  ///< nullopt: they could not be read.
   int64_t warned_at_ = 0;
@@ -147,6 +181,8 @@ class WatchedDirectory::PortEnvironment final : public env::Environment, private
       env::Executor& executor, const env::Address& address,
       Callback<void(std::unique_ptr<env::Stream>)> on_accept) override {
     MR_ASSERT_MSG(security_.generation() > 0, "the security directory was not read");
+    // The wait begins only now, because opening the state may have taken a long time.
+    if (port_ == Port::kApi) security_.isolated_at_ns_ = real_.clock().now().ns + kStartingNs;
     AcceptorOptions options;
     options.name = port_name();
     options.context = [this] {
@@ -218,7 +254,12 @@ Status WatchedDirectory::start() {
   if (mode() == Mode::kOff) return Status::ok();
   const Result<Files> files = read_files();
   if (!files) return files.status();
+  MR_RETURN_IF_ERROR(trust_file_.load());
+  trust_->set({.records = std::make_shared<TrustRecords>(trust_file_.records())});
   MR_RETURN_IF_ERROR(adopt(*files));
+  for (const std::string& note : current()->issuers->notes()) {
+    env_.event_log().info("note on the security directory", {{"detail", note}});
+  }
   last_seen_ = *files;
   thread_ = env_.start_executor("security-files");
   thread_->post([this] { look_later(); });
@@ -226,13 +267,69 @@ Status WatchedDirectory::start() {
 }
 
 Status WatchedDirectory::adopt(const Files& files) {
-  auto made = make_credentials(files, credential_options(options_), env_.clock());
+  auto made = make_credentials(files, credential_options(options_), trust_);
   if (!made) return made.status();
+  Trust trust = trust_->get();
+  if (generation() > 0) {
+    MR_RETURN_IF_ERROR((*made)->issuers->check_reload(*trust.issuers, *trust.records));
+  }
+  trust.issuers = (*made)->issuers;
+  enforce(std::move(trust));
   in_force_ = files;
   MutexLock lock(mutex_);
   credentials_.swap(*made);
   generation_.fetch_add(1, std::memory_order_release);
   return Status::ok();
+}
+
+void WatchedDirectory::follow_registry(RegistryTrust records) {
+  MutexLock lock(mutex_);
+  if (!next_records_) thread_->post([this] { adopt_records(); });
+  next_records_ = std::move(records);
+}
+
+void WatchedDirectory::adopt_records() {
+  std::optional<RegistryTrust> records;
+  {
+    MutexLock lock(mutex_);
+    records.swap(next_records_);
+  }
+  trust_file_.update(std::move(*records));
+  // Saving comes first, so that a certificate that was refused once is refused after a crash too.
+  save_records();
+  enforce({trust_->get().issuers, std::make_shared<TrustRecords>(trust_file_.records()), true});
+  is_confirmed_.store(true, std::memory_order_release);
+}
+
+/// A full disk must not keep a certificate valid, so a failure is only reported, and retried.
+void WatchedDirectory::save_records() {
+  const Status saved = trust_file_.save();
+  if (!std::exchange(has_failed_to_save_, !saved) && !saved) {
+    env_.event_log().error("revocations not saved; the node keeps trying",
+                           {{"reason", saved.message()}});
+  }
+}
+
+void WatchedDirectory::enforce(Trust trust) {
+  const std::vector<std::string> known = conflicts();
+  trust_->set(std::move(trust));
+  for (const std::string& conflict : conflicts()) {
+    if (std::ranges::count(known, conflict) > 0) continue;
+    env_.event_log().error("security files conflict with the registry", {{"reason", conflict}});
+  }
+}
+
+Status WatchedDirectory::check_revocable(const std::string& fingerprint) const {
+  const std::shared_ptr<const Issuers> issuers = trust_->get().issuers;
+  if (fingerprint == issuers->own_key) {
+    return {StatusCode::kConflict,
+            "this node uses this certificate: give the node a new key and certificate first, or "
+            "remove it with multiraftctl node remove"};
+  }
+  const std::string purpose = issuers->purpose_of(fingerprint);
+  if (purpose.empty()) return Status::ok();
+  return {StatusCode::kConflict,
+          "this is " + purpose + ": to withdraw it, replace it in the security directories"};
 }
 
 void WatchedDirectory::look_later() {
@@ -244,6 +341,7 @@ void WatchedDirectory::look_later() {
 
 void WatchedDirectory::look(bool is_asked) {
   follow_files(is_asked);
+  save_records();
   // If this fails, the authority has expired, of which the operator is warned.
   if (current()->needs_renewal(now()) && adopt(Files(in_force_))) {
     env_.event_log().info("certificate renewed",
@@ -300,6 +398,7 @@ std::vector<std::string> WatchedDirectory::expiry_problems() const {
 
 std::vector<std::string> WatchedDirectory::problems() const {
   std::vector<std::string> problems = expiry_problems();
+  for (std::string& conflict : conflicts()) problems.push_back(std::move(conflict));
   MutexLock lock(mutex_);
   if (!failure_.empty()) {
     problems.push_back("this node uses its former security files, and would not start again: " +

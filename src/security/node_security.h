@@ -12,6 +12,7 @@
 #include "env/env.h"
 #include "multiraft/status.h"
 #include "security/policy.h"
+#include "security/trust_records.h"
 
 namespace multiraft::security {
 
@@ -24,6 +25,7 @@ enum class Port : uint8_t {
 
 struct NodeSecurityOptions {
   std::string directory;  ///< Empty: Mode::kOff.
+  std::string state_dir;  ///< Where revocations are saved. Empty: they are not.
   bool is_permissive = false;
   /// Names and addresses for a certificate that the node issues, besides those of loopback. Others
   /// than is_certificate_host() are left out.
@@ -48,6 +50,9 @@ class NodeSecurity : public Policy {
   virtual Status start() = 0;
   /// Reads the directory soon. Bad files are reported, and leave the former ones in force.
   virtual void reload() = 0;
+  /// Saves the records soon, and then enforces them. They must be at least as new as the registry
+  /// was when this process started: the first call leads to Freshness::kConfirmed.
+  virtual void follow_registry(RegistryTrust records) = 0;
 
   /// `env` with a network that listens as `port` does, and connects to that port of other nodes.
   /// With Mode::kOff the network is that of `env`.
@@ -56,6 +61,11 @@ class NodeSecurity : public Policy {
   virtual std::unique_ptr<TenantGate> start_tenant_gate(const std::string& name) = 0;
 
   // -- As of the files in force. Empty with Mode::kOff.
+  /// The fingerprint of tls.crt. Empty if the node issues its own certificate.
+  virtual std::string certificate_key() const = 0;
+  /// Where the files contradict the registry, such as a CA that a store has too. These do not
+  /// prevent a start, because only a running cluster can change its registry.
+  virtual std::vector<std::string> conflicts() const = 0;
   virtual std::vector<std::array<unsigned char, 32>> gossip_keys() const = 0;
   /// The one that clients should send; empty if there is none.
   virtual std::string admin_token() const = 0;

@@ -2,7 +2,10 @@
 // What the code that answers requests needs to know about the security of its node.
 
 #include <cstdint>
+#include <string>
 #include <string_view>
+
+#include "multiraft/status.h"
 
 namespace multiraft::security {
 
@@ -16,6 +19,13 @@ constexpr std::string_view to_string(Mode mode) {
   return mode == Mode::kOff ? "off" : mode == Mode::kPermissive ? "permissive" : "strict";
 }
 
+/// Whether a node knows which rights the cluster has withdrawn.
+enum class Freshness : uint8_t {
+  kStarting,   ///< It has just started, and waits for the leader of group 0.
+  kIsolated,   ///< It has waited in vain for some seconds, and relies on its saved revocations.
+  kConfirmed,  ///< It has caught up with the leader of group 0 since its start.
+};
+
 /// Thread-safe.
 class Policy {
  public:
@@ -27,6 +37,13 @@ class Policy {
   virtual bool is_admin_token(std::string_view token) const = 0;
   /// Grows whenever files of the security directory have been replaced. One atomic load.
   virtual uint64_t generation() const = 0;
+  virtual Freshness freshness() const = 0;
+  /// True if this node refuses the certificates with this key.
+  virtual bool is_revoked(const std::string& fingerprint) const = 0;
+  /// kConflict if the key belongs to this node or to a CA of the security directory.
+  virtual Status check_revocable(const std::string& fingerprint) const = 0;
+  /// kInvalidArgument completes a sentence about `pem`: why it cannot be a store's `client_ca`.
+  virtual Status check_client_ca(std::string_view pem) const = 0;
 };
 
 }  // namespace multiraft::security

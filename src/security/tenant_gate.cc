@@ -59,7 +59,7 @@ class ThreadedGate final : public TenantGate {
     if (!certificates) {
       return Status(StatusCode::kInvalidArgument, "client_ca " + certificates.status().message());
     }
-    auto context = credentials->tenant_server(Authorities(std::move(*certificates)));
+    auto context = credentials->tenant_server(CaSet(std::move(*certificates)));
     if (context) {
       tenant.made_from = credentials;
       tenant.context = *context;

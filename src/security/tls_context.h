@@ -14,11 +14,14 @@
 
 namespace multiraft::security {
 
+class PeerCheck;
+
 /// What the certificate of the other side is worth.
 struct Judgement {
   int error = X509_V_OK;  ///< Selects the alert, which is all that a refused peer learns.
   std::string why;        ///< For the log of this side.
   env::Peer peer;
+  std::shared_ptr<PeerCheck> check;  ///< Null if the judgement cannot change.
 };
 
 /// Never changes, so threads may share it. Sessions are not resumed: every connection is judged by

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "security/live_trust.h"
 #include "security/names.h"
 
 namespace multiraft::security {
@@ -151,7 +152,15 @@ Result<bool> TlsSession::handshake() {
   return true;
 }
 
+bool TlsSession::check_peer() {
+  if (failure_ && judgement_.check) {
+    if (Status status = judgement_.check->check(); !status) failure_ = std::move(status);
+  }
+  return failure_.is_ok();
+}
+
 Result<size_t> TlsSession::decrypt(std::span<char> buffer) {
+  if (!check_peer()) return failure_;
   const size_t output_before = output_.size();
   size_t filled = 0;
   while (filled < buffer.size() && failure_ && !has_ended_ && !needs_input()) {
@@ -178,7 +187,7 @@ Result<size_t> TlsSession::decrypt(std::span<char> buffer) {
 
 Status TlsSession::encrypt(std::string_view bytes) {
   MR_ASSERT(!bytes.empty() && bytes.size() <= kRecordBytes);
-  if (!failure_) return failure_;
+  if (!check_peer()) return failure_;
   if (has_ended_output_) return {StatusCode::kIoError, "TLS: a write after the end of the stream"};
   if (++records_of_key_ == kRecordsPerKey && SSL_version(ssl_.get()) == TLS1_3_VERSION) {
     records_of_key_ = 0;
@@ -210,6 +219,11 @@ Status TlsSession::describe_failure() const {
   const std::string why = take_openssl_error();
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
     return {StatusCode::kInvalidArgument, "it has shown no certificate"};
+  }
+  // Before the end of the handshake anybody on the network could have sent this alert.
+  if (reason == SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_REVOKED && !has_data_ &&
+      judgement_.peer.is_tls && judgement_.peer.is_node) {
+    return {StatusCode::kInvalidArgument, env::kRevokedByPeer};
   }
   // In TLS 1.3 a client learns this from its first read. The server has then read none of its data.
   if (!has_data_ && is_alert_about_certificate(reason)) {

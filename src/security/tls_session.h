@@ -53,6 +53,11 @@ class TlsSession {
   Result<bool> handshake();
   /// Valid after the handshake.
   const env::Peer& peer() const { return judgement_.peer; }
+  /// Null unless this side is a node and the other side has shown a certificate.
+  PeerCheck* peer_check() const { return judgement_.check.get(); }
+  /// Fails the session if the peer's certificate was withdrawn. False after any failure. decrypt()
+  /// and encrypt() call it first.
+  bool check_peer();
 
   /// Returns the number of bytes. 0: more input is needed, unless has_ended().
   Result<size_t> decrypt(std::span<char> buffer);

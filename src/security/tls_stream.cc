@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/lifetime.h"
 #include "base/limits.h"
+#include "security/live_trust.h"
 
 namespace multiraft::security {
 namespace {
@@ -35,7 +36,9 @@ class TlsStream final : public env::AuthenticatedStream {
  public:
   TlsStream(env::Executor& executor, std::unique_ptr<env::Stream> inner,
             std::unique_ptr<TlsSession> session)
-      : executor_(executor), session_(std::move(session)), inner_(std::move(inner)) {}
+      : executor_(executor), session_(std::move(session)), inner_(std::move(inner)) {
+    if (session_->peer_check() != nullptr) check_peer_later();
+  }
   ~TlsStream() override { TlsStream::close(); }
 
   void read_some(std::span<char> buffer, Callback<void(Result<size_t>)> done) override {
@@ -73,6 +76,9 @@ class TlsStream final : public env::AuthenticatedStream {
   std::string local_address() const override { return inner_->local_address(); }
   std::string remote_address() const override { return inner_->remote_address(); }
   const env::Peer& peer() const override { return session_->peer(); }
+  bool is_outdated() const override {
+    return session_->peer_check() != nullptr && session_->peer_check()->is_outdated();
+  }
 
   void move_to(env::Executor& other, Callback<void(std::unique_ptr<Stream>)> ready) override {
     if (lifetime_.ended()) return;
@@ -84,6 +90,16 @@ class TlsStream final : public env::AuthenticatedStream {
   }
 
  private:
+  /// The session checks the peer before it passes any data. This timer also ends a connection that
+  /// is idle, so that the client of a quiet watch learns that it is no longer served.
+  void check_peer_later() {
+    executor_.run_at(session_->peer_check()->next_check_at(), if_alive(lifetime_, [this] {
+                       if (session_->check_peer()) return check_peer_later();
+                       if (!std::exchange(is_shut_down_, true) && !is_writing_)
+                         inner_->shutdown_write();
+                     }));
+  }
+
   void receive(std::span<char> buffer, Callback<void(Result<size_t>)> done) {
     inner_->read_some(session_->input_space(buffer.size()),
                       [this, buffer, done = std::move(done)](Result<size_t> n) mutable {

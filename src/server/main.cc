@@ -157,6 +157,8 @@ int check_configuration(const ServerOptions& options, env::Environment& env) {
     std::fprintf(stderr, "multiraft: %s\n", read.message().c_str());
     return as_int(ExitStatus::kUsage);
   }
+  // start() has logged them.
+  if (!security->conflicts().empty()) return as_int(ExitStatus::kUsage);
   std::puts("the configuration is valid");
   return 0;
 }

@@ -22,6 +22,7 @@ security::NodeSecurityOptions security_options(const ServerOptions& flags,
                                                uint64_t descriptors_max) {
   security::NodeSecurityOptions options;
   options.directory = flags.security_dir;
+  options.state_dir = flags.state_dir;
   options.is_permissive = flags.security_permissive;
   options.hosts = {flags.advertise_api.host, flags.advertise_raft.host, flags.api.host,
                    env::host_name(),         flags.advertise_etcd,      flags.etcd};

@@ -11,6 +11,7 @@
 #include "kv/kv_engine.h"
 #include "legacy/migration.h"
 #include "node/kv_node.h"
+#include "node/secure_node.h"
 #include "rest/rest_server.h"
 #include "server/address_wait.h"
 #include "server/cpu_meter.h"
@@ -311,10 +312,7 @@ Status ServerImpl::start_node() {
   // This node opens as many connections to others.
   options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
-  if (is_secure()) {
-    options.gossip.current_keys = [this] { return security_->gossip_keys(); };
-    options.gossip.has_former_nodes = options_.security_permissive;
-  }
+  node::connect_security(*security_, options);
   options.describe = [this](nodes::SelfReport& report) {
     report.full_stores = kv_node_.stores().full();
     report.port_problems = store_ports_.problems();

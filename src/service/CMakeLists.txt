@@ -17,7 +17,7 @@ mr_module(service
 
 mr_test(service_test
   SOURCES health_test.cc node_service_cluster_test.cc node_service_reads_test.cc
-          range_hints_test.cc redirect_order_test.cc watch/watch_test.cc
+          range_hints_test.cc redirect_order_test.cc watch/watch_test.cc authorization_test.cc
   DEPS mr_service mr_cluster_testing mr_env_posix mr_env_sim)
 
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_testing mr_env_sim)

@@ -38,6 +38,7 @@ using registry::DeleteRule;
 using registry::DeleteUser;
 using registry::DrainNode;
 using registry::KeepBorders;
+using registry::KeyTable;
 using registry::MemberPlace;
 using registry::MergeRanges;
 using registry::NewGroup;
@@ -50,7 +51,10 @@ using registry::Place;
 using registry::PutRule;
 using registry::PutUser;
 using registry::RegistryCode;
+using registry::ReinstateKey;
 using registry::RemoveNode;
+using registry::Revocation;
+using registry::RevokeKey;
 using registry::RevokeToken;
 using registry::status_of;
 using registry::StoreChange;
@@ -59,9 +63,10 @@ using registry::StoreRecord;
 using Change =
     std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
                  PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders,
-                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore>;
+                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, RevokeKey, ReinstateKey>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
+using CertificateKeys = std::shared_ptr<const KeyTable>;
 
 struct ChangeAnswer {
   OperationId operation;  ///< 0: there was nothing to do.
@@ -133,12 +138,15 @@ class Administration {
 
   /// The users in this node's copy of the registry. Null while that does not list this node.
   virtual Users known_users() const = 0;
-  /// False while the node starts: its copy may lack what was added while it was down.
+  /// False while the node starts or restores a backup: its copy may still lack users.
   virtual bool has_caught_up() const = 0;
   /// The time by which tokens expire, in milliseconds since 1970.
   virtual uint64_t unix_ms() const = 0;
   /// The users, as up to date as list_operations().
   virtual void list_users(const Caller& caller, Callback<void(Reply<Users>)> done) = 0;
+  /// The revoked keys and those of the nodes, equally up to date.
+  virtual void list_revocations(const Caller& caller,
+                                Callback<void(Reply<CertificateKeys>)> done) = 0;
 
   virtual void health(Callback<void(const Health&)> done) = 0;
   /// Events of this node with ids above `after`.

@@ -9,8 +9,9 @@ namespace multiraft::service {
 namespace {
 
 bool is_restricted(const Caller& caller) {
-  return caller.user && !caller.is_authorized &&
-         auth::missing_role(caller.user->grants, {auth::Role::kAdmin});
+  if (caller.is_authorized) return false;
+  if (!caller.user) return !caller.is_unrestricted;
+  return auth::missing_role(caller.user->grants, {auth::Role::kAdmin}).has_value();
 }
 
 void add_intervals(std::span<const kv::Operation> operations, std::vector<auth::Interval>& out) {
@@ -24,13 +25,14 @@ void add_intervals(std::span<const kv::Operation> operations, std::vector<auth::
 }  // namespace
 
 Refusal authorize(const Caller& caller, const auth::Demand& demand) {
-  return caller.is_authorized ? std::nullopt : authorize_user(caller.user.get(), demand);
+  return is_restricted(caller) ? authorize_user(caller.user.get(), demand) : std::nullopt;
 }
 
 Refusal authorize_user(const auth::User* user, const auth::Demand& demand) {
-  if (user == nullptr || !auth::missing_role(user->grants, {auth::Role::kAdmin})) {
-    return std::nullopt;
+  if (user == nullptr) {
+    return Error{StatusCode::kInvalidArgument, "this request needs credentials", {}, kForbidden};
   }
+  if (!auth::missing_role(user->grants, {auth::Role::kAdmin})) return std::nullopt;
   const std::optional<auth::Role> missing = auth::missing_role(user->grants, demand);
   if (!missing) return std::nullopt;
   std::string detail =

@@ -19,7 +19,7 @@ namespace multiraft::service {
 using Refusal = std::optional<Error>;
 
 Refusal authorize(const Caller& caller, const auth::Demand& demand);
-/// For a request that has no account yet. A null user may do everything.
+/// For a request that has no account yet. A null user may do nothing.
 Refusal authorize_user(const auth::User* user, const auth::Demand& demand);
 /// For a role that is not for keys.
 Refusal authorize(const Caller& caller, auth::Role role);

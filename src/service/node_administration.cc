@@ -116,6 +116,7 @@ auth::Role role_for(const Change& change) {
 std::string_view not_found_reason(const Change& change) {
   if (is_one_of<DeleteUser, AddToken>(change)) return "no_such_user";
   if (is_one_of<RevokeToken>(change)) return "no_such_token";
+  if (is_one_of<ReinstateKey>(change)) return "no_such_revocation";
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
@@ -297,6 +298,13 @@ void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Us
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   refresh_registry(
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->users()}); });
+}
+
+void NodeAdministration::list_revocations(const Caller& caller,
+                                          Callback<void(Reply<CertificateKeys>)> done) {
+  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  refresh_registry(
+      [this, done = std::move(done)]() mutable { done({context_.controller->view()->keys()}); });
 }
 
 void NodeAdministration::list_rules(

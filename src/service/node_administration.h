@@ -23,6 +23,7 @@ class NodeAdministration final : public Administration {
   void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
   void force_placement(const Caller& caller, Callback<void(Reply<PlacementStatus>)> done) override;
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override;
+  void list_revocations(const Caller& caller, Callback<void(Reply<CertificateKeys>)> done) override;
   Users known_users() const override;
   bool has_caught_up() const override;
   uint64_t unix_ms() const override;

@@ -1,15 +1,19 @@
 """An operator's own authority, for certificates that `multiraftctl` would not make."""
 
+import copy
 import datetime
+import hashlib
 import ipaddress
 import pathlib
+import ssl
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, utils
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 BOTH_USAGES = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
+P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 
 
 class Pair:
@@ -58,6 +62,23 @@ class Pair:
             serialization.PrivateFormat.TraditionalOpenSSL,
             serialization.NoEncryption(),
         )
+
+    @property
+    def fingerprint(self) -> str:
+        form = serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+        return hashlib.sha256(self.key.public_key().public_bytes(*form)).hexdigest()
+
+    def with_other_signature(self) -> "Pair":
+        """The same certificate in other bytes: if (r, s) is an ECDSA signature, so is (r, -s)."""
+        r, s = utils.decode_dss_signature(self.certificate.signature)
+        signature = utils.encode_dss_signature(r, P256_ORDER - s)
+        der = self.certificate.public_bytes(serialization.Encoding.DER)
+        body = der[4 : -len(self.certificate.signature) - 3]
+        body += bytes([3, len(signature) + 1, 0]) + signature
+        twin = copy.copy(self)
+        twin.pem = ssl.DER_cert_to_PEM_cert(der[:2] + len(body).to_bytes(2, "big") + body).encode()
+        twin.chain = self.chain.replace(self.pem, twin.pem)
+        return twin
 
     def write(self, folder: pathlib.Path, name: str = "tls") -> tuple[pathlib.Path, pathlib.Path]:
         (folder / f"{name}.crt").write_bytes(self.chain)

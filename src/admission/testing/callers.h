@@ -15,6 +15,6 @@ inline Account new_account(std::shared_ptr<Tenant> tenant = Tenants().anonymous(
   return {std::make_shared<Share>(supply, ShareRule(), std::move(tenant)), deadline};
 }
 
-inline Caller new_caller() { return {new_account()}; }
+inline Caller new_caller() { return Caller::unrestricted(new_account()); }
 
 }  // namespace multiraft::admission::testing

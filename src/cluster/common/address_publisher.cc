@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "env/peer.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -74,7 +75,9 @@ void AddressPublisher::ask_at(NodeId node, std::vector<env::Address> addresses,
   context_.call(callee, wire::RequestKind::kAdmin, query, timeout_ns,
                 [this, node, rest = std::move(addresses), query, timeout_ns,
                  done = std::move(done)](const Result<wire::Response>& answer) mutable {
-                  if (answer || rest.empty()) return done(answer);
+                  if (answer || rest.empty() || env::is_revoked_by_peer(answer.status())) {
+                    return done(answer);
+                  }
                   ask_at(node, std::move(rest), query, timeout_ns, std::move(done));
                 });
 }

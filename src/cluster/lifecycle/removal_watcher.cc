@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "base/sorted_ids.h"
+#include "env/peer.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -154,6 +155,9 @@ void RemovalWatcher::answered(std::shared_ptr<Inquiry> inquiry,
     inquiry->verdict = std::max(inquiry->verdict, *verdict);
   } else if (verdict && *verdict == MembershipStatus::kMember) {
     ++inquiry->member;
+  } else if (inquiry->group == registry::kRegistryGroup &&
+             env::is_revoked_by_peer(verdict.status())) {
+    ++inquiry->removed;
   }
   next_question(std::move(inquiry));
 }
@@ -176,8 +180,25 @@ MembershipStatus RemovalWatcher::testify(GroupId group, ReplicaId replica) const
 void RemovalWatcher::end(const Inquiry& inquiry) {
   if (inquiry.group != registry::kRegistryGroup)
     return replica_removed_(inquiry.group, inquiry.replica);
+  if (inquiry.verdict == MembershipStatus::kUnknown) return on_revoked();
   MR_COVERAGE("meta: node asked and learnt that it was removed");
   gone(inquiry.verdict);
+}
+
+/// A removal revokes the node's certificate, so the refusal may be all that the node ever learns.
+/// But it may also have been given a wrong certificate. Unless it knows that it was leaving, it
+/// therefore stops without giving up its state.
+void RemovalWatcher::on_revoked() {
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  const registry::NodeRecord* self = view->node(context_.self);
+  if (leaving_ || (self && self->state == registry::NodeState::kLeaving)) {
+    return gone(MembershipStatus::kRemoved);
+  }
+  if (std::exchange(gone_, true)) return;
+  context_.listener.on_refused(
+      {StatusCode::kInvalidArgument,
+       "the cluster has revoked this node's certificate, probably because the node was removed. If "
+       "multiraftctl node list still shows it, give it a new key and certificate"});
 }
 
 void RemovalWatcher::gone(MembershipStatus verdict) {

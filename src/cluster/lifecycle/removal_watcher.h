@@ -67,6 +67,7 @@ class RemovalWatcher {
   void answered(std::shared_ptr<Inquiry> inquiry, const Result<MembershipStatus>& verdict);
   void weigh_doubt(const Inquiry& inquiry);
   void end(const Inquiry& inquiry);
+  void on_revoked();
   void gone(MembershipStatus verdict);
 
   NodeContext& context_;

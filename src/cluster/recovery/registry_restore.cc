@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
+#include "base/returned_rights.h"
 #include "cluster/common/roll_call.h"
 #include "registry/codec.h"
 #include "registry/registry.h"
@@ -357,6 +358,8 @@ void RegistryRestore::finish() {
                    ? "the new cluster works, with this node as its only member; others can join it"
                    : "group 0 works again, with this node as its only voter until the other nodes "
                      "have joined it by themselves");
+  context_.log(raft::LogLevel::kWarn,
+               returned_rights_warning("after this node last heard from the former group 0"));
   // In this order: a start in between finds the plan, and does not begin another one.
   thread_->post([&fs = context_.env.file_system(), directory = state_dir_, is_forced = is_forced_] {
     if (is_forced) (void)fs.write_file_atomically(spent_flag_path(directory), "");

@@ -210,8 +210,8 @@ void StorePort::classify(uint64_t id) {
     return read_first(id);
   }
   // A node is admitted only for a client that it has checked itself.
-  const bool is_admitted =
-      tenant_ ? peer.is_tls && (arrival.is_marked || !peer.is_node) : closed_because_.empty();
+  const bool is_admitted = tenant_ ? peer.is_store_client || (peer.is_node && arrival.is_marked)
+                                   : closed_because_.empty();
   if (!is_admitted) return refuse(take_arrival(id));
   if (service_ != nullptr) return serve(take_arrival(id));
   arrival.is_waiting = wait_timer_ != 0;

@@ -99,7 +99,7 @@ class Finisher : public std::enable_shared_from_this<Finisher> {
 void send_step(RangeCaller& ranges, const admission::Account& account, std::string_view key,
                SharedBytes step, RangeCaller::Done done) {
   RangeRequest request{RangeRequest::Kind::kStep, std::string(key), std::move(step)};
-  ranges.call(Caller{account}, std::move(request), RangeCaller::Repeat::kUnreached,
+  ranges.call(Caller::unrestricted(account), std::move(request), RangeCaller::Repeat::kUnreached,
               std::move(done));
 }
 

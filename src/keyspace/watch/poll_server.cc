@@ -26,8 +26,7 @@ class PollServer::Session {
         node_(node),
         charge_(std::move(charge)),
         expire_(std::move(expire)),
-        parts_(hub, Caller{.account = hub.accounts->for_peer(), .forwarded = true},
-               [this] { look_soon(); }) {}
+        parts_(hub, Caller::forwarded_by_node(hub.accounts->for_peer()), [this] { look_soon(); }) {}
   ~Session() {
     if (!hub_.is_stopped) hub_.executor.cancel(timer_);
   }

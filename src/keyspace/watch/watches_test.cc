@@ -56,8 +56,8 @@ class WatchesTest : public testing::Test {
     Watcher& watcher = *watchers_.emplace_back(std::make_unique<Watcher>());
     watcher.batches_left = batches;
     cluster_[node].watches.open(
-        {cluster_[node].accounts->for_client()}, {"", "", std::move(from), ranges_max, {}},
-        [&watcher] { watcher.read(); },
+        Caller::unrestricted(cluster_[node].accounts->for_client()),
+        {"", "", std::move(from), ranges_max, {}}, [&watcher] { watcher.read(); },
         [&watcher](service::Reply<std::unique_ptr<ChangeStream>> reply) {
           if (reply.is_ok()) {
             watcher.stream = std::get<0>(std::move(reply.result));

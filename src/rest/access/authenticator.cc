@@ -24,11 +24,18 @@ Identity users_not_known() {
 
 Identity Authenticator::identify(const Claim& claim) const {
   const env::Peer& peer = claim.peer;
+  // The certificate may have been revoked while this node was down. If group 0 stays unreachable,
+  // the admin and the nodes must still get in, so that they can recover it.
+  if (claim.authorization.empty() && !peer.fingerprint.empty() &&
+      policy_.freshness() == security::Freshness::kStarting) {
+    return users_not_known();
+  }
   if (claim.authorization.empty() && peer.is_node) {
-    return claim.on_behalf_of.empty() ? Identity() : by_name(claim.on_behalf_of);
+    return claim.on_behalf_of.empty() ? Identity{.is_unrestricted = true}
+                                      : by_name(claim.on_behalf_of);
   }
   if (claim.authorization.empty() && peer.user.empty()) {
-    if (policy_.mode() == security::Mode::kPermissive) return {};
+    if (policy_.mode() == security::Mode::kPermissive) return {.is_unrestricted = true};
     return unknown_sender(
         "this request needs credentials: a token in \"Authorization: Bearer TOKEN\", or a client "
         "certificate");
@@ -50,7 +57,7 @@ Identity Authenticator::by_token(std::string_view authorization) const {
   }
   std::shared_ptr<const auth::User> user = admin_;
   if (!policy_.is_admin_token(credentials->token)) {
-    const service::Users users = administration_.known_users();
+    const service::Users users = current_users();
     if (!users) return users_not_known();
     user = users->owner_of(auth::hash_of(credentials->token), administration_.unix_ms());
   }
@@ -61,9 +68,14 @@ Identity Authenticator::by_token(std::string_view authorization) const {
       "with multiraftctl token create");
 }
 
+service::Users Authenticator::current_users() const {
+  const bool is_confirmed = policy_.freshness() == security::Freshness::kConfirmed;
+  return is_confirmed ? administration_.known_users() : nullptr;
+}
+
 Identity Authenticator::by_name(std::string_view name) const {
   if (name == auth::kAdminName) return {admin_};
-  const service::Users users = administration_.known_users();
+  const service::Users users = current_users();
   if (!users) return users_not_known();
   if (std::shared_ptr<const auth::User> user = users->find(name)) return {std::move(user)};
   if (!administration_.has_caught_up()) return users_not_known();

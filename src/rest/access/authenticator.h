@@ -22,9 +22,9 @@ struct Claim {
 };
 
 struct Identity {
-  /// Null without a problem: a node, or a client that needs no credentials.
   std::shared_ptr<const auth::User> user = nullptr;
   std::optional<api::Problem> problem = std::nullopt;
+  bool is_unrestricted = false;  ///< A node, or a client that needs no credentials.
 };
 
 /// One per worker, used on its thread. A wrong token costs one hash and one lookup.
@@ -40,6 +40,8 @@ class Authenticator {
  private:
   Identity by_token(std::string_view authorization) const;
   Identity by_name(std::string_view name) const;
+  /// Null while this node's copy may have users, grants or tokens that were withdrawn.
+  service::Users current_users() const;
 
   const security::Policy& policy_;
   const service::Administration& administration_;

@@ -67,7 +67,7 @@ Identity Gate::judge(const RouteMatch& path, const http::RequestHead& head,
   if (access == Access::kAnyone) return {};
   Identity identity = authenticator_.identify({peer, head.authorization, head.on_behalf_of});
   const std::optional<auth::Role> role = role_for(access);
-  if (identity.problem || !role) return identity;
+  if (identity.problem || identity.is_unrestricted || !role) return identity;
   const auth::Demand demand{*role, path.has_group ? path.group : kFirstRangeGroup};
   if (service::Refusal refusal = service::authorize_user(identity.user.get(), demand)) {
     identity.problem = api::forbidden(std::move(refusal->detail));
@@ -81,6 +81,7 @@ std::optional<api::Problem> Gate::admit(http::Exchange& exchange, const RouteMat
   Identity identity = judge(path, head, peer);
   RequestState& state = state_of(exchange);
   state.user = std::move(identity.user);
+  state.is_unrestricted = identity.is_unrestricted;
   state.audit = &audit_;
   if (peer.is_node) state.forwarded_for = head.forwarded_for;
   if (!identity.problem) {

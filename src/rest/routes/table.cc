@@ -205,6 +205,12 @@ std::span<const Route> all_routes() {
        "204 404 409", "Brings back a token of a backup, given by its hash", restore_token},
       {kDelete, "/v1/auth/users/{name}/tokens/{id}", kAdmin, kManagement, Body::kNone, "",
        Body::kNone, "204 404", "Revokes a token", revoke_token},
+      {kGet, "/v1/auth/revocations", kAdmin, kLists, Body::kNone, "", Body::kJson, "200",
+       "Lists the revoked certificates, and the certificates of the nodes", list_revocations},
+      {kPut, "/v1/auth/revocations/{fingerprint}", kAdmin, kManagement, Body::kJson, "",
+       Body::kNone, "204 409", "Revokes the certificates with this key", revoke_certificate},
+      {kDelete, "/v1/auth/revocations/{fingerprint}", kAdmin, kManagement, Body::kNone, "",
+       Body::kNone, "204 404 409", "Deletes a revocation", reinstate_certificate},
 
       {kPost, "/v1/unsafe/recover", kAdmin, kManagement, Body::kJson, "wait", Body::kJson,
        "200 404 409", "Recovers groups whose majority is lost for good, from what is left",

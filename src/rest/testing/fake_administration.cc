@@ -48,6 +48,8 @@ std::string text_of(const service::PutUser& c) { return "put user " + c.name; }
 std::string text_of(const service::DeleteUser& c) { return "delete user " + c.name; }
 std::string text_of(const service::AddToken& c) { return "add token of " + c.user; }
 std::string text_of(const service::ChangeStore& c) { return "change store " + to_string(c.group); }
+std::string text_of(const service::RevokeKey& c) { return "revoke " + c.revocation.fingerprint; }
+std::string text_of(const service::ReinstateKey& c) { return "reinstate " + c.fingerprint; }
 std::string text_of(const service::RevokeToken& c) { return "revoke token of " + c.user; }
 std::string text_of(const service::MoveReplica& c) {
   return "move " + to_string(c.group) + " " + to_string(c.from) + ">" + to_string(c.to);

@@ -32,6 +32,10 @@ class FakeAdministration final : public service::Administration {
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override {
     done(std::make_shared<placement::RuleSet>());
   }
+  void list_revocations(const Caller&,
+                        Callback<void(service::Reply<service::CertificateKeys>)> done) override {
+    done({std::make_shared<const service::KeyTable>(), {}});
+  }
   service::Users known_users() const override { return std::make_shared<auth::UserTable>(); }
   bool has_caught_up() const override { return true; }
   uint64_t unix_ms() const override { return 1; }

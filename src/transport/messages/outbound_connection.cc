@@ -52,7 +52,7 @@ Status OutboundConnection::send(wire::Request request) {
     counters_.messages_dropped.add();
     return {StatusCode::kTooLarge, "the request is larger than a frame"};
   }
-  const bool connected = state_ == State::kReady;
+  const bool connected = state_ == State::kReady || is_renewing_;
   // The client gives up after a few seconds. A write that would wait for most of that is refused.
   const bool late = is_write && connected &&
                     queue_.write_wait_ns(context_->now()) > context_->options.request_wait_max_ns;
@@ -75,7 +75,7 @@ void OutboundConnection::flush() {
 }
 
 void OutboundConnection::write_next() {
-  if (state_ != State::kReady || write_under_way()) return;
+  if (state_ != State::kReady || write_under_way() || renew_if_outdated()) return;
   wire::BatchEncoder* batch = queue_.start_next(context_->now());
   if (batch == nullptr) return;
   const uint64_t durable = context_->options.receivers[worker_]->durable_sequence();
@@ -110,9 +110,36 @@ void OutboundConnection::connect() {
                                 }));
 }
 
+/// True if nothing more may be written to this stream.
+bool OutboundConnection::renew_if_outdated() {
+  if (is_renewing_) return true;
+  if (authenticated_ == nullptr || !authenticated_->is_outdated()) return false;
+  is_renewing_ = true;
+  stream_->shutdown_write();
+  retry_timer_.set(context_->now() + context_->options.peer_silence_max_ns, weak_from_this(),
+                   [this] {
+                     failed({StatusCode::kUnavailable,
+                             "it has not closed a connection with outdated certificates"});
+                   });
+  return true;
+}
+
+void OutboundConnection::reconnect() {
+  stream_->close();
+  retry_timer_.cancel();
+  silence_timer_.cancel();
+  keepalive_timer_.cancel();
+  connect();
+}
+
 void OutboundConnection::on_handshake_accepted(Connection connection) {
+  if (is_renewing_ && connection.reply.incarnation != incarnation_) {
+    return failed({StatusCode::kUnavailable, "node " + to_string(node_) + " has started again"});
+  }
+  if (std::exchange(is_renewing_, false)) contact_.close(context_->now());
   connector_.reset();
   stream_ = std::move(connection.stream);
+  authenticated_ = dynamic_cast<const env::AuthenticatedStream*>(stream_.get());
   incarnation_ = connection.reply.incarnation;
   contact_.open(context_->now(), incarnation_);
   state_ = State::kReady;
@@ -143,7 +170,9 @@ void OutboundConnection::keep_alive() {
   keepalive_timer_.set(context_->now() + context_->options.keepalive_ns, weak_from_this(), [this] {
     if (state_ != State::kReady) return;
     // Not necessary if anything else is being sent or was sent since the last time.
-    if (!write_under_way() && receipt_.sent == bytes_at_keepalive_) send_boots();
+    if (!write_under_way() && receipt_.sent == bytes_at_keepalive_ && !renew_if_outdated()) {
+      send_boots();
+    }
     bytes_at_keepalive_ = receipt_.sent;
     keep_alive();
   });
@@ -191,7 +220,10 @@ bool OutboundConnection::on_frame(const wire::FrameHeader& header, SharedBytes p
   return true;
 }
 
-void OutboundConnection::on_end(const Status& status) { failed(status); }
+void OutboundConnection::on_end(const Status& status) {
+  const bool is_orderly = status.code() == StatusCode::kUnavailable;
+  is_renewing_&& is_orderly ? reconnect() : failed(status);
+}
 
 void OutboundConnection::watch_silence() {
   if (silence_timer_.is_set()) return;
@@ -220,7 +252,7 @@ void OutboundConnection::check_silence() {
 
 /// Closes the connection, if any, and drops the queue. Returns true if there was a connection.
 bool OutboundConnection::drop_connection() {
-  const bool connected = state_ == State::kReady;
+  const bool connected = std::exchange(is_renewing_, false) || state_ == State::kReady;
   if (connector_) connector_->close();
   connector_.reset();
   // Do not destroy it yet: this code may run in one of its callbacks.
@@ -238,7 +270,7 @@ void OutboundConnection::failed(const Status& why) {
   if (state_ != State::kConnecting && state_ != State::kReady) return;
   report(why);
   contact_.failed(context_->now());
-  const bool something_lost = state_ == State::kReady || !queue_.empty();
+  const bool something_lost = state_ == State::kReady || is_renewing_ || !queue_.empty();
   const bool connected = drop_connection();
   // Try the next address. One that worked is tried again first.
   if (!connected) next_address_ = (next_address_ + 1) % addresses_.size();

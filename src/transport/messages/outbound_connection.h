@@ -6,7 +6,7 @@
 
 #include "base/backoff.h"
 #include "base/prng.h"
-#include "env/network.h"
+#include "env/peer.h"
 #include "transport/connection/connector.h"
 #include "transport/connection/frame_reader.h"
 #include "transport/context.h"
@@ -26,6 +26,9 @@ namespace multiraft::transport {
 ///
 /// When a connection breaks its queue is dropped, since nobody knows how much has arrived. The
 /// receiver is notified at once, so that it does not count later messages as lost.
+///
+/// A connection whose certificates are outdated is renewed without loss: this side ends its output,
+/// waits until the other side has read everything and closed, and connects again with its queue.
 class OutboundConnection final : public FrameReader::Handler,
                                  public std::enable_shared_from_this<OutboundConnection> {
  public:
@@ -66,6 +69,8 @@ class OutboundConnection final : public FrameReader::Handler,
   void connect();
   void on_handshake_accepted(Connection dialed);
   void write_next();
+  bool renew_if_outdated();
+  void reconnect();
   void written(const Status& status);
   void watch_silence();
   void set_silence_timer();
@@ -96,6 +101,8 @@ class OutboundConnection final : public FrameReader::Handler,
   // -- The connection.
   std::shared_ptr<Connector> connector_;
   std::unique_ptr<env::Stream> stream_;
+  const env::AuthenticatedStream* authenticated_ = nullptr;  ///< `stream_`, if it uses TLS.
+  bool is_renewing_ = false;  ///< From the end of the output until the next stream is ready.
   std::unique_ptr<FrameReader> reader_;
   nodes::CountedConnection contact_;
   uint64_t incarnation_ = 0;

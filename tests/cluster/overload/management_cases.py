@@ -41,6 +41,11 @@ def many_tokens(bed: Testbed) -> None:
         bed.ask("POST", "/v1/auth/users/u0/tokens")
 
 
+def many_revocations(bed: Testbed) -> None:
+    for n in range(TOKENS * bed.form.scale):
+        bed.ask("PUT", f"/v1/auth/revocations/{n:064x}", {"note": '"' * 128})
+
+
 def largest_rule(bed: Testbed) -> dict[str, Any]:
     """It covers no key of any shape."""
     start, end = (prefix.ljust(KEY_BYTES, CONTROL) for prefix in "yz")
@@ -167,6 +172,10 @@ NODE_CASES: dict[str, Case] = {
 
 USER_CASES: dict[str, Case] = {
     "GET /v1/auth/whoami": Fixed(ONE_RECORD, sample("GET", "/v1/auth/whoami")),
+    "GET /v1/auth/revocations": listing("/v1/auth/revocations", many_revocations),
+    "PUT /v1/auth/revocations/{fingerprint}": Fixed(ONE_CHANGE),
+    "DELETE /v1/auth/revocations/{fingerprint}": missing(
+        ONE_CHANGE, "DELETE", f"/v1/auth/revocations/{'f' * 64}"),
     "GET /v1/auth/users": listing("/v1/auth/users", many_users),
     "GET /v1/auth/users/{name}": listing("/v1/auth/users/u0", many_users, name="most grants"),
     "PUT /v1/auth/users/{name}": [

@@ -1,0 +1,104 @@
+// The commands that revoke certificates.
+
+#include <boost/json/serialize.hpp>
+#include <string>
+#include <utility>
+
+#include "base/limits.h"
+#include "base/returned_rights.h"
+#include "cli/input.h"
+#include "cli/revocation_notes.h"
+#include "cli/session.h"
+#include "security/trust_records.h"
+
+namespace multiraft::cli {
+namespace {
+
+constexpr const char* kRevocationsPath = "/v1/auth/revocations";
+
+/// Only the first certificate of a file is meant, because the others are its CAs.
+Result<security::NamedKey> named_key(const Arguments& arguments) {
+  const std::string& text = arguments.text("CERTIFICATE");
+  if (text.size() == 64 && text.find_first_not_of("0123456789abcdef") == std::string::npos) {
+    return security::NamedKey{text, ""};
+  }
+  const Result<std::string> pem = read_input(text, limits::kMiB, "a certificate file");
+  if (!pem) return pem.status();
+  auto keys = security::keys_of_certificates(*pem);
+  if (!keys) return Status(StatusCode::kInvalidArgument, text + " " + keys.status().message());
+  return std::move(keys->front());
+}
+
+std::string revocation_target(const security::NamedKey& key) {
+  return std::string(kRevocationsPath) + "/" + key.fingerprint;
+}
+
+Exit run_security_revoke(Session& session, const Arguments& arguments) {
+  const Result<security::NamedKey> key = named_key(arguments);
+  if (!key) return session.refuse_usage(key.status().message());
+  const json::object body{{"note", arguments.has("note") ? arguments.text("note") : key->name}};
+  const Answer answer = session.call(make_request("PUT", revocation_target(*key), body));
+  if (!answer) return answer.exit;
+  session.show("revoked " + key->fingerprint + "\n",
+               json::object{{"fingerprint", key->fingerprint}});
+  return Exit::kOk;
+}
+
+Exit run_security_reinstate(Session& session, const Arguments& arguments) {
+  const Result<security::NamedKey> key = named_key(arguments);
+  if (!key) return session.refuse_usage(key.status().message());
+  return session.call(make_request("DELETE", revocation_target(*key))).exit;
+}
+
+Exit run_security_revocations(Session& session, const Arguments&) {
+  return session.show_rows({{"FINGERPRINT", "fingerprint"}, {"STATE", "state"}, {"NOTE", "note"}},
+                           session.get(kRevocationsPath), "revocations");
+}
+
+}  // namespace
+
+void explain_certificate_of_removed_node(Session& session, const std::string& node) {
+  const std::string mode = text_in(session.peek("/v1/auth/whoami"), "security");
+  if (mode != "strict" && mode != "permissive") return;
+  const json::value table = session.peek(kRevocationsPath);
+  for (const json::value& keys : list_in(table, "nodes")) {
+    const json::value* is_revoked = find_field(keys, "revoked_on_removal");
+    const json::value* id = find_field(keys, "id");
+    if (id == nullptr || json::serialize(*id) != node || is_revoked == nullptr) continue;
+    if (*is_revoked == json::value(true)) {
+      return session.complain("the certificate of node " + node + " is revoked once it has left");
+    }
+    return session.complain(
+        "node " + node +
+        " keeps its access, because it holds ca.key, it shares its certificate, or the list of "
+        "revocations is full. If you no longer trust its machine, run security rotate");
+  }
+  session.complain("the certificate of node " + node +
+                   " may stay valid: an admin can check that with security revocations");
+}
+
+void warn_of_rights_after_recovery(Session& session) {
+  if (text_in(session.peek("/v1/auth/whoami"), "security") == "off") return;
+  session.complain(returned_rights_warning("while the remaining nodes were down or behind"));
+  session.complain("the certificates of the lost nodes stay valid until you run security revoke");
+}
+
+std::vector<Command> revocation_commands() {
+  const ArgumentSpec certificate = {"CERTIFICATE",
+                                    "a PEM file, or the fingerprint of the certificate's key"};
+  return {
+      {"security revoke",
+       "Revokes a certificate in the whole cluster, and closes its connections.",
+       {certificate},
+       {{"note", "TEXT", "shown in the list; by default the certificate's common name"}},
+       run_security_revoke},
+      {"security revocations", "Lists the revoked certificates.", {}, {}, run_security_revocations},
+      {"security reinstate",
+       "Deletes a revocation, so that the certificate is accepted again.",
+       {certificate},
+       {},
+       run_security_reinstate},
+  };
+}
+
+}  // namespace multiraft::cli

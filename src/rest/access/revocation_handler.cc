@@ -1,0 +1,91 @@
+// The requests below /v1/auth/revocations.
+
+#include <utility>
+
+#include "api/user_json.h"
+#include "rest/handlers.h"
+#include "rest/listing.h"
+
+namespace multiraft::rest {
+namespace {
+
+constexpr int64_t kEnforcementPollNs = 5 * env::kMillisecond;
+constexpr int kEnforcementPollsMax = 1'000;
+
+/// The node saves a change before it enforces it. The response waits for that, so that the client
+/// sees the effect in its next request here. The wait is limited, since the change is committed.
+void respond_when_enforced(http::ExchangePtr exchange, std::string fingerprint, bool is_revoked,
+                           int polls_left) {
+  if (exchange->is_abandoned()) return;
+  Context& context = context_of(*exchange);
+  const security::Policy* policy = context.options.security;
+  if (policy == nullptr || polls_left == 0 || policy->is_revoked(fingerprint) == is_revoked) {
+    return send_no_content(*exchange);
+  }
+  context.forwarder.after(
+      kEnforcementPollNs, [waiting = std::move(exchange), key = std::move(fingerprint), is_revoked,
+                           polls_left]() mutable {
+        respond_when_enforced(std::move(waiting), std::move(key), is_revoked, polls_left - 1);
+      });
+}
+
+void change_revocation(Call& call, service::Change change, bool is_revoked) {
+  auto changed = [key = std::string(call.path.name), is_revoked](http::ExchangePtr exchange,
+                                                                 const service::ChangeAnswer&) {
+    respond_when_enforced(std::move(exchange), key, is_revoked, kEnforcementPollsMax);
+  };
+  call.context.admin.change(call.caller, std::move(change), {},
+                            if_ok(std::move(call.exchange), std::move(changed)));
+}
+
+std::string key_table_text(const service::KeyTable& table) {
+  std::string text = "{\"revocations\":[";
+  for (const auto* list : {&table.revoked, &table.pending}) {
+    for (const service::Revocation& each : *list) {
+      append_to_list(text,
+                     api::revocation_text(each.fingerprint, each.note, list == &table.pending));
+    }
+  }
+  text += "],\"nodes\":[";
+  for (const auto& keys : table.nodes) {
+    const std::string& in_use = keys.fingerprints.back();
+    append_to_list(text, "{\"id\":" + to_string(keys.node) +
+                             ",\"fingerprint\":" + (in_use.empty() ? "null" : '"' + in_use + '"') +
+                             ",\"revoked_on_removal\":" +
+                             (table.is_revoked_on_removal(keys) ? "true}" : "false}"));
+  }
+  return text + "]}\n";
+}
+
+}  // namespace
+
+void list_revocations(Call& call) {
+  const auto list = [](http::ExchangePtr exchange, const service::CertificateKeys& keys) {
+    fill_charged_text(*exchange, kJsonType, key_table_text(*keys));
+    exchange->finish();
+  };
+  call.context.admin.list_revocations(call.caller, if_ok(std::move(call.exchange), list));
+}
+
+void revoke_certificate(Call& call) {
+  service::Revocation revocation{std::string(call.path.name)};
+  std::string wrong = api::parse_revocation_body(call.body, revocation.note);
+  if (wrong.empty()) wrong = fault_of(revocation);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  if (const security::Policy* policy = call.context.options.security) {
+    if (const Status allowed = policy->check_revocable(revocation.fingerprint); !allowed) {
+      return send_error(*call.exchange, {allowed.code(), allowed.message()});
+    }
+  }
+  change_revocation(call, service::RevokeKey{std::move(revocation)}, /*is_revoked=*/true);
+}
+
+void reinstate_certificate(Call& call) {
+  const service::Revocation revocation{std::string(call.path.name)};
+  if (std::string wrong = fault_of(revocation); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  change_revocation(call, service::ReinstateKey{revocation.fingerprint}, /*is_revoked=*/false);
+}
+
+}  // namespace multiraft::rest

@@ -1,0 +1,68 @@
+#pragma once
+// The Trust that is in force on a node, and the check that keeps open connections subject to it.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/mutex.h"
+#include "env/clock.h"
+#include "security/tls_context.h"
+#include "security/trust.h"
+
+namespace multiraft::security {
+
+/// Thread-safe. Shared by a node and its connections, all of which the clock must outlive.
+class LiveTrust {
+ public:
+  explicit LiveTrust(const env::Clock& clock) : clock_(clock) {}
+
+  Trust get() const;
+  void set(Trust trust);
+  /// Grows with every set().
+  uint64_t generation() const { return generation_.load(std::memory_order_acquire); }
+  const env::Clock& clock() const { return clock_; }
+
+ private:
+  const env::Clock& clock_;
+  std::atomic<uint64_t> generation_{1};
+  mutable Mutex mutex_;
+  Trust trust_ MR_GUARDED_BY(mutex_);
+};
+
+/// The judge of a TlsContext on a node. Every peer that it accepts gets a PeerCheck.
+struct PeerJudge {
+  std::shared_ptr<const LiveTrust> trust;
+  Audience audience = {};
+  /// Only for connections that this node opens: the fingerprint of the certificate that it shows.
+  std::string outgoing_key = {};
+
+  Judgement operator()(X509* leaf, STACK_OF(X509) * others) const;
+};
+
+/// Belongs to one connection. While the trust does not change, a call costs one atomic load.
+class PeerCheck {
+ public:
+  PeerCheck(PeerJudge judge, Identification peer);
+
+  /// An error means that the connection must carry no more data.
+  Status check();
+  /// As in env::AuthenticatedStream.
+  bool is_outdated();
+  /// When to call check() if the connection stays idle.
+  env::MonotonicTime next_check_at() const;
+
+ private:
+  void refresh();
+
+  const PeerJudge judge_;
+  const Identification peer_;
+  uint64_t generation_ = 0;
+  bool is_outdated_ = false;
+  std::string objection_;
+  std::optional<env::MonotonicTime> ends_at_;  ///< Set if there is an objection.
+};
+
+}  // namespace multiraft::security
