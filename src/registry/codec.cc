@@ -20,14 +20,20 @@ constexpr uint32_t kOldestVersion = 3;
 constexpr uint32_t kRangesSnapshotVersion = 4;
 /// From cluster version 3 on: adds the results of comparisons, users, and stores.
 constexpr uint32_t kSnapshotVersion = 5;
-/// From cluster version 4 on: adds the keys of nodes and the revocations.
+/// From cluster version 4 on: adds the sections that follow the users.
 constexpr uint32_t kVersion4Snapshot = 6;
+
+bool has_voters_to_regain(const RegistryView& view) {
+  bool found = false;
+  view.for_each_group([&](const GroupRecord& group) { found |= group.voters_to_regain != 0; });
+  return found;
+}
 
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
-  const bool has_revocations = !view.keys()->revoked.empty() || !view.keys()->pending.empty();
-  if (view.cluster_version() >= kRevocationsVersion &&
-      (purpose == RegistryWriter::Purpose::kSnapshot || has_revocations)) {
+  if (view.cluster_version() >= 4 &&
+      (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view) ||
+       !view.keys()->revoked.empty() || !view.keys()->pending.empty())) {
     return kVersion4Snapshot;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
@@ -249,6 +255,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
     fields(io, *users[users_written_++]);
   }
   if (version_ < kVersion4Snapshot || users_written_ < users.size()) return;
+  if (!std::exchange(targets_written_, true)) write_targets(out);
   if (!std::exchange(keys_written_, true)) io(*view_->keys());
 }
 
@@ -354,6 +361,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
+  if (version >= kVersion4Snapshot && !read_targets(in, view)) return corrupt("malformed targets");
   if (version >= kVersion4Snapshot && !read_keys(in, view)) return corrupt("malformed revocations");
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
