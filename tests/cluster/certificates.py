@@ -73,8 +73,8 @@ class Pair:
         r, s = utils.decode_dss_signature(self.certificate.signature)
         signature = utils.encode_dss_signature(r, P256_ORDER - s)
         der = self.certificate.public_bytes(serialization.Encoding.DER)
-        body = der[4 : -len(self.certificate.signature) - 3]
-        body += bytes([3, len(signature) + 1, 0]) + signature
+        signature_at = len(der) - len(self.certificate.signature) - 3
+        body = der[4:signature_at] + bytes([3, len(signature) + 1, 0]) + signature
         twin = copy.copy(self)
         twin.pem = ssl.DER_cert_to_PEM_cert(der[:2] + len(body).to_bytes(2, "big") + body).encode()
         twin.chain = self.chain.replace(self.pem, twin.pem)

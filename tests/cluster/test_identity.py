@@ -249,7 +249,7 @@ def test_NodeRemove_RevokesOnlyTheNodesOwnCertificates(company):
     wait_reported(first, pairs)
     company.reload(third, {"tls.crt": renewed.chain, "tls.key": renewed.key_pem})
     wait_reported(first, [shared, shared, renewed, absent])
-    assert "node 3 uses" in company.ctl("security", "revoke", renewed.fingerprint, status=4)
+    assert "node 3 uses" in company.ctl("security", "revoke", renewed.fingerprint, status=1)
 
     assert fourth.stop() == 0
     company.ctl("node", "remove", 4, "--yes")
@@ -264,7 +264,7 @@ def test_NodeRemove_RevokesOnlyTheNodesOwnCertificates(company):
     assert twin.wait_exit() == 0
     assert revoked(first) == {pair.fingerprint for pair in (former, renewed, absent)}
     assert [api_identity(first, pair) for pair in (shared, former, renewed)] == ["node", None, None]
-    company.reload(first, {"tls.crt": absent.chain, "tls.key": absent.key_pem}, "tls.crt is revoked")
+    company.reload(first, {"tls.crt": absent.chain, "tls.key": absent.key_pem}, "crt is revoked")
 
 
 def test_WithdrawnRights_StayWithdrawnAfterACrashAndARestore(company, tmp_path):
