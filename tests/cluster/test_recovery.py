@@ -274,6 +274,7 @@ def test_OnlyCopyIsLost_RangeStartsEmpty_AndIsRestoredAlone(new_cluster):
     ctl(one, "node", "remove", "3", "--yes", "--force", "--no-wait")
     done = recover(one, "--lost", "3")
     assert done["gone"] == ["7", str(former)] and done["emptied"] == [{"start": "m", "end": ""}]
+    ctl(one, "-g", "1", "member", "set", "1,2")  # Accepts that group 1 has lost a voter.
     eventually(lambda: get_json(one, "/v1/health")["status"] == "ok", "health")
     assert (value(one, "/v1/kv/z"), value(one, "/v1/groups/7/kv/k")) == (404, 404)
     with Events(one, "?prefix=", group=None, last_event_id=position) as watch:

@@ -1,10 +1,11 @@
 """Takes the majority from the groups of a restored cluster, and recovers them."""
 
+import re
 import subprocess
 
 from contents import get_json, read_groups, read_items, read_ranges
 from events import Events
-from harness import Cluster
+from harness import Cluster, eventually
 from model import Model, require
 from servers import PATIENCE_S, Servers
 
@@ -37,8 +38,11 @@ def lose_second_node(servers: Servers, cluster: Cluster, models: list[Model]) ->
         model.observe_region(read_items(survivor, model.space, prefix=model.region))
     lost.start()
     require(lost.wait_exit(PATIENCE_S) == 0, "the lost node does not leave when it returns")
-    # One node cannot meet the placement rule, so health is degraded.
+    # One node cannot give the ranges and groups their voters, so health is degraded.
     health = get_json(survivor, "/v1/health")
     require(health["status"] != "unavailable", f"after the recovery: {health}")
-    others = [reason for reason in health["reasons"] if "rule default" not in reason]
-    require(not others, f"after the recovery: {others}")
+    shortfall = re.compile("rule default|fewer voters than they should have")
+    eventually(
+        lambda: all(map(shortfall.search, get_json(survivor, "/v1/health")["reasons"])),
+        f"health reports only missing copies after the recovery; at first: {health}",
+    )

@@ -64,6 +64,7 @@ class Deployment:
         self.running: list[Node] = []  # It is replaced on each change, so any thread may read it.
         usage = subprocess.run([binaries / "multiraftctl", "--help"], capture_output=True)
         self.has_ok_to_stop = b"ok-to-stop" in usage.stdout
+        self.sets_copies_aside = b"set-aside" in usage.stdout
 
     def pick(self, count: int) -> list[Node]:
         return self.chance.sample(self.running, count)
@@ -132,7 +133,7 @@ class Deployment:
             raise Finding(f"`{text}` does not finish: {late.stdout!r} {late.stderr!r}") from None
         error = f": status {done.returncode} {done.stderr.strip()[-300:]}"
         self.say(f"multiraftctl {text}{error if done.returncode else ''}")
-        return done.returncode, done.stdout + done.stderr
+        return done.returncode, done.stdout + (done.stderr if done.returncode else "")
 
     def run(self, *words: object, done_if: str = "") -> str:
         """Runs a command that must succeed, and retries it while its exit status permits that.

@@ -1,8 +1,11 @@
 """The procedures of docs/operate/disaster-recovery.md."""
 
+import json
+
+from contents import Json
 from deployment import COPIES, Finding, fetch, wait_until
 from harness import Node
-from keyspaces import Keyspace
+from keyspaces import Keyspace, StoreKeyspace
 from routine import Operator
 
 UNREGISTERED_GROUP = 9
@@ -58,11 +61,34 @@ def recover(operator: Operator) -> None:
 
 def recover_and_return(operator: Operator) -> None:
     """The nodes that were taken for lost stay members, and return with their old copies."""
-    lost, _ = lose_majority(operator, "--keep-nodes")
+    lost, markers = lose_majority(operator, "--keep-nodes")
     for node in lost:
         operator.oracles.check_health()
         operator.nodes.start(node)
     operator.replicate()
+    if operator.nodes.sets_copies_aside:
+        check_copies_set_aside(operator, markers)
+        for node in lost:
+            operator.nodes.run("set-aside", "delete", node.id, "all", "--yes")
+
+
+def check_copies_set_aside(operator: Operator, markers: dict[Keyspace, int]) -> None:
+    """The operator must be able to read the writes that the recovery may have dropped."""
+    run = operator.nodes.run
+    copies = json.loads(run("set-aside", "list", "-o", "json"))["copies"]
+
+    def marker_in(copy: Json, keyspace: Keyspace) -> int:
+        rows = map(json.loads, run("set-aside", "read", copy["node"], copy["id"]).splitlines())
+        return next((int(row["value"]) for row in rows if row["key"] == keyspace.marker_key), 0)
+
+    for keyspace, marker in markers.items():
+        own = [copy for copy in copies if int(copy["group"]) == keyspace.group]
+        if not own:
+            raise Finding(f"no copy of {keyspace.name} was set aside")
+        if isinstance(keyspace, StoreKeyspace):
+            continue  # Its copy has revisions instead of plain keys.
+        if all(marker_in(copy, keyspace) < marker for copy in own):
+            raise Finding(f"the copies of {keyspace.name} that were set aside lack a write")
 
 
 def rebuild_registry(operator: Operator) -> None:
