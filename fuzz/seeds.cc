@@ -206,6 +206,11 @@ void kv_command_seeds() {
           kv::encode_step({.kind = Step::kCommit, .id = id, .decision = decision, .token = "t"}));
   command("step_finish", kv::encode_step({.kind = Step::kFinish, .id = id, .decision = decision}));
   command("step_abort", kv::encode_step({.kind = Step::kAbort, .id = id}));
+  kv::Transaction adding;
+  adding.then = {{kv::Operation::Kind::kAdd, "a", {}, 60, -2}};
+  command("step_add", kv::encode_step({.kind = Step::kLock, .id = id, .part = adding}));
+  adding.token = "t";
+  command("add", kv::encode_transaction(adding));
   command("store", mvcc::encode_sweep({1, 2, 3}));
   command("expire", kv::encode_expire({{now, "key"}}));
   command("checkpoint", kv::encode_checkpoint());

@@ -41,7 +41,7 @@ struct KeyWriteOptions {
   /// Writes only if the last write of the key has this revision, or, for 0, if the key does not
   /// exist. kConflict otherwise.
   std::optional<uint64_t> if_revision{};
-  /// For a put: removes the key after this time. 0: never.
+  /// For a put, or an add that creates the key: removes the key after this time. 0: never.
   uint32_t ttl_seconds = 0;
   /// A write with the same idempotency key gets the first result and is not applied again, so it
   /// can be repeated after kUnknownOutcome. Empty: none.
@@ -52,22 +52,27 @@ struct KeyWriteOptions {
 };
 
 struct KeyOperation {
-  enum class Kind : uint8_t { kGet, kPut, kErase };
+  enum class Kind : uint8_t { kGet, kPut, kErase, kAdd };
   Kind kind = Kind::kGet;
   std::string key{};
   std::string value{};       ///< For kPut.
-  uint32_t ttl_seconds = 0;  ///< For kPut. 0: the key never expires.
+  uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates the key. 0: never expires.
+  int64_t by = 0;            ///< For kAdd.
 
   static KeyOperation get(std::string key) { return {Kind::kGet, std::move(key)}; }
   static KeyOperation put(std::string key, std::string value) {
     return {Kind::kPut, std::move(key), std::move(value)};
   }
   static KeyOperation erase(std::string key) { return {Kind::kErase, std::move(key)}; }
+  /// See Keyspace::add(). If it fails, its transaction changes nothing.
+  static KeyOperation add(std::string key, int64_t by) {
+    return {Kind::kAdd, std::move(key), {}, 0, by};
+  }
 };
 
 struct KeyResult {
   bool found = false;     ///< For kGet and kErase: the key existed.
-  std::string value;      ///< For kGet.
+  std::string value;      ///< For kGet; for kAdd, the sum in decimal text.
   uint64_t revision = 0;  ///< Of the write, or of the value that was read.
 };
 
@@ -151,6 +156,10 @@ class Keyspace {
                        const KeyWriteOptions& options = {});
   /// Returns whether the key existed.
   Result<bool> erase(std::string_view key, const KeyWriteOptions& options = {});
+  /// Adds to a counter, which is a signed 64-bit integer in decimal text, and returns the sum. A
+  /// missing key counts as 0, and an existing key keeps its expiry time. kInvalidArgument: the
+  /// value is not a counter, or the sum would overflow. kUnsupported until all nodes are upgraded.
+  Result<int64_t> add(std::string_view key, int64_t by, const KeyWriteOptions& options = {});
 
   // -- Keys of any ranges, atomically.
 

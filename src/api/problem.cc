@@ -212,6 +212,9 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   if (error.reason == "no_owner") return no_owner();
   if (error.reason == "cross_range") return cross_range(error.detail);
   if (error.reason == service::kForbidden) return forbidden(error.detail);
+  if (error.reason == "not_a_number" || error.reason == "overflow") {
+    return make(422, error.reason, "The add is not possible", error.detail);
+  }
   Problem problem = problem_by_code(error, retry_is_safe);
   problem.outcome_unknown = problem.status == 500 || problem.status == 504;
   if (!error.reason.empty()) problem.code = error.reason;

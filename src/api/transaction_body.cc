@@ -8,6 +8,7 @@
 #include "api/json_document.h"
 #include "api/text.h"
 #include "base/limits.h"
+#include "kv/counter.h"
 
 namespace multiraft::api {
 namespace {
@@ -102,13 +103,17 @@ class TransactionParser {
   }
 
   void take_operation(const json::object& fields, std::vector<kv::Operation>& operations) {
-    if (fields.size() != 1) return fail("must have exactly one of \"put\", \"delete\" and \"get\"");
+    if (fields.size() != 1) {
+      return fail("must have exactly one of \"put\", \"delete\", \"get\" and \"add\"");
+    }
     const auto& field = *fields.begin();
     kv::Operation operation;
     if (field.key() == "put") {
       operation.kind = kv::Operation::Kind::kPut;
     } else if (field.key() == "delete") {
       operation.kind = kv::Operation::Kind::kDelete;
+    } else if (field.key() == "add") {
+      operation.kind = kv::Operation::Kind::kAdd;
     } else if (field.key() != "get") {
       return unknown(field.key());
     }
@@ -116,20 +121,32 @@ class TransactionParser {
     std::optional<std::string_view> key;
     std::optional<std::string_view> value;
     const bool put = operation.kind == kv::Operation::Kind::kPut;
+    const bool add = operation.kind == kv::Operation::Kind::kAdd;
     for (const auto& inner : field.value().get_object()) {
       if (take_bytes(inner, "key", key) || (put && take_bytes(inner, "value", value))) continue;
-      if (put && inner.key() == "ttl") {
+      if ((put || add) && inner.key() == "ttl") {
         take_ttl(inner.value(), operation);
+      } else if (add && inner.key() == "by") {
+        take_by(inner.value(), operation);
       } else {
         unknown(inner.key());
       }
     }
     if (!key) fail("has no \"key\"");
     if (put && !value) fail("has no \"value\"");
+    if (add && !field.value().get_object().contains("by")) fail("has no \"by\"");
     operation.key = key.value_or("");
     operation.value = value.value_or("");
     check_key(operation.key);
     operations.push_back(operation);
+  }
+
+  void take_by(const json::value& value, kv::Operation& operation) {
+    std::optional<int64_t> by;
+    if (value.is_int64()) by = value.get_int64();
+    if (value.is_string()) by = kv::parse_counter(value.get_string());
+    if (!by) return fail("has a \"by\" that is not a signed 64-bit integer, such as \"-1\"");
+    operation.by = *by;
   }
 
   void take_ttl(const json::value& value, kv::Operation& operation) {

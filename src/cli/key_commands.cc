@@ -1,6 +1,7 @@
-// The commands get, put, del, scan, txn and watch.
+// The commands get, put, add, del, scan, txn and watch.
 
 #include <absl/strings/escaping.h>
+#include <absl/strings/numbers.h>
 
 #include <algorithm>
 #include <chrono>
@@ -109,6 +110,27 @@ Exit run_put(Session& session, const Arguments& arguments) {
   return answer.exit;
 }
 
+Exit run_add(Session& session, const Arguments& arguments) {
+  int64_t by = 0;
+  if (!absl::SimpleAtoi(arguments.text("N"), &by)) {
+    return session.refuse_usage("N must be a signed 64-bit integer, such as 1 or -5");
+  }
+  json::object add{{"key_base64", absl::Base64Escape(arguments.text("KEY"))},
+                   {"by", std::to_string(by)}};
+  if (arguments.has("ttl")) add["ttl"] = parse_number(arguments.text("ttl")).value_or(0);
+  const std::string body = R"({"then":[{"add":)" + to_json(add) + "}]}";
+  const Answer answer = write_once(session, make_post(session.keyspace() + "/txn", body));
+  if (!answer) return answer.exit;
+  const json::value document = answer.json();
+  boost::system::error_code error;
+  const json::value* result = document.find_pointer("/results/0/add", error);
+  if (result == nullptr) {
+    return session.fail(Exit::kUnknown, "the response contains no sum; check --endpoints");
+  }
+  session.show(bytes_in(*result, "value") + "\n", *result);
+  return Exit::kOk;
+}
+
 Exit delete_by_prefix(Session& session, const Arguments& arguments) {
   if (arguments.has("if-match")) return session.refuse_usage("--if-match is for a single key");
   const std::string& group = session.options().group;
@@ -195,8 +217,9 @@ Exit run_txn(Session& session, const Arguments& arguments) {
   auto text = read_input(arguments.text("FILE"), limits::kHttpBodyBytesMax, "a transaction");
   if (!text) return session.refuse_usage(text.status().message());
   // With an idempotency key, a transaction that only reads would go through the log.
-  const bool may_write =
-      text->find("\"put\"") != text->npos || text->find("\"delete\"") != text->npos;
+  const bool may_write = text->find("\"put\"") != text->npos ||
+                         text->find("\"delete\"") != text->npos ||
+                         text->find("\"add\"") != text->npos;
   client::Request request = make_post(session.keyspace() + "/txn", std::move(*text));
   const Answer answer =
       may_write ? write_once(session, std::move(request)) : session.call(std::move(request));
@@ -335,6 +358,11 @@ std::vector<Command> key_commands() {
         kIfMatch,
         {"if-none-match", "", "only if there is no such key"}},
        run_put},
+      {"add",
+       "Adds a number to a counter, and prints the sum.",
+       {{"KEY", "the key; a missing key counts as 0"}, {"N", "the number, which may be negative"}},
+       {{"ttl", "SECONDS", "if the key is created, it is removed after this time"}},
+       run_add},
       {"del",
        "Deletes a key, or all keys with a prefix.",
        {{"KEY", "the key"}},

@@ -58,8 +58,9 @@ bool asks_for_later(int status) { return status == 429 || status == 503; }
 /// True for the answers that a group remembers under an idempotency key: they hold for every
 /// attempt of the call. Any other refusal only speaks of the attempt that it answers.
 bool is_verdict(const Response& response) {
+  const std::string_view code = problem_code(response);
   return response.status / 100 == 2 || (response.status == 412 && is_not_applied(response)) ||
-         problem_code(response) == "response_expired";
+         code == "response_expired" || code == "not_a_number" || code == "overflow";
 }
 
 bool is_proxy_failure(const Response& response) {

@@ -132,7 +132,13 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
   void take(const Part& part, bool writes, Routed<service::WriteAnswer> reply) {
     queue_time_.progress();
-    auto& results = std::get<service::WriteAnswer>(reply.result).outcome.results;
+    kv::Outcome& outcome = std::get<service::WriteAnswer>(reply.result).outcome;
+    if (std::optional<kv::AddFailure> failure = kv::add_failure_of(outcome)) {
+      if (failure->position < part.places.size())
+        failure->position = part.places[failure->position];
+      return fail(part, add_error(*failure));
+    }
+    auto& results = outcome.results;
     if (results.size() != part.places.size()) return fail(part, too_large());
     size_t bytes = 0;
     for (const kv::OperationResult& result : results) bytes += result.value.size();

@@ -164,6 +164,10 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
 
 void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress>& members) {
   MR_ASSERT_MSG(!call->caller.forwarded, "a request is forwarded twice");
+  // An older node could not decode the request. For a replica on this node, the service checks.
+  if (kv::has_add(call->request.command.view()) && peers.cluster_version() < kv::kAddVersion) {
+    return fail(std::move(call), no_add_error());
+  }
   forwards.add();
   (void)call->retry.has_time(clock.now());
   call->members.clear();

@@ -28,6 +28,15 @@ service::Error idempotency_key_expired_error() {
       kIdempotencyKeyExpired};
 }
 
+service::Error add_error(const kv::AddFailure& failure) {
+  return {StatusCode::kInvalidArgument, failure.message(), {}, failure.reason()};
+}
+
+service::Error no_add_error() {
+  return {StatusCode::kUnsupported, "add needs cluster version " + std::to_string(kv::kAddVersion) +
+                                        ": upgrade all nodes first"};
+}
+
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {
   const std::string_view first = kv::remembering_key(transaction);
   std::string_view lowest = first;

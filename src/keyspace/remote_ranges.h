@@ -10,6 +10,7 @@
 #include "base/task.h"
 #include "keyspace/watch/part_source.h"
 #include "kv/command.h"
+#include "kv/counter.h"
 #include "service/service.h"
 
 namespace multiraft::keyspace {
@@ -27,6 +28,9 @@ inline constexpr std::string_view kIdempotencyKeyExpired = "idempotency_key_expi
 inline constexpr std::string_view kResponseExpired = "response_expired";
 
 service::Error idempotency_key_expired_error();
+service::Error add_error(const kv::AddFailure& failure);
+/// The error for an add below kv::kAddVersion.
+service::Error no_add_error();
 
 /// The static text of a reason that another node has named; empty if requests for keys have no
 /// such.

@@ -2,6 +2,7 @@ mr_module(kv
   PUBLIC rocks/rocks_open.h
          change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
+         counter.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
@@ -13,7 +14,7 @@ mr_module(kv
           rocks/rocks_witnesses.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
-          idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc
+          counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
@@ -41,4 +42,5 @@ mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc
   DEPS mr_kv_testing)
 
-mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc DEPS mr_kv_testing)
+mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
+  counter_test.cc DEPS mr_kv_testing)

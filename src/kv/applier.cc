@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "kv/counter.h"
 #include "kv/range_merge.h"
 #include "kv/row_keys.h"
 #include "kv/txn/step_runner.h"
@@ -152,6 +153,7 @@ class Runner {
   /// its space, where it has no effect.
   void put(std::string_view key, std::string_view value, uint32_t ttl_seconds,
            const Present* present);
+  void put_until(std::string_view key, std::string_view value, WallTime expires_at);
   void erase(std::string_view key, const StoredValue& present);
   void drop_expiry(std::string_view key, const StoredValue& present);
 
@@ -175,8 +177,10 @@ void Runner::drop_expiry(std::string_view key, const StoredValue& present) {
 void Runner::put(std::string_view key, std::string_view value, uint32_t ttl_seconds,
                  const Present* present) {
   if (present != nullptr && *present) drop_expiry(key, **present);
-  const WallTime expires_at =
-      ttl_seconds > 0 ? command_.time + ttl_seconds * kMsPerSecond : WallTime();
+  put_until(key, value, expiry_after(command_.time, ttl_seconds));
+}
+
+void Runner::put_until(std::string_view key, std::string_view value, WallTime expires_at) {
   rows_.put(Space::kData, key, ValueHead(revision_, expires_at), value);
   if (!expires_at) return;
   rows_.put(Space::kExpiry, expiry_row(expires_at, key), ValueHead(revision_), {});
@@ -264,6 +268,29 @@ Status count_reads(const std::vector<Operation>& operations, TransactionReads& r
   return Status::ok();
 }
 
+/// Computes the results of the adds before anything is written, because any of them may fail.
+Status compute_adds(const std::vector<Operation>& operations, TransactionReads& reads,
+                    Outcome& outcome) {
+  if (std::ranges::count(operations, Operation::Kind::kAdd, &Operation::kind) == 0)
+    return Status::ok();
+  absl::flat_hash_map<std::string_view, std::string_view> written;
+  for (size_t i = 0; i < operations.size(); ++i) {
+    const Operation& operation = operations[i];
+    if (operation.kind == Operation::Kind::kPut) written[operation.key] = operation.value;
+    if (operation.kind == Operation::Kind::kDelete) written[operation.key] = kMissingCounter;
+    if (operation.kind != Operation::Kind::kAdd) continue;
+    const auto [counter, is_first_write] = written.try_emplace(operation.key, kMissingCounter);
+    if (is_first_write) {
+      const Result<Present> present = reads.look(operation.key);
+      if (!present) return present.status();
+      if (*present) counter->second = (*present)->value;
+    }
+    outcome.results[i] = add_to(counter->second, operation.by, outcome.revision);
+    counter->second = outcome.results[i].value.view();
+  }
+  return Status::ok();
+}
+
 Status Runner::run_transaction(Outcome& outcome) {
   const Transaction& transaction = command_.transaction;
   const auto find_row = [this](std::string_view key) { return rows_.find(Space::kData, key); };
@@ -277,9 +304,11 @@ Status Runner::run_transaction(Outcome& outcome) {
     return Status::ok();
   }
   outcome.succeeded = *succeeded;
-  outcome.results.reserve(branch.size());
-  for (const Operation& operation : branch) {
-    MR_RETURN_IF_ERROR(run_operation(operation, reads, outcome.results.emplace_back()));
+  outcome.results.resize(branch.size());
+  MR_RETURN_IF_ERROR(compute_adds(branch, reads, outcome));
+  if (fail_at_first_failed_add(outcome)) return Status::ok();
+  for (size_t i = 0; i < branch.size(); ++i) {
+    MR_RETURN_IF_ERROR(run_operation(branch[i], reads, outcome.results[i]));
   }
   return Status::ok();
 }
@@ -305,6 +334,12 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
       result.found = present->has_value();
       if (!result.found) break;
       erase(operation.key, **present);
+      reads.forget(operation.key);
+      break;
+    case Operation::Kind::kAdd:
+      put_until(
+          operation.key, result.value.view(),
+          *present ? (*present)->expires_at : expiry_after(command_.time, operation.ttl_seconds));
       reads.forget(operation.key);
       break;
     case Operation::Kind::kGet:
@@ -371,6 +406,10 @@ bool fits(const SplitRange& split, const RangeDescriptor& descriptor) {
 bool owns_all(const RangeDescriptor& descriptor, const Transaction& transaction) {
   return owns_each(descriptor, transaction.compares) && owns_each(descriptor, transaction.then) &&
          owns_each(descriptor, transaction.otherwise);
+}
+
+WallTime expiry_after(WallTime now, uint32_t ttl_seconds) {
+  return ttl_seconds > 0 ? now + ttl_seconds * kMsPerSecond : WallTime();
 }
 
 OperationResult result_of_get(const std::optional<StoredValue>& present) {
@@ -484,6 +523,7 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command,
     }
     Outcome answer = *decode_outcome({0, SharedBytes::copy_of(step.answer)}, index);
     answer.revision = revision;
+    if (add_failure_of(answer)) answer.code = ResultCode::kAddFailed;
     idempotency_.remember(request, std::move(answer), rows);
   }
   const Result<Outcome> outcome = runner.run();

@@ -105,6 +105,8 @@ bool fits(const SplitRange& split, const RangeDescriptor& descriptor);
 /// True if all keys of the transaction belong to the group.
 bool owns_all(const RangeDescriptor& descriptor, const Transaction& transaction);
 OperationResult result_of_get(const std::optional<StoredValue>& present);
+/// When a key that is written at `now` expires; 0 without a time to live.
+WallTime expiry_after(WallTime now, uint32_t ttl_seconds);
 
 /// Returns the contents of a key's row; empty if there is no such key.
 using FindKey = std::function<Result<std::string_view>(std::string_view key)>;

@@ -20,7 +20,7 @@ namespace {
 static_assert(limits::kKeyBytesMax <= std::numeric_limits<uint16_t>::max());
 static_assert(limits::kIdempotencyKeyBytesMax <= std::numeric_limits<uint8_t>::max());
 /// Size of one operation or comparison in a transaction, without key and value.
-constexpr size_t kItemBytesMax = 1 + 2 + 4 + 4;
+constexpr size_t kItemBytesMax = 1 + 2 + 4 + 8;
 static_assert(limits::kTransactionItemsMax * kItemBytesMax + 1'024 < 64 * limits::kKiB);
 
 /// Writes a command into a buffer that is large enough. Without a buffer it only counts the bytes.
@@ -118,6 +118,10 @@ void encode(const Operation& operation, Writer& out) {
   out.u8(static_cast<uint8_t>(operation.kind));
   out.u16(operation.key.size());
   out.bytes(operation.key);
+  if (operation.kind == Operation::Kind::kAdd) {
+    out.u32(operation.ttl_seconds);
+    out.u64(static_cast<uint64_t>(operation.by));
+  }
   if (operation.kind != Operation::Kind::kPut) return;
   out.u32(operation.ttl_seconds);
   out.u32(operation.value.size());
@@ -130,8 +134,9 @@ bool any_operation(const Transaction& transaction, bool (*matches)(const Operati
 }
 
 bool puts_something(const Transaction& transaction) {
-  return any_operation(transaction,
-                       [](const Operation& o) { return o.kind == Operation::Kind::kPut; });
+  return any_operation(transaction, [](const Operation& o) {
+    return o.kind == Operation::Kind::kPut || o.kind == Operation::Kind::kAdd;
+  });
 }
 
 }  // namespace
@@ -140,13 +145,18 @@ std::string_view result_code_name(uint64_t code) {
   static constexpr auto kNames = std::to_array<std::string_view>(
       {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
        "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED", "FORGOTTEN",
-       "RESPONSE_DROPPED"});
+       "RESPONSE_DROPPED", "ADD_FAILED"});
   static_assert(kNames.size() == static_cast<size_t>(kLastResultCode) + 1);
   return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
 }
 
 bool has_ttl(const Transaction& transaction) {
   return any_operation(transaction, [](const Operation& o) { return o.ttl_seconds > 0; });
+}
+
+bool has_add(const Transaction& transaction) {
+  return any_operation(transaction,
+                       [](const Operation& o) { return o.kind == Operation::Kind::kAdd; });
 }
 
 bool are_members(const Offspring& child) {
@@ -230,7 +240,8 @@ SharedBytes encode_delete_range(std::string_view start, std::string_view end,
 SharedBytes encode_transaction(const Transaction& transaction) {
   MR_ASSERT(check_limits(transaction) && valid_token(transaction.token));
   const bool timed = !transaction.token.empty() || has_ttl(transaction);
-  return make_command(CommandKind::kTransaction, [&](Writer& out) {
+  const CommandKind kind = has_add(transaction) ? kAddingTransaction : CommandKind::kTransaction;
+  return make_command(kind, [&](Writer& out) {
     out.flags(timed, transaction.token);
     out.u16(transaction.compares.size());
     out.u16(transaction.then.size());
@@ -339,6 +350,10 @@ bool is_checkpoint(std::string_view payload) {
   return kind_of(payload) == CommandKind::kCheckpoint;
 }
 
+bool has_add(std::string_view payload) {
+  return encoded_kind(payload) == kAddingTransaction || encoded_kind(payload) == kAddingStep;
+}
+
 bool takes_time(std::string_view command) {
   if (is_stamped(command)) return true;
   return command.size() > 2 && command[1] > static_cast<char>(CommandKind::kDelete) &&
@@ -401,6 +416,7 @@ uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
   if (is_stamped(payload)) return kStampsVersion;
+  if (has_add(payload)) return kAddVersion;
   if (encoded_kind(payload) > kLastOfVersion2) return 3;
   return encoded_kind(payload) >= kFirstOfVersion2 ? 2 : 1;
 }

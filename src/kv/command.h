@@ -30,6 +30,8 @@ inline constexpr uint8_t kCommandVersion = 1;
 inline constexpr uint8_t kStampedCommandVersion = 2;
 /// The cluster version from which they may be proposed.
 inline constexpr uint32_t kStampsVersion = 4;
+/// The cluster version from which a transaction may contain an add.
+inline constexpr uint32_t kAddVersion = 4;
 
 enum class CommandKind : uint8_t {
   kPut = 1,
@@ -69,8 +71,9 @@ enum class ResultCode : uint64_t {
   /// Outcome::revision is a time that the group would accept as Stamp::first_attempt.
   kForgotten = 12,
   kResponseDropped = 13,  ///< An earlier attempt was applied, but its results are no longer kept.
+  kAddFailed = 14,        ///< Nothing changed. See add_failure_of() in counter.h.
 };
-inline constexpr ResultCode kLastResultCode = ResultCode::kResponseDropped;
+inline constexpr ResultCode kLastResultCode = ResultCode::kAddFailed;
 
 /// "APPLIED", "NOT_FOUND", ...; "UNKNOWN_CODE" for a number that is no ResultCode.
 std::string_view result_code_name(uint64_t code);
@@ -104,11 +107,12 @@ struct Compare {
 };
 
 struct Operation {
-  enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3 };
+  enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3, kAdd = 4 };
   Kind kind = Kind::kGet;
   std::string_view key;
   std::string_view value{};  ///< For kPut.
-  uint32_t ttl_seconds = 0;  ///< For kPut; see WriteOptions.
+  uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates its key; see WriteOptions.
+  int64_t by = 0;            ///< For kAdd.
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 
@@ -253,6 +257,8 @@ bool is_checkpoint(std::string_view payload);
 bool is_split(std::string_view payload);
 bool is_merge_step(std::string_view payload);
 bool is_load(std::string_view payload);
+/// True for a transaction or a step that contains an add.
+bool has_add(std::string_view payload);
 inline bool is_store_command(std::string_view payload) {
   return payload.size() > 1 && payload[0] == kCommandVersion &&
          payload[1] == static_cast<char>(CommandKind::kStore);

@@ -34,9 +34,12 @@ bool decode_operation(ByteReader& in, Operation& out) {
   if (out.kind == Operation::Kind::kPut) {
     out.ttl_seconds = in.u32();
     out.value = in.bytes(in.u32());
+  } else if (out.kind == Operation::Kind::kAdd) {
+    out.ttl_seconds = in.u32();
+    out.by = static_cast<int64_t>(in.u64());
   }
   return !in.failed() && !out.key.empty() && kind >= static_cast<uint8_t>(Operation::Kind::kPut) &&
-         kind <= static_cast<uint8_t>(Operation::Kind::kGet);
+         kind <= static_cast<uint8_t>(Operation::Kind::kAdd);
 }
 
 /// Decodes the fields of commands that begin with flags and the size of a token.
@@ -62,7 +65,7 @@ class Decoder {
 
   ResultCode write();
   ResultCode span();
-  ResultCode transaction();
+  ResultCode transaction(bool announces_add);
   ResultCode expire();
   ResultCode checkpoint() const { return verdict(complete(false)); }
   ResultCode report();
@@ -120,7 +123,7 @@ ResultCode Decoder::span() {
                  start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax);
 }
 
-ResultCode Decoder::transaction() {
+ResultCode Decoder::transaction(bool announces_add) {
   Transaction& transaction = out_.transaction;
   transaction.clear();
   const size_t compares = in_.u16();
@@ -140,6 +143,7 @@ ResultCode Decoder::transaction() {
       if (!decode_operation(in_, operation)) return ResultCode::kBadCommand;
     }
   }
+  if (has_add(transaction) != announces_add) return ResultCode::kBadCommand;
   return verdict(complete(!transaction.token.empty() || has_ttl(transaction)),
                  check_limits(transaction).is_ok());
 }
@@ -259,7 +263,7 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
     case CommandKind::kClaim:
       return Decoder(payload, out).span();
     case CommandKind::kTransaction:
-      return Decoder(payload, out).transaction();
+      return Decoder(payload, out).transaction(has_add(payload));
     case CommandKind::kExpire:
       return Decoder(payload, out).expire();
     case CommandKind::kCheckpoint:

@@ -17,11 +17,14 @@ inline constexpr size_t kTimeBytes = 8;
 /// A stamp follows all other fields of its command, and precedes the time.
 inline constexpr size_t kStampBytes = 8 + 8 + 1;
 
-// Besides the values of CommandKind, the second byte has three variants that only the encoding
+// Besides the values of CommandKind, the second byte has variants that only the encoding
 // knows. Puts and deletes with options are separate, so that those without stay small.
 inline constexpr CommandKind kPutWithOptions{3};
 inline constexpr CommandKind kDeleteWithOptions{4};
 inline constexpr CommandKind kKeepingAbsorb{23};
+// A replica that does not know the add stops before these kinds, instead of calling them malformed.
+inline constexpr CommandKind kAddingTransaction{34};
+inline constexpr CommandKind kAddingStep{35};
 
 inline constexpr CommandKind kFirstOfVersion2 = CommandKind::kClaim;  ///< Of the cluster.
 inline constexpr CommandKind kLastOfVersion2 = CommandKind::kThaw;
@@ -39,6 +42,8 @@ inline CommandKind kind_of(std::string_view payload) {
   const CommandKind kind = encoded_kind(payload);
   if (kind == kPutWithOptions) return CommandKind::kPut;
   if (kind == kDeleteWithOptions) return CommandKind::kDelete;
+  if (kind == kAddingTransaction) return CommandKind::kTransaction;
+  if (kind == kAddingStep) return CommandKind::kStep;
   return kind == kKeepingAbsorb ? CommandKind::kAbsorb : kind;
 }
 
@@ -48,7 +53,8 @@ inline bool is_known(std::string_view payload) {
   if (is_stamped(payload)) {
     const CommandKind encoded = encoded_kind(payload);
     return (encoded >= kPutWithOptions && encoded <= CommandKind::kTransaction) ||
-           encoded == CommandKind::kLoad || encoded == CommandKind::kStep;
+           encoded == CommandKind::kLoad || encoded == CommandKind::kStep ||
+           encoded == kAddingTransaction;
   }
   return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind >= CommandKind::kPut &&
          (kind <= kLastOfVersion2 || kind == CommandKind::kStep || kind == CommandKind::kStore);
@@ -56,8 +62,9 @@ inline bool is_known(std::string_view payload) {
 
 /// nullopt if the bytes are not exactly one stamp.
 std::optional<Stamp> decode_stamp(std::string_view bytes);
-/// True if any put of the transaction has a time to live.
+/// True if any operation of the transaction has a time to live.
 bool has_ttl(const Transaction& transaction);
+bool has_add(const Transaction& transaction);
 /// True if the ids are sorted and unique, as in configurations.
 bool are_members(const Offspring& child);
 

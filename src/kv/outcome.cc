@@ -31,7 +31,7 @@ bool decode(ByteReader& in, const SharedBytes& data, OperationResult& result) {
     result.value = data.slice(static_cast<size_t>(value.data() - data.data()), value.size());
   }
   return kind >= static_cast<uint8_t>(Operation::Kind::kPut) &&
-         kind <= static_cast<uint8_t>(Operation::Kind::kGet);
+         kind <= static_cast<uint8_t>(Operation::Kind::kAdd);
 }
 
 }  // namespace

@@ -19,7 +19,7 @@ struct OperationResult {
   bool found = false;     ///< For get and delete: the key existed.
   Revision revision{};    ///< Revision of the write, or of the value read.
   WallTime expires_at{};  ///< For get; 0: never.
-  SharedBytes value{};    ///< For get.
+  SharedBytes value{};    ///< For get; for add, the sum (counter.h).
   friend bool operator==(const OperationResult&, const OperationResult&) = default;
 };
 

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "keyspace/router.h"
 #include "kv/command.h"
+#include "kv/counter.h"
 #include "library/key_calls.h"
 #include "library/key_watch.h"
 #include "library/keyspace_gate.h"
@@ -62,6 +63,8 @@ std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given)
   for (const KeyOperation& each : given) {
     if (each.kind == KeyOperation::Kind::kPut) {
       operations.push_back({kv::Operation::Kind::kPut, each.key, each.value, each.ttl_seconds});
+    } else if (each.kind == KeyOperation::Kind::kAdd) {
+      operations.push_back({kv::Operation::Kind::kAdd, each.key, {}, each.ttl_seconds, each.by});
     } else {
       const bool reads = each.kind == KeyOperation::Kind::kGet;
       operations.push_back(
@@ -106,6 +109,7 @@ Result<Answer> route(const Gate& gate, StatusCode if_interrupted, Begin begin) {
 
 Result<kv::Outcome> outcome_of(Result<service::WriteAnswer> answer) {
   if (!answer) return answer.status();
+  if (const auto failure = kv::add_failure_of(answer->outcome)) return invalid(failure->message());
   MR_RETURN_IF_ERROR(status_of_code(answer->outcome.code));
   return std::move(answer->outcome);
 }
@@ -180,6 +184,25 @@ Result<bool> Keyspace::erase(std::string_view key, const KeyWriteOptions& option
       library::route_write(gate_, key, kv::encode_delete(key, *how), options.first_attempt);
   if (!outcome) return outcome.status();
   return outcome->code == kv::ResultCode::kApplied;
+}
+
+Result<int64_t> Keyspace::add(std::string_view key, int64_t by, const KeyWriteOptions& options) {
+  KeyTransaction transaction{.idempotency_key = options.idempotency_key,
+                             .first_attempt = options.first_attempt};
+  transaction.then.push_back(KeyOperation::add(std::string(key), by));
+  transaction.then.back().ttl_seconds = options.ttl_seconds;
+  if (const std::optional<uint64_t> revision = options.if_revision) {
+    using Kind = KeyCondition::Kind;
+    transaction.conditions.push_back(
+        {*revision == 0 ? Kind::kAbsent : Kind::kRevision, std::string(key), *revision});
+  }
+  const Result<KeyTransactionResult> result = transact(transaction);
+  if (!result) return result.status();
+  if (!result->succeeded) return library::status_of_code(kv::ResultCode::kConditionFailed);
+  if (!result->results.empty()) {
+    if (const auto sum = kv::parse_counter(result->results.front().value)) return *sum;
+  }
+  return Status(StatusCode::kUnknownOutcome, "the response to an add contains no sum");
 }
 
 Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {

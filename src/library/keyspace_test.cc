@@ -141,6 +141,13 @@ TEST_F(KeyspaceTest, NodeWithoutTheRanges_ServesSingleKeysAndTransactions) {
   EXPECT_EQ(value_of(keys.get("h")).value_or(KeyValue()).value, "between");
   EXPECT_EQ(value_of(keys.get("z")).value_or(KeyValue()).value, "elsewhere");
 
+  const KeyWriteOptions retried{.idempotency_key = "add"};
+  EXPECT_EQ(value_of(keys.add("a", -5, retried)), -2);
+  EXPECT_EQ(value_of(keys.add("a", -5, retried)), -2);
+  EXPECT_EQ(keys.add("a", 1, {.if_revision = 0}).status().code(), StatusCode::kConflict);
+  EXPECT_EQ(keys.add("z", 1).status().code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(value_of(value_of(keys.batch({KeyOperation::add("a", 3)})).at(0)).value, "1");
+
   const std::string longest(limits::kKeyBytesMax, 'z');
   const std::string largest(limits::kValueBytesMax, 'v');
   ASSERT_TRUE(keys.put(longest, largest));

@@ -30,6 +30,11 @@ void append_result(TextWriter& writer, const kv::OperationResult& result) {
       writer.append_bytes("value", result.value);
       append_version(out, result.revision, result.expires_at);
       break;
+    case kv::Operation::Kind::kAdd:
+      out += "{\"add\":{";
+      writer.append_bytes("value", result.value);
+      append_version(out, result.revision, {});
+      break;
   }
   out += "}}";
 }
@@ -49,6 +54,8 @@ void append_batch_result(TextWriter& writer, const kv::OperationResult& result) 
         out += "{\"status\":404,\"code\":\"no_such_key\"";
         break;
       }
+      [[fallthrough]];
+    case kv::Operation::Kind::kAdd:
       out += "{\"status\":200,";
       writer.append_bytes("value", result.value);
       append_version(out, result.revision, result.expires_at);

@@ -3,6 +3,7 @@
 #include "base/coverage.h"
 #include "base/reuse.h"
 #include "http/uri.h"
+#include "keyspace/remote_ranges.h"
 #include "kv/command.h"
 #include "rest/etag.h"
 #include "rest/handlers.h"
@@ -53,6 +54,11 @@ bool was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
     case kv::ResultCode::kTooLarge:
       fill_problem(exchange, api::value_too_large());
       return false;
+    case kv::ResultCode::kAddFailed: {
+      const kv::AddFailure failure = kv::add_failure_of(outcome).value_or(kv::AddFailure());
+      fill_problem(exchange, api::status_problem(keyspace::add_error(failure), NodeId(), false));
+      return false;
+    }
     case kv::ResultCode::kBadCommand:
     case kv::ResultCode::kUnknownCommand:
     case kv::ResultCode::kNotInRange:

@@ -7,6 +7,7 @@ from harness import BIN, STEADY, eventually
 from old_release import OLD, needs_old_release
 
 TRANSACTIONS_VERSION = 3
+ADD_VERSION = 4
 
 pytestmark = needs_old_release
 
@@ -29,6 +30,13 @@ def check_refused(nodes):
             assert (refused.status, refused.json()["code"]) == (409, "cross_range")
         assert node.ask("GET", "/v1/kv/a").body == b"old"
     assert nodes[-1].request("POST", "/v1/ranges/cut").json()["code"] == "upgrade_needed"
+
+
+def check_add_is_refused(node):
+    for keys in "b", "y", "by":
+        body = {"then": [{"add": {"key": key, "by": "1"}} for key in keys]}
+        refused = node.request("POST", "/v1/txn", body)
+        assert (refused.status, refused.json()["code"]) == (503, "upgrade_needed")
 
 
 def check_applied(nodes, name, again=(503, 504)):
@@ -61,6 +69,8 @@ def test_TransactionAcrossRanges_WorksOnceTheClusterVersionAllowsIt(cluster):
         assert old.ask("POST", move, {"from": 1, "to": 2}).status in (200, 202)
         eventually(lambda: [r.voters for r in read_ranges(old)] == [(1,), (2,)], "the move")
         check_applied([old, new], "mixed")
+        if get_json(old, "/v1/cluster")["cluster_version"] < ADD_VERSION:
+            check_add_is_refused(new)
     for node in (old, new):
         save(BIN, node, cluster.folder / f"mixed-{node.id}")
 

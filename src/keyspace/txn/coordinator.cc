@@ -89,6 +89,11 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
                   .id = *attempt_->id(),
                   .decision = {outcome_.succeeded, attempt_->parts()},
                   .token = transaction.token};
+    // If an add has failed, the transaction commits without effects. Unlike an abort, that stores
+    // the failure with the idempotency key, so that a late copy of the request cannot succeed.
+    if (kv::fail_at_first_failed_add(outcome_)) {
+      for (kv::TxnPart& part : step.decision.parts) part.revision = {};
+    }
     SharedBytes answer;
     // The home range stores the response with the idempotency key in the commit entry, so the
     // transaction is never applied without being remembered.
@@ -276,6 +281,9 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
 
 void coordinate(RangeCaller& ranges, const Caller& caller, SharedBytes command,
                 RangeCaller::Done done) {
+  if (kv::has_add(command.view()) && ranges.peers.cluster_version() < kv::kAddVersion) {
+    return done(failed_reply(no_add_error()));
+  }
   auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());
   Result<admission::Charge> memory = caller.account.charge(plan->memory_bytes());
   if (!memory) {

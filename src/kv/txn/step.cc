@@ -91,8 +91,8 @@ SharedBytes encode_step(const Step& step) {
   ByteWriter out(bytes);
   FieldEncoder io(out);
   const uint8_t flags = step_takes_time(step) ? kTimed : 0;
-  io(kCommandVersion, CommandKind::kStep, flags, static_cast<uint8_t>(step.token.size()),
-     step.kind);
+  const CommandKind kind = has_add(part_bytes) ? kAddingStep : CommandKind::kStep;
+  io(kCommandVersion, kind, flags, static_cast<uint8_t>(step.token.size()), step.kind);
   out.bytes(step.token);
   step_fields(io, step, part_bytes, decision);
   return step.stamp ? with_stamp(bytes, *step.stamp) : SharedBytes::copy_of(bytes);
@@ -112,6 +112,7 @@ std::optional<Step> decode_step(std::string_view payload) {
   FieldDecoder io(in);
   step_fields(io, step, part, decision);
   if (step.takes_locks() && !decode_step_part(part, step.part)) return std::nullopt;
+  if (has_add(part) != has_add(payload)) return std::nullopt;
   if (has_decision(step)) {
     std::optional<Decision> decoded = decode_decision(decision);
     if (!decoded) return std::nullopt;

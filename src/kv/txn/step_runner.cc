@@ -4,11 +4,13 @@
 #include "kv/txn/step_runner.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <memory>
 #include <utility>
 
 #include "base/assert.h"
+#include "kv/counter.h"
 #include "kv/row_keys.h"
 
 namespace multiraft::kv {
@@ -42,8 +44,7 @@ class DryRun {
       if (reads_.is_too_large()) break;
       Effect& effect = effects_[operation.key][branch];
       if (operation.kind == Operation::Kind::kPut) {
-        const uint64_t ttl_ms = uint64_t{1'000} * operation.ttl_seconds;
-        effect = {Effect::Kind::kPut, ttl_ms > 0 ? step_.time + ttl_ms : WallTime(),
+        effect = {Effect::Kind::kPut, expiry_after(step_.time, operation.ttl_seconds),
                   operation.value};
         outcome_.results.push_back({.kind = operation.kind, .revision = outcome_.revision});
         continue;
@@ -54,6 +55,10 @@ class DryRun {
       if (effect.kind == Effect::Kind::kDelete) now.reset();
       if (effect.kind == Effect::Kind::kPut) {
         now = StoredValue{outcome_.revision, effect.expires_at, effect.value};
+      }
+      if (operation.kind == Operation::Kind::kAdd) {
+        add(operation, now, effect);
+        continue;
       }
       if (operation.kind == Operation::Kind::kGet) {
         if (now) reads_.count_answered(now->value.size());
@@ -67,10 +72,21 @@ class DryRun {
     return Status::ok();
   }
 
+  /// A failure does not refuse the lock, because the transaction may take the other branch.
+  void add(const Operation& operation, const std::optional<StoredValue>& now, Effect& effect) {
+    const OperationResult& result = outcome_.results.emplace_back(
+        add_to(now ? now->value : kMissingCounter, operation.by, outcome_.revision));
+    if (is_failed_add(result)) return;
+    effect = {Effect::Kind::kPut,
+              now ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
+              sums_.emplace_back(result.value).view()};
+  }
+
   const Step& step_;
   TransactionReads reads_;
   Outcome outcome_;
   std::map<std::string_view, std::array<Effect, 2>> effects_;
+  std::deque<SharedBytes> sums_;  ///< The effects of adds point into them.
 };
 
 }  // namespace
