@@ -1,0 +1,29 @@
+"""A client for the multiraft key-value store, with failover and exactly-once writes.
+
+    with multiraft.Client(["node1:9090", "node2:9090"]) as db:
+        db.put("colour", "blue")
+
+AsyncClient has the same methods for asyncio.
+"""
+
+from ._async_client import AsyncClient, AsyncKeyspace, AsyncLock, AsyncTransaction, AsyncWatch
+from ._client import Client, Keyspace, Lock, Transaction, Watch
+from ._values import Event, Item
+from .errors import (
+    Compacted,
+    ConditionFailed,
+    Error,
+    Forbidden,
+    InvalidRequest,
+    OutcomeUnknown,
+    Unauthenticated,
+    Unavailable,
+)
+
+__all__ = [
+    "AsyncClient", "AsyncKeyspace", "AsyncLock", "AsyncTransaction", "AsyncWatch",
+    "Client", "Keyspace", "Lock", "Transaction", "Watch",
+    "Event", "Item",
+    "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "OutcomeUnknown",
+    "Unauthenticated", "Unavailable",
+]

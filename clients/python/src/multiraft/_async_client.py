@@ -1,0 +1,201 @@
+"""The asyncio interface. A write whose task is cancelled may still be applied."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from typing import TypeVar
+
+from ._async_io import AsyncRuntime
+from ._caller import Caller
+from ._keys import Keys, Pages
+from ._lock import Lease
+from ._settings import FilePath, Settings
+from ._transaction import BaseTransaction, Run, transact
+from ._values import Data, Event, Item, checked_int, span_parameters
+from ._watch import Watcher
+from .errors import InvalidRequest
+
+T = TypeVar("T")
+
+
+class AsyncKeyspace:
+    """The keys of the sharded keyspace or of an explicit group. Text is stored as UTF-8."""
+
+    def __init__(self, keys: Keys) -> None:
+        self._keys = keys
+
+    async def get(self, key: Data) -> Item | None:
+        """Returns None if there is no such key."""
+        return await self._keys.get(key)
+
+    async def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: int | None = None,
+        if_match: int | None = None,
+        if_absent: bool = False,
+    ) -> int:
+        """Returns the new etag. With `ttl`, the key is deleted after that many seconds."""
+        return await self._keys.put(key, value, ttl, if_match, if_absent)
+
+    async def delete(self, key: Data, *, if_match: int | None = None) -> bool:
+        """Returns whether the key existed."""
+        return await self._keys.delete(key, if_match)
+
+    async def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> int:
+        """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key."""
+        return await self._keys.add(key, by, ttl)
+
+    def scan(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        reverse: bool = False,
+    ) -> AsyncIterator[Item]:
+        """Yields the keys in byte order, without `end`. The timeout applies to each page."""
+        pages = Pages(self._keys, span_parameters(prefix, start, end), limit, reverse)
+
+        async def items() -> AsyncIterator[Item]:
+            while pages.has_more():
+                for item in await pages.next():
+                    yield item
+
+        return items()
+
+    def watch(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        initial: bool = False,
+    ) -> AsyncWatch:
+        """Reports every change after `async with` has entered it, or its iteration has begun.
+
+        With `initial`, the existing keys come first, as puts.
+        """
+        watcher = Watcher(self._keys, span_parameters(prefix, start, end), initial)
+        return AsyncWatch(watcher)
+
+    async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]]) -> T:
+        """Runs `function` as a serializable transaction, and returns its result.
+
+        After a conflict the function runs again, so it should have no other effects.
+        """
+
+        async def call(current: Run) -> T:
+            result = function(AsyncTransaction(current))
+            if not hasattr(result, "__await__"):
+                raise InvalidRequest("AsyncClient.transact needs an async function")
+            return await result
+
+        return await transact(self._keys, call)
+
+    def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> AsyncLock:
+        """Returns a lock for one `async with`. `wait` limits the seconds spent waiting for it."""
+        return AsyncLock(self._keys, key, ttl, wait)
+
+
+class AsyncClient(AsyncKeyspace):
+    """A client of one cluster. The tasks of one event loop can share it.
+
+    Without `endpoints`, the MULTIRAFTCTL_* variables supply the missing arguments. `ca`, `cert` and
+    `key` are paths of PEM files. `timeout` limits each call with its retries; the default is 30 s.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None = None,
+        *,
+        token: str | None = None,
+        ca: FilePath | None = None,
+        cert: FilePath | None = None,
+        key: FilePath | None = None,
+        timeout: float | None = None,
+    ) -> None:
+        settings = Settings(endpoints, token, ca, cert, key, timeout)
+        super().__init__(Keys(Caller(settings, AsyncRuntime()), settings.group))
+
+    def group(self, group: int) -> AsyncKeyspace:
+        """Returns the keys of an explicit group, which share the connections of this client."""
+        return AsyncKeyspace(Keys(self._keys.caller, checked_int("a group", group, 1)))
+
+    async def close(self) -> None:
+        """Releases the locks, ends the watches and closes the connections."""
+        await self._keys.caller.close()
+        await asyncio.sleep(0)  # The event loop closes the sockets in its next iteration.
+
+    async def __aenter__(self) -> AsyncClient:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+class AsyncTransaction(BaseTransaction):
+    """The argument of a function that transact() runs."""
+
+    async def get(self, key: Data) -> Item | None:
+        """Also sees the writes of this transaction, whose etag is 0."""
+        return await self._run.get(key)
+
+
+class AsyncWatch:
+    """An iterator over changes, for one reader at a time."""
+
+    def __init__(self, watcher: Watcher) -> None:
+        self._watcher = watcher
+
+    def __aiter__(self) -> AsyncWatch:
+        return self
+
+    async def __anext__(self) -> Event:
+        event = await self._watcher.next()
+        if event is None:
+            raise StopAsyncIteration
+        return event
+
+    async def close(self) -> None:
+        """Ends the iteration, also for a reader that is waiting."""
+        self._watcher.close()
+
+    async def __aenter__(self) -> AsyncWatch:
+        await self._watcher.open()
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+class AsyncLock:
+    """A lock that is renewed in the background. The event `lost` is set if that fails."""
+
+    def __init__(self, keys: Keys, key: Data, ttl: int, wait: float | None) -> None:
+        self.lost = asyncio.Event()
+        self._lease = Lease(keys, key, ttl, wait, self.lost)
+
+    @property
+    def token(self) -> int:
+        """The fencing token, which is higher for each new holder."""
+        return self._lease.token
+
+    async def acquire(self) -> AsyncLock:
+        """Waits for the lock. Raises ConditionFailed if it is still taken after `wait` seconds."""
+        await self._lease.acquire()
+        return self
+
+    async def release(self) -> None:
+        """If the cluster is unavailable, this logs a warning and lets the lock expire."""
+        await self._lease.release()
+
+    async def __aenter__(self) -> AsyncLock:
+        return await self.acquire()
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.release()

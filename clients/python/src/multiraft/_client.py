@@ -1,0 +1,198 @@
+"""The blocking interface. _async_client.py has the same one for asyncio."""
+
+from __future__ import annotations
+
+import inspect
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from typing import TypeVar
+
+from ._blocking_io import BlockingRuntime, run
+from ._caller import Caller
+from ._keys import Keys, Pages
+from ._lock import Lease
+from ._settings import FilePath, Settings
+from ._transaction import BaseTransaction, Run, transact
+from ._values import Data, Event, Item, checked_int, span_parameters
+from ._watch import Watcher
+from .errors import InvalidRequest
+
+T = TypeVar("T")
+
+
+class Keyspace:
+    """The keys of the sharded keyspace or of an explicit group. Text is stored as UTF-8."""
+
+    def __init__(self, keys: Keys) -> None:
+        self._keys = keys
+
+    def get(self, key: Data) -> Item | None:
+        """Returns None if there is no such key."""
+        return run(self._keys.get(key))
+
+    def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: int | None = None,
+        if_match: int | None = None,
+        if_absent: bool = False,
+    ) -> int:
+        """Returns the new etag. With `ttl`, the key is deleted after that many seconds."""
+        return run(self._keys.put(key, value, ttl, if_match, if_absent))
+
+    def delete(self, key: Data, *, if_match: int | None = None) -> bool:
+        """Returns whether the key existed."""
+        return run(self._keys.delete(key, if_match))
+
+    def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> int:
+        """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key."""
+        return run(self._keys.add(key, by, ttl))
+
+    def scan(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        reverse: bool = False,
+    ) -> Iterator[Item]:
+        """Yields the keys in byte order, without `end`. The timeout applies to each page."""
+        pages = Pages(self._keys, span_parameters(prefix, start, end), limit, reverse)
+
+        def items() -> Iterator[Item]:
+            while pages.has_more():
+                yield from run(pages.next())
+
+        return items()
+
+    def watch(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        initial: bool = False,
+    ) -> Watch:
+        """Reports every later change. With `initial`, the existing keys come first, as puts."""
+        watcher = Watcher(self._keys, span_parameters(prefix, start, end), initial)
+        run(watcher.open())
+        return Watch(watcher)
+
+    def transact(self, function: Callable[[Transaction], T]) -> T:
+        """Runs `function` as a serializable transaction, and returns its result.
+
+        After a conflict the function runs again, so it should have no other effects.
+        """
+
+        async def call(current: Run) -> T:
+            result = function(Transaction(current))
+            if inspect.iscoroutine(result):
+                result.close()
+                raise InvalidRequest("an async function needs AsyncClient.transact")
+            return result
+
+        return run(transact(self._keys, call))
+
+    def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> Lock:
+        """Returns a lock for one `with` block. `wait` limits the seconds spent waiting for it."""
+        return Lock(self._keys, key, ttl, wait)
+
+
+class Client(Keyspace):
+    """A client of one cluster. Threads can share it, and it keeps working after a fork.
+
+    Without `endpoints`, the MULTIRAFTCTL_* variables supply the missing arguments. `ca`, `cert` and
+    `key` are paths of PEM files. `timeout` limits each call with its retries; the default is 30 s.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None = None,
+        *,
+        token: str | None = None,
+        ca: FilePath | None = None,
+        cert: FilePath | None = None,
+        key: FilePath | None = None,
+        timeout: float | None = None,
+    ) -> None:
+        settings = Settings(endpoints, token, ca, cert, key, timeout)
+        super().__init__(Keys(Caller(settings, BlockingRuntime()), settings.group))
+
+    def group(self, group: int) -> Keyspace:
+        """Returns the keys of an explicit group, which share the connections of this client."""
+        return Keyspace(Keys(self._keys.caller, checked_int("a group", group, 1)))
+
+    def close(self) -> None:
+        """Releases the locks, ends the watches and closes the connections."""
+        run(self._keys.caller.close())
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Transaction(BaseTransaction):
+    """The argument of a function that transact() runs."""
+
+    def get(self, key: Data) -> Item | None:
+        """Also sees the writes of this transaction, whose etag is 0."""
+        return run(self._run.get(key))
+
+
+class Watch:
+    """An iterator over changes, for one reader at a time."""
+
+    def __init__(self, watcher: Watcher) -> None:
+        self._watcher = watcher
+
+    def __iter__(self) -> Watch:
+        return self
+
+    def __next__(self) -> Event:
+        event = run(self._watcher.next())
+        if event is None:
+            raise StopIteration
+        return event
+
+    def close(self) -> None:
+        """Ends the iteration, also for a reader that is waiting."""
+        self._watcher.close()
+
+    def __enter__(self) -> Watch:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Lock:
+    """A lock that is renewed in the background. The event `lost` is set if that fails."""
+
+    def __init__(self, keys: Keys, key: Data, ttl: int, wait: float | None) -> None:
+        self.lost = threading.Event()
+        self._lease = Lease(keys, key, ttl, wait, self.lost)
+
+    @property
+    def token(self) -> int:
+        """The fencing token, which is higher for each new holder."""
+        return self._lease.token
+
+    def acquire(self) -> Lock:
+        """Waits for the lock. Raises ConditionFailed if it is still taken after `wait` seconds."""
+        run(self._lease.acquire())
+        return self
+
+    def release(self) -> None:
+        """If the cluster is unavailable, this logs a warning and lets the lock expire."""
+        run(self._lease.release())
+
+    def __enter__(self) -> Lock:
+        return self.acquire()
+
+    def __exit__(self, *exception: object) -> None:
+        self.release()

@@ -1,0 +1,66 @@
+"""Parses the server-sent events of one connection of a watch."""
+
+import json
+import math
+from collections import deque
+
+from ._values import Event, decode
+
+HELD_BYTES_MAX = 256 << 20
+
+
+class EventStream:
+    """Holds each change back until an event id covers it.
+
+    After a break, the next node sends everything after `position`. That includes exactly the
+    changes that were held back, so none is lost or repeated.
+    """
+
+    def __init__(self, position: str | None) -> None:
+        self.position = position
+        self._partial_line = bytearray()
+        self._fields: dict[bytes, bytes] = {}
+        self._held: deque[tuple[int, int, Event]] = deque()  # With its index and its size.
+        self._held_bytes = 0
+
+    def feed(self, data: bytes) -> list[Event]:
+        """Returns the changes up to the new `position`, or raises an OSError."""
+        events: list[Event] = []
+        complete, newline, rest = data.rpartition(b"\n")
+        if newline:
+            lines = (bytes(self._partial_line) + complete).split(b"\n")
+            self._partial_line.clear()
+            try:
+                for line in lines:
+                    self._take_line(line.removesuffix(b"\r"), events)
+            except (ValueError, LookupError, TypeError, AttributeError):
+                raise ConnectionError("the watch has received a malformed event") from None
+        self._partial_line += rest
+        if self._held_bytes + len(self._partial_line) > HELD_BYTES_MAX:
+            raise ConnectionError(f"the watch has received {HELD_BYTES_MAX} bytes without an id")
+        return events
+
+    def _take_line(self, line: bytes, events: list[Event]) -> None:
+        if line:
+            name, _, text = line.partition(b":")
+            if name in (b"id", b"event", b"data"):
+                self._fields[name] = text.removeprefix(b" ")
+            return
+        fields, self._fields = self._fields, {}
+        if fields.get(b"event") in (b"put", b"delete"):
+            change = json.loads(fields[b"data"])
+            key, etag = decode(change, "key"), int(change["etag"])
+            if fields[b"event"] == b"put":
+                event = Event("put", key, decode(change, "value"), etag)
+            else:
+                event = Event("delete", key, None, etag)
+            self._held.append((int(change.get("index", etag)), len(fields[b"data"]), event))
+            self._held_bytes += len(fields[b"data"])
+        if fields.get(b"id"):
+            self.position = fields[b"id"].decode("ascii")
+            # The id of one range is an index. That of several ranges covers all earlier events.
+            through = int(self.position) if self.position.isdecimal() else math.inf
+            while self._held and self._held[0][0] <= through:
+                _, size, event = self._held.popleft()
+                self._held_bytes -= size
+                events.append(event)

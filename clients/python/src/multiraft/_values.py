@@ -1,0 +1,106 @@
+"""Keys and values: their types, their limits, and their form in URLs and JSON."""
+
+import base64
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from .errors import InvalidRequest
+
+KEY_BYTES_MAX = 4096
+VALUE_BYTES_MAX = 8 << 20
+TTL_SECONDS_MAX = 31_536_000
+
+Data = str | bytes | bytearray | memoryview
+Json = dict[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    """A key and its value. The `etag` grows with every write of the key."""
+
+    key: bytes
+    value: bytes
+    etag: int
+
+    @property
+    def text(self) -> str:
+        """The value, decoded as UTF-8."""
+        return self.value.decode()
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    """A change of a key. A delete has no value, and its `etag` is 0 if a scan discovered it."""
+
+    type: Literal["put", "delete"]
+    key: bytes
+    value: bytes | None
+    etag: int
+
+    @property
+    def text(self) -> str | None:
+        """The value, decoded as UTF-8."""
+        return None if self.value is None else self.value.decode()
+
+
+def checked_bytes(name: str, data: Data, least: int, most: int) -> bytes:
+    if not isinstance(data, (str, bytes, bytearray, memoryview)):
+        raise InvalidRequest(f"{name} must be str or bytes, not {type(data).__name__}")
+    try:
+        result = data.encode() if isinstance(data, str) else bytes(data)
+    except UnicodeEncodeError:
+        raise InvalidRequest(f"{name} cannot be encoded as UTF-8; pass bytes instead") from None
+    if not least <= len(result) <= most:
+        raise InvalidRequest(f"{name} must have {least} to {most} bytes, but has {len(result)}")
+    return result
+
+
+def checked_key(key: Data) -> bytes:
+    return checked_bytes("a key", key, 1, KEY_BYTES_MAX)
+
+
+def checked_value(value: Data) -> bytes:
+    return checked_bytes("a value", value, 0, VALUE_BYTES_MAX)
+
+
+def checked_int(name: str, number: int, least: int, most: int = 2**64 - 1) -> int:
+    if isinstance(number, bool) or not isinstance(number, int) or not least <= number <= most:
+        raise InvalidRequest(f"{name} must be an integer from {least} to {most}, not {number!r}")
+    return int(number)
+
+
+def checked_ttl(ttl: int) -> int:
+    return checked_int("ttl (in seconds)", ttl, 1, TTL_SECONDS_MAX)
+
+
+def encode(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def decode(document: Json, name: str) -> bytes:
+    text: str | None = document.get(name)
+    return base64.b64decode(document[name + "_base64"]) if text is None else text.encode()
+
+
+def key_fields(key: bytes, value: bytes | None = None, ttl: int | None = None) -> Json:
+    """The fields of a comparison or an operation."""
+    fields: Json = {"key_base64": encode(key)}
+    if value is not None:
+        fields["value_base64"] = encode(value)
+    if ttl is not None:
+        fields["ttl"] = checked_ttl(ttl)
+    return fields
+
+
+def span_parameters(prefix: Data | None, start: Data | None, end: Data | None) -> dict[str, str]:
+    """The query parameters that select the keys of a scan or a watch."""
+    if prefix is not None and (start is not None or end is not None):
+        raise InvalidRequest("give either a prefix, or start and end")
+    bounds = {
+        name: checked_bytes(name, bound, 0, KEY_BYTES_MAX)
+        for name, bound in (("prefix", prefix), ("start", start), ("end", end))
+        if bound is not None
+    }
+    if "end" in bounds and bounds["end"] <= bounds.get("start", b""):
+        raise InvalidRequest("end must be greater than start; omit it to include the last key")
+    return {name + "_base64": encode(bound) for name, bound in bounds.items()}

@@ -1,0 +1,43 @@
+"""The errors of the client. After any of them except OutcomeUnknown, a write was not applied."""
+
+
+class Error(Exception):
+    """`code` names the problem. `request_id` finds it in a node's log, if a node reported it."""
+
+    def __init__(self, detail: str, code: str = "bad_request", request_id: str = "") -> None:
+        super().__init__(detail, code, request_id)
+        self.detail = detail
+        self.code = code
+        self.request_id = request_id
+
+    def __str__(self) -> str:
+        request = f", request {self.request_id}" if self.request_id else ""
+        return f"{self.detail} ({self.code}{request})"
+
+
+class ConditionFailed(Error):
+    """`if_match` or `if_absent` did not hold, or a lock did not become free in time."""
+
+
+class Unavailable(Error):
+    """The cluster did not serve the call in time. It is safe to call again."""
+
+
+class OutcomeUnknown(Error):
+    """The write may have been applied, or may still be. Read the keys before you write again."""
+
+
+class Unauthenticated(Error):
+    """The token or the client certificate is missing or not valid."""
+
+
+class Forbidden(Error):
+    """The user has no grant for these keys."""
+
+
+class InvalidRequest(Error):
+    """The call is wrong, so retrying it does not help."""
+
+
+class Compacted(Error):
+    """A watch cannot continue, because no node has its next changes any more."""
