@@ -1,0 +1,86 @@
+"""Fixtures: a driver for each language, and clusters behind fault proxies."""
+
+import itertools
+
+import pytest
+
+pytest.register_assert_rewrite("harness", "driver", "proxied_cluster")
+
+from driver import Driver, languages  # noqa: E402
+from harness import STEADY, Cluster  # noqa: E402
+from proxied_cluster import ProxiedCluster  # noqa: E402
+
+PREFIX_NUMBERS = itertools.count()
+
+
+def cluster_factory(request):
+    failed_before = request.session.testsfailed
+    clusters = []
+
+    def make(**options):
+        clusters.append(Cluster(**{"host": "127.0.0.1", "light": True, **options}))
+        return clusters[-1]
+
+    yield make
+    for cluster in clusters:
+        cluster.close(failed=request.session.testsfailed > failed_before)
+
+
+@pytest.fixture
+def new_cluster(request):
+    yield from cluster_factory(request)
+
+
+@pytest.fixture(scope="session")
+def new_shared_cluster(request):
+    yield from cluster_factory(request)
+
+
+@pytest.fixture(scope="session")
+def shared_cluster(new_shared_cluster):
+    made = ProxiedCluster(new_shared_cluster(flags=STEADY))
+    made.ask("PUT", "/v1/placement", {"paused": True})
+    made.ask("POST", "/v1/groups", {"id": 7, "members": [3]})
+    made.nodes.wait_serving(7, [3])
+    yield made
+    made.close()
+
+
+@pytest.fixture
+def cluster(shared_cluster):
+    """Its nodes do not fail. Only the last one has group 7."""
+    shared_cluster.heal()
+    yield shared_cluster
+    shared_cluster.heal()
+
+
+@pytest.fixture(scope="session")
+def secure_node(new_shared_cluster):
+    return new_shared_cluster(security="strict").start(1)[1]
+
+
+@pytest.fixture
+def prefix():
+    """No other test has keys with this prefix."""
+    return b"test-%d/" % next(PREFIX_NUMBERS)
+
+
+@pytest.fixture(scope="session")
+def running_drivers():
+    running = {language: Driver(language) for language in languages()}
+    yield running
+    for each in running.values():
+        each.stop()
+
+
+@pytest.fixture
+def drivers(running_drivers):
+    """For scenarios that run all clients at once."""
+    yield list(running_drivers.values())
+    for each in running_drivers.values():
+        each.close_clients()
+
+
+@pytest.fixture(params=languages())
+def driver(request, running_drivers, drivers):
+    return running_drivers[request.param]

@@ -1,0 +1,135 @@
+"""The suite's side of the driver protocol, which README.md describes."""
+
+import base64
+import functools
+import itertools
+import json
+import os
+import pathlib
+import subprocess
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any
+
+DRIVERS = pathlib.Path(__file__).parent / "drivers"
+# This only decides when a broken client is reported. The first reply may follow a build.
+REPLY_DEADLINE_S = 300
+
+
+def languages() -> list[str]:
+    chosen = os.environ.get("MULTIRAFT_CLIENTS")
+    return chosen.split(",") if chosen else sorted(run.parent.name for run in DRIVERS.glob("*/run"))
+
+
+class ClientError(Exception):
+    def __init__(self, language: str, error: dict[str, str]) -> None:
+        super().__init__(language, error)
+        self.kind = error["kind"]
+        self.message = error["message"]
+        self.code = error.get("code")
+        self.request_id = error.get("request_id")
+
+
+def decode_fields(fields: dict[str, Any]) -> dict[str, Any]:
+    def decode(text: str | None) -> bytes | None:
+        return None if text is None else base64.b64decode(text)
+
+    if "key" in fields:
+        fields.update(key=decode(fields["key"]), value=decode(fields.get("value")))
+    if "reads" in fields:
+        fields["reads"] = [decode(text) for text in fields["reads"]]
+    return fields
+
+
+class Driver:
+    """The process of one language. Threads can share it."""
+
+    def __init__(self, language: str) -> None:
+        self.language = language
+        self.clients: list[Client] = []
+        self.numbers = itertools.count(1)
+        self.pending: dict[int, Future[Any]] = {}
+        self.input_lock = threading.Lock()
+        self.process = subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", "--", DRIVERS / language / "run"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+        )
+        threading.Thread(target=self.read_replies, daemon=True).start()
+
+    def read_replies(self) -> None:
+        assert self.process.stdout
+        for line in self.process.stdout:
+            reply = json.loads(line, object_hook=decode_fields)
+            future = self.pending.pop(reply["id"])
+            if reply.get("error"):
+                future.set_exception(ClientError(self.language, reply["error"]))
+            else:
+                future.set_result(reply.get("result"))
+        for future in list(self.pending.values()):
+            future.set_exception(AssertionError(f"the driver for {self.language} has exited"))
+
+    def send(self, request: dict[str, Any]) -> Future[Any]:
+        assert self.process.stdin
+        number = request["id"] = next(self.numbers)
+        future = self.pending[number] = Future()
+        line = json.dumps(request, default=lambda data: base64.b64encode(data).decode())
+        with self.input_lock:
+            self.process.stdin.write(line.encode() + b"\n")
+            self.process.stdin.flush()
+        return future
+
+    def open(self, endpoints: list[str], timeout: float = 90, **options: Any) -> "Client":
+        client = Client(self, client=f"client-{next(self.numbers)}")
+        client.open(endpoints=endpoints, timeout=timeout, **options)
+        self.clients.append(client)
+        return client
+
+    def close_clients(self) -> None:
+        while self.clients:
+            self.clients.pop().close()
+
+    def stop(self) -> None:
+        assert self.process.stdin
+        self.process.stdin.close()
+        assert self.process.wait(REPLY_DEADLINE_S) == 0
+
+
+class Client:
+    """A client, a watch or a lock in a driver. Each operation of the protocol is a method."""
+
+    def __init__(self, driver: Driver, **fields: Any) -> None:
+        self.driver = driver
+        self.fields = fields
+
+    def group(self, group: int) -> "Client":
+        return Client(self.driver, **self.fields, group=group)
+
+    def handle(self) -> "Client":
+        """Adds a new name for a watch or a lock."""
+        return Client(self.driver, **self.fields, name=f"handle-{next(self.driver.numbers)}")
+
+    def watch(self, **arguments: Any) -> "Client":
+        handle = self.handle()
+        handle.call("watch", **arguments)
+        return handle
+
+    def begin(self, op: str, *key_and_value: bytes, **arguments: Any) -> Future[Any]:
+        arguments.update(zip(("key", "value"), key_and_value))
+        return self.driver.send({"op": op, **self.fields, **arguments})
+
+    def call(self, op: str, *key_and_value: bytes, **arguments: Any) -> Any:
+        return self.begin(op, *key_and_value, **arguments).result(REPLY_DEADLINE_S)
+
+    def failure(self, op: str, *key_and_value: bytes, **arguments: Any) -> ClientError:
+        try:
+            result = self.call(op, *key_and_value, **arguments)
+        except ClientError as error:
+            return error
+        raise AssertionError(f"{self.driver.language}: {op} has returned {result!r}")
+
+    def __getattr__(self, op: str) -> Callable[..., Any]:
+        if op.startswith("_"):
+            raise AttributeError(op)
+        return functools.partial(self.call, op)

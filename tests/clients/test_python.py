@@ -1,0 +1,207 @@
+"""What is particular to the Python client: fork, cancellation, its parsers and its example."""
+
+import asyncio
+import inspect
+import os
+import pickle
+import random
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import multiraft
+import pytest
+from fault_proxy import Fault, Page
+from harness import PORTS, ROOT, eventually
+from multiraft._async_io import AsyncConnection
+from multiraft._event_stream import EventStream
+
+
+@pytest.fixture
+def db(cluster):
+    with multiraft.Client(cluster.endpoints, timeout=90) as client:
+        yield client
+
+
+def run_python(cluster, *arguments):
+    environment = {
+        "PYTHONPATH": str(ROOT / "clients/python/src"),
+        "MULTIRAFTCTL_ENDPOINTS": ",".join(cluster.endpoints),
+    }
+    command = ["setpriv", "--pdeathsig", "KILL", sys.executable, *arguments]
+    return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
+
+
+@pytest.mark.parametrize("name", ["Client", "Transaction", "Watch", "Lock"])
+def test_AsyncClass_HasTheMethodsOfTheBlockingOne(name):
+    def methods(kind):
+        return {
+            name: [(p.name, p.kind, p.default) for p in inspect.signature(f).parameters.values()]
+            for name, f in inspect.getmembers(kind, inspect.isfunction)
+            if name == "__init__" or not name.startswith("_")
+        }
+
+    assert methods(getattr(multiraft, "Async" + name)) == methods(getattr(multiraft, name))
+
+
+def test_Mistakes_RaiseInvalidRequest_WithoutTheToken(db, cluster):
+    async def coroutine(txn):
+        txn.put("k", "v")
+
+    for call, text in [
+        (lambda: multiraft.Client([]), "at least one"),
+        (lambda: multiraft.Client("https://me:secret@localhost"), "HOST:PORT"),
+        (lambda: multiraft.Client(cluster.nodes[1].url, token="secret"), "TLS"),
+        (lambda: multiraft.Client(cluster.endpoints, token="secret\nmore"), "token"),
+        (lambda: multiraft.Client(cluster.endpoints, ca="missing.crt"), "CA file"),
+        (lambda: multiraft.Client(cluster.endpoints, timeout=0), "timeout"),
+        (lambda: db.put("k", 5), "str or bytes"),
+        (lambda: db.put("k", "v", if_match=1, if_absent=True), "exclude"),
+        (lambda: db.add("k", 2**63), str(2**63 - 1)),
+        (lambda: db.group(None), "group"),
+        (lambda: db.lock("k", ttl=1), "from 3"),
+        (lambda: db.transact(lambda txn: txn.scan(prefix="k")), "cannot scan"),
+        (lambda: db.transact(lambda txn: txn).put("k", "v"), "has returned"),
+        (lambda: db.transact(coroutine), "AsyncClient"),
+    ]:
+        with pytest.raises(multiraft.InvalidRequest, match=text) as raised:
+            call()
+        assert "secret" not in repr(raised.value)
+        assert str(pickle.loads(pickle.dumps(raised.value))) == str(raised.value)
+    assert cluster.plan.key_requests() == []
+
+
+def test_Credentials_OfTheEnvironment_GoOnlyToItsEndpoints(secure_node, monkeypatch):
+    address, security = f"localhost:{secure_node.api_port}", secure_node.security
+    monkeypatch.setenv("MULTIRAFTCTL_ENDPOINTS", f"localhost:{PORTS.take()},{address}")
+    monkeypatch.setenv("MULTIRAFTCTL_SECURITY_DIR", str(security.path))
+    with multiraft.Client() as db:
+        db.put("k", "v")
+    cert, key = security.client_certificate("admin")
+    with multiraft.Client(address, ca=security.ca_file, cert=cert, key=key) as db:
+        assert db.get("k").text == "v"
+    with multiraft.Client(address, ca=security.ca_file) as db:
+        with pytest.raises(multiraft.Unauthenticated):
+            db.put("k", bytes(8 << 20))
+    with multiraft.Client(address) as db, pytest.raises(multiraft.Error, match="(?i)tls|https"):
+        db.get("k")
+
+
+def test_Write_InDoubtWithoutTheClustersTime_IsNotRetried(db, cluster, prefix):
+    old_probe = Page(200, "Multiraft-Served-By: 1\r\n")
+    faults = {b"GET /livez": old_probe, b"PUT /v1/kv": Fault.DROP_RESPONSE}
+    cluster.plan.choose = lambda request: faults.get(request.head[:10])
+    with pytest.raises(multiraft.OutcomeUnknown):
+        db.put(prefix, "v")
+    assert len(cluster.plan.key_requests()) == 1
+
+
+def test_Client_AfterAFork_LeavesConnectionsAndLocksToItsParent(cluster, prefix):
+    program = """if True:
+        import os, sys, multiraft
+        key = sys.argv[1]
+        with multiraft.Client() as db, db.lock(key + "lock", ttl=60), db.watch(key + "n") as watch:
+            child = os.fork()
+            for _ in range(20):
+                db.add(key + "n")
+            assert [int(next(watch).value) for _ in range(40)] == list(range(1, 41))
+            if child:
+                print(os.wait()[1], db.add(key + "n"), next(watch).text, bool(db.get(key + "lock")))
+    """
+    assert run_python(cluster, "-c", program, prefix).communicate(timeout=90)[0] == "0 41 41 True\n"
+
+
+def test_Close_EndsWatchesAndWaiters_AndReleasesLocks(db, cluster, prefix):
+    db.put(prefix + b"taken", "by another")
+    lock = db.lock(prefix + b"lock", ttl=60).acquire()
+    with pytest.raises(multiraft.ConditionFailed):
+        db.lock(prefix + b"lock", wait=0.1).acquire()
+    with ThreadPoolExecutor() as pool:
+        reader = pool.submit(list, db.watch(prefix + b"quiet"))
+        cluster.heal()
+        waiter = pool.submit(db.lock(prefix + b"taken").acquire)
+        eventually(lambda: any(r.is_for("watch") for r in cluster.plan.requests), "it waits")
+        db.close()
+    assert reader.result() == [] and waiter.exception().code == "closed" and lock.lost.is_set()
+    assert not any(thread.name.startswith("multiraft") for thread in threading.enumerate())
+    assert cluster.nodes[1].ask("GET", f"/v1/kv/{prefix.decode()}lock").status == 404
+
+
+def test_AsyncCalls_ThatAreCancelled_LoseNothing_AndLeaveNothing(secure_node, prefix):
+    async def main():
+        security = secure_node.security
+        db = multiraft.AsyncClient(secure_node.url, ca=security.ca_file, token=security.token)
+        async with db, db.watch(prefix + b"n") as watch, asyncio.timeout(90):
+            await db.lock(prefix, ttl=60).acquire()
+            for count in range(1, 6):
+                for call in anext(watch), db.lock(prefix).acquire():
+                    with pytest.raises(TimeoutError):
+                        await asyncio.wait_for(call, 0.002 * count**2)
+                assert await db.add(prefix + b"n") == count == int((await anext(watch)).value)
+        assert asyncio.all_tasks() == {asyncio.current_task()}
+
+    before = set(os.listdir("/proc/self/fd"))
+    asyncio.run(main())
+    eventually(lambda: len(os.listdir("/proc/self/fd")) <= len(before), "all sockets are closed")
+
+
+def test_AsyncCalls_ManyAtOnce_ShareFewConnections(cluster, prefix, monkeypatch):
+    async def main():
+        async with multiraft.AsyncClient(cluster.endpoints, timeout=90) as db:
+            return await asyncio.gather(*(db.add(prefix) for _ in range(100)))
+
+    monkeypatch.setattr("multiraft._async_io.ATTEMPTS_MAX", 4)
+    assert sorted(asyncio.run(main())) == list(range(1, 101))
+    assert cluster.plan.connections < 50
+
+
+def test_Parsers_WithSplitOrDamagedInput_ReturnEventsOrAnOSError():
+    body = b'id: 6\nevent: put\ndata: {"key":"a","value_base64":"/w==","etag":"5","index":"7"}\n\n'
+    body += b': comment\r\nid: 7\r\nevent: delete\r\ndata: {"key":"b","etag":"7"}\r\n\r\n'
+
+    class Writer:
+        def write(self, data):
+            pass
+
+    async def parse(response):
+        reader, stream, events = asyncio.StreamReader(), EventStream(None), []
+        reader.feed_data(response)
+        reader.feed_eof()
+        connection = AsyncConnection("node", reader, Writer())
+        await connection.request("GET", "/", {}, None, 60)
+        while data := await connection.read(60):
+            events += stream.feed(data)
+        return [(event.key, event.value) for event in events]
+
+    async def main():
+        rng = random.Random(1)
+        for cut in range(1, len(body)):
+            chunks = [b"%x\r\n%s\r\n" % (len(part), part) for part in (body[:cut], body[cut:], b"")]
+            response = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + b"".join(chunks)
+            assert await parse(response) == [(b"a", b"\xff"), (b"b", None)]
+            with pytest.raises(OSError):
+                await parse(response[:-cut])
+            for _ in range(20):
+                damaged = bytearray(response)
+                damaged[rng.randrange(len(damaged))] = rng.choice(b'\0\xff\n-:"9 ')
+                try:
+                    assert len(await parse(damaged)) <= 2
+                except OSError:
+                    pass
+
+    asyncio.run(main())
+
+
+def test_JobQueue_WhenAWorkerDies_AnotherOneFinishesItsJob(db, cluster):
+    def queue(*arguments):
+        return run_python(cluster, ROOT / "clients/python/examples/job_queue.py", *arguments)
+
+    assert queue("submit", "a", "b", "c", "bad").wait(90) == 0
+    killed = queue("work", "--lease=2", "--", "sh", "-c", "kill -9 $PPID")
+    assert killed.wait(90) == -9
+    workers = [queue("work", "--drain", "--", "grep", "-v", "bad") for _ in range(2)]
+    assert [worker.wait(90) for worker in workers] == [0, 0]
+    assert [item.text for item in db.scan("queue/done/")] == ["a\n", "b\n", "c\n"]
+    assert [item.text for item in db.scan("queue/failed/")] == ["bad"]
+    assert list(db.scan("queue/pending/")) == []
