@@ -2,26 +2,19 @@
 
 import asyncio
 import contextlib
-import re
 import ssl
 from collections.abc import Callable
 from contextvars import ContextVar
 
+from ._response_head import ResponseHead, parse_size
 from ._runtime import READ_BYTES, Connection, Step, Stop
 from ._settings import Address
 
 # Without a limit, gathering thousands of calls would open as many connections.
 ATTEMPTS_MAX = 128
-STATUS_LINE = re.compile(r"HTTP/1\.([01]) ([1-5]\d\d)(?: |$)", re.ASCII)
 MALFORMED = (ValueError, asyncio.IncompleteReadError, asyncio.LimitOverrunError)
 
 _is_background = ContextVar("multiraft_is_background", default=False)
-
-
-def _size(text: str | bytes, base: int) -> int:
-    if not text.isalnum():
-        raise ValueError("a size has a sign")
-    return int(text, base)
 
 
 class AsyncConnection:
@@ -51,31 +44,15 @@ class AsyncConnection:
         try:
             async with asyncio.timeout(timeout):
                 while True:
-                    status, fields = self._parse_head(await self._reader.readuntil(b"\r\n\r\n"))
-                    if status >= 200:
-                        return status, fields
+                    response = ResponseHead(await self._reader.readuntil(b"\r\n\r\n"))
+                    if response.status >= 200:
+                        break
         except MALFORMED as error:
             raise ConnectionError(f"no HTTP response ({type(error).__name__})") from None
-
-    def _parse_head(self, head: bytes) -> tuple[int, dict[str, str]]:
-        first, *lines = head[:-4].decode("latin-1").split("\r\n")
-        match = STATUS_LINE.match(first)
-        if match is None:
-            raise ValueError("the status line is malformed")
-        status = int(match[2])
-        fields = {}
-        for line in lines:
-            name, text = line.split(":", 1)
-            fields[name.lower()] = text.strip()
-        self._keeps_alive = match[1] == "1" and "close" not in fields.get("connection", "").lower()
-        self._left, self._has_more_chunks, self._is_in_trailer = 0, False, False
-        if status not in (204, 304):
-            if fields.get("transfer-encoding", "").lower() == "chunked":
-                self._has_more_chunks = True
-            else:
-                length = fields.get("content-length")
-                self._left = None if length is None else _size(length, 10)
-        return status, fields
+        self._keeps_alive = not response.closes
+        self._has_more_chunks, self._is_in_trailer = response.is_chunked, False
+        self._left = 0 if response.is_chunked else response.length
+        return response.status, response.fields
 
     async def read(self, timeout: float) -> bytes:
         if self._left == 0 and not self._has_more_chunks:
@@ -89,7 +66,7 @@ class AsyncConnection:
                     if self._is_in_trailer:
                         self._has_more_chunks = bool(line)
                     elif line:
-                        self._left = _size(line.partition(b";")[0].strip(), 16)
+                        self._left = parse_size(line.partition(b";")[0].strip(), 16)
                         self._is_in_trailer = self._left == 0
             except MALFORMED:
                 raise ConnectionError("the response was cut off") from None

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar, cast
 
+from ._response_head import HEAD_BYTES_MAX, ResponseHead
 from ._runtime import READ_BYTES, Connection, Step, Stop
 from ._settings import Address
 
@@ -25,6 +26,25 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
     raise AssertionError("a coroutine of the blocking client has suspended")
 
 
+class FastResponse(http.client.HTTPResponse):
+    """http.client parses headers with the email package, which is its largest cost per request."""
+
+    def begin(self) -> None:
+        head = self._read_head()
+        while head.status < 200:
+            head = self._read_head()
+        self.status, self.fields, self.will_close = head.status, head.fields, head.closes
+        self.length, self.chunked, self.chunk_left = head.length, head.is_chunked, None
+
+    def _read_head(self) -> ResponseHead:
+        data = b""
+        while line := self.fp.readline(HEAD_BYTES_MAX - len(data)):
+            data += line
+            if line == b"\r\n":
+                return ResponseHead(data)
+        raise ConnectionError("no HTTP response")
+
+
 class BlockingConnection:
     def __init__(self, address: Address, tls: ssl.SSLContext | None, timeout: float) -> None:
         self._http = (
@@ -32,6 +52,7 @@ class BlockingConnection:
             if tls is None
             else http.client.HTTPSConnection(*address, timeout=timeout, context=tls)
         )
+        self._http.response_class = FastResponse
         self._http.connect()
         self._http.auto_open = 0
         self._socket: socket.socket = self._http.sock
@@ -51,10 +72,10 @@ class BlockingConnection:
                     pass  # A node may send its refusal and close before it has read a large body.
                 if body is not None and len(body) > 4096:
                     self._set_timeout(max(timeout - (time.monotonic() - started), 0.001))
-                response = self._response = self._http.getresponse()
-            except http.client.HTTPException as error:
+                response = self._response = cast(FastResponse, self._http.getresponse())
+            except (http.client.HTTPException, ValueError) as error:
                 raise ConnectionError(f"no HTTP response ({type(error).__name__})") from None
-        return response.status, {name.lower(): text for name, text in response.msg.raw_items()}
+        return response.status, response.fields
 
     async def read(self, timeout: float) -> bytes:
         response = self._response
