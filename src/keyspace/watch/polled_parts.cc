@@ -15,6 +15,10 @@ namespace {
 constexpr int64_t kPollTimeoutNs = PollServer::kWaitNs + 10 * env::kSecond;
 /// Each poll costs a round trip, which limits how fast a watch can catch up.
 constexpr uint32_t kPollBytes = 256 * limits::kKiB;
+/// One large write wakes all watches of its keys at once. So a poll asks for more than this only if
+/// its watch is busy and has reserved the memory.
+constexpr uint32_t kUnreservedPollBytes = 16 * limits::kKiB;
+constexpr size_t kBusyResponseBytes = 512;
 /// Even with the longest borders a poll fits into a message.
 constexpr size_t kAddedPerPollMax = 1'024;
 
@@ -48,7 +52,8 @@ bool PolledParts::next(size_t bytes_max, WatchUpdates& updates) {
 
 void PolledParts::poll(size_t bytes_max) {
   asks_for_changes_ = bytes_max > 0;
-  Poll poll{session_, ++sent_, asks_for_changes_ ? kPollBytes : 0, std::exchange(removed_, {}), {}};
+  const uint32_t poll_bytes = reserved_ ? kPollBytes : kUnreservedPollBytes;
+  Poll poll{session_, ++sent_, asks_for_changes_ ? poll_bytes : 0, std::exchange(removed_, {}), {}};
   for (; !added_.empty() && poll.added.size() < limit_of("parts per poll", kAddedPerPollMax);
        added_.pop_front()) {
     poll.added.push_back(std::move(added_.front()));
@@ -62,6 +67,11 @@ void PolledParts::poll(size_t bytes_max) {
 
 bool PolledParts::keep(uint64_t sequence, Result<SharedBytes> answer) {
   if (!answer) return false;
+  if (answer->size() < kBusyResponseBytes) {
+    reserved_.reset();
+  } else if (!reserved_ && hub_.budget->used() < hub_.budget->total() / 4) {
+    reserved_ = MemoryCharge::take(hub_.budget, kPollBytes);
+  }
   std::optional<WatchUpdates> updates = hub_.answers.hold(std::move(*answer), hub_.budget);
   if (!updates) return false;
   answers_[sequence] = std::move(*updates);

@@ -108,6 +108,12 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
     return State::kLagging;
   }
   if (!busy_ || at_ >= seen_) seen_ = end.offset;
+  // The list of changes takes memory too, however short their keys are.
+  constexpr size_t kBytesPerListedChange = 128;
+  constexpr size_t kBatchChangesMin = 128;
+  const size_t changes_max =
+      std::min(limit_of("changes per batch", kBatchChangesMax),
+               std::max(kBatchChangesMin, bytes_max / kBytesPerListedChange));
   size_t bytes = 0;
   bool full = false;
   while (!full && at_ < end.offset) {
@@ -125,7 +131,7 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
       ChangeHistory::next(rest, change);
       full = bytes >= bytes_max && change.revision != after_;
       const bool is_wanted = !full && change.revision > from_ && matches(change.key);
-      if (is_wanted && batch.changes.size() >= limit_of("changes per batch", kBatchChangesMax)) {
+      if (is_wanted && batch.changes.size() >= changes_max) {
         full = true;
         batch.ends_within_entry = change.revision == after_;
       }

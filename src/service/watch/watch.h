@@ -74,7 +74,7 @@ class Watch final : ChangeListener {
     std::vector<std::shared_ptr<const void>> owners;  ///< Memory that `changes` points to.
   };
   /// Returns the next changes in log order, up to the end of the index that reaches `bytes_max`,
-  /// but at most kBatchChangesMax.
+  /// but at most kBatchChangesMax, and fewer if `bytes_max` is below 256 KiB.
   /// Call it when the client has received the earlier ones.
   State next(size_t bytes_max, Batch& batch);
   /// The watch delivers the changes after this revision.
