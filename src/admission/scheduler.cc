@@ -1,5 +1,7 @@
 #include "admission/scheduler.h"
 
+#include <algorithm>
+
 #include "base/coverage.h"
 #include "base/small_limits.h"
 
@@ -38,7 +40,11 @@ void Scheduler::schedule_turn() {
 
 void Scheduler::next_turn() {
   is_scheduled_ = false;
-  used_ = 0;
+  // Work that has exceeded its turn also uses up the next ones. A round of the event loop serves
+  // only some of the ready connections, so Raft would otherwise wait for one such task in each
+  // round.
+  constexpr Cost kDebtMax = 64 * kCostPerTurn;
+  used_ = std::min(used_ - std::min(used_, kCostPerTurn), kDebtMax);
   const env::MonotonicTime now = clock_.now();
   while (!waiting_.empty() && used_ < limit_of("cost of a turn", kCostPerTurn, kRowCost)) {
     Waiting next = waiting_.pop();

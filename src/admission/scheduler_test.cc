@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
 #include <string>
 
 #include "admission/testing/callers.h"
@@ -45,6 +46,19 @@ TEST_F(SchedulerTest, WorkBeyondOneTurn_LetsOtherTasksRun_AndKeepsItsOrder) {
     for (const char mark : std::string("abcde")) add(noisy_, mark, kTurn / 2);
   });
   EXPECT_EQ(log_, "ab|cd|e");
+}
+
+TEST_F(SchedulerTest, WorkOfThreeTurns_IsFollowedByTurnsWithoutWork) {
+  std::function<void()> mark_turn = [&] {
+    log_ += '|';
+    if (log_.find('b') == std::string::npos) executor_->post(mark_turn);
+  };
+  run([&] {
+    executor_->post(mark_turn);
+    add(noisy_, 'a', 3 * kTurn);
+    add(noisy_, 'b', 0);
+  });
+  EXPECT_EQ(log_, "a|||b|");
 }
 
 TEST_F(SchedulerTest, QuietTenant_DoesNotWaitBehindAFlood) {

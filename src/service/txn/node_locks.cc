@@ -4,6 +4,7 @@
 
 #include "kv/reader_of.h"
 #include "kv/txn/backup_reader.h"
+#include "service/admitted_write.h"
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/txn/kept_views.h"
@@ -28,9 +29,21 @@ void NodeService::write_in_turn(Account account, GroupId range, SharedBytes comm
       });
     };
     if (!permit.status) return written({permit.status, {}, {}, {}, {}});
-    context_.lock_queues[context_.host->worker_of(range)]->write(
-        std::move(account), range, kv::reader_of(*permit.state_machine), std::move(command),
-        std::move(written));
+    Result<admission::Charge> memory = account.charge(command.size());
+    if (!memory) return written(host::WriteResult::failure(memory.status()));
+    // Joining the queues of a thousand keys takes as long as reading them.
+    const uint32_t worker = context_.host->worker_of(range);
+    const auto size = *memory == nullptr ? admission::Size::kSmall : admission::Size::kLarge;
+    auto join = [queue = context_.lock_queues[worker].get(), account, range,
+                 memory = std::move(*memory), reader = kv::reader_of(*permit.state_machine),
+                 command = std::move(command),
+                 written = std::move(written)](const Status& status) mutable {
+      if (!status) return written(host::WriteResult::failure(status));
+      admission::Meter::count(measure_command(range, command).cost);
+      queue->write(std::move(account), range, std::move(reader), std::move(command),
+                   std::move(written));
+    };
+    context_.admission->scheduler(worker).run(account, size, std::move(join));
   };
   context_.host->read(range, host::ReadMode::kLocal, std::move(enqueue));
 }
