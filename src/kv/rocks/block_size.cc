@@ -9,6 +9,8 @@ namespace {
 
 /// The rows of a block are at least this many times as large as its key in the index.
 constexpr size_t kBlockBytesPerKeyByte = 24;
+/// Such a value gets a block of its own, so that a read of the key before it does not unpack it.
+constexpr size_t kLoneValueBytesMin = size_t{128} * 1'024;
 
 class BlockSizePolicy final : public rocksdb::FlushBlockPolicy {
  public:
@@ -17,7 +19,9 @@ class BlockSizePolicy final : public rocksdb::FlushBlockPolicy {
   /// Returns true if this row begins a new block.
   bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
     const bool is_full =
-        bytes_ >= kBlockBytesPerKeyByte * last_key_bytes_ && usual_->Update(key, value);
+        value.size() >= kLoneValueBytesMin
+            ? bytes_ > 0
+            : bytes_ >= kBlockBytesPerKeyByte * last_key_bytes_ && usual_->Update(key, value);
     bytes_ = (is_full ? 0 : bytes_) + key.size() + value.size();
     last_key_bytes_ = key.size();
     return is_full;
