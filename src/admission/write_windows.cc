@@ -15,11 +15,19 @@ constexpr int64_t kWindowTickNs = 50 * env::kMillisecond;
 /// A waiting write with its callbacks.
 constexpr size_t kWaitingWriteBytes = 2'048;
 constexpr size_t kIdleWindowsKept = 256;
+/// A burst begins with 16 transactions, and their results show what the others will cost.
+constexpr Cost kUnknownResultCost = WriteWindows::kCostMin / 16;
+constexpr int64_t kResultCostLifetimeNs = env::kSecond;
 
 }  // namespace
 
-WriteWindows::Slot::Slot(std::shared_ptr<Window> window, Cost cost, env::MonotonicTime now)
-    : window_(std::move(window)), cost_(cost), since_(now) {
+WriteWindows::Slot::Slot(std::shared_ptr<Window> window, Cost cost, bool may_read,
+                         env::MonotonicTime now)
+    : window_(std::move(window)), cost_(cost), may_read_(may_read), since_(now) {
+  if (may_read) {
+    if (now >= window_->result_cost_expires) window_->result_cost = kUnknownResultCost;
+    cost_ += window_->result_cost;
+  }
   window_->used.fetch_add(cost_, std::memory_order_relaxed);
 }
 
@@ -51,7 +59,7 @@ std::optional<WriteWindows::Slot> WriteWindows::try_enter(const Account& account
   const std::shared_ptr<Window>& window = window_of(key);
   if ((waiting_.contains(key) || !window->has_room()) && !lifetime_.ended()) return std::nullopt;
   if (window->used.load(std::memory_order_relaxed) == 0) window->fastest_ns.reset();
-  return Slot(window, write.cost, clock_.now());
+  return Slot(window, write.cost, write.may_read, clock_.now());
 }
 
 bool WriteWindows::has_memory(Key key, size_t bytes) const {
@@ -73,17 +81,23 @@ void WriteWindows::enqueue(const Account& account, const Write& write, Start sta
   const env::MonotonicTime now = clock_.now();
   const int64_t wait_ns = std::min(kWaitNsMax, (account.wait_until(now) - now) / 2);
   Queue& queue = waiting_[key];
-  queue.writes.push_back({account, write.cost, bytes, now + wait_ns, std::move(start)});
+  queue.writes.push_back(
+      {account, write.cost, write.may_read, bytes, now + wait_ns, std::move(start)});
   queue.bytes += bytes;
   waiting_bytes_ += bytes;
   schedule_tick();
 }
 
-void WriteWindows::finish(Slot slot) {
+void WriteWindows::finish(Slot slot, size_t result_bytes) {
   const std::shared_ptr<Window> window = std::move(slot.window_);
   if (window == nullptr) return;
   window->used.fetch_sub(slot.cost_, std::memory_order_relaxed);
-  window->fastest_ns = std::min(window->fastest_ns.value_or(INT64_MAX), clock_.now() - slot.since_);
+  const env::MonotonicTime now = clock_.now();
+  window->fastest_ns = std::min(window->fastest_ns.value_or(INT64_MAX), now - slot.since_);
+  if (slot.may_read_) {
+    window->result_cost = std::max<Cost>(result_bytes, window->result_cost / 8 * 7);
+    window->result_cost_expires = now + kResultCostLifetimeNs;
+  }
   advance(window->key);
 }
 
@@ -110,7 +124,7 @@ void WriteWindows::advance(Key key) {
     queue->second.bytes -= next.bytes;
     waiting_bytes_ -= next.bytes;
     if (queue->second.writes.empty()) waiting_.erase(queue);
-    next.start(status, status ? Slot(window, next.cost, clock_.now()) : Slot());
+    next.start(status, status ? Slot(window, next.cost, next.may_read, clock_.now()) : Slot());
   }
 }
 

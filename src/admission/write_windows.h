@@ -51,10 +51,11 @@ class WriteWindows {
 
    private:
     friend class WriteWindows;
-    Slot(std::shared_ptr<Window> window, Cost cost, env::MonotonicTime now);
+    Slot(std::shared_ptr<Window> window, Cost cost, bool may_read, env::MonotonicTime now);
 
     std::shared_ptr<Window> window_;
     Cost cost_ = 0;
+    bool may_read_ = false;
     env::MonotonicTime since_;
   };
   /// After an error the slot is empty, and the write must not be proposed.
@@ -64,6 +65,8 @@ class WriteWindows {
     GroupId group;
     Cost cost = 0;
     size_t bytes = 0;  ///< What it keeps in memory while it waits.
+    /// It may return stored values, whose size is assumed to be that of the window's last results.
+    bool may_read = false;
   };
 
   /// `bytes_max` is the memory for waiting writes. Short queues may exceed it by a sixteenth, so
@@ -81,7 +84,7 @@ class WriteWindows {
     enqueue(account, write, std::move(start));
   }
   /// The write has been applied or has failed. This may start waiting writes.
-  void finish(Slot slot);
+  void finish(Slot slot, size_t result_bytes = 0);
   /// Refuses the waiting writes. Later ones start at once, and the stopping host refuses them.
   void stop();
 
@@ -92,12 +95,15 @@ class WriteWindows {
     std::atomic<Cost> used{0};
     /// The shortest time that a write has taken since the window was last empty.
     std::optional<int64_t> fastest_ns;
+    Cost result_cost = 0;
+    env::MonotonicTime result_cost_expires;
 
     bool has_room() const;
   };
   struct Waiting {
     Account account;
     Cost cost = 0;
+    bool may_read = false;
     size_t bytes = 0;
     env::MonotonicTime deadline;
     Start start;

@@ -28,8 +28,8 @@ class WriteWindowsTest : public ::testing::Test {
       });
     }
   }
-  void finish_oldest() {
-    windows_.finish(std::move(slots_.front()));
+  void finish_oldest(size_t result_bytes = 0) {
+    windows_.finish(std::move(slots_.front()), result_bytes);
     slots_.pop_front();
   }
 
@@ -105,6 +105,15 @@ TEST_F(WriteWindowsTest, DelayFromTheWritesThemselves_DoesNotEnlargeTheWindow) {
   env_.advance(200 * env::kMillisecond);
   finish_oldest();
   EXPECT_EQ(slots_.size(), 2U);
+}
+
+TEST_F(WriteWindowsTest, WritesThatRead_CostAsMuchAsTheLastResults) {
+  write(noisy_, std::string(400, 'a'), {GroupId(1), kRowCost, 0, /*may_read=*/true});
+  ASSERT_EQ(slots_.size(), 16U);
+  for (int i = 0; i < 20; ++i) finish_oldest(8 * limits::kMiB);
+  EXPECT_EQ(slots_.size(), 1U);
+  for (int i = 0; i < 100; ++i) finish_oldest();
+  EXPECT_GT(slots_.size(), 200U);
 }
 
 TEST_F(WriteWindowsTest, DroppedSlots_FreeTheWindow) {

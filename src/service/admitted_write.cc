@@ -7,17 +7,20 @@
 
 namespace multiraft::service {
 
-admission::Cost cost_of_command(std::string_view command) {
+admission::WriteWindows::Write measure_command(GroupId group, std::string_view command) {
   if (!kv::step_kind(command)) {
     const std::optional<size_t> rows = kv::count_named_keys(command);
-    return command.size() + (rows ? *rows * admission::kRowCost : admission::kUnknownSpanCost);
+    const admission::Cost of_rows =
+        rows ? *rows * admission::kRowCost : admission::kUnknownSpanCost;
+    return {group, command.size() + of_rows, command.size(), /*may_read=*/rows.value_or(0) > 1};
   }
   const std::optional<kv::Step> step = kv::decode_step(command);
-  if (!step || !step->takes_locks()) return 0;
+  if (!step || !step->takes_locks()) return {group};
   // This step also pays for the one that writes its keys and removes its locks.
   const kv::Transaction& part = step->part;
   const size_t keys = part.compares.size() + part.then.size() + part.otherwise.size();
-  return 2 * (command.size() + keys * admission::kRowCost);
+  return {group, 2 * (command.size() + keys * admission::kRowCost), command.size(),
+          /*may_read=*/true};
 }
 
 }  // namespace multiraft::service

@@ -9,9 +9,9 @@
 
 namespace multiraft::service {
 
-/// An estimate of the work that a command causes on each replica. It is 0 for the steps that end
-/// transactions, which must never wait behind the writes that wait for their locks.
-admission::Cost cost_of_command(std::string_view command);
+/// An estimate of the work that a command causes on each replica. The cost is 0 for the steps that
+/// end transactions, which must never wait behind the writes that wait for their locks.
+admission::WriteWindows::Write measure_command(GroupId group, std::string_view command);
 
 /// Like NodeHost::write(), but the command first waits for room in its tenant's window. `windows`
 /// and `executor` are those of the calling worker.
@@ -19,7 +19,7 @@ template <class Done>
 void write_admitted(host::NodeHost& host, admission::WriteWindows& windows, env::Executor& executor,
                     const admission::Account& account, GroupId group, SharedBytes command,
                     Done done) {
-  const admission::WriteWindows::Write write{group, cost_of_command(command), command.size()};
+  const admission::WriteWindows::Write write = measure_command(group, command);
   if (write.cost == 0) return host.write(group, std::move(command), executor, std::move(done));
   auto start = [&host, &windows, &executor, account, group, command = std::move(command),
                 done = std::move(done)](const Status& status,
@@ -31,7 +31,7 @@ void write_admitted(host::NodeHost& host, admission::WriteWindows& windows, env:
                  if (result.status.code() == StatusCode::kOverloaded) {
                    account.tenant().count_denial(admission::Resource::kWrites);
                  }
-                 windows.finish(std::move(slot));
+                 windows.finish(std::move(slot), result.result.data.size());
                  done(std::move(result));
                });
   };
