@@ -2,6 +2,8 @@
 
 import argparse
 import contextlib
+import dataclasses
+import re
 
 import harness
 from overload import burst, catalog, testbed
@@ -12,7 +14,8 @@ ALL = "all shapes"
 
 def measure(name: str, options: argparse.Namespace, report: Report) -> list[str]:
     """Returns the faults."""
-    form = testbed.SHORT if options.quick else testbed.LONG
+    long_form = dataclasses.replace(testbed.LONG, seconds=options.seconds / 2)
+    form = testbed.SHORT if options.quick else long_form
     faults = []
     results = []
     flags = [*testbed.FLAGS, *options.flag]
@@ -20,7 +23,7 @@ def measure(name: str, options: argparse.Namespace, report: Report) -> list[str]
         bed = testbed.Testbed(
             lambda: stack.enter_context(contextlib.closing(harness.Cluster(flags))), form)
         for title, bursts in catalog.floods(form).items():
-            if options.match not in title:
+            if not re.search(options.match, title):
                 continue
             results.append(burst.run(bed, bursts))
             add_row(report, title, name, results[-1:])

@@ -67,8 +67,9 @@ class Burst:
             return True
         if outcome == CLOSED:
             # A store closes connections beyond its memory, which gRPC's clients retry. The API
-            # closes those of clients that do not read.
-            return self.route.startswith("/") or Mode.UNREAD in self.mode
+            # closes those of clients that do not read, and one process cannot read hundreds of
+            # pipelines in time.
+            return self.route.startswith("/") or Mode.UNREAD in self.mode or self.shape.depth > 1
         return outcome == "504" and not self.route.startswith("GET ")
 
     @property

@@ -235,7 +235,10 @@ def lock_each_range(client: Client) -> Http:
 
 
 def write_to_each_range(bed: Testbed) -> None:
-    KEYSPACE.fill(bed, (key + "y" for key in boundaries(bed)))
+    """The watches may hold all memory of their tenant, so another node forwards the writes."""
+    for key in boundaries(bed):
+        answer = bed.nodes[1].ask("PUT", f"/v1/kv/{key}y", b"", again=(429, 503, 504))
+        assert answer.status == 204, answer
 
 
 def largest_batch(client: Client) -> Http:
