@@ -18,7 +18,7 @@ bool Scheduler::try_run(absl::FunctionRef<void()> work) {
 
 void Scheduler::enqueue(Account account, Size size, Work work) {
   MR_COVERAGE("admission: work waits for the next turn");
-  const uint64_t flow = 3 * account.tenant().id() + static_cast<uint64_t>(size);
+  const uint64_t flow = 4 * account.tenant().id() + static_cast<uint64_t>(size);
   const env::MonotonicTime deadline = account.wait_until(clock_.now());
   waiting_.push(flow, {std::move(account), flow, deadline, std::move(work)});
   schedule_turn();

@@ -17,9 +17,9 @@
 
 namespace multiraft::admission {
 
-/// Each tenant has a queue for each size, so that its keep-alives, single keys and watches do not
-/// wait behind its own lists.
-enum class Size : uint8_t { kSmall, kLarge, kEvents };
+/// Each tenant has a queue for each size, so that its keep-alives, single keys, watches and health
+/// checks do not wait behind its own lists.
+enum class Size : uint8_t { kSmall, kLarge, kEvents, kManagement };
 
 /// One per worker, used on its thread. Raft's messages, ticks and log writes do not pass through
 /// it, so they wait for at most one turn of clients' work.

@@ -14,7 +14,6 @@ namespace multiraft::rest {
 namespace {
 
 constexpr size_t kItemTextBytes = 64;
-constexpr admission::Cost kCostPerParsedByte = 32;
 
 class ScheduledStream final : public http::BodyStream {
  public:
@@ -87,29 +86,6 @@ ResponseSize size_of(http::Exchange&, const keyspace::BatchAnswer& answer) {
     }
   }
   return size;
-}
-
-void parse_in_turn(http::ExchangePtr exchange, std::string_view body,
-                   Callback<void(http::ExchangePtr, std::string_view)> parse) {
-  // This covers the copy that waits, and later the command, which is no longer than its JSON.
-  if (!hold_bytes(*exchange, body.size())) return;
-  admission::Scheduler& scheduler = context_of(*exchange).router.scheduler();
-  const admission::Cost cost = kCostPerParsedByte * body.size();
-  if (scheduler.try_run([cost] { admission::Meter::count(cost); })) {
-    return parse(std::move(exchange), body);
-  }
-  admission::Account account = *state_of(*exchange).account;
-  const auto size =
-      body.size() < kChargedBytesMin ? admission::Size::kSmall : admission::Size::kLarge;
-  scheduler.enqueue(std::move(account), size,
-                    [cost, exchange = std::move(exchange), copy = std::string(body),
-                     parse = std::move(parse)](const Status& status) mutable {
-                      if (exchange->is_abandoned()) return;
-                      if (!status)
-                        return send_problem(*exchange, api::overloaded(status.message()));
-                      admission::Meter::count(cost);
-                      parse(std::move(exchange), copy);
-                    });
 }
 
 void respond_in_turn(http::ExchangePtr exchange, const ResponseSize& size,

@@ -1,10 +1,9 @@
 #pragma once
-// Parsing and writing JSON take the worker much longer than reading the keys. So large requests,
-// responses and events go through the worker's scheduler, and Raft never waits behind many of them.
+// Writing a large response as JSON takes the worker much longer than reading it. So responses and
+// events go through the worker's scheduler, like reads, and Raft never waits behind many of them.
 
 #include <cstddef>
 #include <memory>
-#include <string_view>
 
 #include "base/limits.h"
 #include "base/task.h"
@@ -31,11 +30,6 @@ ResponseSize size_of(http::Exchange& exchange, const service::ReadAnswer& answer
 ResponseSize size_of(http::Exchange& exchange, const service::ScanAnswer& answer);
 ResponseSize size_of(http::Exchange& exchange, const service::WriteAnswer& answer);
 ResponseSize size_of(http::Exchange& exchange, const keyspace::BatchAnswer& answer);
-
-/// Charges the body until the exchange ends, and calls `parse` with it, now or in a later turn. It
-/// is not called if the client has gone, or if the request gets a refusal instead.
-void parse_in_turn(http::ExchangePtr exchange, std::string_view body,
-                   Callback<void(http::ExchangePtr, std::string_view)> parse);
 
 /// Calls `respond`, which must finish the exchange, now or in a later turn. It is not called if the
 /// client has gone, or if the request gets a refusal instead.

@@ -20,6 +20,20 @@ namespace {
 constexpr uint64_t kRangesPageDefault = 100;
 constexpr uint64_t kRangesPageMax = 1'000;
 
+/// Holds the memory of a request that keeps `copies` of the boundaries of these ranges. Otherwise
+/// it responds and returns false. A request that is alone gets its memory, however many there are.
+bool hold_ranges(http::Exchange& exchange, const std::vector<service::KeyRange>& ranges,
+                 size_t copies, bool has_changed) {
+  size_t bytes = 0;
+  for (const service::KeyRange& range : ranges) {
+    bytes += limits::kKiB + copies * (range.start.size() + range.end.size());
+  }
+  if (exchange.hold(std::min(bytes, exchange.budget()->total() / 2))) return true;
+  fill_no_room(exchange, /*only_read=*/!has_changed);
+  exchange.finish();
+  return false;
+}
+
 /// Describes one range after the other, so that a long list does not send all requests at
 /// once.
 class RangeList : public std::enable_shared_from_this<RangeList> {
@@ -45,6 +59,10 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   }
   void next() {
     if (exchange_->is_abandoned()) return;
+    // JSON takes up to six bytes for each byte of a boundary.
+    const bool is_after_split = timer_ != nullptr;
+    if (!std::exchange(is_held_, true) && !hold_ranges(*exchange_, ranges_, 7, is_after_split))
+      return;
     if (described_ == ranges_.size()) return send_json(*exchange_, end_page(text_, token_));
     service_.group_info(
         ranges_[described_].id,
@@ -90,6 +108,7 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   const std::string token_;
   std::string text_ = "{\"ranges\":[";
   size_t described_ = 0;
+  bool is_held_ = false;
   bool with_stats_ = false;
   NodeId only_on_;
   Forwarder* timer_ = nullptr;  ///< Null: leaders are not awaited.
@@ -163,6 +182,10 @@ void split_ranges(Call& call) {
 }
 
 void cut_ranges(Call& call) {
+  // Each range gets several steps, which name its boundaries.
+  const std::vector<service::KeyRange> all =
+      call.context.service.ranges().list("", limits::kGroupsMax);
+  if (!hold_ranges(*call.exchange, all, 16, /*has_changed=*/false)) return;
   call.context.router.cut(
       call.caller, [exchange = std::move(call.exchange)](
                        const keyspace::Routed<std::vector<kv::RangeCut>>& reply) mutable {

@@ -3,6 +3,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "rest/accept.h"
+#include "rest/request_cost.h"
 #include "rest/safeguards.h"
 
 namespace multiraft::rest {
@@ -98,6 +99,42 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
   RequestState& state = state_of(*exchange);
   state.context = &context_;
   if (head.idempotency_key) add_time(*exchange);
+  const RequestCost cost = cost_of_request(*path.route, body.size());
+  admission::Scheduler& scheduler = context_.router.scheduler();
+  if (cost.work == 0 || scheduler.try_run([&] { admission::Meter::count(cost.work); })) {
+    if (cost.parsed_bytes > 0 && !hold_bytes(*exchange, cost.parsed_bytes)) return;
+    return call_handler(std::move(exchange), path, head, body, forwards);
+  }
+  auto request = std::make_unique<WaitingRequest>(path, head, body);
+  Result<admission::Charge> memory = state.account->charge(request->bytes());
+  if (!memory) return send_problem(*exchange, api::overloaded(memory.status().message()));
+  auto resume = [this, cost, forwards, exchange = std::move(exchange), request = std::move(request),
+                 memory = std::move(*memory)](const Status& status) mutable {
+    if (exchange->is_abandoned()) return;  // Then this object may be gone, too.
+    const RouteMatch& match = request->path();
+    if (!status && !match.family().is_vital()) {
+      return send_problem(*exchange, api::overloaded(status.message()));
+    }
+    memory.reset();
+    if (cost.parsed_bytes > 0 && !hold_bytes(*exchange, cost.parsed_bytes)) return;
+    admission::Meter::count(cost.work);
+    (void)parse_query(match);  // admit() has checked it.
+    call_handler(std::move(exchange), match, request->head(), request->body(), forwards);
+  };
+  scheduler.enqueue(*state.account, cost.queue, std::move(resume));
+}
+
+std::string RestHandler::parse_query(const RouteMatch& path) {
+  const bool is_v1 = path.route->path.starts_with("/v1/");
+  if (!is_v1 && path.family().subject != Subject::kGroupKeys) return {};
+  // Below /v1 a misspelled parameter is an error: it would silently weaken the request.
+  return query_.parse(path.query, path.route->query, !is_v1);
+}
+
+void RestHandler::call_handler(http::ExchangePtr exchange, const RouteMatch& path,
+                               const http::RequestHead& head, std::string_view body,
+                               bool forwards) {
+  RequestState& state = state_of(*exchange);
   if (path.family().subject == Subject::kGroupKeys) {
     // Only a cluster with older nodes forwards keys over HTTP.
     state.is_forwarded = !forwards || !context_.router.groups().forwards();
@@ -158,11 +195,8 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
     return api::cross_site(head.origin, head.host);
   }
   if (auto problem = unobeyed_safeguard(*path.route, head)) return problem;
-  const bool is_v1 = path.route->path.starts_with("/v1/");
-  if (is_v1 || family.subject == Subject::kGroupKeys) {
-    // Below /v1 a misspelled parameter is an error: it would silently weaken the request.
-    std::string wrong = query_.parse(path.query, path.route->query, !is_v1);
-    if (!wrong.empty()) return api::bad_request(std::move(wrong));
+  if (std::string wrong = parse_query(path); !wrong.empty()) {
+    return api::bad_request(std::move(wrong));
   }
   if (!family.is_vital() &&
       (exchange.is_server_overloaded() || !exchange.hold(copied_bytes_of(head)))) {

@@ -41,10 +41,14 @@ class RestHandler final : public http::Handler {
   std::optional<api::Problem> admit(http::Exchange& exchange, const RouteMatch& path,
                                     const http::RequestHead& head);
   void open_account(http::Exchange& exchange);
-  /// Calls the handler of the route, for a request that was admitted. `forwards`: if its group is
+  /// Calls the handler of an admitted request, now or in its turn. `forwards`: if its group is
   /// not here, the request is sent to a member.
   void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
                 std::string_view body, bool forwards);
+  void call_handler(http::ExchangePtr exchange, const RouteMatch& path,
+                    const http::RequestHead& head, std::string_view body, bool forwards);
+  /// Fills `query_`. Returns what is wrong, or an empty string.
+  std::string parse_query(const RouteMatch& path);
 
   Context context_;
   LimitedLog failures_{context_.env, /*lines_per_window=*/10};

@@ -12,6 +12,8 @@ namespace {
 
 constexpr uint64_t kPageDefault = 100;
 constexpr uint64_t kPageMax = 10'000;
+/// A parsed operation of a batch, with its copies and its result.
+constexpr size_t kBatchItemBytes = 384;
 
 std::string take_scan(const api::Query& parameters, service::ScanQuery& query) {
   KeyBounds range;
@@ -95,48 +97,6 @@ void erase_keyspace(Call& call, KeyBounds bounds, std::string_view token) {
                             std::string(token), std::move(done));
 }
 
-void start_transaction(http::ExchangePtr exchange, std::string_view text, std::string_view token) {
-  api::TransactionBody request;
-  if (const auto problem = api::problem_of(request, api::parse_transaction_body(text, request))) {
-    return send_problem(*exchange, *problem);
-  }
-  request.transaction.token = token;
-  keyspace::Router& router = context_of(*exchange).router;
-  const Caller caller = state_of(*exchange).caller();
-  const std::optional<GroupId> group = state_of(*exchange).group;
-  if (!group) {
-    return router.transact(caller, request.transaction,
-                           answer_routed_with<on_transaction>(std::move(exchange)));
-  }
-  router.groups().transact(caller, *group, request.transaction,
-                           answer_with<on_transaction>(std::move(exchange)));
-}
-
-void start_batch(http::ExchangePtr exchange, std::string_view text) {
-  auto body = std::make_unique<api::TransactionBody>();
-  if (const auto problem = api::problem_of(*body, api::parse_batch_body(text, *body))) {
-    return send_problem(*exchange, *problem);
-  }
-  keyspace::Router& router = context_of(*exchange).router;
-  const Caller caller = state_of(*exchange).caller();
-  std::vector<kv::Operation> operations = body->transaction.then;
-  auto done = [body = std::move(body),
-               exchange = std::move(exchange)](keyspace::BatchAnswer answer) mutable {
-    if (exchange->is_abandoned()) return;
-    if (answer.refusal) return send_problem(*exchange, api::forbidden(answer.refusal->detail));
-    const ResponseSize size = size_of(*exchange, answer);
-    auto respond = [answer = std::move(answer),
-                    only_read = !body->transaction.writes()](const http::ExchangePtr& waiting) {
-      fill_charged_json(
-          *waiting, [&](TextWriter& out) { write_batch(out, answer); }, only_read);
-      waiting->finish();
-    };
-    if (!size.is_large()) return respond(exchange);
-    respond_in_turn(std::move(exchange), size, std::move(respond));
-  };
-  router.batch(caller, std::move(operations), std::move(done));
-}
-
 }  // namespace
 
 void v1_keys(Call& call) {
@@ -170,16 +130,49 @@ void v1_keys(Call& call) {
 }
 
 void run_transaction(Call& call) {
+  api::TransactionBody request;
   kv::WriteOptions options;
   std::string wrong = take_write_options(call.head, options);
-  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  parse_in_turn(
-      std::move(call.exchange), call.body,
-      [token = std::string(options.token)](http::ExchangePtr exchange, std::string_view text) {
-        start_transaction(std::move(exchange), text, token);
-      });
+  if (wrong.empty()) wrong = api::parse_transaction_body(call.body, request);
+  if (const auto problem = api::problem_of(request, std::move(wrong))) {
+    return send_problem(*call.exchange, *problem);
+  }
+  request.transaction.token = options.token;
+  // The command is no longer than its JSON.
+  if (!hold_bytes(*call.exchange, call.body.size())) return;
+  if (!call.path.has_group) {
+    return call.context.router.transact(
+        call.caller, request.transaction,
+        answer_routed_with<on_transaction>(std::move(call.exchange)));
+  }
+  call.context.router.groups().transact(call.caller, call.path.group, request.transaction,
+                                        answer_with<on_transaction>(std::move(call.exchange)));
 }
 
-void run_batch(Call& call) { parse_in_turn(std::move(call.exchange), call.body, start_batch); }
+void run_batch(Call& call) {
+  auto body = std::make_unique<api::TransactionBody>();
+  if (const auto problem = api::problem_of(*body, api::parse_batch_body(call.body, *body))) {
+    return send_problem(*call.exchange, *problem);
+  }
+  if (!hold_bytes(*call.exchange,
+                  call.body.size() + kBatchItemBytes * body->transaction.then.size()))
+    return;
+  std::vector<kv::Operation> operations = body->transaction.then;
+  auto done = [body = std::move(body),
+               exchange = std::move(call.exchange)](keyspace::BatchAnswer answer) mutable {
+    if (exchange->is_abandoned()) return;
+    if (answer.refusal) return send_problem(*exchange, api::forbidden(answer.refusal->detail));
+    const ResponseSize size = size_of(*exchange, answer);
+    auto respond = [answer = std::move(answer),
+                    only_read = !body->transaction.writes()](const http::ExchangePtr& waiting) {
+      fill_charged_json(
+          *waiting, [&](TextWriter& out) { write_batch(out, answer); }, only_read);
+      waiting->finish();
+    };
+    if (!size.is_large()) return respond(exchange);
+    respond_in_turn(std::move(exchange), size, std::move(respond));
+  };
+  call.context.router.batch(call.caller, std::move(operations), std::move(done));
+}
 
 }  // namespace multiraft::rest

@@ -171,18 +171,21 @@ class Testbed:
         """Makes the calls in each store, one after the other. Each is retried until it succeeds."""
         for call in calls:
             for store in self.stores:
-                self._call_until_one_succeeds(call, [store])
+                self._call_until_one_succeeds(call, [store], self.leader)
 
     def call_any_store(self, call: Grpc) -> None:
-        """Makes the call in each store, but a store whose memory is full may refuse it."""
-        self._call_until_one_succeeds(call, self.stores)
+        """Makes the call in each store, but a store whose memory is full may refuse it.
 
-    def _call_until_one_succeeds(self, call: Grpc, stores: list[Store]) -> None:
+        It goes to a follower, because a burst may hold all connections that the leader admits.
+        """
+        self._call_until_one_succeeds(call, self.stores, self.nodes[1])
+
+    def _call_until_one_succeeds(self, call: Grpc, stores: list[Store], node: Any) -> None:
         tally = Tally()
 
         def succeeds() -> bool:
             for store in stores:
-                asyncio.run(call.run((etcd_host(self.leader.id), store.port), 1, True, tally))
+                asyncio.run(call.run((etcd_host(node.id), store.port), 1, True, tally))
             return OK in tally.outcomes
 
         try:

@@ -1,0 +1,57 @@
+#include "rest/request_cost.h"
+
+#include <utility>
+
+namespace multiraft::rest {
+namespace {
+
+constexpr admission::Cost kCostPerJsonByte = 32;
+constexpr admission::Cost kCostPerBackupByte = 4;
+/// A management response may describe the whole cluster, and is often built in later turns.
+constexpr admission::Cost kManagementCost = admission::Scheduler::kCostPerTurn / 4;
+/// A short description of a group becomes a record, a command and a result.
+constexpr size_t kParsedBytesPerJsonByte = 24;
+
+}  // namespace
+
+RequestCost cost_of_request(const Route& route, size_t body_bytes) {
+  using admission::Size;
+  if (route.takes == Body::kBackup) return {kCostPerBackupByte * body_bytes, Size::kLarge};
+  switch (route.family.counted_as) {
+    case RouteClass::kKeyValue:
+    case RouteClass::kKeyValueV1:
+      if (route.takes != Body::kJsonValues || body_bytes < kChargedBytesMin) return {};
+      return {kCostPerJsonByte * body_bytes, Size::kLarge};
+    case RouteClass::kWatch:
+    case RouteClass::kProbe:
+      return {};
+    default:
+      return {kManagementCost + kCostPerJsonByte * body_bytes, Size::kManagement,
+              kParsedBytesPerJsonByte * body_bytes};
+  }
+}
+
+WaitingRequest::WaitingRequest(const RouteMatch& path, http::RequestHead head,
+                               std::string_view body)
+    : path_(path), head_(std::move(head)), body_(body) {
+  static_assert(sizeof(void*) != 8 || sizeof(http::RequestHead) == 312,
+                "a new field that points into the request must be copied here");
+  for (std::string_view* text :
+       {&body_, &path_.name, &path_.item, &path_.query, &head_.target, &head_.host,
+        &head_.request_id, &head_.accept, &head_.last_event_id, &head_.origin,
+        &head_.sec_fetch_site, &head_.authorization, &head_.on_behalf_of, &head_.forwarded_for}) {
+    own(*text);
+  }
+  for (std::string_view& line : head_.if_match) own(line);
+  for (std::string_view& line : head_.if_none_match) own(line);
+  for (auto* field : {&head_.idempotency_key, &head_.idempotency_time, &head_.idempotency_retry}) {
+    if (*field) own(**field);
+  }
+}
+
+void WaitingRequest::own(std::string_view& text) {
+  bytes_ += text.size();
+  text = text.empty() ? std::string_view() : std::string_view(texts_.emplace_front(text));
+}
+
+}  // namespace multiraft::rest
