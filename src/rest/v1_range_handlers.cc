@@ -12,6 +12,8 @@ namespace {
 
 constexpr uint64_t kPageDefault = 100;
 constexpr uint64_t kPageMax = 10'000;
+/// A parsed operation of a batch, with its copies and its result.
+constexpr size_t kBatchItemBytes = 384;
 
 std::string take_scan(const api::Query& parameters, service::ScanQuery& query) {
   KeyBounds range;
@@ -152,7 +154,9 @@ void run_batch(Call& call) {
   if (const auto problem = api::problem_of(*body, api::parse_batch_body(call.body, *body))) {
     return send_problem(*call.exchange, *problem);
   }
-  if (!hold_bytes(*call.exchange, call.body.size())) return;
+  if (!hold_bytes(*call.exchange,
+                  call.body.size() + kBatchItemBytes * body->transaction.then.size()))
+    return;
   std::vector<kv::Operation> operations = body->transaction.then;
   auto done = [body = std::move(body),
                exchange = std::move(call.exchange)](keyspace::BatchAnswer answer) mutable {

@@ -1,0 +1,26 @@
+#include "service/admitted_write.h"
+
+#include <optional>
+
+#include "kv/command.h"
+#include "kv/txn/step.h"
+
+namespace multiraft::service {
+
+admission::WriteWindows::Write measure_command(GroupId group, std::string_view command) {
+  if (!kv::step_kind(command)) {
+    const std::optional<size_t> rows = kv::count_named_keys(command);
+    const admission::Cost of_rows =
+        rows ? *rows * admission::kRowCost : admission::kUnknownSpanCost;
+    return {group, command.size() + of_rows, command.size(), /*may_read=*/rows.value_or(0) > 1};
+  }
+  const std::optional<kv::Step> step = kv::decode_step(command);
+  if (!step || !step->takes_locks()) return {group};
+  // This step also pays for the one that writes its keys and removes its locks.
+  const kv::Transaction& part = step->part;
+  const size_t keys = part.compares.size() + part.then.size() + part.otherwise.size();
+  return {group, 2 * (command.size() + keys * admission::kRowCost), command.size(),
+          /*may_read=*/true};
+}
+
+}  // namespace multiraft::service
