@@ -139,7 +139,11 @@ Result<bool> Restorer::check_history() {
 }
 
 Status Restorer::restore(const registry::RegistryView& former) {
-  if (resumed_at_.file == 0) MR_RETURN_IF_ERROR(create_groups(former));
+  if (resumed_at_.file == 0) {
+    // Revocations come first, so that a revoked certificate never sees any restored key.
+    MR_RETURN_IF_ERROR(restore_revocations(former));
+    MR_RETURN_IF_ERROR(create_groups(former));
+  }
   // Also where there are no keys, the revisions continue above those of the former cluster.
   MR_RETURN_IF_ERROR(raise_floors(former, floor_));
   MR_RETURN_IF_ERROR(is_part() ? load_files() : restore_all(former));

@@ -88,7 +88,8 @@ class Restorer {
   Status create_groups(const registry::RegistryView& former);
   Status raise_floors(const registry::RegistryView& former, kv::Revision floor);
   Status set_rules(const std::vector<placement::Rule>& rules);
-  Status set_users(const auth::UserTable& users);  ///< In restore_users.cc.
+  Status set_users(const auth::UserTable& users);                    ///< In restore_users.cc.
+  Status restore_revocations(const registry::RegistryView& former);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
   Status load_files();
   /// Loads these keys of the file that `read` reads. Group 0 stands for the sharded keyspace.

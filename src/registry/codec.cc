@@ -32,7 +32,8 @@ bool has_voters_to_regain(const RegistryView& view) {
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
   if (view.cluster_version() >= 4 &&
-      (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view))) {
+      (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view) ||
+       !view.keys()->revoked.empty() || !view.keys()->pending.empty())) {
     return kVersion4Snapshot;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
@@ -255,6 +256,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   }
   if (version_ < kVersion4Snapshot || users_written_ < users.size()) return;
   if (!std::exchange(targets_written_, true)) write_targets(out);
+  if (!std::exchange(keys_written_, true)) io(*view_->keys());
   if (!std::exchange(restores_written_, true)) io(view_->restores());
 }
 
@@ -268,6 +270,13 @@ bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
     if (in.failed() || !ascends || !users.put(std::move(user))) return false;
   }
   view.users_ = std::make_shared<const auth::UserTable>(std::move(users));
+  return !in.failed();
+}
+
+bool RegistryReader::read_keys(ByteReader& in, RegistryView& view) {
+  KeyTable table;
+  FieldDecoder{in}(table);
+  view.keys_ = std::make_shared<const KeyTable>(std::move(table));
   return !in.failed();
 }
 
@@ -361,6 +370,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
   if (version >= kVersion4Snapshot && !read_targets(in, view)) return corrupt("malformed targets");
+  if (version >= kVersion4Snapshot && !read_keys(in, view)) return corrupt("malformed revocations");
   if (version >= kVersion4Snapshot && !read_restores(in, view))
     return corrupt("malformed restores");
   if (!in.complete()) return corrupt("its length is wrong");

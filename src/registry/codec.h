@@ -39,6 +39,7 @@ class RegistryWriter {
   bool restores_written_ = false;
   bool placement_written_ = false;
   bool targets_written_ = false;
+  bool keys_written_ = false;
 };
 
 /// Begins an entry of group 0 that is no command, but has the records that a command of an old
@@ -59,6 +60,7 @@ class RegistryReader {
   static bool read_operations(ByteReader& in, RegistryView& view);
   static bool read_restores(ByteReader& in, RegistryView& view);
   static bool read_placement(ByteReader& in, RegistryView& view);
+  static bool read_keys(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };
