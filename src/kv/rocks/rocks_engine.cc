@@ -4,6 +4,7 @@
 #include <rocksdb/sst_file_manager.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "base/assert.h"
@@ -18,6 +19,19 @@ namespace multiraft::kv {
 namespace {
 
 constexpr std::string_view kStagingDirectory = "/staging";
+
+/// RocksDB lets every user read its files, which hold all values. This also closes a directory that
+/// an earlier version has created.
+void make_directory_private(const RocksOptions& options) {
+  namespace files = std::filesystem;
+  std::error_code error;
+  files::permissions(options.directory, files::perms::group_all | files::perms::others_all,
+                     files::perm_options::remove, error);
+  // Some file systems have no modes, and a simulated directory does not exist on the disk.
+  if (!error || error == std::errc::no_such_file_or_directory || !options.on_warning) return;
+  options.on_warning("cannot make " + options.directory + " private (" + error.message() +
+                     "); restrict access to the state directory yourself");
+}
 
 Status open_conflict(GroupId group) {
   return {StatusCode::kConflict, "group " + to_string(group) + " is open"};
@@ -81,6 +95,7 @@ Status RocksEngine::start() {
   const std::string staging = options_.directory + std::string(kStagingDirectory);
   MR_RETURN_IF_ERROR(
       from_rocks(env.CreateDirIfMissing(options_.directory), "create " + options_.directory));
+  make_directory_private(options_);
   const rocksdb::Status opened = open_rocks(rocks_options_, options_.directory, db_);
   MR_RETURN_IF_ERROR(from_rocks(opened, "open " + options_.directory));
   expiry_.emplace(*db_);
