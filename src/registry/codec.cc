@@ -258,6 +258,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(targets_written_, true)) write_targets(out);
   if (!std::exchange(keys_written_, true)) io(*view_->keys());
   if (!std::exchange(restores_written_, true)) io(view_->restores());
+  if (!std::exchange(ports_written_, true)) view_->former_ports().encode(out);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -373,6 +374,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= kVersion4Snapshot && !read_keys(in, view)) return corrupt("malformed revocations");
   if (version >= kVersion4Snapshot && !read_restores(in, view))
     return corrupt("malformed restores");
+  if (version >= kVersion4Snapshot && !view.former_ports_.decode(in)) {
+    return corrupt("malformed former ports");
+  }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
       version != version_to_write(view, RegistryWriter::Purpose::kBackup)) {

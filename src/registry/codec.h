@@ -35,6 +35,7 @@ class RegistryWriter {
   size_t operations_written_ = 0;
   size_t users_written_ = 0;
   bool header_written_ = false;
+  bool ports_written_ = false;
   bool remaining_written_ = false;
   bool restores_written_ = false;
   bool placement_written_ = false;

@@ -56,6 +56,24 @@ TEST(RegistryStores, APort_HasOneStore_UntilThatMovesOrIsDeleted) {
   EXPECT_NE(apply.view().store(GroupId(8))->id, first_id);
 }
 
+TEST(RegistryStores, FormerPorts_AreRecordedFromClusterVersion4On) {
+  for (const uint32_t version : {3U, 4U}) {
+    Applied apply;
+    apply(bootstrap(1, 1, {1, version}));
+    apply(new_store(7, 81));
+    apply(ChangeStore{GroupId(7), {.port = 80}});
+    apply(ChangeStore{GroupId(7), {.progress_s = 1}});
+    EXPECT_FALSE(apply.view().former_ports().contains(80));
+    apply(DeleteGroup{GroupId(7)});
+    std::string snapshot;
+    RegistryWriter(std::make_shared<RegistryView>(apply.view())).next(SIZE_MAX, snapshot);
+    std::string bytes;
+    ByteWriter out(bytes);
+    RegistryReader::read(snapshot)->former_ports().encode(out);
+    EXPECT_EQ(auth::to_hex(bytes), version == 4 ? "020000005000000051000000" : "00000000");
+  }
+}
+
 TEST(RegistryStores, OnlyATakeover_RaisesTheEpoch) {
   Applied apply;
   apply(bootstrap());

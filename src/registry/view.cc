@@ -205,6 +205,10 @@ void RegistryView::index_store(const GroupRecord* before, const GroupRecord* aft
   Stores stores = *stores_;
   if (was_store) stores.erase(before->store->settings.port);
   if (is_store) stores[after->store->settings.port] = after->id;
+  if (was_store && !stores.contains(before->store->settings.port) &&
+      cluster_version_ >= kFormerPortsVersion) {
+    former_ports_.add(before->store->settings.port);
+  }
   stores_ = std::make_shared<const Stores>(std::move(stores));
 }
 

@@ -13,6 +13,7 @@
 #include "auth/user_table.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
+#include "registry/former_ports.h"
 #include "registry/key_table.h"
 #include "registry/operation.h"
 #include "registry/range_map.h"
@@ -59,6 +60,7 @@ class RegistryView {
   /// changed, and only then.
   using Stores = std::map<uint32_t, GroupId>;
   const std::shared_ptr<const Stores>& stores() const { return stores_; }
+  const FormerPorts& former_ports() const { return former_ports_; }
   /// Null unless the group is a store.
   const StoreRecord* store(GroupId id) const;
   /// Number of explicit groups in which the node has a replica, including leaving ones.
@@ -163,6 +165,7 @@ class RegistryView {
   std::shared_ptr<const CountsByNode> counts_;
   RangeMap ranges_;
   std::shared_ptr<const Stores> stores_ = std::make_shared<const Stores>();
+  FormerPorts former_ports_;
   struct Rules {
     std::vector<placement::Rule> given;
     placement::RuleSet set;

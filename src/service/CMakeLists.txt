@@ -10,7 +10,7 @@ mr_module(service
           node_service.cc node_watches.cc range_hints.cc redirect_order.cc
           admitted_write.cc registry_ranges.cc restore_gate.cc health/procedure_problems.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
-          watch/contact_probe.cc authorization.cc
+          watch/contact_probe.cc authorization.cc store_roles.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           forgotten_stores.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)

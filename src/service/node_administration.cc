@@ -20,6 +20,7 @@
 #include "service/reported_facts.h"
 #include "service/restore_gate.h"
 #include "service/store_guard.h"
+#include "service/store_roles.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_wait.h"
 
@@ -95,20 +96,8 @@ bool is_one_of(const Change& change) {
   return (std::holds_alternative<Kinds>(change) || ...);
 }
 
-/// Whoever chooses the authority of a store can read its keys, and only admins restore backups.
-bool reaches_keys_of_stores(const Change& change) {
-  if (const auto* store = std::get_if<ChangeStore>(&change)) {
-    return store->change.client_ca || store->change.ends_restoration;
-  }
-  const auto* creation = std::get_if<CreateGroups>(&change);
-  return creation && std::ranges::any_of(creation->groups, [](const NewGroup& group) {
-           return group.store && group.store->restoring;
-         });
-}
-
 /// A new kind of change needs an admin until it is listed here.
 auth::Role role_for(const Change& change) {
-  if (reaches_keys_of_stores(change)) return auth::Role::kAdmin;
   const bool is_for_operators =
       is_one_of<ChangeStore, CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
                 PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
@@ -151,6 +140,22 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
 void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   if (Refusal refused = authorize(caller, role_for(change))) return done({*refused});
+  const bool is_admin = !authorize(caller, auth::Role::kAdmin);
+  if (is_admin || !concerns_stores(change)) {
+    return change_authorized(caller, std::move(change), options, std::move(done));
+  }
+  refresh_registry(
+      [this, caller, wanted = std::move(change), options, done = std::move(done)]() mutable {
+        if (Refusal no = authorize_store_effects(caller, wanted, *context_.controller->view())) {
+          return done({std::move(*no)});
+        }
+        change_authorized(caller, std::move(wanted), options, std::move(done));
+      });
+}
+
+void NodeAdministration::change_authorized(const Caller& caller, Change change,
+                                           const ChangeOptions& options,
+                                           Callback<void(Reply<ChangeAnswer>)> done) {
   if (auto* creation = std::get_if<CreateGroups>(&change)) {
     auto create = [this, caller, options, done = std::move(done)](CreateGroups found) mutable {
       // Whoever chooses the port and the authority of a store can read its keys.

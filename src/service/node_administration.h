@@ -45,6 +45,8 @@ class NodeAdministration final : public Administration {
  private:
   using Started = Callback<void(cluster::ChangeResult)>;
 
+  void change_authorized(const Caller& caller, Change change, const ChangeOptions& options,
+                         Callback<void(Reply<ChangeAnswer>)> done);
   void start(registry::RegistryCommand command, const ChangeOptions& options, Started done);
   void start(MoveReplica move, const ChangeOptions& options, Started done);
   Error view_missing(GroupId group, NodeId keeper) const;
