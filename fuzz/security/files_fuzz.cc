@@ -10,7 +10,9 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "fuzz/input.h"
+#include "security/admin_token.h"
 #include "security/certificates.h"
+#include "security/digest.h"
 #include "security/directory.h"
 #include "security/names.h"
 #include "security/trust_records.h"
@@ -26,11 +28,16 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       MR_ASSERT(parse_tokens(token)->front() == token);
     }
   }
+  if (const auto hashes = parse_token_hashes(text)) {
+    MR_ASSERT(*parse_token_hashes(as_lines(*hashes)) == *hashes);
+  }
+  for (const std::string& hash : certificate_hashes(text)) MR_ASSERT(hash.size() == 64);
   if (const auto certificates = parse_certificates(text)) {
     for (const Certificate& each : *certificates) {
       const auto again = parse_certificates(to_pem(each));
       MR_ASSERT(again && names_of(again->front().get()) == names_of(each.get()));
       MR_ASSERT(key_fingerprint(again->front().get()) == key_fingerprint(each.get()));
+      MR_ASSERT(hosts_of(again->front().get()) == hosts_of(each.get()));
       MR_ASSERT(valid_until(again->front().get()) == valid_until(each.get()));
     }
   }

@@ -1,5 +1,5 @@
 mr_module(api
-  PUBLIC change_body.h json_body.h problem.h query.h text.h
+  PUBLIC change_body.h json_body.h json_document.h problem.h query.h text.h
          group_id.h placement_json.h transaction_body.h credentials.h user_json.h
   SOURCES change_body.cc json_body.cc json_document.cc problem.cc
           placement_json.cc query.cc text.cc transaction_body.cc credentials.cc user_json.cc

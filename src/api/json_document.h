@@ -1,5 +1,5 @@
 #pragma once
-// Parses JSON bodies with nested values. Used only by the sources of api.
+// Parses JSON bodies with nested values.
 
 #include <boost/json/value.hpp>
 #include <optional>
@@ -20,7 +20,7 @@ struct DocumentLimits {
 
 /// Returns what is wrong, or an empty string. Errors: invalid JSON, text after it, a repeated
 /// field, or more than the limits allow, which is found before anything is built. `out` keeps its
-/// memory.
+/// memory. It has the document even if a field is repeated.
 std::string parse_document(std::string_view text, boost::json::value& out, DocumentLimits& limits);
 std::string parse_document(std::string_view text, boost::json::value& out);
 

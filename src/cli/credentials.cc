@@ -27,7 +27,14 @@ Status read_credentials(const Arguments& arguments, client::Options& options) {
   // Who names other credentials does not want to act as the admin.
   if (token_file.empty() && options.token.empty() && options.cert_file.empty() &&
       !directory.empty()) {
-    token_file = directory + "/" + security::kAdminTokenFile;
+    const Result<bool> is_of_node = env::make_posix_environment()->file_system().exists(
+        directory + "/" + security::kAdminHashFile);
+    if (is_of_node && *is_of_node) {
+      options.cert_file = directory + "/" + security::kCertificateFile;
+      options.key_file = directory + "/" + security::kKeyFile;
+    } else {
+      token_file = directory + "/" + security::kAdminTokenFile;
+    }
   }
   if (token_file.empty()) return Status::ok();
   auto token = security::read_token(env::make_posix_environment()->file_system(), token_file);

@@ -1,24 +1,27 @@
 // The commands for a security directory. They need no server.
 
-#include <sys/stat.h>
-#include <unistd.h>
+#include <absl/strings/str_join.h>
 
 #include <optional>
 #include <string>
 
+#include "base/typed_text.h"
 #include "cli/session.h"
 #include "env/posix/posix_env.h"
 #include "security/authority.h"
-#include "security/directory.h"
+#include "security/node_directory.h"
+#include "security/rotation.h"
 
 namespace multiraft::cli {
 namespace {
 
 constexpr uint64_t kCertificateDaysMax = 3'650;
+/// Apple's clients refuse a server certificate that is valid for more than 825 days.
+constexpr uint64_t kNodeCertificateDays = 730;
 constexpr const char* kWrongDays = "--days must be a number from 1 to 3650";
 
-std::optional<int64_t> certificate_days(const Arguments& arguments) {
-  const auto days = arguments.has("days") ? parse_number(arguments.text("days")) : 365;
+std::optional<int64_t> certificate_days(const Arguments& arguments, uint64_t usual = 365) {
+  const auto days = arguments.has("days") ? parse_number(arguments.text("days")) : usual;
   if (!days || *days == 0 || *days > kCertificateDaysMax) return std::nullopt;
   return static_cast<int64_t>(*days);
 }
@@ -26,7 +29,9 @@ std::optional<int64_t> certificate_days(const Arguments& arguments) {
 Exit explain_security_failure(Session& session, const Status& status) {
   session.complain(status.message());
   if (status.code() == StatusCode::kInvalidArgument) return Exit::kUsage;
-  return status.code() == StatusCode::kAlreadyExists ? Exit::kPrecondition : Exit::kFailure;
+  const bool is_refused =
+      status.code() == StatusCode::kAlreadyExists || status.code() == StatusCode::kConflict;
+  return is_refused ? Exit::kPrecondition : Exit::kFailure;
 }
 
 Exit run_security_init(Session& session, const Arguments& arguments) {
@@ -35,7 +40,38 @@ Exit run_security_init(Session& session, const Arguments& arguments) {
   const Status made = security::create_directory(*env::make_posix_environment(), directory);
   if (!made) return explain_security_failure(session, made);
   session.show_fields({{"directory", directory},
-                       {"next", "copy it to every node, and start them with -security_dir"}});
+                       {"next",
+                        "start nodes with -security_dir; in production, give each node its own "
+                        "directory from `security node`"}});
+  return Exit::kOk;
+}
+
+Exit run_security_node(Session& session, const Arguments& arguments) {
+  const std::string& out = arguments.text("out");
+  if (out.empty()) return session.refuse_usage("give --out, the directory for the node");
+  const std::optional<int64_t> days = certificate_days(arguments, kNodeCertificateDays);
+  if (!days) return session.refuse_usage(kWrongDays);
+  security::NodeDirectoryRequest request{out, {}, *days};
+  for (const std::string_view host : typed_list(arguments.text("hosts"))) {
+    request.hosts.emplace_back(host);
+  }
+  const auto written = security::write_node_directory(*env::make_posix_environment(),
+                                                      arguments.text("DIR"), request);
+  if (!written) return explain_security_failure(session, written.status());
+  if (written->has_skipped_step) {
+    session.complain("warning: " + out +
+                     " has missed a rotation step, or belonged to another cluster. Nodes with the "
+                     "former files will refuse this node until they are updated too");
+  }
+  json::object fields = {{"directory", out}};
+  if (written->expires.empty()) {
+    fields["next"] = "add tls.crt and tls.key from your own CA, and copy the directory to the node";
+  } else {
+    fields["hosts"] = absl::StrJoin(written->hosts, ",");
+    fields["expires"] = written->expires;
+    fields["next"] = "copy the directory to the node's -security_dir";
+  }
+  session.show_fields(fields);
   return Exit::kOk;
 }
 
@@ -72,24 +108,25 @@ Exit run_security_tenant(Session& session, const Arguments& arguments) {
   return Exit::kOk;
 }
 
-json::object describe_rotation(security::RotationStep step) {
-  const char* done = "only the new authority, gossip key and admin token are left";
-  const char* next = "copy the directory to every node; then the rotation is complete";
+json::object describe_rotation(security::RotationStep step, security::RotationScope scope) {
+  const bool has_clients = scope == security::RotationScope::kWithClients;
+  const char* done = "only the new secrets are left";
+  std::string next =
+      "update the files of every node (`security node`, or a copy of this directory)";
   if (step == security::RotationStep::kTrustNew) {
-    done = "a new authority, gossip key and admin token are accepted besides the old ones";
-    next = "copy the directory to every node and ca.crt to every client, wait 10 s, run this again";
+    done = "new secrets are accepted besides the old ones";
+    next += ", give ca.crt to every client, wait 10 s, and run step 2";
   } else if (step == security::RotationStep::kUseNew) {
-    done = "the new authority, gossip key and admin token are used; the old ones are accepted";
-    next =
-        "copy the directory to every node and admin.token to its users, wait 10 s, run this again";
+    done = "the new secrets are used, and the old ones are still accepted";
+    if (has_clients) next += ", replace all client certificates with `security cert`";
+    next += ", give admin.token to its users, wait 10 s, and run step 3";
+  } else {
+    next += "; the rotation is then complete";
   }
-  return {{"step", static_cast<int>(step)}, {"done", done}, {"next", next}};
-}
-
-/// A new file would belong to the caller, and the nodes could not read it.
-bool belongs_to_another_user(const std::string& file) {
-  struct stat status {};
-  return ::stat(file.c_str(), &status) == 0 && status.st_uid != ::geteuid();
+  const char* clients =
+      has_clients ? "replaced; its former certificates stop working at step 3"
+                  : "NOT replaced; if client-ca.key may have leaked, rotate with --clients";
+  return {{"step", static_cast<int>(step)}, {"done", done}, {"client_ca", clients}, {"next", next}};
 }
 
 Exit run_security_rotate(Session& session, const Arguments& arguments) {
@@ -102,17 +139,14 @@ Exit run_security_rotate(Session& session, const Arguments& arguments) {
     return session.fail(Exit::kPrecondition, "the next step of " + directory + " is " + number +
                                                  "; nothing was changed");
   }
-  if (belongs_to_another_user(directory + "/" + security::kAuthorityKeyFile)) {
-    return session.fail(
-        Exit::kPrecondition,
-        "the files in " + directory +
-            " belong to another user; nothing was changed. Run this as that user, for "
-            "example with `sudo -u multiraft`");
-  }
-  const Status taken = security::take_rotation_step(*env, directory);
-  if (!taken) return explain_security_failure(session, taken);
-  session.show_card({{"step (of 3)", "step"}, {"done", "done"}, {"next", "next"}},
-                    describe_rotation(*step));
+  const auto scope =
+      security::take_rotation_step(*env, directory,
+                                   arguments.has("clients") ? security::RotationScope::kWithClients
+                                                            : security::RotationScope::kCluster);
+  if (!scope) return explain_security_failure(session, scope.status());
+  session.show_card(
+      {{"step (of 3)", "step"}, {"done", "done"}, {"client CA", "client_ca"}, {"next", "next"}},
+      describe_rotation(*step, *scope));
   return Exit::kOk;
 }
 
@@ -126,6 +160,13 @@ std::vector<Command> security_commands() {
        {directory},
        {},
        run_security_init},
+      {"security node",
+       "Writes or updates the directory of one node, without CA keys or the admin's token.",
+       {directory},
+       {{"out", "FOLDER", "the node directory"},
+        {"hosts", "LIST", "names and addresses under which clients reach the node (as before)"},
+        {"days", "N", "how long its certificate is valid (730)"}},
+       run_security_node},
       {"security cert",
        "Issues a client certificate for a user.",
        {directory},
@@ -139,9 +180,10 @@ std::vector<Command> security_commands() {
        {{"days", "N", "how long the certificate is valid (365)"}},
        run_security_tenant},
       {"security rotate",
-       "Takes the next of three steps that replace authority, gossip key and admin token.",
+       "Takes the next of three steps that replace the node CA, gossip key and admin token.",
        {directory},
-       {{"step", "N", "change nothing unless this step is the next one"}},
+       {{"step", "N", "change nothing unless this step is the next one"},
+        {"clients", "", "at step 1: also replace the client CA, and so all client certificates"}},
        run_security_rotate},
   };
 }

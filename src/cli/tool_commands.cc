@@ -68,7 +68,8 @@ const std::vector<OptionSpec>& global_options() {
       {"token-file", "FILE", "a file with your token, which can also be in MULTIRAFTCTL_TOKEN"},
       {"cert", "FILE", "your client certificate, instead of a token"},
       {"key", "FILE", "the key of that certificate"},
-      {"security-dir", "DIR", "act as the admin, with ca.crt and admin.token of this directory"},
+      {"security-dir", "DIR",
+       "act as the admin with an admin directory, or as the node with a node directory"},
   };
   return options;
 }

@@ -25,6 +25,9 @@ struct KeptEvent {
 /// Keeps a limited number of the newest events. Thread-safe.
 class EventHistory {
  public:
+  /// For the values of all fields. The oldest events give way.
+  static constexpr size_t kBytesMax = size_t{8} << 20;
+
   explicit EventHistory(size_t events_max = 10'000) : events_max_(events_max) {}
 
   void add(int64_t unix_ms, Severity severity, std::string_view text,
@@ -39,6 +42,7 @@ class EventHistory {
   const size_t events_max_;
   mutable Mutex mutex_;
   std::deque<KeptEvent> events_ MR_GUARDED_BY(mutex_);
+  size_t bytes_ MR_GUARDED_BY(mutex_) = 0;
   uint64_t last_id_ MR_GUARDED_BY(mutex_) = 0;
 };
 

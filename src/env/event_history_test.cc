@@ -35,5 +35,12 @@ TEST(EventHistory, ForgetsTheOldest) {
   EXPECT_EQ(kept.front().id, 8u);
 }
 
+TEST(EventHistory, LargeEvents_AreLimitedByTheirBytes) {
+  EventHistory history;
+  const EventField field{"body", std::string(EventHistory::kBytesMax / 2, 'x')};
+  for (int i = 0; i < 3; ++i) history.add(0, Severity::kInfo, "large", {&field, 1});
+  EXPECT_EQ(history.after(0, 100).front().id, 2u);
+}
+
 }  // namespace
 }  // namespace multiraft::env

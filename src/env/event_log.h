@@ -33,6 +33,11 @@ class EventLog {
   /// search for it. Everything variable belongs into `fields`.
   virtual void write(Severity severity, std::string_view text,
                      std::span<const EventField> fields) = 0;
+  /// As write(), for an event that the log level must not suppress, such as an audit line.
+  virtual void write_always(Severity severity, std::string_view text,
+                            std::span<const EventField> fields) {
+    write(severity, text, fields);
+  }
 
   void log(Severity severity, std::string_view text,
            std::initializer_list<EventField> fields = {}) {

@@ -76,6 +76,12 @@ class FileSystem {
   /// kUnavailable if another process holds the lock; the message says which.
   virtual Result<std::unique_ptr<FileLock>> lock(const std::string& path) = 0;
   virtual Result<SpaceInfo> space(const std::string& path) = 0;
+  /// Gives `file` the owner, group and mode of the file `model`; kConflict if the caller may not.
+  /// A directory as the model gives only its owner and group, and only if the caller is root. A
+  /// file system without owners does nothing.
+  virtual Status copy_ownership(const std::string& /*model*/, File& /*file*/) {
+    return Status::ok();
+  }
 
   /// Reads a whole file; for small ones.
   Result<std::string> read_file(const std::string& path);

@@ -1,9 +1,9 @@
 # Beast is in parser.cc only.
 mr_module(http
   PUBLIC access_stats.h answer_queue.h body_buffer.h body_stream.h chunks.h connection.h exchange.h
-         message.h server.h uri.h connection_set.h parser.h
+         message.h server.h uri.h connection_set.h parser.h hosts.h
   SOURCES access_stats.cc answer_queue.cc chunks.cc connection.cc exchange.cc message.cc output.cc parser.cc
-          server.cc uri.cc connection_set.cc
+          server.cc uri.cc connection_set.cc hosts.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS Boost::headers)
 

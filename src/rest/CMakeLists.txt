@@ -9,7 +9,7 @@ mr_module(rest
           watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc routes/schema.cc
           console_handler.cc traffic_history.cc traffic_handler.cc restore_handlers.cc
           answers.cc charged_text.cc safeguards.cc
-          access/audit_log.cc access/authenticator.cc access/gate.cc access/hosts.cc
+          access/audit_log.cc access/authenticator.cc access/gate.cc access/audited_body.cc
           access/user_handler.cc
           access/revocation_handler.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base

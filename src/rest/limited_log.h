@@ -20,7 +20,7 @@ class LimitedLog {
   LimitedLog(env::Environment& env, uint32_t lines_per_window)
       : env_(env), lines_per_window_(lines_per_window) {}
 
-  /// True if warn() may be called now. Otherwise the line is only counted.
+  /// True if a line may be written now. Otherwise the line is only counted.
   bool admits() {
     if (const env::MonotonicTime now = env_.clock().now(); now >= window_end_) {
       window_end_ = now + kWindowNs;
@@ -31,10 +31,13 @@ class LimitedLog {
     return false;
   }
   /// Adds the number of lines that were left out since the last one.
-  void warn(std::string_view event, std::vector<env::EventField> fields) {
+  void add_suppressed(std::vector<env::EventField>& fields) {
     if (suppressed_ > 0) {
       fields.push_back({"suppressed", std::to_string(std::exchange(suppressed_, 0))});
     }
+  }
+  void warn(std::string_view event, std::vector<env::EventField> fields) {
+    add_suppressed(fields);
     env_.event_log().write(env::Severity::kWarn, event, fields);
   }
 

@@ -63,6 +63,7 @@ void RequestState::clear() {
   audit = nullptr;
   is_admitted = false;
   forwarded_for.clear();
+  token_id.reset();
   stream_check.reset();
 }
 

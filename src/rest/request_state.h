@@ -52,6 +52,7 @@ struct RequestState final : http::HandlerState {
   AuditLog* audit = nullptr;  ///< Valid like `failures`.
   bool is_admitted = false;   ///< Its handler has got it.
   std::string forwarded_for;  ///< The client's address, if another node has forwarded the request.
+  std::optional<uint64_t> token_id;    ///< Of the token that the request has presented.
   std::shared_ptr<void> stream_check;  ///< The gate checks the credentials while this exists.
 
   /// Only for a request that was admitted.

@@ -7,8 +7,8 @@
 
 #include "api/query.h"
 #include "http/connection_set.h"
+#include "http/hosts.h"
 #include "rest/access/gate.h"
-#include "rest/access/hosts.h"
 #include "rest/handlers.h"
 #include "rest/limited_log.h"
 
@@ -52,7 +52,7 @@ class RestHandler final : public http::Handler {
 
   Context context_;
   LimitedLog failures_{context_.env, /*lines_per_window=*/10};
-  const HostNames hosts_{context_.options.advertised_host, context_.options.allowed_hosts};
+  const http::HostNames hosts_{context_.options.advertised_host, context_.options.allowed_hosts};
   std::optional<Gate> gate_;  ///< Only on a secure node.
   api::Query query_;  ///< The current request's query. A member, so that its memory is reused.
 };

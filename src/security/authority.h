@@ -1,5 +1,5 @@
 #pragma once
-// What an operator does with a security directory: `multiraftctl security`. No server is involved.
+// Creates security directories and issues client certificates. No server is involved.
 // Each file is replaced atomically, and only its owner can read it.
 
 #include <cstdint>
@@ -26,16 +26,5 @@ struct ClientCertificateRequest {
 /// Returns when the certificate expires, as text.
 Result<std::string> issue_client_certificate(env::Environment& env, const std::string& directory,
                                              const ClientCertificateRequest& request);
-
-/// A rotation replaces the authority of nodes (if there is a ca.key), the gossip key and the admin
-/// token. Nodes work together as long as all their files are from two neighbouring steps.
-enum class RotationStep : uint8_t {
-  kTrustNew = 1,  ///< The new ones are accepted besides the old ones.
-  kUseNew = 2,    ///< The new ones are used, and the old ones still accepted.
-  kDropOld = 3,
-};
-Result<RotationStep> next_rotation_step(env::FileSystem& fs, const std::string& directory);
-/// Takes the next step. If it is interrupted, the files stay usable and it can be repeated.
-Status take_rotation_step(env::Environment& env, const std::string& directory);
 
 }  // namespace multiraft::security

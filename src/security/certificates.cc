@@ -1,5 +1,6 @@
 #include "security/certificates.h"
 
+#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
@@ -11,11 +12,13 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "security/digest.h"
 #include "security/names.h"
 
 namespace multiraft::security {
 namespace {
 
+constexpr int64_t kAuthorityLifetimeSeconds = 3'653 * kDaySeconds;
 constexpr int kSerialBits = 127;
 /// 112 bits: RSA keys of 2048 bits or more, and no SHA-1.
 constexpr int kAuthenticationLevel = 2;
@@ -53,13 +56,6 @@ std::string text_of(const ASN1_STRING* string) {
   if (size < 0) return {};
   std::string text(reinterpret_cast<const char*>(bytes), static_cast<size_t>(size));
   OPENSSL_free(bytes);
-  return text;
-}
-
-std::string hex_digits_of(const std::array<unsigned char, 32>& bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (const unsigned char byte : bytes) text.append({kDigits[byte >> 4], kDigits[byte & 15]});
   return text;
 }
 
@@ -142,6 +138,12 @@ std::string to_pem(const Certificate& certificate) {
   return written_by([&](BIO* bio) { return PEM_write_bio_X509(bio, certificate.get()); });
 }
 
+std::string to_pem(const std::vector<Certificate>& certificates) {
+  std::string pem;
+  for (const Certificate& each : certificates) pem += to_pem(each);
+  return pem;
+}
+
 std::string to_pem(const PrivateKey& key) {
   return written_by([&](BIO* bio) {
     return PEM_write_bio_PrivateKey(bio, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
@@ -181,12 +183,27 @@ std::vector<std::string> names_of(const X509* certificate) {
 std::string key_fingerprint(const X509* certificate) {
   unsigned char* der = nullptr;
   const int size = std::max(0, i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), &der));
-  std::array<unsigned char, 32> hash{};
-  const int hashed =
-      EVP_Digest(der, static_cast<size_t>(size), hash.data(), nullptr, EVP_sha256(), nullptr);
+  std::string hash = sha256_text({reinterpret_cast<const char*>(der), static_cast<size_t>(size)});
   OPENSSL_free(der);
-  MR_ASSERT_MSG(hashed == 1, "OpenSSL does not compute SHA-256");
-  return hex_digits_of(hash);
+  return hash;
+}
+
+std::vector<std::string> hosts_of(const X509* certificate) {
+  std::vector<std::string> hosts;
+  auto* alternatives = static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
+  for (int i = 0; i < sk_GENERAL_NAME_num(alternatives); ++i) {
+    const GENERAL_NAME* name = sk_GENERAL_NAME_value(alternatives, i);
+    if (name->type == GEN_DNS) hosts.push_back(text_of(name->d.ia5));
+    const int bytes = name->type == GEN_IPADD ? ASN1_STRING_length(name->d.ip) : 0;
+    if (bytes != 4 && bytes != 16) continue;
+    std::array<char, INET6_ADDRSTRLEN> text{};
+    inet_ntop(bytes == 4 ? AF_INET : AF_INET6, ASN1_STRING_get0_data(name->d.ip), text.data(),
+              INET6_ADDRSTRLEN);
+    hosts.emplace_back(text.data());
+  }
+  GENERAL_NAMES_free(alternatives);
+  return hosts;
 }
 
 std::string date_text(int64_t seconds) {
@@ -213,7 +230,8 @@ std::string random_secret() {
 Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t now) {
   const Identity made{
       {Certificate(X509_new(), X509_free)},
-      PrivateKey(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free)};
+      subject.key ? subject.key
+                  : PrivateKey(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free)};
   const Identity& signer = issuer != nullptr ? *issuer : made;
   X509* certificate = made.leaf();
   const auto* name = reinterpret_cast<const unsigned char*>(subject.common_name.c_str());
@@ -231,6 +249,11 @@ Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t n
   if (ok) return made;
   return Status(StatusCode::kInvalidArgument,
                 "no certificate can be issued (" + take_openssl_error() + ")");
+}
+
+Result<Identity> new_authority(const std::string& of_whom, int64_t now) {
+  const std::string name = "multiraft " + of_whom + " " + random_secret().substr(0, 12);
+  return issue({Subject::Use::kAuthority, name, {}, kAuthorityLifetimeSeconds}, nullptr, now);
 }
 
 Authorities::Authorities(std::vector<Certificate> certificates)

@@ -33,6 +33,7 @@ struct Identity {
 Result<std::vector<Certificate>> parse_certificates(std::string_view pem);
 Result<PrivateKey> parse_private_key(std::string_view pem);
 std::string to_pem(const Certificate& certificate);
+std::string to_pem(const std::vector<Certificate>& certificates);
 std::string to_pem(const PrivateKey& key);
 
 bool key_belongs_to(const PrivateKey& key, const Certificate& certificate);
@@ -45,6 +46,8 @@ std::vector<std::string> names_of(const X509* certificate);
 /// As in env::Peer. Unlike a hash of the whole certificate, it does not cover the signature, which
 /// anybody can replace by an equally valid one if it is ECDSA.
 std::string key_fingerprint(const X509* certificate);
+/// The DNS names and IP addresses among its alternative names.
+std::vector<std::string> hosts_of(const X509* certificate);
 /// "2031-05-17T08:00:00Z".
 std::string date_text(int64_t seconds);
 /// Why the last call of OpenSSL on this thread has failed. Clears its errors.
@@ -61,10 +64,13 @@ struct Subject {
   std::string common_name;
   std::vector<std::string> hosts;  ///< Each one is_ip_address() or is_dns_name().
   int64_t lifetime_s = 0;
+  PrivateKey key = nullptr;  ///< Null: a new key is made.
 };
-/// Makes a new key and its certificate, which is valid from a day before `now`, since clocks
+/// Makes a certificate, which is valid from a day before `now`, since clocks
 /// differ. Without an `issuer` it is self-signed.
 Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t now);
+/// A CA for ten years. Each has its own name, so that clients can tell them apart in a rotation.
+Result<Identity> new_authority(const std::string& of_whom, int64_t now);
 
 // -- Verifying.
 

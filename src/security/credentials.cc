@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "security/admin_token.h"
 namespace multiraft::security {
 namespace {
 
@@ -10,8 +11,6 @@ using Purpose = Authorities::Purpose;
 
 constexpr int64_t kNodeLifetimeSeconds = 90 * kDaySeconds;
 constexpr int64_t kRenewAfterSeconds = 30 * kDaySeconds;
-/// The admin token opens everything, so it must not be guessed.
-constexpr size_t kAdminTokenBytesMin = 32;
 
 Status check_dates(const Files& files, const std::string& name, const X509* leaf, int64_t now) {
   if (now > valid_until(leaf)) {
@@ -76,15 +75,11 @@ Status read_secrets(const Files& files, Credentials& credentials) {
   auto keys = files.parse(kGossipKeysFile, parse_gossip_keys);
   if (!keys) return keys.status();
   credentials.gossip_keys = std::move(*keys);
-  if (!files.has(kAdminTokenFile)) return Status::ok();
-  auto tokens = files.parse(kAdminTokenFile, parse_tokens);
-  if (!tokens) return tokens.status();
-  for (const std::string& token : *tokens) {
-    if (token.size() < kAdminTokenBytesMin) {
-      return files.error(kAdminTokenFile, "has a token of fewer than 32 characters");
-    }
-  }
-  credentials.admin_tokens = std::move(*tokens);
+  auto hashes = read_admin_token_hashes(files);
+  if (!hashes) return hashes.status();
+  credentials.admin_token_hashes = std::move(*hashes);
+  const auto tokens = files.parse(kAdminTokenFile, parse_tokens);
+  if (tokens && !files.has(kAdminHashFile)) credentials.admin_token = tokens->front();
   return Status::ok();
 }
 
@@ -136,7 +131,7 @@ bool Credentials::needs_renewal(int64_t now) const {
 
 std::vector<std::string> credential_files() {
   return {kAuthorityFile,       kAuthorityKeyFile, kCertificateFile, kKeyFile,
-          kClientAuthorityFile, kGossipKeysFile,   kAdminTokenFile};
+          kClientAuthorityFile, kGossipKeysFile,   kAdminTokenFile,  kAdminHashFile};
 }
 
 Result<std::shared_ptr<const Credentials>> make_credentials(
@@ -162,20 +157,19 @@ Result<std::shared_ptr<const Credentials>> make_credentials(
     return files.error(origin, made.message());
   }
 
-  const std::string replace = "Replace " + files.path(origin);
-  credentials->expiries.push_back({"node", replace, valid_until(identity->leaf())});
+  std::vector<Expiry>& expiries = credentials->expiries;
+  const std::string rotate = "Run multiraftctl security rotate";
+  const std::string renew =
+      "Renew " + files.path(origin) + " with multiraftctl security node, or at your own CA";
+  expiries.push_back({"node", is_given ? renew : rotate, {valid_until(identity->leaf())}});
   if (*authority_end != INT64_MAX) {
-    const std::string advice =
-        is_given ? replace + " and ca.crt" : "Run multiraftctl security rotate";
-    credentials->expiries.push_back({"authority", advice, *authority_end});
+    expiries.push_back(
+        {"authority", rotate + ", or replace your own CA in ca.crt and tls.crt", {*authority_end}});
   }
-  int64_t clients_end = 0;
-  for (const Certificate& each : issuers->of_users.anchors.certificates()) {
-    clients_end = std::max(clients_end, valid_until(each.get()));
-  }
-  if (clients_end != 0) {
-    credentials->expiries.push_back(
-        {"client_authority", "Add a new one to " + files.path(kClientAuthorityFile), clients_end});
+  if (const auto& of_users = issuers->of_users.anchors.certificates(); !of_users.empty()) {
+    expiries.push_back({"client_authority",
+                        rotate + " --clients, or replace your own CA in client-ca.crt",
+                        ends_of(of_users)});
   }
   return std::shared_ptr<const Credentials>(std::move(credentials));
 }

@@ -13,6 +13,7 @@
 #include "nodes/gossip/packet.h"
 #include "security/certificates.h"
 #include "security/directory.h"
+#include "security/expiry.h"
 #include "security/live_trust.h"
 #include "security/tls_context.h"
 
@@ -20,12 +21,6 @@ namespace multiraft::security {
 
 /// Never changes: new files make new credentials.
 struct Credentials {
-  struct Expiry {
-    std::string certificate;  ///< The label of the metric: "node".
-    std::string advice;       ///< How to replace it.
-    int64_t at = 0;           ///< Seconds since 1970.
-  };
-
   std::shared_ptr<const TlsContext> raft_server;  ///< Accepts nodes.
   std::shared_ptr<const TlsContext> api_server;   ///< Accepts nodes, users and anonymous clients.
   std::shared_ptr<const TlsContext> node_client;  ///< Connects to either port of a node.
@@ -33,7 +28,8 @@ struct Credentials {
   std::function<Result<std::shared_ptr<const TlsContext>>(CaSet)> tenant_server;
   std::shared_ptr<const Issuers> issuers;
   std::vector<nodes::gossip::Key> gossip_keys;
-  std::vector<std::string> admin_tokens;
+  std::vector<std::string> admin_token_hashes;
+  std::string admin_token;  ///< Empty in a node directory.
   std::vector<Expiry> expiries;
   /// When the node has issued its own certificate; nullopt for that of the operator.
   std::optional<int64_t> issued_at;

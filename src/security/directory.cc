@@ -41,6 +41,30 @@ Result<Files> Files::read(env::FileSystem& fs, const std::string& directory,
   return files;
 }
 
+Result<Files> read_admin_directory(env::FileSystem& fs, const std::string& directory,
+                                   std::vector<std::string> names) {
+  names.emplace_back(kAdminHashFile);
+  Result<Files> files = Files::read(fs, directory, names);
+  if (!files || !files->has(kAdminHashFile)) return files;
+  return Status(StatusCode::kInvalidArgument,
+                directory +
+                    " is a node directory, because it has admin.token.sha256. Name the "
+                    "directory that `multiraftctl security init` has created");
+}
+
+std::string misplaced_secrets(env::FileSystem& fs, const std::string& directory) {
+  const auto has = [&](const char* name) {
+    const Result<bool> exists = fs.exists(directory + "/" + name);
+    return exists && *exists;
+  };
+  std::string names;
+  if (!has(kAdminHashFile)) return names;
+  for (const char* name : {kAuthorityKeyFile, kClientAuthorityKeyFile, kAdminTokenFile}) {
+    if (has(name)) names.append(names.empty() ? "" : ", ").append(name);
+  }
+  return names;
+}
+
 bool is_token(std::string_view text) {
   return !text.empty() && text.size() <= kTokenBytesMax &&
          std::all_of(text.begin(), text.end(), [](char c) {
@@ -66,6 +90,12 @@ Result<std::vector<std::string>> parse_tokens(std::string_view text) {
   }
   if (tokens.empty()) return Status(StatusCode::kInvalidArgument, "has no token");
   return tokens;
+}
+
+std::string as_lines(const std::vector<std::string>& tokens) {
+  std::string text;
+  for (const std::string& token : tokens) text += token + "\n";
+  return text;
 }
 
 Result<std::string> read_token(env::FileSystem& fs, const std::string& path) {

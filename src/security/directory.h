@@ -19,6 +19,8 @@ inline constexpr const char* kClientAuthorityFile = "client-ca.crt";
 inline constexpr const char* kClientAuthorityKeyFile = "client-ca.key";
 inline constexpr const char* kGossipKeysFile = "gossip.keys";
 inline constexpr const char* kAdminTokenFile = "admin.token";
+/// Every node directory has this file, and no other directory has.
+inline constexpr const char* kAdminHashFile = "admin.token.sha256";
 
 /// The contents of some files of one directory at one moment. All errors are kInvalidArgument, name
 /// the file, and never quote it.
@@ -50,6 +52,13 @@ class Files {
   std::map<std::string, std::string> contents_;
 };
 
+/// As Files::read(), but refuses a node directory.
+Result<Files> read_admin_directory(env::FileSystem& fs, const std::string& directory,
+                                   std::vector<std::string> names);
+/// The files of the admin that lie in a node directory, separated by commas. Empty for a directory
+/// of another kind.
+std::string misplaced_secrets(env::FileSystem& fs, const std::string& directory);
+
 /// Reads a small file with credentials. Errors as for Files.
 Result<std::string> read_credentials_file(env::FileSystem& fs, const std::string& path);
 
@@ -58,6 +67,8 @@ bool is_token(std::string_view text);
 /// One token per line, at least one; clients use the first. Ignores blank lines and comments. An
 /// error completes a sentence about the file.
 Result<std::vector<std::string>> parse_tokens(std::string_view text);
+/// The inverse of parse_tokens().
+std::string as_lines(const std::vector<std::string>& tokens);
 /// The first token of a file.
 Result<std::string> read_token(env::FileSystem& fs, const std::string& path);
 

@@ -33,6 +33,9 @@ Judgement PeerJudge::operator()(X509* leaf, STACK_OF(X509) * others) const {
     judgement.why = std::move(found.why);
     return judgement;
   }
+  if (found.kind != PeerKind::kNode) {
+    trust->client_expiries().observe(leaf, trust->clock().wall_ns() / env::kSecond);
+  }
   judgement.peer.is_node = found.kind == PeerKind::kNode;
   judgement.peer.is_store_client = found.kind == PeerKind::kStoreClient;
   judgement.peer.user = found.user;

@@ -9,6 +9,7 @@
 
 #include "base/mutex.h"
 #include "env/clock.h"
+#include "security/expiry.h"
 #include "security/tls_context.h"
 #include "security/trust.h"
 
@@ -24,10 +25,12 @@ class LiveTrust {
   /// Grows with every set().
   uint64_t generation() const { return generation_.load(std::memory_order_acquire); }
   const env::Clock& clock() const { return clock_; }
+  ClientExpiries& client_expiries() const { return client_expiries_; }
 
  private:
   const env::Clock& clock_;
   std::atomic<uint64_t> generation_{1};
+  mutable ClientExpiries client_expiries_;
   mutable Mutex mutex_;
   Trust trust_ MR_GUARDED_BY(mutex_);
 };

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "security/client_authority.h"
 #include "security/connect.h"
 #include "security/credentials.h"
+#include "security/digest.h"
 #include "security/names.h"
 #include "security/refusal_log.h"
 #include "security/tenant_gate.h"
@@ -25,7 +27,6 @@ namespace {
 constexpr int64_t kLookIntervalNs = env::kSecond;
 /// How long Freshness::kStarting lasts at most.
 constexpr int64_t kStartingNs = 5 * env::kSecond;
-constexpr int64_t kWarnBeforeExpirySeconds = 14 * kDaySeconds;
 
 /// A final refusal in the protocol between nodes, so that a node without TLS ends and says why.
 std::string refusal_of_plain_node() {
@@ -96,10 +97,7 @@ class WatchedDirectory final : public NodeSecurity {
     return TenantGate::start(env_, name, refused_, [this] { return current(); });
   }
   std::vector<nodes::gossip::Key> gossip_keys() const override { return current()->gossip_keys; }
-  std::string admin_token() const override {
-    const auto credentials = current();
-    return credentials->admin_tokens.empty() ? "" : credentials->admin_tokens.front();
-  }
+  std::string admin_token() const override { return current()->admin_token; }
   std::vector<std::string> problems() const override;
   std::string metrics() const override;
 
@@ -123,7 +121,7 @@ class WatchedDirectory final : public NodeSecurity {
   void follow_files(bool is_asked);
   void set_failure(const std::string& why);
   void warn_of_expiry();
-  std::vector<std::string> expiry_problems() const;
+  std::vector<Expiry> expiries(bool with_clients) const;
 
   env::Environment& env_;
   const NodeSecurityOptions options_;
@@ -133,19 +131,21 @@ class WatchedDirectory final : public NodeSecurity {
   const std::shared_ptr<LiveTrust> trust_ = std::make_shared<LiveTrust>(env_.clock());
   std::atomic<bool> is_confirmed_{false};  ///< A copy from `trust_` that needs no lock.
   std::atomic<int64_t> isolated_at_ns_{INT64_MAX};
+  StoreExpiries store_expiries_;
 
   mutable Mutex mutex_;
   std::shared_ptr<const Credentials> credentials_ MR_GUARDED_BY(mutex_) =
       std::make_shared<Credentials>();
-  std::string failure_ MR_GUARDED_BY(mutex_);  ///< Why the present files are not in force.
+  std::string misplaced_ MR_GUARDED_BY(mutex_);  ///< See misplaced_secrets().
+  std::string failure_ MR_GUARDED_BY(mutex_);    ///< Why the present files are not in force.
   std::optional<RegistryTrust> next_records_ MR_GUARDED_BY(mutex_);
 
   // -- Used on the thread only, once it runs.
   TrustFile trust_file_{env_.file_system(), options_.state_dir};
   bool has_failed_to_save_ = false;
   Files in_force_;
-  std::optional<Files> last_seen_;  ///< nullopt: they could not be read.
-  int64_t warned_at_ = 0;
+  std::optional<Files> last_seen_;            ///< nullopt: they could not be read.
+  std::map<std::string, int64_t> warned_at_;  ///< By Expiry::certificate.
   std::unique_ptr<env::Executor> thread_;
 };
 
@@ -241,11 +241,11 @@ std::unique_ptr<env::Environment> WatchedDirectory::environment(Port port) {
 }
 
 bool WatchedDirectory::is_admin_token(std::string_view token) const {
+  const std::string hash = sha256_text(token);
   MutexLock lock(mutex_);
   bool is_known = false;
-  for (const std::string& known : credentials_->admin_tokens) {
-    is_known |= known.size() == token.size() &&
-                CRYPTO_memcmp(known.data(), token.data(), known.size()) == 0;
+  for (const std::string& known : credentials_->admin_token_hashes) {
+    is_known |= CRYPTO_memcmp(known.data(), hash.data(), hash.size()) == 0;
   }
   return is_known;
 }
@@ -294,6 +294,7 @@ void WatchedDirectory::adopt_records() {
     MutexLock lock(mutex_);
     records.swap(next_records_);
   }
+  store_expiries_.update(records->client_cas);
   trust_file_.update(std::move(*records));
   // Saving comes first, so that a certificate that was refused once is refused after a crash too.
   save_records();
@@ -345,9 +346,12 @@ void WatchedDirectory::look(bool is_asked) {
   // If this fails, the authority has expired, of which the operator is warned.
   if (current()->needs_renewal(now()) && adopt(Files(in_force_))) {
     env_.event_log().info("certificate renewed",
-                          {{"until", date_text(current()->expiries.front().at)}});
+                          {{"until", date_text(current()->expiries.front().at(now()))}});
   }
   warn_of_expiry();
+  std::string misplaced = misplaced_secrets(env_.file_system(), options_.directory);
+  MutexLock lock(mutex_);
+  misplaced_ = std::move(misplaced);
 }
 
 /// Compares contents, not times, so it does not matter how files or links were replaced.
@@ -377,29 +381,36 @@ void WatchedDirectory::set_failure(const std::string& why) {
 }
 
 void WatchedDirectory::warn_of_expiry() {
-  if (now() - warned_at_ < kDaySeconds) return;
-  for (const std::string& problem : expiry_problems()) {
-    warned_at_ = now();
-    env_.event_log().warn("certificate expires", {{"detail", problem}});
+  for (const Expiry& expiry : expiries(/*with_clients=*/true)) {
+    int64_t& warned_at = warned_at_[expiry.certificate];
+    if (!expiry.is_near(now()) || now() - warned_at < kDaySeconds) continue;
+    warned_at = now();
+    env_.event_log().warn("certificate expires", {{"detail", expiry.warning(now())}});
   }
 }
 
-std::vector<std::string> WatchedDirectory::expiry_problems() const {
-  std::vector<std::string> problems;
-  const auto credentials = current();
-  for (const Credentials::Expiry& expiry : credentials->expiries) {
-    if (expiry.at - now() > kWarnBeforeExpirySeconds) continue;
-    problems.push_back("the certificate \"" + expiry.certificate + "\" of this node " +
-                       (expiry.at < now() ? "has expired" : "expires") + " at " +
-                       date_text(expiry.at) + ". " + expiry.advice + "; see docs/security.md");
-  }
-  return problems;
+std::vector<Expiry> WatchedDirectory::expiries(bool with_clients) const {
+  std::vector<Expiry> all = current()->expiries;
+  if (auto store = store_expiries_.first(now())) all.push_back(std::move(*store));
+  if (!with_clients) return all;
+  if (auto client = trust_->client_expiries().first(now())) all.push_back(std::move(*client));
+  return all;
 }
 
 std::vector<std::string> WatchedDirectory::problems() const {
-  std::vector<std::string> problems = expiry_problems();
+  std::vector<std::string> problems;
+  // A tenant issues its own client certificates, and must not be able to degrade the cluster's
+  // health.
+  for (const Expiry& expiry : expiries(/*with_clients=*/false)) {
+    if (expiry.is_near(now())) problems.push_back(expiry.warning(now()));
+  }
   for (std::string& conflict : conflicts()) problems.push_back(std::move(conflict));
   MutexLock lock(mutex_);
+  if (!misplaced_.empty()) {
+    problems.push_back(options_.directory +
+                       " has secrets that this node does not need: " + misplaced_ +
+                       ". Check that the admin directory has them, and delete them here");
+  }
   if (!failure_.empty()) {
     problems.push_back("this node uses its former security files, and would not start again: " +
                        failure_);
@@ -414,10 +425,9 @@ std::string WatchedDirectory::metrics() const {
     // So that the alerts find their metrics on every node.
     text += expiry_name + "{certificate=\"none\"} +Inf\n";
   } else {
-    const auto credentials = current();
-    for (const Credentials::Expiry& expiry : credentials->expiries) {
+    for (const Expiry& expiry : expiries(/*with_clients=*/true)) {
       text += expiry_name + "{certificate=\"" + expiry.certificate + "\"} " +
-              std::to_string(expiry.at) + "\n";
+              std::to_string(expiry.at(now())) + "\n";
     }
   }
   const auto add = [&text](const std::string& name, const char* type, const char* help,

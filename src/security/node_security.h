@@ -67,7 +67,7 @@ class NodeSecurity : public Policy {
   /// prevent a start, because only a running cluster can change its registry.
   virtual std::vector<std::string> conflicts() const = 0;
   virtual std::vector<std::array<unsigned char, 32>> gossip_keys() const = 0;
-  /// The one that clients should send; empty if there is none.
+  /// The one that clients should send; empty if there is none, as in a node directory.
   virtual std::string admin_token() const = 0;
   /// What an operator must do soon: certificates that expire, files that were not accepted.
   virtual std::vector<std::string> problems() const = 0;

@@ -16,6 +16,7 @@
 #include "security/authority.h"
 #include "security/certificates.h"
 #include "security/client_network.h"
+#include "security/rotation.h"
 
 namespace multiraft::security {
 namespace {

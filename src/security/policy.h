@@ -33,7 +33,7 @@ class Policy {
 
   /// Fixed while the node runs.
   virtual Mode mode() const = 0;
-  /// True for any token that is in `admin.token` now. Compares in constant time.
+  /// True for any token that the directory accepts now. Compares hashes in constant time.
   virtual bool is_admin_token(std::string_view token) const = 0;
   /// Grows whenever files of the security directory have been replaced. One atomic load.
   virtual uint64_t generation() const = 0;

@@ -18,6 +18,8 @@ namespace {
 constexpr int64_t kFlushNs = 200 * env::kMillisecond;
 
 std::atomic<bool> g_json{false};
+/// The logger itself passes every line, so that write_always() can bypass this level.
+std::atomic<spdlog::level::level_enum> g_level{spdlog::level::info};
 /// Never destroyed, because threads may log until the process ends.
 env::LineWriter* g_writer = nullptr;
 
@@ -25,6 +27,13 @@ env::LineWriter* g_writer = nullptr;
 env::EventHistory& history() {
   static auto* const kept = new env::EventHistory();
   return *kept;
+}
+
+void add_to_history(Severity severity, std::string_view text, std::span<const LogField> fields) {
+  if (severity < Severity::kInfo) return;
+  const auto now = spdlog::log_clock::now().time_since_epoch();
+  history().add(std::chrono::duration_cast<std::chrono::milliseconds>(now).count(), severity, text,
+                fields);
 }
 
 class QueueSink final : public spdlog::sinks::base_sink<std::mutex> {
@@ -119,7 +128,8 @@ void start_logging(std::string_view level, bool json) {
   logger->set_pattern(json ? "{\"time\":\"%Y-%m-%dT%H:%M:%S.%fZ\",\"level\":\"%l\",%v}"
                            : "%Y-%m-%dT%H:%M:%S.%eZ %l %v",
                       spdlog::pattern_time_type::utc);
-  logger->set_level(spdlog::level::from_str(std::string(level)));
+  logger->set_level(spdlog::level::trace);
+  g_level = spdlog::level::from_str(std::string(level));
   spdlog::set_default_logger(std::move(logger));
 }
 
@@ -128,17 +138,18 @@ void log_event(Severity severity, std::string_view event, std::initializer_list<
 }
 
 bool ServerEventLog::enabled(Severity severity) const {
-  return spdlog::default_logger_raw()->should_log(to_spdlog(severity));
+  return to_spdlog(severity) >= g_level.load(std::memory_order_relaxed);
 }
 
 void ServerEventLog::write(Severity severity, std::string_view text,
                            std::span<const env::EventField> fields) {
-  if (severity >= Severity::kInfo) {
-    const auto now = spdlog::log_clock::now().time_since_epoch();
-    history().add(std::chrono::duration_cast<std::chrono::milliseconds>(now).count(), severity,
-                  text, fields);
-  }
-  if (!enabled(severity)) return;
+  if (enabled(severity)) return write_always(severity, text, fields);
+  add_to_history(severity, text, fields);
+}
+
+void ServerEventLog::write_always(Severity severity, std::string_view text,
+                                  std::span<const env::EventField> fields) {
+  add_to_history(severity, text, fields);
   spdlog::default_logger_raw()->log(to_spdlog(severity), "{}",
                                     g_json ? as_json(text, fields) : as_text(text, fields));
 }

@@ -28,6 +28,8 @@ class ServerEventLog final : public env::EventLog {
   bool enabled(Severity severity) const override;
   void write(Severity severity, std::string_view text,
              std::span<const env::EventField> fields) override;
+  void write_always(Severity severity, std::string_view text,
+                    std::span<const env::EventField> fields) override;
 };
 /// The latest events of log_event(), without those for developers.
 const env::EventHistory& event_history();

@@ -32,6 +32,15 @@ security::NodeSecurityOptions security_options(const ServerOptions& flags,
   return options;
 }
 
+std::vector<std::string> allowed_hosts(const ServerOptions& flags) {
+  std::vector<std::string> hosts = flags.allowed_hosts;
+  if (hosts.empty()) return hosts;
+  // Other nodes use the host of the Raft port if the API is advertised without one.
+  hosts.insert(hosts.end(),
+               {flags.advertise_raft.host, flags.advertise_api.host, flags.advertise_etcd});
+  return hosts;
+}
+
 size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t memory_bytes) {
   const size_t pending = 2 * pending_per_port(descriptors_max);
   // With many descriptors the plan leaves some unused.

@@ -20,4 +20,7 @@ size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t me
 /// True if other machines may be able to connect to this listen address.
 bool is_beyond_loopback(const env::Address& address);
 
+/// The host names that all ports accept. Empty: any name.
+std::vector<std::string> allowed_hosts(const ServerOptions& flags);
+
 }  // namespace multiraft::server

@@ -291,6 +291,8 @@ Status ServerImpl::prepare_restore() {
 void ServerImpl::open_store_ports() {
   etcd::PortOptions options;
   options.host = options_.etcd;
+  options.advertised_host = options_.advertise_etcd;
+  options.allowed_hosts = allowed_hosts(options_);
   options.reserved_ports = {options_.raft.port, options_.api.port};
   options.security = security_.get();
   options.descriptors_max = descriptors(worker_count()).etcd_descriptors_max;
@@ -318,6 +320,7 @@ Status ServerImpl::start_node() {
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
   node::connect_security(*security_, options);
   options.describe = [this](nodes::SelfReport& report) {
+    report.has_security_problems = !security_->problems().empty();
     report.full_stores = kv_node_.stores().full();
     report.port_problems = store_ports_.problems();
   };
@@ -342,9 +345,7 @@ Status ServerImpl::start_rest() {
   options.version = MULTIRAFT_VERSION;
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = http_connections_max_;
-  options.allowed_hosts = options_.allowed_hosts;
-  // Other nodes use this name if the API is advertised without one.
-  if (!options.allowed_hosts.empty()) options.allowed_hosts.push_back(options_.advertise_raft.host);
+  options.allowed_hosts = allowed_hosts(options_);
   options.limits.probe_connections_max = plan.http_probes_max;
   options.limits.backlog_bytes_per_worker_max = memory_.http_backlog_bytes / routers.size();
   options.limits.pending_per_worker_max = std::min<uint64_t>(memory_.http_requests / routers.size(),

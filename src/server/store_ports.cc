@@ -1,6 +1,9 @@
 #include "server/store_ports.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "http/uri.h"
 
 namespace multiraft::server {
 namespace {
@@ -52,6 +55,12 @@ void StorePorts::open(env::Environment& env, node::Node& node, NodeId self,
     return node.host().executor(node.host().worker_of(group));
   };
   options.relay_hosts = [&node, self](GroupId group) { return relay_hosts(node, self, group); };
+  options.is_host_of_node = [&node](std::string_view name) {
+    const auto view = node.controller().view();
+    return std::ranges::any_of(view->nodes(), [name](const registry::NodeRecord& each) {
+      return http::equals_ignoring_case(each.etcd_host, name);
+    });
+  };
   ports_ = etcd::Ports::create(env, std::move(options));
 }
 

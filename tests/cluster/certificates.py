@@ -26,6 +26,7 @@ class Pair:
         days: float = 100,
         is_authority: bool = False,
         usages: tuple[x509.ObjectIdentifier, ...] = BOTH_USAGES,
+        age_days: float = 10,
     ) -> None:
         self.key = ec.generate_private_key(ec.SECP256R1())
         self.subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
@@ -37,7 +38,7 @@ class Pair:
             self.subject,
             self.key.public_key(),
             x509.random_serial_number(),
-            now - datetime.timedelta(days=10),
+            now - datetime.timedelta(days=age_days),
             now + datetime.timedelta(days=days),
         )
         extensions: list[x509.ExtensionType] = [

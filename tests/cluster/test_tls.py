@@ -90,17 +90,6 @@ def test_Init_WritesPrivateFiles_AndNeverOverwrites(tmp_path):
     assert {file.name: file.read_bytes() for file in path.iterdir()} == before
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can write to another user's directory")
-def test_Rotate_AsAnotherUser_LeavesTheFilesReadable(tmp_path):
-    path = tmp_path / "security"
-    assert ctl("security", "init", path).returncode == 0
-    for file in path.iterdir():
-        os.chown(file, 65534, 65534)
-    refused = ctl("security", "rotate", path)
-    assert refused.returncode == 4 and "sudo -u" in refused.stderr
-    assert {file.stat().st_uid for file in path.iterdir()} == {65534}
-
-
 def test_BadFileAtStart_IsStatus2_WithFileAndCause(tmp_path):
     root = Pair("root")
     good, other = Pair("a.example", root), Pair("b.example", Pair("other root"))

@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <charconv>
@@ -141,6 +142,24 @@ Result<bool> PosixFileSystem::exists(const std::string& path) {
   if (::stat(path.c_str(), &info) == 0) return true;
   if (errno == ENOENT || errno == ENOTDIR) return false;
   return SystemError{errno, "stat " + path}.status();
+}
+
+Status PosixFileSystem::copy_ownership(const std::string& model, File& file) {
+  struct stat info;
+  if (::stat(model.c_str(), &info) != 0) return SystemError{errno, "stat " + model}.status();
+  const bool is_directory = S_ISDIR(info.st_mode);
+  if (is_directory && ::geteuid() != 0) return Status::ok();
+  // The group of the caller's own file only matters if it has any access.
+  const bool is_needed = info.st_uid != ::geteuid() || (info.st_mode & S_IRWXG) != 0;
+  if (::fchown(file.descriptor(), info.st_uid, info.st_gid) != 0 && is_needed) {
+    if (errno != EPERM) return SystemError{errno, "set the owner of " + file.path()}.status();
+    return {StatusCode::kConflict,
+            model +
+                " belongs to another user or group. Run this command as root or as that user, "
+                "for example with `sudo -u multiraft`"};
+  }
+  if (is_directory || ::fchmod(file.descriptor(), info.st_mode & 0777) == 0) return Status::ok();
+  return SystemError{errno, "set the mode of " + file.path()}.status();
 }
 
 Status PosixFileSystem::rename(const std::string& from, const std::string& to) {

@@ -31,6 +31,7 @@ class PosixFileSystem final : public FileSystem {
   Status sync_directory(const std::string& path) override;
   Result<std::unique_ptr<FileLock>> lock(const std::string& path) override;
   Result<SpaceInfo> space(const std::string& path) override;
+  Status copy_ownership(const std::string& model, File& file) override;
 
  private:
   /// Like open(2), but uses the reserve if there are no more descriptors.

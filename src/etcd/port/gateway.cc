@@ -8,6 +8,7 @@
 
 #include "base/lifetime.h"
 #include "base/limits.h"
+#include "env/peer.h"
 #include "etcd/port/gateway_request.h"
 #include "etcd/port/json_converter.h"
 #include "etcd/port/json_mapping.h"
@@ -52,9 +53,11 @@ class GatewayConnection final : public grpc::Connection,
                                 public std::enable_shared_from_this<GatewayConnection> {
  public:
   GatewayConnection(const grpc::CallContext& context, grpc::Service& probed,
-                    env::Executor& json_thread, std::unique_ptr<env::Stream> stream)
+                    env::Executor& json_thread, const http::HostNames& hosts,
+                    std::unique_ptr<env::Stream> stream)
       : context_(context),
         probe_context_{context.executor, context.clock, probed, context.scheduler, context.account},
+        hosts_(hosts),
         converter_(context.executor, json_thread, context.account.memory()),
         output_memory_(context.account.memory()),
         socket_(std::move(stream)) {}
@@ -93,7 +96,7 @@ class GatewayConnection final : public grpc::Connection,
     if (phase_ == Phase::kLingering) input_.clear();
     if (phase_ == Phase::kIdle && !input_.empty()) {
       phase_ = Phase::kReading;
-      request_.emplace(context_.account.memory());
+      request_.emplace(context_.account.memory(), hosts_, env::peer_of(*socket_).is_tls);
       set_timer(kGatewayRequestNs);
     }
     if (phase_ == Phase::kReading) read_request();
@@ -129,9 +132,10 @@ class GatewayConnection final : public grpc::Connection,
     set_timer(0);
     if (state == GatewayRequest::State::kComplete) return dispatch();
     const uint16_t status = request_->refusal_status;
-    const Code code = status == 400   ? Code::kInvalidArgument
-                      : status == 503 ? Code::kUnavailable
-                                      : Code::kResourceExhausted;
+    const Code code = status == 400                    ? Code::kInvalidArgument
+                      : status == 403 || status == 421 ? Code::kPermissionDenied
+                      : status == 503                  ? Code::kUnavailable
+                                                       : Code::kResourceExhausted;
     respond(status, json_error(code, request_->refusal_text));
   }
 
@@ -384,6 +388,7 @@ class GatewayConnection final : public grpc::Connection,
 
   const grpc::CallContext context_;
   const grpc::CallContext probe_context_;
+  const http::HostNames& hosts_;
   Task on_closed_;
   Phase phase_ = Phase::kIdle;
   env::TimerId timer_ = 0;
@@ -419,8 +424,10 @@ std::string gateway_refusal(std::string_view reason) {
 std::shared_ptr<grpc::Connection> make_gateway_connection(const grpc::CallContext& context,
                                                           grpc::Service& probed,
                                                           env::Executor& json_thread,
+                                                          const http::HostNames& hosts,
                                                           std::unique_ptr<env::Stream> stream) {
-  return std::make_shared<GatewayConnection>(context, probed, json_thread, std::move(stream));
+  return std::make_shared<GatewayConnection>(context, probed, json_thread, hosts,
+                                             std::move(stream));
 }
 
 }  // namespace multiraft::etcd

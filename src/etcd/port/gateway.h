@@ -10,6 +10,7 @@
 
 #include "env/network.h"
 #include "grpc/connection.h"
+#include "http/hosts.h"
 
 namespace multiraft::etcd {
 
@@ -17,10 +18,11 @@ namespace multiraft::etcd {
 std::string gateway_refusal(std::string_view reason);
 
 /// `probed` answers the calls behind /version and the probes, and must live as long as the service.
-/// `json_thread` converts large requests and answers.
+/// `json_thread` converts large requests and answers. `hosts` must outlive the connection.
 std::shared_ptr<grpc::Connection> make_gateway_connection(const grpc::CallContext& context,
                                                           grpc::Service& probed,
                                                           env::Executor& json_thread,
+                                                          const http::HostNames& hosts,
                                                           std::unique_ptr<env::Stream> stream);
 
 }  // namespace multiraft::etcd

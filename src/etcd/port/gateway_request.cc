@@ -37,6 +37,17 @@ void GatewayRequest::read_head(std::string& input) {
   if (!outcome.ok) return refuse(400, outcome.detail);
   if (head.content_length.value_or(0) > kGatewayBodyBytesMax) return refuse(413, kBodyTooLargeText);
   method = head.method;
+  if (!hosts_.allows(head.host)) {
+    return refuse(421,
+                  "unknown host: use an IP address, or add the name in the Host header to "
+                  "-allowed_hosts on all nodes");
+  }
+  if (hosts_.is_cross_site(head, is_tls_)) {
+    return refuse(403,
+                  "the Origin or Sec-Fetch-Site header says that a web page of another site "
+                  "has sent this request; behind a proxy, pass the Host header unchanged and "
+                  "add its name to -allowed_hosts");
+  }
   target = head.target;
   is_http11 = head.http11;
   keeps_alive = head.keep_alive && head.http11;

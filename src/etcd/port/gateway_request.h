@@ -13,6 +13,7 @@
 #include "base/memory_budget.h"
 #include "http/body_buffer.h"
 #include "http/chunks.h"
+#include "http/hosts.h"
 #include "http/message.h"
 
 namespace multiraft::etcd {
@@ -21,7 +22,9 @@ class GatewayRequest {
  public:
   enum class State : uint8_t { kHead, kBody, kComplete, kRefused };
 
-  explicit GatewayRequest(std::shared_ptr<MemoryBudget> memory) : memory_(std::move(memory)) {}
+  /// `hosts` must outlive this object.
+  GatewayRequest(std::shared_ptr<MemoryBudget> memory, const http::HostNames& hosts, bool is_tls)
+      : hosts_(hosts), is_tls_(is_tls), memory_(std::move(memory)) {}
 
   /// Removes from `input` what belongs to this request.
   State read(std::string& input);
@@ -47,6 +50,8 @@ class GatewayRequest {
   void read_body(std::string& input);
   void refuse(uint16_t status, std::string_view text);
 
+  const http::HostNames& hosts_;
+  const bool is_tls_;
   State state_ = State::kHead;
   size_t searched_ = 0;
   bool is_chunked_ = false;

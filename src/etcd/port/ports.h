@@ -35,6 +35,12 @@ struct PortSettings {
 
 struct PortOptions {
   std::string host;  ///< To listen on.
+  /// For http::HostNames, which the JSON gateway applies as the API port does.
+  std::string advertised_host;
+  std::vector<std::string> allowed_hosts;
+  /// True if any node advertises its stores under this name. A relayed request still has the name
+  /// of the node that the client has connected to. Called on any worker; may be null.
+  std::function<bool(std::string_view)> is_host_of_node;
   /// Those of the node's other listeners. A store never takes one, or the node might not start.
   std::vector<uint16_t> reserved_ports;
   /// Null or with Mode::kOff: the node has no certificate, so a port with `client_ca` admits

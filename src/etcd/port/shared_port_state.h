@@ -12,6 +12,7 @@
 #include "base/mutex.h"
 #include "env/env.h"
 #include "etcd/port/ports.h"
+#include "http/hosts.h"
 #include "security/node_security.h"
 #include "security/tenant_gate.h"
 
@@ -23,6 +24,8 @@ struct SharedPortState {
 
   env::Environment& env;
   const PortOptions options;
+  const http::HostNames hosts{options.advertised_host, options.allowed_hosts,
+                              options.is_host_of_node};
   const security::Mode mode =
       options.security != nullptr ? options.security->mode() : security::Mode::kOff;
   /// Null with Mode::kOff, and after all ports are closed.

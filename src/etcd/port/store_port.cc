@@ -260,7 +260,7 @@ void StorePort::serve(Arrival arrival) {
   auto connection = arrival.first.starts_with(grpc::kPrefaceStart)
                         ? grpc::make_connection(context, std::move(arrival.stream))
                         : make_gateway_connection(context, *service_, *shared_state_.json_thread,
-                                                  std::move(arrival.stream));
+                                                  shared_state_.hosts, std::move(arrival.stream));
   add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first, 0);
 }
 

@@ -5,26 +5,31 @@
 #include <vector>
 
 #include "auth/user_table.h"
+#include "base/limits.h"
+#include "rest/access/audited_body.h"
 #include "rest/request_state.h"
 #include "rest/routes/route.h"
 
 namespace multiraft::rest {
 namespace {
 
-constexpr size_t kAuditTextBytesMax = 1024;
+/// A longer body continues in further lines, because log collectors cut long ones.
+constexpr size_t kAuditPartBytes = 4 * limits::kKiB;
+/// The lines that continue a body repeat only this much of the request's target.
+constexpr size_t kRepeatedTargetBytes = 128;
 
 bool is_audited(const Route& route) {
   if (route.access != Access::kOperator && route.access != Access::kAdmin) return false;
   return !http::is_safe(route.method) || route.returns == Body::kBackup;
 }
 
-/// What a client has sent, as printable ASCII of limited length.
+/// What a client has sent, as printable ASCII. The limit of a request's head bounds its length.
 std::string for_audit(std::string_view sent) {
-  std::string text = auth::without_tokens(sent.substr(0, kAuditTextBytesMax));
+  std::string text = auth::without_tokens(sent);
   for (char& c : text) {
     if (c < ' ' || c > '~') c = c == '\n' || c == '\t' || c == '\r' ? ' ' : '?';
   }
-  return sent.size() > kAuditTextBytesMax ? text + "..." : text;
+  return text;
 }
 
 std::vector<env::EventField> audit_fields(http::Exchange& exchange, std::string_view path) {
@@ -37,6 +42,10 @@ std::vector<env::EventField> audit_fields(http::Exchange& exchange, std::string_
       {"address", exchange.remote_address()},
       {"request", std::string(http::method_name(exchange.method)) + " " + for_audit(path)},
       {"request_id", for_audit(exchange.request_id)}};
+  if (state.token_id) fields.push_back({"token_id", auth::id_text(*state.token_id)});
+  if (const std::string& fingerprint = exchange.peer().fingerprint; !fingerprint.empty()) {
+    fields.push_back({"certificate", fingerprint});
+  }
   if (!state.forwarded_for.empty()) {
     fields.push_back({"forwarded_for", for_audit(state.forwarded_for)});
   }
@@ -48,13 +57,22 @@ std::vector<env::EventField> audit_fields(http::Exchange& exchange, std::string_
 void AuditLog::begin(http::Exchange& exchange, std::string_view body) {
   const Route& route = *state_of(exchange).route;
   if (!is_audited(route)) return;
-  std::vector<env::EventField> fields = audit_fields(exchange, exchange.target);
   const bool is_json = route.takes == Body::kJson || route.takes == Body::kJsonList;
-  // The hash of a token is kept from monitors, who can read these lines.
-  if (is_json && !body.empty() && !route.path.ends_with("/tokens/{id}")) {
-    fields.push_back({"body", for_audit(body)});
+  const std::string change = is_json && !body.empty() ? audited_body(body) : "";
+  const size_t parts = change.empty() ? 1 : (change.size() - 1) / kAuditPartBytes + 1;
+  const std::string_view target = exchange.target;
+  for (size_t part = 0; part < parts; ++part) {
+    std::vector<env::EventField> fields =
+        audit_fields(exchange, part == 0 ? target : target.substr(0, kRepeatedTargetBytes));
+    if (parts > 1) {
+      fields.push_back({"part", std::to_string(part + 1) + "/" + std::to_string(parts)});
+    }
+    if (!change.empty()) {
+      fields.push_back({"body", change.substr(part * kAuditPartBytes, kAuditPartBytes)});
+    }
+    env_.event_log().write_always(env::Severity::kInfo,
+                                  part == 0 ? "audit: request" : "audit: continued", fields);
   }
-  env_.event_log().write(env::Severity::kInfo, "audit: request", fields);
 }
 
 void AuditLog::failed(http::Exchange& exchange, const api::Problem& problem) {
@@ -67,8 +85,11 @@ void AuditLog::failed(http::Exchange& exchange, const api::Problem& problem) {
   if (state.group) fields.push_back({"group", to_string(*state.group)});
   fields.push_back({"status", std::to_string(problem.status)});
   fields.push_back({"code", std::string(problem.code)});
-  if (is_refusal) return refusals_.warn("audit: refused", std::move(fields));
-  env_.event_log().write(env::Severity::kInfo, "audit: failed", fields);
+  if (!is_refusal) {
+    return env_.event_log().write_always(env::Severity::kInfo, "audit: failed", fields);
+  }
+  refusals_.add_suppressed(fields);
+  env_.event_log().write_always(env::Severity::kWarn, "audit: refused", fields);
 }
 
 }  // namespace multiraft::rest

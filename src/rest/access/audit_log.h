@@ -1,6 +1,7 @@
 #pragma once
 // The audit lines of a secure node: who has changed the cluster or taken a backup, and who was
 // refused. They contain no token, and neither the key nor the value of a request for keys.
+// They are written at every log level.
 
 #include <string_view>
 

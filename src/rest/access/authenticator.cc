@@ -55,17 +55,23 @@ Identity Authenticator::by_token(std::string_view authorization) const {
         "the Authorization field must be \"Bearer TOKEN\", or Basic with the name of a user and a "
         "token as the password");
   }
+  const std::string hash = auth::hash_of(credentials->token);
   std::shared_ptr<const auth::User> user = admin_;
   if (!policy_.is_admin_token(credentials->token)) {
     const service::Users users = current_users();
     if (!users) return users_not_known();
-    user = users->owner_of(auth::hash_of(credentials->token), administration_.unix_ms());
+    user = users->owner_of(hash, administration_.unix_ms());
   }
-  if (user && (!credentials->user || *credentials->user == user->name)) return {std::move(user)};
+  if (user && (!credentials->user || *credentials->user == user->name)) {
+    return {.user = std::move(user), .token_id = auth::id_of(hash)};
+  }
   if (!user && !administration_.has_caught_up()) return users_not_known();
-  return unknown_sender(
+  Identity refused = unknown_sender(
       "the token is unknown, revoked, expired or that of another user; an admin can create one "
       "with multiraftctl token create");
+  // Anything else may be a password, which could be guessed from a part of its hash.
+  if (credentials->token.starts_with(auth::kTokenPrefix)) refused.token_id = auth::id_of(hash);
+  return refused;
 }
 
 service::Users Authenticator::current_users() const {

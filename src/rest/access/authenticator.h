@@ -25,6 +25,7 @@ struct Identity {
   std::shared_ptr<const auth::User> user = nullptr;
   std::optional<api::Problem> problem = std::nullopt;
   bool is_unrestricted = false;  ///< A node, or a client that needs no credentials.
+  std::optional<uint64_t> token_id = std::nullopt;  ///< For the audit log.
 };
 
 /// One per worker, used on its thread. A wrong token costs one hash and one lookup.

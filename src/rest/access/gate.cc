@@ -82,6 +82,7 @@ std::optional<api::Problem> Gate::admit(http::Exchange& exchange, const RouteMat
   RequestState& state = state_of(exchange);
   state.user = std::move(identity.user);
   state.is_unrestricted = identity.is_unrestricted;
+  state.token_id = identity.token_id;
   state.audit = &audit_;
   if (peer.is_node) state.forwarded_for = head.forwarded_for;
   if (!identity.problem) {

@@ -27,13 +27,28 @@ void add_restoring_stores(const registry::RegistryView& view, std::vector<Proble
                       "multiraftctl backup restore PATH --continue"});
 }
 
+void add_security_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
+                           std::vector<Problem>& problems) {
+  NameList affected;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto entry = reports.find(node.id);
+    if (entry && entry->report.has_security_problems) affected.add(node.id);
+  }
+  if (affected.count() == 0) return;
+  problems.push_back(
+      {"security",
+       "nodes with a certificate that expires soon, or with faults in their security files: " +
+           affected.text(),
+       "Ask each of them for the details", "multiraftctl --endpoints HOST:PORT health"});
+}
+
 }  // namespace
 
-void add_procedure_problems(const registry::RegistryView& view,
-                            [[maybe_unused]] const nodes::ReportTable& reports,
+void add_procedure_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
                             std::vector<Problem>& problems) {
   add_unfinished_restore(view, problems);
   add_restoring_stores(view, problems);
+  add_security_problems(view, reports, problems);
 }
 
 }  // namespace multiraft::service

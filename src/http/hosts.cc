@@ -1,14 +1,17 @@
-#include "rest/access/hosts.h"
+#include "http/hosts.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "http/uri.h"
 
-namespace multiraft::rest {
+namespace multiraft::http {
 
-HostNames::HostNames(std::string advertised, std::vector<std::string> allowed)
-    : refuses_others_(!allowed.empty()), names_(std::move(allowed)) {
+HostNames::HostNames(std::string advertised, std::vector<std::string> allowed,
+                     std::function<bool(std::string_view)> is_alias)
+    : refuses_others_(!allowed.empty()),
+      names_(std::move(allowed)),
+      is_alias_(std::move(is_alias)) {
   names_.push_back(std::move(advertised));
   names_.emplace_back("localhost");
 }
@@ -19,16 +22,15 @@ bool HostNames::is_own(std::string_view name) const {
     return true;
   }
   if (name.ends_with('.')) name.remove_suffix(1);
-  return std::any_of(names_.begin(), names_.end(), [name](const std::string& own) {
-    return http::equals_ignoring_case(own, name);
-  });
+  const auto matches = [name](const std::string& own) { return equals_ignoring_case(own, name); };
+  return std::any_of(names_.begin(), names_.end(), matches) || (is_alias_ && is_alias_(name));
 }
 
 bool HostNames::allows(std::string_view host) const {
-  return !refuses_others_ || is_own(http::host_without_port(host));
+  return !refuses_others_ || is_own(host_without_port(host));
 }
 
-bool HostNames::is_cross_site(const http::RequestHead& head, bool is_tls) const {
+bool HostNames::is_cross_site(const RequestHead& head, bool is_tls) const {
   if (is_safe(head.method)) return false;
   if (head.sec_fetch_site.empty() && head.origin.empty()) return false;
   if (!head.sec_fetch_site.empty()) {
@@ -41,8 +43,8 @@ bool HostNames::is_cross_site(const http::RequestHead& head, bool is_tls) const 
     }
   }
   // Nobody outside of this network can point a name without a domain to this node.
-  const std::string_view name = http::host_without_port(head.host);
+  const std::string_view name = host_without_port(head.host);
   return !is_tls && name.find('.') != std::string_view::npos && !is_own(name);
 }
 
-}  // namespace multiraft::rest
+}  // namespace multiraft::http
