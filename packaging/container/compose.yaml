@@ -23,33 +23,46 @@ x-node: &node
     nofile: 65536
 
 services:
-  # Writes the authority, the gossip key and the admin's token at the first start.
+  # Creates the admin directory at the first start, and updates the directory of each node at
+  # every start. No node sees the CA keys or the admin's token.
   security:
     <<: *container
     command:
       - sh
-      - -c
-      - test -e /etc/multiraft/security/admin.token || multiraftctl security init /etc/multiraft/security
+      - -ec
+      - |
+        cd /etc/multiraft
+        test -e security/admin.token || multiraftctl security init security
+        multiraftctl security node security --out nodes/0 --hosts multiraft-0
+        multiraftctl security node security --out nodes/1 --hosts multiraft-1
+        multiraftctl security node security --out nodes/2 --hosts multiraft-2
     network_mode: none
-    volumes: ["security:/etc/multiraft/security"]
+    volumes:
+      - security:/etc/multiraft/security
+      - security-0:/etc/multiraft/nodes/0
+      - security-1:/etc/multiraft/nodes/1
+      - security-2:/etc/multiraft/nodes/2
   multiraft-0:
     <<: *node
     hostname: multiraft-0
     ports: ["127.0.0.1:9090:9090"]
-    volumes: ["state-0:/var/lib/multiraft", "security:/etc/multiraft/security:ro"]
+    volumes: ["state-0:/var/lib/multiraft", "security-0:/etc/multiraft/security:ro"]
   multiraft-1:
     <<: *node
     hostname: multiraft-1
     ports: ["127.0.0.1:9091:9090"]
-    volumes: ["state-1:/var/lib/multiraft", "security:/etc/multiraft/security:ro"]
+    volumes: ["state-1:/var/lib/multiraft", "security-1:/etc/multiraft/security:ro"]
   multiraft-2:
     <<: *node
     hostname: multiraft-2
     ports: ["127.0.0.1:9092:9090"]
-    volumes: ["state-2:/var/lib/multiraft", "security:/etc/multiraft/security:ro"]
+    volumes: ["state-2:/var/lib/multiraft", "security-2:/etc/multiraft/security:ro"]
 
 volumes:
   security:
+  security-0:
+  security-1:
+  security-2:
   state-0:
   state-1:
   state-2:

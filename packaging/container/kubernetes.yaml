@@ -50,6 +50,7 @@ spec:
               value: /var/lib/multiraft/state
             - name: MULTIRAFT_SECURITY_DIR
               value: /etc/multiraft/security
+            # Only used if the Secret has ca.key instead of tls.crt, as that of version 0.2.0 has.
             - name: MULTIRAFT_TLS_NAMES
               value: multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local
             # Fixed at the first start of a volume. Without it, a pod that has no CPU limit starts
@@ -128,7 +129,8 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft}
 ---
-# Creates the Secret unless it exists. The pods of the nodes wait for it.
+# Creates the Secret of the nodes unless it exists; their pods wait for it. The CA keys and the
+# admin's token go into the Secret multiraft-security-admin, which no pod mounts.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -149,7 +151,15 @@ spec:
       containers:
         - name: create-secret
           image: multiraft:0.3.0-dev
-          command: [/usr/share/multiraft/container/create-secret, multiraft-security]
+          command:
+            - /usr/share/multiraft/container/create-secret
+            - multiraft-security
+            # The names in the certificate of the nodes. Add that of your load balancer.
+            - multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local,*.multiraft-nodes.$(NAMESPACE).svc
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {memory: 64Mi}

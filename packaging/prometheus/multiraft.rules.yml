@@ -145,7 +145,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The certificate "{{ $labels.certificate }}" of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          description: 'multiraftctl health says how to replace it; see docs/security.md'
+          description: 'The log line "certificate expires" of that node says how to replace it; see docs/security.md'
       - alert: MultiraftSecurityFilesRejected
         expr: >-
           multiraft_security_files_rejected > 0

@@ -13,7 +13,9 @@ from harness import BIN, ROOT, eventually
 from networks import Network
 
 CONTAINER = ROOT / "packaging/container"
-SET = next(yaml.safe_load_all((CONTAINER / "kubernetes.yaml").read_text()))["spec"]
+MANIFESTS = list(yaml.safe_load_all((CONTAINER / "kubernetes.yaml").read_text()))
+SET = MANIFESTS[0]["spec"]
+(JOB,) = (each["spec"]["template"]["spec"] for each in MANIFESTS if each["kind"] == "Job")
 (TEMPLATE,) = SET["template"]["spec"]["containers"]
 ORDINALS = range(SET["replicas"])
 PATH = f"{BIN}:{os.environ['PATH']}"
@@ -28,6 +30,9 @@ class Pods:
         self.running = {}
         self.security = folder / "security"
         subprocess.run([BIN / "multiraftctl", "security", "init", self.security], check=True)
+        hosts = JOB["containers"][0]["command"][-1].replace("$(NAMESPACE)", "db")
+        subprocess.run([BIN / "multiraftctl", "security", "node", self.security, "--hosts", hosts,
+                        "--out", folder / "secret"], check=True)
         lines = [f"{network.address(n + 1)} {self.host(n)}\n" for n in ORDINALS]
         (folder / "hosts").write_text("".join(["127.0.0.1 localhost\n", *lines]))
 
@@ -39,7 +44,7 @@ class Pods:
             environment = {each["name"]: each.get("value", "db").replace("$(NAMESPACE)", "db")
                            for each in TEMPLATE["env"]}
             environment |= {"PATH": PATH, "MULTIRAFT_STATE_DIR": self.folder / str(ordinal),
-                            "MULTIRAFT_SECURITY_DIR": self.security}
+                            "MULTIRAFT_SECURITY_DIR": self.folder / "secret"}
             with (self.folder / f"{ordinal}.log").open("w") as log:
                 self.running[ordinal] = subprocess.Popen(
                     ["ip", "netns", "exec", self.network.namespace(ordinal + 1), "unshare", "--uts",

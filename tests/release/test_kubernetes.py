@@ -99,7 +99,7 @@ def test_Job_CreatesTheSecretOnce_AndCannotReadIt(kubernetes, image, folder):
     (account / "namespace").write_text("db")
     (account / "ca.crt").write_text(kubernetes.certificate.read_text())
     job = image.command(
-        pod["spec"]["containers"][0]["command"],
+        [word.replace("$(NAMESPACE)", "db") for word in pod["spec"]["containers"][0]["command"]],
         {"KUBERNETES_SERVICE_HOST": kubernetes.address, "KUBERNETES_SERVICE_PORT": PORT},
         mounts={"/run/secrets/kubernetes.io/serviceaccount:ro": account, "/tmp": scratch},
         network=kubernetes.namespace)
@@ -107,7 +107,10 @@ def test_Job_CreatesTheSecretOnce_AndCannotReadIt(kubernetes, image, folder):
 
     assert "created" in run(*job)
     files = kubernetes.get("secret", volume["secret"]["secretName"])["data"]
-    assert {"ca.crt", "ca.key", "gossip.keys", "admin.token"} <= set(files)
+    of_admin = {"ca.key", "client-ca.key", "admin.token"}
+    assert {"ca.crt", "tls.key", "gossip.keys"} <= set(files) and not of_admin & set(files)
+    admin = kubernetes.get("secret", volume["secret"]["secretName"] + "-admin")["data"]
+    assert of_admin <= set(admin) and admin["ca.crt"] == files["ca.crt"]
     assert "is kept" in run(*job)
     assert kubernetes.get("secret", volume["secret"]["secretName"])["data"] == files
     allowed = kubernetes.ctl("auth", "can-i", "--list", f"--as=system:serviceaccount:db:{name}")
