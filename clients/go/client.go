@@ -1,0 +1,63 @@
+// Package multiraft is the client of multiraft, a replicated key-value store.
+//
+// A [Client] fails over between the nodes of a cluster, and retries writes in such a way that
+// none is applied twice. A write that returns an error was not applied, unless the error is
+// [ErrOutcomeUnknown].
+package multiraft
+
+import (
+	"strconv"
+	"time"
+)
+
+// Client is a connection pool for one cluster. Its embedded [Keyspace] is the sharded keyspace.
+// It is safe for concurrent use.
+type Client struct {
+	Keyspace
+}
+
+// New returns a client for the nodes at the given endpoints, each HOST:PORT or a URL. Without
+// endpoints, it takes them and the credentials from the environment variables of multiraftctl.
+// The client connects when it is first used.
+func New(endpoints []string, options ...Option) (*Client, error) {
+	s := settings{endpoints: endpoints, timeout: 30 * time.Second}
+	for _, apply := range options {
+		apply(&s)
+	}
+	if len(endpoints) == 0 {
+		if err := s.readEnvironment(); err != nil {
+			return nil, err
+		}
+	}
+	if s.timeout <= 0 {
+		return nil, invalid("the timeout must be greater than 0")
+	}
+	if !tokenPattern.MatchString(s.token) {
+		return nil, invalid("a token has only letters, digits and -._~+/=")
+	}
+	scheme, addresses, err := s.addresses()
+	if err != nil {
+		return nil, err
+	}
+	config, err := s.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	c := &caller{newTransport(scheme, s.token, config), newCluster(addresses), s.timeout}
+	return &Client{Keyspace{caller: c, locks: &closerSet{}, path: "/v1"}}, nil
+}
+
+// Group returns the keys of an explicit group. They are reached over the client's connections.
+func (c *Client) Group(id uint64) *Keyspace {
+	group := c.Keyspace
+	// Nodes forward the requests, because a redirect could lead past a proxy.
+	group.path, group.query = "/v1/groups/"+strconv.FormatUint(id, 10), "&forward=1"
+	return &group
+}
+
+// Close releases the client's locks, ends its calls and watches, and closes its connections.
+// It returns an error if a lock could not be released; that lock expires with its time to live.
+func (c *Client) Close() error {
+	defer c.caller.transport.close()
+	return c.locks.closeAll()
+}

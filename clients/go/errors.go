@@ -1,0 +1,63 @@
+package multiraft
+
+import (
+	"errors"
+	"fmt"
+)
+
+// The kinds of errors. Test for them with [errors.Is].
+var (
+	// ErrConditionFailed means that the condition of a write was not met, so nothing was written.
+	ErrConditionFailed = errors.New("condition failed")
+	// ErrUnavailable means that the request was not served in time. A write was not applied.
+	ErrUnavailable = errors.New("unavailable")
+	// ErrOutcomeUnknown means that a write may have been applied, or may still be, at most once.
+	ErrOutcomeUnknown = errors.New("the write may or may not have been applied")
+	// ErrUnauthenticated means that the token or certificate is missing or not valid.
+	ErrUnauthenticated = errors.New("the token or client certificate was not accepted")
+	// ErrForbidden means that the user lacks a grant.
+	ErrForbidden = errors.New("forbidden")
+	// ErrInvalidRequest means that an argument or a setting is wrong, so a retry does not help.
+	ErrInvalidRequest = errors.New("invalid request")
+	// ErrCompacted means that the cluster no longer has the changes that a watch needs.
+	ErrCompacted = errors.New("compacted")
+)
+
+// Error is the type of the errors of this package. If a context has ended the call, the error
+// wraps the error of that context.
+type Error struct {
+	Kind      error  // One of the Err variables.
+	Code      string // The code of the node's problem document, or one that the client has chosen.
+	Detail    string
+	RequestID string // Identifies the request in the node's log. Empty if no node has responded.
+
+	cause error
+}
+
+func (e *Error) Error() string {
+	return fmt.Sprintf("multiraft: %v: %s (%s)", e.Kind, e.Detail, e.Code)
+}
+
+// Is reports whether target is the kind of the error.
+func (e *Error) Is(target error) bool { return target == e.Kind }
+
+// Unwrap returns the error of the context or the network, if that is the cause.
+func (e *Error) Unwrap() error { return e.cause }
+
+func invalid(format string, arguments ...any) *Error {
+	detail := fmt.Sprintf(format, arguments...)
+	return &Error{Kind: ErrInvalidRequest, Code: "invalid_argument", Detail: detail}
+}
+
+func unavailable(code, detail string) *Error {
+	return &Error{Kind: ErrUnavailable, Code: code, Detail: detail}
+}
+
+func closedError() *Error {
+	return &Error{Kind: ErrInvalidRequest, Code: "closed", Detail: "the client is closed"}
+}
+
+func hasCode(err error, code string) bool {
+	var failure *Error
+	return errors.As(err, &failure) && failure.Code == code
+}

@@ -1,0 +1,3 @@
+module multiraft
+
+go 1.19

@@ -1,0 +1,202 @@
+package multiraft
+
+import (
+	"context"
+	"encoding/base64"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	keyBytesMax   = 4 << 10
+	valueBytesMax = 8 << 20
+	ttlMax        = 365 * 24 * time.Hour
+
+	// The flag -read of a node may choose a weaker default, which this parameter overrides.
+	linearizable = "&consistency=linearizable"
+)
+
+// Keyspace is the sharded keyspace or an explicit group. A key is a string of 1 to 4,096 arbitrary
+// bytes. A Keyspace is safe for concurrent use.
+type Keyspace struct {
+	caller      *caller
+	locks       *closerSet
+	path, query string
+}
+
+// ETag is the revision of a key. It grows with every write of that key.
+type ETag uint64
+
+// Item is a key with its value.
+type Item struct {
+	Key   string
+	Value []byte
+	ETag  ETag
+}
+
+// Text returns the value as a string.
+func (i Item) Text() string { return string(i.Value) }
+
+// A WriteOption adds a condition or a time to live to a write.
+type WriteOption func(*writeOptions) error
+
+type writeOptions struct {
+	ttlSeconds int64
+	ifMatch    ETag
+	ifAbsent   bool
+}
+
+// TTL makes the cluster delete the key after this time, which is rounded up to whole seconds.
+func TTL(ttl time.Duration) WriteOption {
+	return func(o *writeOptions) error {
+		if ttl < time.Second || ttl > ttlMax {
+			return invalid("a ttl must be 1 to 31536000 seconds, not %v", ttl)
+		}
+		o.ttlSeconds = wholeSeconds(ttl)
+		return nil
+	}
+}
+
+// IfMatch makes a write fail with [ErrConditionFailed] unless the key has this ETag.
+func IfMatch(etag ETag) WriteOption {
+	return func(o *writeOptions) error {
+		if etag == 0 {
+			return invalid("an ETag is at least 1; use IfAbsent for a key that must not exist")
+		}
+		o.ifMatch = etag
+		return nil
+	}
+}
+
+// IfAbsent makes a put fail with [ErrConditionFailed] if the key exists.
+func IfAbsent() WriteOption {
+	return func(o *writeOptions) error {
+		o.ifAbsent = true
+		return nil
+	}
+}
+
+// Get returns the item with this key, or nil if there is none.
+func (k *Keyspace) Get(ctx context.Context, key string) (*Item, error) { return k.get(ctx, key, "") }
+
+func (k *Keyspace) get(ctx context.Context, key, query string) (*Item, error) {
+	if err := checkKey(key); err != nil {
+		return nil, err
+	}
+	a, err := k.caller.call(ctx, k.request(http.MethodGet, "/kv", parameter("key", key)+query))
+	if err == nil {
+		return &Item{key, a.body, a.etag()}, nil
+	}
+	if hasCode(err, "no_such_key") {
+		return nil, nil
+	}
+	return nil, err
+}
+
+// Put writes a key and returns its new ETag.
+func (k *Keyspace) Put(ctx context.Context, key string, value []byte, options ...WriteOption) (ETag, error) {
+	o, err := checkWrite(key, value, options)
+	if err != nil {
+		return 0, err
+	}
+	a, err := k.write(ctx, http.MethodPut, key, value, o)
+	if err != nil {
+		return 0, err
+	}
+	return a.etag(), nil
+}
+
+// Delete removes a key and reports whether it existed. It accepts the option [IfMatch].
+func (k *Keyspace) Delete(ctx context.Context, key string, options ...WriteOption) (bool, error) {
+	o, err := checkWrite(key, nil, options)
+	if err != nil {
+		return false, err
+	}
+	if o.ifAbsent || o.ttlSeconds != 0 {
+		return false, invalid("Delete accepts only the option IfMatch")
+	}
+	a, err := k.write(ctx, http.MethodDelete, key, nil, o)
+	return err == nil && a.header.Get("Multiraft-Deleted") == "1", err
+}
+
+// Add atomically adds to the decimal number in a key, and returns the sum. A missing key counts
+// as 0. If the value is not a number or the sum overflows, it returns [ErrInvalidRequest].
+// It accepts the option [TTL], which applies only if the call creates the key.
+func (k *Keyspace) Add(ctx context.Context, key string, by int64, options ...WriteOption) (int64, error) {
+	o, err := checkWrite(key, nil, options)
+	if err != nil {
+		return 0, err
+	}
+	if o.ifAbsent || o.ifMatch != 0 {
+		return 0, invalid("Add accepts only the option TTL")
+	}
+	add := operation{Add: &operand{Key: []byte(key), By: strconv.FormatInt(by, 10), TTL: o.ttlSeconds}}
+	outcome, err := k.execute(ctx, transaction{Then: []operation{add}})
+	return outcome.Results[0].Add.Value, err
+}
+
+func (k *Keyspace) write(ctx context.Context, method, key string, value []byte, o writeOptions) (attempt, error) {
+	query := parameter("key", key)
+	if o.ttlSeconds != 0 {
+		query += "&ttl=" + strconv.FormatInt(o.ttlSeconds, 10)
+	}
+	r := k.request(method, "/kv", query)
+	// The value is copied, because net/http may still read the body after an attempt has ended.
+	r.isWrite, r.body = true, clone(value)
+	if o.ifMatch != 0 {
+		r.header.Set("If-Match", `"`+strconv.FormatUint(uint64(o.ifMatch), 10)+`"`)
+	}
+	if o.ifAbsent {
+		r.header.Set("If-None-Match", "*")
+	}
+	return k.caller.call(ctx, r)
+}
+
+// request takes a query in which each parameter begins with "&".
+func (k *Keyspace) request(method, route, query string) *request {
+	target := k.path + route + strings.Replace(query+k.query, "&", "?", 1)
+	return &request{method: method, target: target, header: http.Header{}}
+}
+
+// parameter encodes a key for the query, because proxies rewrite "..", "//" and "%2F" in a path.
+func parameter(name, key string) string {
+	if key == "" {
+		return ""
+	}
+	return "&" + name + "_base64=" + base64.RawURLEncoding.EncodeToString([]byte(key))
+}
+
+func (a *attempt) etag() ETag {
+	// A proxy that compresses the response marks the tag as weak.
+	number, _ := strconv.ParseUint(strings.Trim(a.header.Get("Etag"), `W/"`), 10, 64)
+	return ETag(number)
+}
+
+func checkKey(key string) error {
+	if key == "" || len(key) > keyBytesMax {
+		return invalid("a key must have 1 to %d bytes, not %d", keyBytesMax, len(key))
+	}
+	return nil
+}
+
+func checkWrite(key string, value []byte, options []WriteOption) (o writeOptions, err error) {
+	for _, apply := range options {
+		if err := apply(&o); err != nil {
+			return o, err
+		}
+	}
+	if o.ifAbsent && o.ifMatch != 0 {
+		return o, invalid("IfMatch and IfAbsent cannot be combined")
+	}
+	if len(value) > valueBytesMax {
+		return o, invalid("a value may have at most %d bytes (8 MiB), not %d", valueBytesMax, len(value))
+	}
+	return o, checkKey(key)
+}
+
+func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
+
+// clone never returns nil, which JSON would encode as null.
+func clone(value []byte) []byte { return append([]byte{}, value...) }

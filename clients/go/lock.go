@@ -1,0 +1,202 @@
+package multiraft
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"sync"
+	"time"
+)
+
+const (
+	lockTTLMin = 3 * time.Second
+	lockTTLMax = 24 * time.Hour
+	// A claim that arrives after its client has given up blocks the lock for at most this time.
+	claimTTLMax = 15 * time.Second
+	// How long the cleanup after a failed claim, or in Client.Close, may take.
+	cleanupTimeout = 3 * time.Second
+)
+
+// Lock is a held lock: a key with a time to live, which is renewed in the background. It excludes
+// the locks of all other clients and of "multiraftctl lock". It is safe for concurrent use.
+type Lock struct {
+	keyspace *Keyspace
+	key      string
+	value    []byte // Unique to this holder.
+	ttl      time.Duration
+	token    uint64
+
+	held    context.Context
+	end     context.CancelFunc
+	keepers sync.WaitGroup
+}
+
+// Lock waits until it holds the lock with this key, or until ctx ends. The context limits only the
+// wait. If the holder dies, the lock becomes free after ttl, which must be 3 seconds to 24 hours.
+func (k *Keyspace) Lock(ctx context.Context, key string, ttl time.Duration) (*Lock, error) {
+	return k.lock(ctx, key, ttl, true)
+}
+
+// TryLock is like [Keyspace.Lock], but returns [ErrConditionFailed] if the lock is taken.
+func (k *Keyspace) TryLock(ctx context.Context, key string, ttl time.Duration) (*Lock, error) {
+	return k.lock(ctx, key, ttl, false)
+}
+
+// Token returns the fencing token, which is higher for each new holder of the lock.
+func (l *Lock) Token() uint64 { return l.token }
+
+// Lost returns a channel that is closed once the lock is lost or released. If renewals fail, that
+// happens while two fifths of the time to live remain.
+func (l *Lock) Lost() <-chan struct{} { return l.held.Done() }
+
+// Context returns a context that is cancelled once the lock is lost or released.
+func (l *Lock) Context() context.Context { return l.held }
+
+// Unlock releases the lock. It may be called again, and after a loss. If it fails, the lock expires.
+func (l *Lock) Unlock(ctx context.Context) error {
+	l.end()
+	l.keepers.Wait()
+	defer l.keyspace.locks.remove(l)
+	ctx, cancel := context.WithTimeout(ctx, l.ttl)
+	defer cancel()
+	_, err := l.keyspace.execute(ctx, transaction{
+		Compare: []operand{l.isOurs()},
+		Then:    []operation{{Delete: &operand{Key: []byte(l.key)}}},
+	})
+	return err
+}
+
+func (l *Lock) cleanUp() error {
+	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
+	defer cancel()
+	return l.Unlock(ctx)
+}
+
+func (k *Keyspace) lock(ctx context.Context, key string, ttl time.Duration, waits bool) (*Lock, error) {
+	if err := checkKey(key); err != nil {
+		return nil, err
+	}
+	if ttl < lockTTLMin || ttl > lockTTLMax {
+		return nil, invalid("the ttl of a lock must be 3 to 86400 seconds, not %v", ttl)
+	}
+	host, _ := os.Hostname() // The name only informs operators.
+	value, _ := json.Marshal(map[string]any{"value": "", "host": host, "pid": os.Getpid(), "id": randomID()})
+	l := &Lock{keyspace: k, key: key, value: value, ttl: ttl}
+	l.held, l.end = context.WithCancel(context.Background())
+	sentAt, mayHold, err := l.acquire(ctx, waits)
+	if err == nil {
+		l.keep(func() { l.renew(sentAt) })
+		l.keep(func() { l.awaitChange(l.held, l.value) })
+		if k.locks.add(l, l.cleanUp) {
+			return l, nil
+		}
+		err = closedError()
+	}
+	if mayHold {
+		_ = l.cleanUp() // If this fails too, the key expires.
+	}
+	return nil, err
+}
+
+// acquire returns a time before the write that has started the current time to live.
+func (l *Lock) acquire(ctx context.Context, waits bool) (sentAt time.Time, mayHold bool, err error) {
+	isClaimed, isWaiting := false, false
+	for {
+		condition, ttl := absent(l.key), shorter(l.ttl, claimTTLMax)
+		if isClaimed {
+			condition, ttl = l.isOurs(), l.ttl
+		}
+		sentAt = time.Now()
+		outcome, err := l.putIf(ctx, condition, ttl)
+		if err != nil {
+			mayHold = mayHold || errors.Is(err, ErrOutcomeUnknown)
+			isOutage := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
+			if !isWaiting || !isOutage || l.keyspace.caller.sleep(ctx, pauseMax) != nil {
+				return sentAt, mayHold, err
+			}
+			continue
+		}
+		// A slow response may describe a key that is about to expire, so a renewal follows it.
+		if outcome.Succeeded && ttl == l.ttl && time.Since(sentAt) < 2*l.ttl/5 {
+			l.token = outcome.Index
+			return sentAt, true, nil
+		}
+		holder := outcome.Results[0].Get.item()
+		isClaimed = outcome.Succeeded || bytes.Equal(holder.Value, l.value)
+		if mayHold = isClaimed; isClaimed || holder.ETag == 0 {
+			continue
+		}
+		if waits {
+			isWaiting = true
+			l.awaitChange(ctx, holder.Value)
+		}
+		if !waits || ctx.Err() != nil {
+			return sentAt, false, &Error{Kind: ErrConditionFailed, Code: "lock_taken",
+				Detail: "another client holds the lock", cause: ctx.Err()}
+		}
+	}
+}
+
+// keep runs a task in the background. The lock is lost when the task returns.
+func (l *Lock) keep(task func()) {
+	l.keepers.Add(1)
+	go func() {
+		defer l.keepers.Done()
+		defer l.end()
+		task()
+	}()
+}
+
+// renew writes the key after one fifth of its time to live, and gives up after three fifths.
+func (l *Lock) renew(renewedAt time.Time) {
+	for l.keyspace.caller.sleep(l.held, longer(pauseMin, l.ttl/5-time.Since(renewedAt))) == nil {
+		sentAt, deadline := time.Now(), renewedAt.Add(3*l.ttl/5)
+		ctx, cancel := context.WithDeadline(l.held, deadline)
+		outcome, err := l.putIf(ctx, l.isOurs(), l.ttl)
+		cancel()
+		if time.Until(deadline) <= 0 || (err == nil && !outcome.Succeeded) {
+			return
+		}
+		if err == nil {
+			renewedAt = sentAt
+		}
+	}
+}
+
+// awaitChange returns when the key no longer has this value or may not be read, or when ctx ends.
+// It also reads the key every second, because a watch takes long to notice a frozen node.
+func (l *Lock) awaitChange(ctx context.Context, value []byte) {
+	ctx, cancel := context.WithCancel(ctx)
+	check := func() {
+		item, err := l.keyspace.get(ctx, l.key, linearizable)
+		if !errors.Is(err, ErrUnavailable) && (item == nil || !bytes.Equal(item.Value, value)) {
+			cancel()
+		}
+	}
+	watchEnded := make(chan struct{})
+	go func() {
+		defer close(watchEnded)
+		if watcher, err := l.keyspace.Watch(ctx, WatchOptions{Key: l.key}); err == nil {
+			for check(); watcher.Next(); {
+				check()
+			}
+		}
+	}()
+	for l.keyspace.caller.sleep(ctx, time.Second) == nil {
+		check()
+	}
+	cancel()
+	<-watchEnded
+}
+
+func (l *Lock) isOurs() operand { return operand{Key: []byte(l.key), Value: &l.value} }
+
+func (l *Lock) putIf(ctx context.Context, condition operand, ttl time.Duration) (outcome, error) {
+	return l.keyspace.execute(ctx, transaction{
+		Compare: []operand{condition},
+		Then:    []operation{{Put: &operand{Key: []byte(l.key), Value: &l.value, TTL: wholeSeconds(ttl)}}},
+		Else:    []operation{{Get: &operand{Key: []byte(l.key)}}},
+	})
+}

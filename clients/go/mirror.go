@@ -1,0 +1,86 @@
+package multiraft
+
+import (
+	"context"
+	"sort"
+)
+
+// mirror knows which keys a watcher has reported, so that it can join a scan with the changes.
+type mirror struct {
+	keyspace *Keyspace
+	options  WatchOptions
+	keys     map[string]mirroredKey
+
+	scans      int
+	isScanning bool
+	scanner    *Scanner
+	missing    []string // Keys that the last scan has not found, and whose deletion is unreported.
+}
+
+type mirroredKey struct {
+	etag ETag
+	scan int // The number of the scan that has seen this ETag, or 0 if a change has brought it.
+}
+
+func (m *mirror) startReading() {
+	m.scans++
+	m.isScanning, m.scanner = true, nil
+}
+
+func (m *mirror) isReading() bool { return m.isScanning || len(m.missing) > 0 }
+
+// nextDifference examines one key. After an error, the next call continues at the same place.
+func (m *mirror) nextDifference(ctx context.Context) (event Event, isDifferent bool, err error) {
+	if !m.isScanning {
+		event, m.missing = Event{EventDelete, Item{Key: m.missing[0]}}, m.missing[1:]
+		return event, true, nil
+	}
+	item, err := m.nextItem(ctx)
+	if item != nil {
+		event, isDifferent = Event{EventPut, *item}, m.keys[item.Key].etag != item.ETag
+		m.keys[item.Key] = mirroredKey{item.ETag, m.scans}
+	}
+	if err == nil && (item == nil || m.options.Key != "") {
+		m.finishScan()
+	}
+	return event, isDifferent, err
+}
+
+func (m *mirror) nextItem(ctx context.Context) (*Item, error) {
+	if m.options.Key != "" {
+		return m.keyspace.get(ctx, m.options.Key, linearizable)
+	}
+	if m.scanner == nil {
+		m.scanner = m.keyspace.Scan(ctx, ScanOptions{Prefix: m.options.Prefix})
+		m.scanner.query = linearizable
+	}
+	if m.scanner.err = nil; m.scanner.Next() {
+		return &m.scanner.item, nil
+	}
+	return nil, m.scanner.err
+}
+
+func (m *mirror) finishScan() {
+	m.isScanning, m.scanner = false, nil
+	for key, known := range m.keys {
+		if known.scan != m.scans {
+			m.missing = append(m.missing, key)
+			delete(m.keys, key)
+		}
+	}
+	sort.Strings(m.missing)
+}
+
+// apply returns false for a change that the scan has already included.
+func (m *mirror) apply(change Event) bool {
+	known, exists := m.keys[change.Key]
+	if known.scan != 0 && change.ETag <= known.etag {
+		return false
+	}
+	if change.Type == EventDelete {
+		delete(m.keys, change.Key)
+		return exists
+	}
+	m.keys[change.Key] = mirroredKey{etag: change.ETag}
+	return true
+}

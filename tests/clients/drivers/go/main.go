@@ -1,0 +1,237 @@
+// Command driver lets the scenario suite use the Go client. tests/clients/README.md has the protocol.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"multiraft"
+)
+
+type object = map[string]any
+
+type request struct {
+	ID, Limit, Amount                        int
+	Op, Client, Name, Token, CA              string
+	Endpoints                                []string
+	Group                                    *uint64
+	Key, Value, Prefix, Start, End, From, To []byte
+	Timeout, TTL                             *float64
+	By                                       int64           `json:"by,string"`
+	IfMatch                                  *multiraft.ETag `json:"if_match,string"`
+	IfAbsent                                 bool            `json:"if_absent"`
+	Reverse, Initial                         bool
+	Steps                                    []request
+}
+
+var (
+	ctx                      = context.Background()
+	clients, watchers, locks sync.Map
+	errAborted               = errors.New("aborted by the scenario")
+	kinds                    = map[string]error{
+		"ConditionFailed": multiraft.ErrConditionFailed,
+		"Unavailable":     multiraft.ErrUnavailable,
+		"OutcomeUnknown":  multiraft.ErrOutcomeUnknown,
+		"Unauthenticated": multiraft.ErrUnauthenticated,
+		"Forbidden":       multiraft.ErrForbidden,
+		"InvalidRequest":  multiraft.ErrInvalidRequest,
+		"Compacted":       multiraft.ErrCompacted,
+		"Aborted":         errAborted,
+	}
+)
+
+func main() {
+	input, output := json.NewDecoder(os.Stdin), log.New(os.Stdout, "", 0)
+	for {
+		var r request
+		if err := input.Decode(&r); err == io.EOF {
+			return
+		} else if err != nil {
+			log.Fatal(err)
+		}
+		go func() {
+			result, err := r.serve()
+			reply := object{"id": r.ID, "result": result}
+			if err != nil {
+				reply = object{"id": r.ID, "error": describe(err)}
+			}
+			line, _ := json.Marshal(reply)
+			output.Printf("%s", line)
+		}()
+	}
+}
+
+func describe(err error) object {
+	kind, details := "Other", &multiraft.Error{}
+	for name, target := range kinds {
+		if errors.Is(err, target) {
+			kind = name
+		}
+	}
+	errors.As(err, &details)
+	return object{"kind": kind, "code": details.Code, "message": err.Error(), "request_id": details.RequestID}
+}
+
+func load[T any](named *sync.Map, name string) *T {
+	value, _ := named.Load(name)
+	return value.(*T)
+}
+
+func seconds(count *float64) time.Duration { return time.Duration(*count * float64(time.Second)) }
+
+func encode(item multiraft.Item) object {
+	return object{"key": []byte(item.Key), "value": append([]byte{}, item.Value...), "etag": fmt.Sprint(item.ETag)}
+}
+
+func (r *request) db() *multiraft.Keyspace {
+	client := load[multiraft.Client](&clients, r.Client)
+	if r.Group != nil {
+		return client.Group(*r.Group)
+	}
+	return &client.Keyspace
+}
+
+func (r *request) writeOptions() (options []multiraft.WriteOption) {
+	if r.TTL != nil {
+		options = append(options, multiraft.TTL(seconds(r.TTL)))
+	}
+	if r.IfMatch != nil {
+		options = append(options, multiraft.IfMatch(*r.IfMatch))
+	}
+	if r.IfAbsent {
+		options = append(options, multiraft.IfAbsent())
+	}
+	return options
+}
+
+func (r *request) serve() (any, error) {
+	switch key := string(r.Key); r.Op {
+	case "open":
+		options := []multiraft.Option{multiraft.WithToken(r.Token), multiraft.WithCA(r.CA)}
+		if r.Timeout != nil {
+			options = append(options, multiraft.WithTimeout(seconds(r.Timeout)))
+		}
+		client, err := multiraft.New(r.Endpoints, options...)
+		clients.Store(r.Client, client)
+		return nil, err
+	case "close":
+		return nil, load[multiraft.Client](&clients, r.Client).Close()
+	case "get":
+		item, err := r.db().Get(ctx, key)
+		if item == nil {
+			return nil, err
+		}
+		return encode(*item), err
+	case "put":
+		etag, err := r.db().Put(ctx, key, r.Value, r.writeOptions()...)
+		return fmt.Sprint(etag), err
+	case "delete":
+		return r.db().Delete(ctx, key, r.writeOptions()...)
+	case "add":
+		sum, err := r.db().Add(ctx, key, r.By)
+		return fmt.Sprint(sum), err
+	case "scan":
+		return r.scan()
+	case "transact":
+		return r.transact()
+	case "transfer":
+		return nil, r.db().Transact(ctx, r.transfer)
+	case "watch":
+		watcher, err := r.db().Watch(ctx, multiraft.WatchOptions{Prefix: string(r.Prefix), Initial: r.Initial})
+		watchers.Store(r.Name, watcher)
+		return nil, err
+	case "next":
+		return next(load[multiraft.Watcher](&watchers, r.Name))
+	case "unwatch":
+		load[multiraft.Watcher](&watchers, r.Name).Close()
+		return nil, nil
+	case "lock":
+		lock, err := r.db().Lock(ctx, key, seconds(r.TTL))
+		if err != nil {
+			return nil, err
+		}
+		locks.Store(r.Name, lock)
+		return fmt.Sprint(lock.Token()), nil
+	case "lost":
+		return load[multiraft.Lock](&locks, r.Name).Context().Err() != nil, nil
+	case "unlock":
+		return nil, load[multiraft.Lock](&locks, r.Name).Unlock(ctx)
+	}
+	return nil, fmt.Errorf("unknown operation %s", r.Op)
+}
+
+func next(watcher *multiraft.Watcher) (any, error) {
+	if !watcher.Next() {
+		return nil, watcher.Err()
+	}
+	event := encode(watcher.Event().Item)
+	if event["type"] = watcher.Event().Type; watcher.Event().Type == multiraft.EventDelete {
+		event["value"] = nil
+	}
+	return event, nil
+}
+
+func (r *request) scan() (any, error) {
+	items := []object{}
+	scanner := r.db().Scan(ctx, multiraft.ScanOptions{
+		Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Limit: r.Limit, Reverse: r.Reverse,
+	})
+	for scanner.Next() {
+		items = append(items, encode(scanner.Item()))
+	}
+	return items, scanner.Err()
+}
+
+func (r *request) transact() (any, error) {
+	var runs int
+	var reads [][]byte
+	err := r.db().Transact(ctx, func(txn *multiraft.Txn) (err error) {
+		runs, reads = runs+1, [][]byte{}
+		for _, step := range r.Steps {
+			switch key := string(step.Key); {
+			case step.Op == "get":
+				var item *multiraft.Item
+				if item, err = txn.Get(key); item == nil {
+					item = &multiraft.Item{}
+				}
+				reads = append(reads, item.Value)
+			case step.Op == "put":
+				err = txn.Put(key, step.Value)
+			case step.Op == "delete":
+				err = txn.Delete(key)
+			case step.Op == "interfere" && runs == 1:
+				_, err = r.db().Put(ctx, key, step.Value)
+			case step.Op == "abort" && runs == 1:
+				err = errAborted
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return object{"runs": runs, "reads": reads}, err
+}
+
+func (r *request) transfer(txn *multiraft.Txn) error {
+	for key, change := range map[string]int{string(r.From): -r.Amount, string(r.To): r.Amount} {
+		item, err := txn.Get(key)
+		if err != nil {
+			return err
+		}
+		balance, err := strconv.Atoi(item.Text())
+		if err != nil {
+			return err
+		}
+		txn.Put(key, []byte(strconv.Itoa(balance+change)))
+	}
+	return nil
+}
