@@ -1,0 +1,51 @@
+// Checks of arguments. They also check types, because callers may use plain JavaScript.
+import { invalid } from "./errors";
+
+/** A key or a value. A string is encoded as UTF-8. */
+export type Bytes = string | Uint8Array;
+
+export interface CallOptions {
+  /** Ends the call with `Unavailable`, or with `OutcomeUnknown` if a write is already sent. */
+  signal?: AbortSignal;
+}
+
+/** Returns a copy, because a retry must send the same bytes even if the caller reuses its array. */
+function toBuffer(name: string, bytes: Bytes, min: number, max: number): Buffer {
+  if (typeof bytes === "string" ? /\p{Surrogate}/u.test(bytes) : !(bytes instanceof Uint8Array)) {
+    throw invalid(`${name} must be a well-formed string or a Uint8Array`);
+  }
+  const length = Buffer.byteLength(bytes);
+  if (length < min || length > max) {
+    throw invalid(`${name} must have ${min} to ${max} bytes, not ${length}`);
+  }
+  return Buffer.from(bytes);
+}
+
+export const toKey = (key: Bytes) => toBuffer("a key", key, 1, 4096);
+export const toBound = (name: string, bound: Bytes = "") => toBuffer(name, bound, 0, 4096);
+export const toValue = (value: Bytes) => toBuffer("a value", value, 0, 8 << 20);
+
+export function checkInteger(name: string, value: number | undefined, min: number, max: number) {
+  if (value !== undefined && !(Number.isInteger(value) && value >= min && value <= max)) {
+    throw invalid(`${name} must be an integer from ${min} to ${max}, not ${value}`);
+  }
+}
+
+export const checkTtl = (ttl?: number) => checkInteger("ttl (in seconds)", ttl, 1, 31_536_000);
+
+export function toInt64(name: string, value: number | bigint): bigint {
+  if (Number.isSafeInteger(value)) return BigInt(value);
+  if (typeof value === "bigint" && BigInt.asIntN(64, value) === value) return value;
+  throw invalid(`${name} must be a safe integer, or a bigint from -2^63 to 2^63 - 1`);
+}
+
+/** Without this check, a misspelled condition would make a write unconditional. */
+export function checkOptions<T extends object>(options: T, ...names: (keyof T & string)[]) {
+  if (typeof options !== "object" || options === null) throw invalid("options must be an object");
+  for (const name in options) {
+    if (!names.includes(name)) throw invalid(`unknown option ${name}; use ${names.join(", ")}`);
+  }
+  if ("signal" in options && options.signal != null && !(options.signal instanceof AbortSignal)) {
+    throw invalid("signal must be an AbortSignal");
+  }
+}

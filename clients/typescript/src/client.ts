@@ -1,0 +1,45 @@
+import { toInt64 } from "./arguments";
+import { Caller } from "./caller";
+import { invalid } from "./errors";
+import { Keyspace } from "./keyspace";
+import { HeldLocks } from "./lock";
+import { Routes } from "./routes";
+import { type ClientOptions, resolveSettings } from "./settings";
+
+/**
+ * A connection pool for one cluster, with the methods of its sharded keyspace. It fails over
+ * between nodes, and retries writes in such a way that none is applied twice.
+ */
+export class Client extends Keyspace {
+  readonly #caller: Caller;
+  readonly #locks: HeldLocks;
+
+  /**
+   * Each endpoint is HOST:PORT or a URL. Without endpoints, the client takes them and the
+   * credentials from the environment variables of multiraftctl. It connects when it is first used.
+   */
+  constructor(endpoints?: string | readonly string[], options: ClientOptions = {}) {
+    const caller = new Caller(resolveSettings(endpoints, options));
+    const locks = new HeldLocks();
+    super(new Routes(caller), locks);
+    this.#caller = caller;
+    this.#locks = locks;
+  }
+
+  /** The keys of an explicit group. They are reached over the client's connections. */
+  group(id: number | bigint): Keyspace {
+    const group = toInt64("a group id", id);
+    if (group < 1) throw invalid("a group id must be at least 1");
+    return new Keyspace(new Routes(this.#caller, group), this.#locks);
+  }
+
+  /** Releases the client's locks, ends its calls and watches, and closes its connections. */
+  async close(): Promise<void> {
+    await this.#locks.close();
+    this.#caller.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,59 @@
+import { Compacted } from "./errors";
+import { type JsonItem, toItem, WatchEvent } from "./item";
+
+const HELD_LENGTH_MAX = 256 << 20;
+
+/**
+ * Parses the server-sent events of one connection.
+ *
+ * After a break, a node resends all changes that follow the last id. The parser therefore holds
+ * each change back until an id covers it, so that no change is delivered twice.
+ */
+export class EventParser {
+  /** The last id, which covers exactly the changes that `feed` has returned. */
+  position?: string;
+  #partialLine = "";
+  #fields: { id?: string; event?: string; data?: string } = {};
+  #held: { event: WatchEvent; index: bigint; length: number }[] = [];
+  #heldLength = 0;
+
+  /** Throws if the text is malformed. */
+  feed(text: string): WatchEvent[] {
+    const released: WatchEvent[] = [];
+    const lines = text.split("\n");
+    lines[0] = this.#partialLine + lines[0];
+    this.#partialLine = lines.pop()!;
+    for (const line of lines) {
+      const [name] = line.split(": ", 1);
+      if (line === "") this.#endEvent(released);
+      if (name === "id" || name === "event" || name === "data") {
+        this.#fields[name] = line.slice(name.length + 2);
+      }
+    }
+    if (this.#heldLength + this.#partialLine.length > HELD_LENGTH_MAX) {
+      const detail = "more than 256 MiB of changes arrived without a position; read the keys again";
+      throw new Compacted("too_large", detail);
+    }
+    return released;
+  }
+
+  #endEvent(released: WatchEvent[]) {
+    const { id, event: type, data = "" } = this.#fields;
+    this.#fields = {};
+    if (type === "put" || type === "delete") {
+      const change = JSON.parse(data) as JsonItem;
+      const event = new WatchEvent(type, toItem(change));
+      this.#held.push({ event, index: BigInt(change.index ?? event.etag), length: data.length });
+      this.#heldLength += data.length;
+    }
+    if (!id) return;
+    this.position = id;
+    // The position of several ranges is not a number, and covers everything before it.
+    const through = /^\d+$/.test(id) ? BigInt(id) : Infinity;
+    const uncovered = this.#held.findIndex(({ index }) => index > through);
+    for (const { event, length } of this.#held.splice(0, uncovered < 0 ? Infinity : uncovered)) {
+      released.push(event);
+      this.#heldLength -= length;
+    }
+  }
+}

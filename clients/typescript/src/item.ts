@@ -1,0 +1,37 @@
+/** A key with its value. */
+export class Item {
+  constructor(
+    readonly key: Buffer,
+    readonly value: Buffer,
+    /** The revision of the key as a decimal number, which grows with every write of that key. */
+    readonly etag: string,
+  ) {}
+
+  /** The value, decoded as UTF-8. */
+  get text(): string {
+    return this.value.toString();
+  }
+}
+
+/**
+ * A change of a key. A deletion has an empty value, and its etag is "0" if the watch has found it
+ * by reading the keys again.
+ */
+export class WatchEvent extends Item {
+  constructor(readonly type: "put" | "delete", { key, value, etag }: Item) {
+    super(key, value, etag);
+  }
+}
+
+/** An item of a page, a change of a watch, or the result of a read in a transaction. */
+export type JsonItem =
+  Partial<Record<"key" | "key_base64" | "value" | "value_base64" | "etag" | "index", string>>;
+
+function decode(text?: string, base64 = ""): Buffer {
+  return text === undefined ? Buffer.from(base64, "base64") : Buffer.from(text);
+}
+
+export function toItem(json: JsonItem): Item {
+  const value = decode(json.value, json.value_base64);
+  return new Item(decode(json.key, json.key_base64), value, json.etag ?? "0");
+}

@@ -1,0 +1,203 @@
+import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
+import { type Bytes, type CallOptions, checkInteger, checkOptions, toKey } from "./arguments";
+import { CLOSED } from "./caller";
+import { ConditionFailed, invalid, OutcomeUnknown, toError, Unavailable } from "./errors";
+import { toItem } from "./item";
+import { LINEARIZABLE, type Operand, type Routes } from "./routes";
+import type { Limits } from "./transport";
+import { onAbort, sleep } from "./waiting";
+import { Watch } from "./watch";
+
+/** A claim that arrives after its client has given up blocks the lock for at most this time. */
+const CLAIM_TTL_MAX = 15;
+/** How long the cleanup after a failed claim, or in `Client.close`, may take. */
+const CLEANUP_MS = 3000;
+
+/** The signal limits only the wait for the lock. */
+export interface LockOptions extends CallOptions {
+  /** If the holder dies, the lock becomes free after this many seconds. The default is 15. */
+  ttl?: number;
+  /** Fails with `ConditionFailed` if the lock is still taken after this many seconds. */
+  wait?: number;
+}
+
+/** The locks that a client releases when it is closed. */
+export class HeldLocks extends Set<Lock> {
+  isClosed = false;
+
+  async close() {
+    this.isClosed = true;
+    await Promise.all([...this].map((lock) => lock.cleanUp()));
+  }
+}
+
+/**
+ * A held lock: a key with a time to live, which is renewed in the background. It excludes the locks
+ * of all other clients and of `multiraftctl lock`.
+ */
+export class Lock {
+  readonly #tenure = new AbortController();
+  /**
+   * Is aborted once the lock is lost or released. If renewals fail, that happens while two fifths
+   * of the time to live remain, unless the event loop is blocked.
+   */
+  readonly lost: AbortSignal = this.#tenure.signal;
+  readonly #value = Buffer.from(
+    JSON.stringify({ value: "", host: hostname(), pid: process.pid, id: randomUUID() }),
+  );
+  readonly #keyOperand: Operand;
+  readonly #isOurs: Operand;
+  readonly #fifthMs: number;
+  #token = 0n;
+  #mayHold = false;
+
+  private constructor(
+    private readonly routes: Routes,
+    private readonly held: HeldLocks,
+    private readonly key: Buffer,
+    private readonly ttl: number,
+  ) {
+    this.#keyOperand = { key_base64: key.toString("base64") };
+    this.#isOurs = { ...this.#keyOperand, value_base64: this.#value.toString("base64") };
+    this.#fifthMs = (ttl * 1000) / 5;
+  }
+
+  /** @internal */
+  static async acquire(routes: Routes, held: HeldLocks, key: Bytes, options: LockOptions) {
+    checkOptions(options, "ttl", "wait", "signal");
+    const { ttl = 15, wait = Infinity, signal } = options;
+    checkInteger("the ttl of a lock (in seconds)", ttl, 3, 86_400);
+    if (!(wait >= 0)) throw invalid("wait must be at least 0 seconds");
+    const lock = new Lock(routes, held, toKey(key), ttl);
+    try {
+      const sentAt = await lock.#claim(performance.now() + wait * 1000, signal);
+      if (held.isClosed) throw toError(CLOSED);
+      held.add(lock);
+      void lock.#renew(sentAt).then((reason) => lock.#end(reason));
+      void lock.#awaitChange(lock.#value, Infinity, lock.lost).then(() => {
+        lock.#end("its key was deleted or overwritten, or may no longer be read");
+      });
+      return lock;
+    } catch (error) {
+      await lock.cleanUp();
+      throw error;
+    }
+  }
+
+  /** The fencing token, which is higher for each new holder of the lock. */
+  get token(): bigint {
+    return this.#token;
+  }
+
+  /** May be called again, and after a loss. If it fails, the lock expires. */
+  release(): Promise<void> {
+    return this.#release(this.ttl * 1000);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  /** @internal */
+  cleanUp(): Promise<void> {
+    return this.#release(CLEANUP_MS).catch(() => {}); // The key expires instead.
+  }
+
+  async #release(timeoutMs: number) {
+    this.#end("it was released");
+    if (!this.#mayHold) return;
+    const deletion = { compare: [this.#isOurs], then: [{ delete: this.#keyOperand }] };
+    try {
+      await this.routes.execute(deletion, { deadline: performance.now() + timeoutMs });
+      this.#mayHold = false;
+    } finally {
+      this.held.delete(this);
+    }
+  }
+
+  #end(reason: string) {
+    this.#tenure.abort(new ConditionFailed("lock_lost", `the lock is not held, because ${reason}`));
+  }
+
+  /** Returns a time before the write that has started the current time to live. */
+  async #claim(giveUpAt: number, signal?: AbortSignal): Promise<number> {
+    for (let isClaimed = false, isWaiting = false; ; ) {
+      const condition: Operand = isClaimed ? this.#isOurs : { ...this.#keyOperand, exists: false };
+      const ttl: number = isClaimed ? this.ttl : Math.min(this.ttl, CLAIM_TTL_MAX);
+      const sentAt = performance.now();
+      let outcome;
+      try {
+        const deadline = Math.max(giveUpAt, sentAt + CLEANUP_MS);
+        outcome = await this.#putIf(condition, ttl, isWaiting ? { signal, deadline } : { signal });
+      } catch (error) {
+        this.#mayHold ||= error instanceof OutcomeUnknown;
+        const isOutage = error instanceof Unavailable || error instanceof OutcomeUnknown;
+        const keepsWaiting = isWaiting && isOutage && performance.now() < giveUpAt;
+        if (keepsWaiting && (await sleep(1000, signal, this.routes.caller.closed))) continue;
+        throw error;
+      }
+      const holder = toItem(outcome.results[0]?.get ?? {});
+      this.#mayHold = isClaimed = outcome.succeeded || holder.value.equals(this.#value);
+      // A slow response may describe a key that is about to expire, so a renewal follows it.
+      if (outcome.succeeded && ttl === this.ttl && performance.now() < sentAt + 2 * this.#fifthMs) {
+        this.#token = BigInt(outcome.index);
+        return sentAt;
+      }
+      if (isClaimed || holder.etag === "0") continue;
+      isWaiting = true;
+      if (performance.now() < giveUpAt) await this.#awaitChange(holder.value, giveUpAt, signal);
+      if (performance.now() >= giveUpAt) {
+        throw new ConditionFailed("lock_taken", "another client holds the lock");
+      }
+    }
+  }
+
+  /**
+   * Writes the key after one fifth of its time to live, and gives up after three fifths. Returns
+   * the reason why the lock has ended.
+   */
+  async #renew(renewedAt: number): Promise<string> {
+    while (await sleep(Math.max(20, renewedAt + this.#fifthMs - performance.now()), this.lost)) {
+      const sentAt = performance.now();
+      const limits = { signal: this.lost, deadline: renewedAt + 3 * this.#fifthMs };
+      const outcome = await this.#putIf(this.#isOurs, this.ttl, limits).catch(() => undefined);
+      if (performance.now() >= limits.deadline) break;
+      if (outcome?.succeeded === false) return "its key was deleted or overwritten";
+      if (outcome) renewedAt = sentAt;
+    }
+    return "it was not renewed in time";
+  }
+
+  /**
+   * Returns when the key no longer has this value or may not be read, or at the deadline or signal.
+   * It also reads the key every second, because a watch takes long to notice a frozen node.
+   */
+  async #awaitChange(value: Buffer, deadline: number, until?: AbortSignal) {
+    const ended = new AbortController();
+    const { signal } = ended;
+    const unsubscribe = onAbort([until, this.routes.caller.closed], () => ended.abort());
+    const check = async () => {
+      try {
+        const item = await this.routes.get(this.key, LINEARIZABLE, { signal, deadline });
+        if (!item?.value.equals(value)) ended.abort();
+      } catch (error) {
+        if (!(error instanceof Unavailable) || performance.now() >= deadline) ended.abort();
+      }
+    };
+    const checkAtEvents = async () => {
+      const watch = new Watch(this.routes, { key: this.key, signal });
+      await watch.ready;
+      do await check();
+      while (!(await watch.next()).done);
+    };
+    checkAtEvents().catch(() => {}); // The regular reads continue without the watch.
+    while (await sleep(Math.min(1000, deadline - performance.now()), signal)) await check();
+    unsubscribe();
+  }
+
+  #putIf(condition: Operand, ttl: number, limits: Limits) {
+    const [put, get] = [{ ...this.#isOurs, ttl }, this.#keyOperand];
+    return this.routes.execute({ compare: [condition], then: [{ put }], else: [{ get }] }, limits);
+  }
+}
