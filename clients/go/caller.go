@@ -14,6 +14,9 @@ const (
 	silenceMax = 2 * time.Second
 	pauseMin   = 20 * time.Millisecond
 	pauseMax   = time.Second
+
+	// Without this limit, a burst of calls would open more connections than a node accepts.
+	attemptsAtOnceMax = 128
 )
 
 // caller has the retry loop through which every request passes.
@@ -21,6 +24,13 @@ type caller struct {
 	transport *transport
 	cluster   *cluster
 	timeout   time.Duration
+
+	// These are semaphores. The renewals of locks must not wait behind the application's calls.
+	slots, renewalSlots chan struct{}
+}
+
+func newCaller(t *transport, c *cluster, timeout time.Duration) *caller {
+	return &caller{t, c, timeout, make(chan struct{}, attemptsAtOnceMax), make(chan struct{}, attemptsAtOnceMax)}
 }
 
 // call is the state of one request across its attempts.
@@ -57,10 +67,18 @@ func (c *call) run(ctx context.Context) (attempt, *Error) {
 	if err := c.interruption(ctx); err != nil {
 		return attempt{}, err
 	}
+	slots := c.slots
+	if c.request.isRenewal {
+		slots = c.renewalSlots
+	}
 	var reason *Error
 	timeouts, refusals := 0, 0
 	for failures := 0; ; failures++ {
+		if err := c.take(ctx, slots); err != nil {
+			return attempt{}, err
+		}
 		a := c.try(ctx)
+		<-slots
 		if a.err == nil || isFinal(a.err) {
 			c.cluster.noteResponse(a.clusterTime())
 			return a, a.err
@@ -96,6 +114,25 @@ func (c *call) run(ctx context.Context) (attempt, *Error) {
 			reason.cause = context.DeadlineExceeded
 			return a, reason
 		}
+	}
+}
+
+// take waits for a slot. Closing the client frees all slots, because it ends their attempts.
+func (c *call) take(ctx context.Context, slots chan<- struct{}) *Error {
+	select {
+	case slots <- struct{}{}:
+		return nil
+	default:
+	}
+	ctx, cancel := context.WithDeadline(ctx, c.deadline)
+	defer cancel()
+	select {
+	case slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		err := unavailable("queued", "the call ended while it waited behind the other calls of this client")
+		err.cause = ctx.Err()
+		return err
 	}
 }
 

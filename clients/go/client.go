@@ -43,7 +43,7 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &caller{newTransport(scheme, s.token, config), newCluster(addresses), s.timeout}
+	c := newCaller(newTransport(scheme, s.token, config), newCluster(addresses), s.timeout)
 	return &Client{Keyspace{caller: c, locks: &closerSet{}, path: "/v1"}}, nil
 }
 

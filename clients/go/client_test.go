@@ -130,6 +130,17 @@ func TestIgnoredErrorInTransactionPreventsTheCommit(t *testing.T) {
 	}
 }
 
+func TestWriteThatNeverGetsASlotIsNotApplied(t *testing.T) {
+	db := connect(t, "", func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
+	db.caller.timeout = time.Millisecond
+	for i := 0; i < attemptsAtOnceMax; i++ {
+		db.caller.slots <- struct{}{}
+	}
+	if _, err := db.Put(background, "a", nil); !errors.Is(err, ErrUnavailable) || !hasCode(err, "queued") {
+		t.Fatal(err)
+	}
+}
+
 func TestCloseEndsWatchesAndLocksAndTheirGoroutines(t *testing.T) {
 	db := connect(t, "", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {

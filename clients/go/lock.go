@@ -195,8 +195,9 @@ func (l *Lock) isOurs() operand { return operand{Key: []byte(l.key), Value: &l.v
 
 func (l *Lock) putIf(ctx context.Context, condition operand, ttl time.Duration) (outcome, error) {
 	return l.keyspace.execute(ctx, transaction{
-		Compare: []operand{condition},
-		Then:    []operation{{Put: &operand{Key: []byte(l.key), Value: &l.value, TTL: wholeSeconds(ttl)}}},
-		Else:    []operation{{Get: &operand{Key: []byte(l.key)}}},
+		isRenewal: condition.Value != nil,
+		Compare:   []operand{condition},
+		Then:      []operation{{Put: &operand{Key: []byte(l.key), Value: &l.value, TTL: wholeSeconds(ttl)}}},
+		Else:      []operation{{Get: &operand{Key: []byte(l.key)}}},
 	})
 }

@@ -28,6 +28,7 @@ type request struct {
 	isWrite        bool // The request gets an idempotency key.
 	isStream       bool // The body of a successful response is left open.
 	isAnonymous    bool // The token is not sent.
+	isRenewal      bool // The request renews a lock.
 }
 
 // attempt is the result of sending a request to one endpoint.

@@ -43,6 +43,8 @@ type transaction struct {
 	Compare []operand   `json:"compare,omitempty"`
 	Then    []operation `json:"then,omitempty"`
 	Else    []operation `json:"else,omitempty"`
+
+	isRenewal bool
 }
 
 type outcome struct {
@@ -59,7 +61,7 @@ type outcome struct {
 
 func (k *Keyspace) execute(ctx context.Context, t transaction) (result outcome, err error) {
 	r := k.request(http.MethodPost, "/txn", "")
-	r.isWrite, r.result = len(t.Then) > 0, &result
+	r.isWrite, r.isRenewal, r.result = len(t.Then) > 0, t.isRenewal, &result
 	r.header.Set("Content-Type", "application/json")
 	if r.body, err = json.Marshal(t); err == nil {
 		_, err = k.caller.call(ctx, r)

@@ -4,11 +4,15 @@ import {
   InvalidRequest, OutcomeUnknown, type Problem, toError, Unavailable, unavailable,
 } from "./errors";
 import type { Settings } from "./settings";
+import { Slots } from "./slots";
 import { type Attempt, type Limits, type Request, Transport } from "./transport";
 import { backoffMs, sleep } from "./waiting";
 
 const SILENCE_MIN_MS = 250;
 const SILENCE_MAX_MS = 2000;
+/** Without this limit, a burst of calls would open more connections than a node accepts. */
+const ATTEMPTS_AT_ONCE_MAX = 128;
+const QUEUED = unavailable("queued", "the call timed out behind the other calls of this client");
 
 /**
  * A group stores these refusals under the idempotency key, so they hold for all attempts. Any other
@@ -34,6 +38,8 @@ export class Caller {
   readonly cluster: Cluster;
   readonly timeoutMs: number;
   readonly #transport: Transport;
+  readonly #slots = new Slots(ATTEMPTS_AT_ONCE_MAX);
+  readonly #renewalSlots = new Slots(ATTEMPTS_AT_ONCE_MAX);
   readonly #lifetime = new AbortController();
   readonly closed: AbortSignal = this.#lifetime.signal;
 
@@ -56,9 +62,11 @@ export class Caller {
   }
 
   /** Returns the attempt that has succeeded, or that has found no key. */
-  async call(request: Request, { signal, deadline = Infinity }: Limits): Promise<Attempt> {
+  async call(request: Request, limits: Limits): Promise<Attempt> {
+    const { signal } = limits;
+    const slots = limits.isRenewal ? this.#renewalSlots : this.#slots;
     const began = performance.now();
-    deadline = Math.min(deadline, began + this.timeoutMs);
+    const deadline = Math.min(limits.deadline ?? Infinity, began + this.timeoutMs);
     const silenceMs = Math.max(SILENCE_MIN_MS, Math.min(SILENCE_MAX_MS, (deadline - began) / 3));
     const call: Call = { request, signal, deadline, silenceMs, isInDoubt: false };
     if (request.isWrite) request.headers["Idempotency-Key"] = randomUUID();
@@ -68,7 +76,15 @@ export class Caller {
 
     let reason: Problem | undefined;
     for (let failures = 0, timeouts = 0, refusals = 0; ; failures++) {
-      const attempt = await this.#try(call);
+      if (!slots.tryTake() && !(await slots.take(deadline, signal, this.closed))) {
+        throw error(this.interruption(signal) ?? reason ?? QUEUED);
+      }
+      let attempt;
+      try {
+        attempt = await this.#try(call);
+      } finally {
+        slots.release();
+      }
       const { problem } = attempt;
       if (problem?.kind !== Unavailable || NOT_RETRIED.includes(problem.code)) {
         this.cluster.noteResponse(attempt);

@@ -198,6 +198,7 @@ export class Lock {
 
   #putIf(condition: Operand, ttl: number, limits: Limits) {
     const [put, get] = [{ ...this.#isOurs, ttl }, this.#keyOperand];
+    limits = { ...limits, isRenewal: condition === this.#isOurs };
     return this.routes.execute({ compare: [condition], then: [{ put }], else: [{ get }] }, limits);
   }
 }

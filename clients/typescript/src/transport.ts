@@ -33,6 +33,8 @@ export interface Request {
 export interface Limits {
   signal?: AbortSignal;
   deadline?: number;
+  /** The call renews a lock, so it must not wait behind those of the application. */
+  isRenewal?: boolean;
 }
 
 /** The result of sending a request to one endpoint. */

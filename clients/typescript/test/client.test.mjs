@@ -80,6 +80,19 @@ test("each way to end a waiting watch closes its connection", { timeout: 60_000 
   }
 });
 
+test("a burst of calls shares a limited number of connections", async (t) => {
+  const open = new Set();
+  let peak = 0;
+  const db = await connect(t, (response) => {
+    const { socket } = response.req;
+    if (!open.has(socket)) open.add(socket.on("close", () => open.delete(socket)));
+    peak = Math.max(peak, open.size);
+    response.end("1");
+  });
+  await Promise.all(Array.from({ length: 500 }, () => db.get("a")));
+  assert.ok(peak < 400, `${peak} connections`);
+});
+
 test("a client that is logged does not show its token", async (t) => {
   const db = new Client([await startNode(t, "ours", () => {})], { token: "secret" });
   assert.doesNotMatch(inspect(db, { depth: null, showHidden: true }), /secret/);
