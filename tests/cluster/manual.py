@@ -15,6 +15,8 @@ from clock import SLOWDOWN
 from harness import BIN, ROOT
 
 PATTERNS = ("README.md", "docs/start.md", "docs/security.md", "docs/use/*.md", "docs/operate/*.md")
+# tests/clients runs these pages, with a copy of the package and access to the npm registry.
+CLIENT_PAGES = {"docs/use/go.md", "docs/use/typescript.md"}
 DEADLINE_S = 180 * SLOWDOWN
 
 PART = re.compile(
@@ -35,7 +37,8 @@ class Page:
 
 
 def pages() -> list[str]:
-    return sorted(str(path.relative_to(ROOT)) for glob in PATTERNS for path in ROOT.glob(glob))
+    found = {str(path.relative_to(ROOT)) for glob in PATTERNS for path in ROOT.glob(glob)}
+    return sorted(found - CLIENT_PAGES)
 
 
 def is_complete(command: str) -> bool:
