@@ -19,7 +19,7 @@ async function startNode(t, id, handle, peer = "") {
 }
 
 async function connect(t, handle, peer) {
-  const db = new Client([await startNode(t, "ours", handle, peer)]);
+  const db = new Client([await startNode(t, "ours", handle, peer)], { timeout: 300 });
   t.after(() => db.close());
   return db;
 }
