@@ -80,7 +80,12 @@ Result<bool> Restorer::needs_restoration(GroupId store) {
   const Result<GroupKind> kind = ask_group_kind(client_, store);
   if (!kind) return kind.status();
   if (*kind == GroupKind::kMissing) return true;
-  if (options_.goes_on && *kind == GroupKind::kRestoringStore) return true;
+  if (options_.goes_on && *kind == GroupKind::kRestoringStore) {
+    // The rows of two backups do not make a valid store.
+    if (journal_.restores().empty() || journal_.restores().back().source == source_) return true;
+    return Status(StatusCode::kConflict, "store " + to_string(store) +
+                                             " may hold a part of another backup. Delete it first");
+  }
   if (options_.goes_on && *kind != GroupKind::kNative) {
     options_.warn("store " + to_string(store) +
                   " is in use, so nothing is loaded into it. To replace it, delete it first");
@@ -99,9 +104,9 @@ Status Restorer::create_stores(const registry::RegistryView& former, Placer& pla
     const Result<GroupKind> kind = ask_group_kind(client_, id);
     if (!kind) return kind.status();
     if (group == nullptr || *kind != GroupKind::kMissing) continue;
-    MR_RETURN_IF_ERROR(
-        call(kNewStoreTarget, new_store_json(id, boost::json::parse(placer.members_json(*group)),
-                                             closed_store_json(settings))));
+    boost::json::value request = boost::json::parse(placer.group_json(*group));
+    request.as_object()["etcd"] = closed_store_json(settings);
+    MR_RETURN_IF_ERROR(call(kNewStoreTarget, boost::json::serialize(request)));
   }
   return Status::ok();
 }
@@ -132,9 +137,10 @@ Status Restorer::run(const StoreFile& file) {
   for (const NodeId node : file.voters) voters.emplace_back(node.value);
   MR_RETURN_IF_ERROR(
       call(kNewStoreTarget, new_store_json(file.group, std::move(voters), std::move(store))));
-  StateReader reader(sender_to(file.group, {}));
-  MR_RETURN_IF_ERROR(read_path(env_.file_system(), file.path, reader).status());
-  if (!rows_.empty()) MR_RETURN_IF_ERROR(send(file.group));
+  stores_[file.group] = summary.header.store->settings;
+  MR_RETURN_IF_ERROR(load(file.group, {}, 0, [&](StateReader& reader) {
+    return read_path(env_.file_system(), file.path, reader).status();
+  }));
   options_.progress("");
   return open_store(file.group);
 }

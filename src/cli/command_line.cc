@@ -80,7 +80,7 @@ std::string subject_help(const std::string& subject) {
       {"placement", "Automatic moves of ranges"},
       {"range", "Parts of the sharded keyspace"},
       {"rule", "Rules for placement"},
-      {"security", "The security directory"},
+      {"security", "Certificates and secrets"},
       {"snapshot", "The snapshot of a replica"},
       {"token", "The tokens of users"},
       {"unsafe", "Disaster recovery"},

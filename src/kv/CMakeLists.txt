@@ -11,7 +11,7 @@ mr_module(kv
           rocks/rocks_listener.cc rocks/rocks_memtable.cc rocks/rocks_options.cc
           rocks/rocks_reader.cc rocks/rocks_removal.cc rocks/rocks_rows.cc rocks/rocks_sizes.cc
           rocks/rocks_snapshot.cc rocks/rocks_state_machine.cc rocks/rocks_verify.cc
-          rocks/rocks_witnesses.cc
+          rocks/rocks_witnesses.cc rocks/block_size.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
           counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc
@@ -31,7 +31,7 @@ mr_test(kv_aged_test SOURCES rocks/rocks_aged_test.cc answer_budget_test.cc DEPS
 mr_test(kv_test
   SOURCES command_test.cc commands_test.cc kv_engine_test.cc merges_test.cc model_test.cc
           outcome_test.cc ranges_test.cc snapshot_format_test.cc memory/cow_map_test.cc
-          rocks/flush_tracker_test.cc rocks/pending_rows_test.cc rocks/rocks_engine_test.cc
+          rocks/flush_tracker_test.cc rocks/flush_gate_test.cc rocks/pending_rows_test.cc rocks/rocks_engine_test.cc
           rocks/rocks_keys_test.cc rocks/rocks_memtable_test.cc rocks/rocks_prefetch_test.cc
           rocks/rocks_space_test.cc rocks/rocks_verify_test.cc rocks/write_pressure_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)

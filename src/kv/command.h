@@ -65,7 +65,8 @@ enum class ResultCode : uint64_t {
   kStaleRange = 8,  ///< The range has another version than the command expects: nothing changed.
   kLocked = 9,      ///< A transaction across ranges holds one of the keys: nothing changed.
   kFenced = 10,     ///< For a step: a backup keeps new locks out for a moment.
-  /// A step has no such record or fence; a store command is too late; a lookup has found nothing.
+  /// A step has no such record or fence; a store command or a load is too late; a lookup has found
+  /// nothing.
   kEnded = 11,
   /// The group cannot tell whether an earlier attempt was applied: nothing changed.
   /// Outcome::revision is a time that the group would accept as Stamp::first_attempt.
@@ -172,7 +173,9 @@ struct LoadedRow {
   friend bool operator==(const LoadedRow&, const LoadedRow&) = default;
 };
 
-/// Part of a backup. A key that has been written since, or was loaded before, stays as it is.
+/// Part of a backup. With a Stamp it never replaces a key, and its floor is a fencing token: the
+/// result is kEnded if the group has applied a stamped load with a higher floor. Without a Stamp it
+/// replaces keys that have lower revisions.
 struct Load {
   /// All later revisions of the group are above this one, and those of the rows are not.
   Revision floor;
@@ -279,6 +282,10 @@ std::optional<Stamp> stamp_of(std::string_view command);
 uint64_t fingerprint_of(std::string_view command);
 /// A command that returns the stored response to a request whose first key is `key`.
 SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp stamp);
+
+/// How many keys a command other than a step reads or writes, from its first bytes alone. nullopt
+/// if it names a span.
+std::optional<size_t> count_named_keys(std::string_view payload);
 
 /// True if the command may need additional disk space, because it puts something.
 bool grows(std::string_view payload);

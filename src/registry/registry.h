@@ -97,6 +97,13 @@ class Registry {
   RegistryOutcome run(const RecordCopy& command);
   void replace_differing(GroupRecord& group, const std::vector<ReplicaId>& differing);
   void distrust_all_groups();
+  // -- registry_targets.cc
+  static bool can_shrink_groups(const RegistryCommand& command);
+  /// Runs after each successful command. `before` is the earlier state if can_shrink_groups().
+  /// Returns true if it has changed the group that the command names.
+  bool update_targets(const RegistryCommand& command, const RegistryView* before,
+                      std::optional<GroupId> named);
+  void remember_lost_voters(const RegistryView& before);
   // -- registry_users.cc
   RegistryOutcome run(const PutUser& command);
   RegistryOutcome run(const DeleteUser& command);
@@ -104,6 +111,22 @@ class Registry {
   RegistryOutcome run(const RevokeToken& command);
   /// Makes `users` the table of the registry, if `user` can be put into it.
   RegistryOutcome store_user(auth::UserTable users, auth::User user);
+
+  // -- registry_keys.cc
+  RegistryOutcome run(const RevokeKey& command);
+  RegistryOutcome run(const ReinstateKey& command);
+  RegistryOutcome run(const SetNodeKey& command);
+  /// A recovery keeps the keys valid, because a node that returns must be able to learn of it.
+  enum class FormerKeys : uint8_t { kRevoke, kKeepValid };
+  /// Erases the records of a node and of its keys.
+  void erase_node(NodeId node, FormerKeys former);
+  /// Makes `table` that of the registry, and decides its pending revocations if that is possible.
+  RegistryOutcome store_keys(KeyTable table);
+
+  // -- registry_restores.cc
+  RegistryOutcome run(const UpdateRestore& command);
+  /// After each command: if it may have lost loaded keys, an unfinished restore must start over.
+  void rewind_restore(const RegistryCommand& command);
 
   // -- registry_stores.cc
   RegistryOutcome run(const ChangeStore& command);

@@ -13,10 +13,12 @@
 #include "service/authorization.h"
 #include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
+#include "service/health/procedure_problems.h"
 #include "service/node_directory.h"
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/reported_facts.h"
+#include "service/restore_gate.h"
 #include "service/store_guard.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_wait.h"
@@ -116,6 +118,7 @@ auth::Role role_for(const Change& change) {
 std::string_view not_found_reason(const Change& change) {
   if (is_one_of<DeleteUser, AddToken>(change)) return "no_such_user";
   if (is_one_of<RevokeToken>(change)) return "no_such_token";
+  if (is_one_of<ReinstateKey>(change)) return "no_such_revocation";
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
@@ -174,8 +177,8 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
     }
     done({answer_of(std::move(result))});
   };
-  if (std::holds_alternative<ChangeStore>(change)) {
-    // The caller shows the new settings, which the registry here may not have yet.
+  if (is_one_of<ChangeStore, registry::UpdateRestore>(change)) {
+    // The caller relies on the new record, which the registry here may not have yet.
     answer = [this, then = std::move(answer)](cluster::ChangeResult result) mutable {
       refresh_registry([then = std::move(then), result = std::move(result)]() mutable {
         then(std::move(result));
@@ -228,13 +231,27 @@ void NodeAdministration::start(MoveReplica move, const ChangeOptions& options, S
   });
 }
 
-void NodeAdministration::refresh_registry(Task task) {
+void NodeServiceContext::refresh_registry(env::Executor& executor, Task task) const {
   // What this node knows is better than no answer.
-  if (context_.registry_silence_ns() > 0) return task();
-  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
-                      [this, task = std::move(task)](const host::ReadPermit&) mutable {
-                        on(executor_, std::move(task));
-                      });
+  if (registry_silence_ns() > 0) return task();
+  host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+             [&executor, task = std::move(task)](const host::ReadPermit&) mutable {
+               on(executor, std::move(task));
+             });
+}
+
+void NodeAdministration::refresh_registry(Task task) {
+  context_.refresh_registry(executor_, std::move(task));
+}
+
+void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) {
+  refresh_registry([this, done = std::move(done)]() mutable {
+    const auto view = context_.controller->view();
+    if (view->empty()) {
+      return done({Error{StatusCode::kUnavailable, "this node does not know the registry yet"}});
+    }
+    done({RestoreList{view->cluster_version() >= registry::kRestoresVersion, view->restores()}});
+  });
 }
 
 void NodeAdministration::list_operations(OperationId from, size_t limit,
@@ -299,6 +316,13 @@ void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Us
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->users()}); });
 }
 
+void NodeAdministration::list_revocations(const Caller& caller,
+                                          Callback<void(Reply<CertificateKeys>)> done) {
+  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  refresh_registry(
+      [this, done = std::move(done)]() mutable { done({context_.controller->view()->keys()}); });
+}
+
 void NodeAdministration::list_rules(
     Callback<void(std::shared_ptr<const placement::RuleSet>)> done) {
   refresh_registry([this, done = std::move(done)]() mutable {
@@ -339,8 +363,15 @@ void NodeAdministration::health(Callback<void(const Health&)> done) {
           const auto entry = context_.reports->find(node);
           return entry && entry->report.disk_low;
         };
-        executor_.post(
-            [done = std::move(done), health = assess_health(facts)]() mutable { done(health); });
+        Health health = assess_health(facts);
+        std::vector<Problem> problems;
+        add_procedure_problems(*view, *context_.reports, problems);
+        for (const Problem& problem : problems) {
+          health.reasons.push_back(problem.text());
+          if (health.status == "ok") health.status = "degraded";
+          if (problem.is_outage) health.status = "unavailable";
+        }
+        executor_.post([done = std::move(done), health]() mutable { done(health); });
       });
 }
 
@@ -419,6 +450,14 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  // A backup of half of the keys would pass for a complete one.
+  if (is_restoring(context_)) {
+    auto retry = [this, caller, group, view, wake = std::move(wake)](auto reply) mutable {
+      backup(caller, group, view, std::move(wake), std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry),
+                                  StatusCode::kConflict);
+  }
   if (backups_.use_count() > kBackupsMax) {
     return done({Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
                                                     " backups already, as many as it may"}});

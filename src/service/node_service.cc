@@ -6,11 +6,13 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/range_stats_query.h"
+#include "registry/targets.h"
 #include "service/authorization.h"
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"
 #include "service/reported_facts.h"
+#include "service/restore_gate.h"
 
 namespace multiraft::service {
 namespace {
@@ -72,6 +74,7 @@ GroupInfo NodeService::describe(const registry::RegistryView& view, GroupId id) 
       info.endpoints.push_back(registry::store_url(*node, *group->store));
     }
   }
+  info.target_voters = registry::target_voters(view, *group);
   info.store = group->store;
   if (info.store) context_.describe_store(info);
   return info;
@@ -424,6 +427,7 @@ std::vector<ReadinessCheck> NodeService::readiness() {
                      : ""},
           {"registry", registry.ok, std::move(registry.detail)},
           {"groups", groups.ok, std::move(groups.detail)},
+          restore_readiness(context_),
           std::move(disk),
           std::move(engine),
           std::move(version)};

@@ -61,6 +61,8 @@ inline constexpr std::string_view kRangeMoved = "range_moved";
 inline constexpr std::string_view kForbidden = "forbidden";
 /// With kOverloaded: the range accepts no more data until it is split.
 inline constexpr std::string_view kRangeTooLarge = "range_too_large";
+/// A restore of a backup has closed the keys until it ends. Nothing was applied.
+inline constexpr std::string_view kRestoring = "restoring";
 /// With kWrongNode: the range is here, but the request must wait for locked keys at its leader.
 inline constexpr std::string_view kAtLeader = "at_leader";
 
@@ -174,6 +176,7 @@ struct GroupInfo {
   std::vector<std::string> endpoints;          ///< The URLs of that store at its members.
   /// Of that store, as far as the replica here has applied it.
   std::optional<uint64_t> store_revision, store_bytes;
+  uint32_t target_voters = 0;  ///< See registry::target_voters(). 0: the registry lacks the group.
 };
 
 /// A part of the list of groups, sorted by id.

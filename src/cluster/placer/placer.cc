@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "cluster/placer/placement_commands.h"
+#include "registry/targets.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -34,6 +35,12 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   return options;
 }
 
+bool is_regaining_voters(const registry::RegistryView& view, const registry::GroupRecord& group) {
+  if (group.voters_to_regain == 0) return false;
+  return registry::listed_voters(group) < registry::target_voters(view, group) ||
+         !registry::is_at_rest(group);
+}
+
 }  // namespace
 
 Placer::Placer(NodeContext& context, const PlacementOptions& options, PlacementBoard& board,
@@ -57,13 +64,17 @@ Placer::Placer(NodeContext& context, const PlacementOptions& options, PlacementB
 
 void Placer::on_registry() {
   const auto before = std::exchange(view_, context_.followed);
-  planner_.set_options(planner_options(options_, context_.timing, view_->placement_paused()));
+  planner_.set_options(planner_options(options_, context_.timing, view_->is_placement_held()));
   if (&before->rules() != &view_->rules()) planner_.set_rules(view_->rules());
   if (&before->nodes() != &view_->nodes()) {
     survey_.follow(*view_);
     for (const registry::NodeRecord& node : before->nodes()) {
       if (!view_->node(node.id)) planner_.erase_node(node.id);
     }
+    // Targets depend on the number of nodes.
+    view_->for_each_group([&](const registry::GroupRecord& group) {
+      if (group.voters_to_regain != 0) put_range(group.id);
+    });
   }
   registry::RegistryView::for_each_change(*before, *view_, [&](GroupId id) { put_range(id); });
   plan_soon();
@@ -76,7 +87,8 @@ void Placer::put_range(GroupId id) {
     loads_.erase(id);
     return;
   }
-  const placement::Range range = planned_range(*group, context_.unix_ms());
+  placement::Range range = planned_range(*group, context_.unix_ms());
+  if (group->voters_to_regain != 0) range.target_voters = registry::target_voters(*view_, *group);
   if (range.sticky) sticky_.emplace(group->range->sticky_until_ms, id);
   planner_.put_range(range);
 }
@@ -93,7 +105,8 @@ void Placer::expire_sticky_borders() {
 
 bool Placer::is_placed(const registry::GroupRecord* group) const {
   if (!group || group->id == registry::kRegistryGroup) return false;
-  return group->range ? !group->is_reserved() : options_.repairs_groups && options_.enabled;
+  if (group->range) return !group->is_reserved();
+  return options_.enabled && (options_.repairs_groups || is_regaining_voters(*view_, *group));
 }
 
 void Placer::put_loads(NodeId leader, const std::vector<LedRange>& ranges) {
@@ -221,7 +234,7 @@ std::vector<std::string> Placer::problems() const {
 PlacementStatus Placer::status(GroupId range) const {
   PlacementStatus status;
   status.enabled = options_.enabled;
-  status.paused = context_.view()->placement_paused();
+  status.paused = context_.view()->is_placement_held();
   status.summary = board_.read().summary;
   if (awaits_labels()) status.summary.waiting = "some nodes have not answered yet";
   for (const registry::NodeRecord& node : view_->nodes()) {
