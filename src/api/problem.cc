@@ -33,12 +33,13 @@ Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
       return make(404, "no_such_group", "There is no such group", error.detail);
     case StatusCode::kNotFound:
       return make(404, "no_such_member",
-                  error.reason == "no_such_node"        ? "There is no such node"
-                  : error.reason == "no_such_operation" ? "There is no such operation"
-                  : error.reason == "no_such_rule"      ? "There is no such rule"
-                  : error.reason == "no_such_user"      ? "There is no such user"
-                  : error.reason == "no_such_token"     ? "There is no such token"
-                                                        : "There is no such member",
+                  error.reason == "no_such_node"         ? "There is no such node"
+                  : error.reason == "no_such_operation"  ? "There is no such operation"
+                  : error.reason == "no_such_rule"       ? "There is no such rule"
+                  : error.reason == "no_such_user"       ? "There is no such user"
+                  : error.reason == "no_such_token"      ? "There is no such token"
+                  : error.reason == "no_such_revocation" ? "There is no such revocation"
+                                                         : "There is no such member",
                   error.detail);
     case StatusCode::kConflict:
     case StatusCode::kAlreadyExists:
@@ -212,6 +213,9 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   if (error.reason == "no_owner") return no_owner();
   if (error.reason == "cross_range") return cross_range(error.detail);
   if (error.reason == service::kForbidden) return forbidden(error.detail);
+  if (error.reason == "not_a_number" || error.reason == "overflow") {
+    return make(422, error.reason, "The add is not possible", error.detail);
+  }
   Problem problem = problem_by_code(error, retry_is_safe);
   problem.outcome_unknown = problem.status == 500 || problem.status == 504;
   if (!error.reason.empty()) problem.code = error.reason;

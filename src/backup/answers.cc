@@ -117,11 +117,17 @@ Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range) {
   return locked;
 }
 
-Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
-  std::vector<KeptRange> kept;
+Result<uint64_t> ask_cluster_version(client::Client& client) {
   const auto cluster = get(client, "/v1/cluster");
   if (!cluster) return cluster.status();
-  if (number(*cluster, "cluster_version").value_or(0) < kv::kStepsVersion) return kept;
+  return number(*cluster, "cluster_version").value_or(0);
+}
+
+Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
+  std::vector<KeptRange> kept;
+  const auto version = ask_cluster_version(client);
+  if (!version) return version.status();
+  if (*version < kv::kStepsVersion) return kept;
   const auto answer = client.call({"POST", "/v1/ranges/cut", {}, {}, {}});
   // A cut changes no keys, so it does not matter whether it was made.
   if (!answer) return Status(StatusCode::kUnavailable, answer.status().message());
@@ -188,6 +194,26 @@ Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspa
   const auto count = number(*answer, "count");
   if (!count) return no_answer("a count");
   return *count;
+}
+
+Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
+                std::string_view end,
+                const std::function<void(const std::vector<std::string>&)>& on_page) {
+  std::string target = keyspace + "/kv?keys_only=true&limit=1000&";
+  if (!end.empty()) target += key_parameter("end", end) + "&";
+  // The token replaces the start, because three long keys would not fit into a request line.
+  for (std::string from = key_parameter("start", start);;) {
+    const auto answer = get(client, target + from);
+    if (!answer) return answer.status();
+    const json::value* items = field(*answer, "items");
+    if (items == nullptr || !items->is_array()) return no_answer("a list of keys");
+    std::vector<std::string> page;
+    for (const json::value& item : items->as_array()) page.push_back(key(item, "key"));
+    on_page(page);
+    const std::string next = text(*answer, "next_page_token");
+    if (next.empty()) return Status::ok();
+    from = "page_token=" + next;
+  }
 }
 
 Result<ClusterId> ask_cluster(client::Client& client) {

@@ -1,6 +1,7 @@
 #pragma once
 // What nodes answer to a program that saves or restores a cluster.
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,12 +34,17 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 /// Makes nodes keep states of all ranges that hold no half transaction. In the order of their keys;
 /// empty if the cluster is too old for transactions across ranges.
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client);
+Result<uint64_t> ask_cluster_version(client::Client& client);
 /// The nodes that are live, ids ascending.
 Result<std::vector<NodeId>> ask_live_nodes(client::Client& client);
 /// How many keys in [start, end) there are below "/v1" or "/v1/groups/7". An empty `end` is the end
 /// of the keyspace.
 Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
                                std::string_view start = {}, std::string_view end = {});
+/// Lists these keys, and passes them to `on_page` in ascending order.
+Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
+                std::string_view end,
+                const std::function<void(const std::vector<std::string>&)>& on_page);
 
 enum class GroupKind : uint8_t { kMissing, kNative, kRestoringStore, kOpenStore };
 Result<GroupKind> ask_group_kind(client::Client& client, GroupId group);

@@ -10,7 +10,7 @@ namespace multiraft::keyspace {
 std::string_view known_reason(std::string_view name) {
   for (const std::string_view known :
        {service::kRangeMoved, service::kAtLeader, kNoOwner, kCrossRange, kIdempotencyKeyExpired,
-        std::string_view("too_stale"), service::kRangeTooLarge}) {
+        std::string_view("too_stale"), service::kRangeTooLarge, service::kRestoring}) {
     if (name == known) return known;
   }
   return {};
@@ -26,6 +26,15 @@ service::Error idempotency_key_expired_error() {
       "Multiraft-Time header",
       {},
       kIdempotencyKeyExpired};
+}
+
+service::Error add_error(const kv::AddFailure& failure) {
+  return {StatusCode::kInvalidArgument, failure.message(), {}, failure.reason()};
+}
+
+service::Error no_add_error() {
+  return {StatusCode::kUnsupported, "add needs cluster version " + std::to_string(kv::kAddVersion) +
+                                        ": upgrade all nodes first"};
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {

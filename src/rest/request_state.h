@@ -23,6 +23,7 @@ struct Route;
 struct RequestState final : http::HandlerState {
   const Route* route = nullptr;            ///< Null: the request has none.
   std::shared_ptr<const auth::User> user;  ///< As in Caller.
+  bool is_unrestricted = false;            ///< As in Caller.
   bool is_forwarded = false;               ///< As in Caller.
   uint64_t first_attempt_ms = 0;           ///< As in Caller.
   bool is_retry = false;  ///< The client says that an earlier attempt may have been applied.
@@ -51,6 +52,7 @@ struct RequestState final : http::HandlerState {
   AuditLog* audit = nullptr;  ///< Valid like `failures`.
   bool is_admitted = false;   ///< Its handler has got it.
   std::string forwarded_for;  ///< The client's address, if another node has forwarded the request.
+  std::optional<uint64_t> token_id;    ///< Of the token that the request has presented.
   std::shared_ptr<void> stream_check;  ///< The gate checks the credentials while this exists.
 
   /// Only for a request that was admitted.
@@ -58,7 +60,8 @@ struct RequestState final : http::HandlerState {
     return {.account = *account,
             .forwarded = is_forwarded,
             .user = user,
-            .first_attempt_ms = first_attempt_ms};
+            .first_attempt_ms = first_attempt_ms,
+            .is_unrestricted = is_unrestricted};
   }
   void clear() override;
   void on_abandoned() override {

@@ -11,6 +11,7 @@
 #include "kv/kv_engine.h"
 #include "legacy/migration.h"
 #include "node/kv_node.h"
+#include "node/secure_node.h"
 #include "rest/rest_server.h"
 #include "server/address_wait.h"
 #include "server/cpu_meter.h"
@@ -23,6 +24,7 @@
 #include "server/node_reporter.h"
 #include "server/process_watch.h"
 #include "server/restore_job.h"
+#include "server/restore_progress.h"
 #include "server/security_plan.h"
 #include "server/store_ports.h"
 #include "state_dir/repair.h"
@@ -199,7 +201,8 @@ Status ServerImpl::open_state() {
   MR_RETURN_IF_ERROR(legacy::migrate(
       env_, {options_.state_dir, options_.state_dir + "/kv", options_.id, options_.memory_engine}));
   if (!options_.restore.empty()) {
-    MR_RETURN_IF_ERROR(RestoreJob::check(env_.file_system(), options_.state_dir, options_.restore));
+    MR_RETURN_IF_ERROR(RestoreJob::check(env_.file_system(), options_.state_dir, options_.restore,
+                                         RestoreProgress(env_.clock())));
   }
   if (Status status = node_.open(options_.id, options_.state_dir, options_.join.empty()); !status) {
     return Status(StatusCode::kConflict, status.message());
@@ -265,17 +268,19 @@ Status ServerImpl::prepare_restore() {
   job.state_dir = options_.state_dir;
   job.endpoint = options_.api;
   job.token = security_->admin_token();
-  job.on_progress = [this, next = env::MonotonicTime{}](const std::string& text) mutable {
-    const env::MonotonicTime now = env_.clock().now();
-    if (text.empty() || now < next) return;
-    next = now + 10 * env::kSecond;
-    log_event(Severity::kInfo, "restore", {{"progress", text}});
-  };
+  job.on_progress = RestoreProgress(env_.clock());
+  // The keys are closed from the start. Later the record in the registry keeps them closed.
+  kv_node_.set_expects_restore(true);
+  job.on_started = [this] { kv_node_.set_expects_restore(false); };
   job.on_warning = [](const std::string& text) {
     log_event(Severity::kWarn, "restore", {{"note", text}});
   };
   job.on_end = [this](const Status& status) {
-    if (status) return caught_up_.store(true);
+    if (status) {
+      kv_node_.set_expects_restore(false);
+      env::notify_service_manager("STATUS=");
+      return caught_up_.store(true);
+    }
     log_event(Severity::kError, "backup not restored", {{"reason", status.message()}});
     shutdown_request_.request(status_of_fatal(status.code()));
   };
@@ -287,6 +292,8 @@ Status ServerImpl::prepare_restore() {
 void ServerImpl::open_store_ports() {
   etcd::PortOptions options;
   options.host = options_.etcd;
+  options.advertised_host = options_.advertise_etcd;
+  options.allowed_hosts = allowed_hosts(options_);
   options.reserved_ports = {options_.raft.port, options_.api.port};
   options.security = security_.get();
   options.descriptors_max = descriptors(worker_count()).etcd_descriptors_max;
@@ -312,11 +319,9 @@ Status ServerImpl::start_node() {
   // This node opens as many connections to others.
   options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
-  if (is_secure()) {
-    options.gossip.current_keys = [this] { return security_->gossip_keys(); };
-    options.gossip.has_former_nodes = options_.security_permissive;
-  }
+  node::connect_security(*security_, options);
   options.describe = [this](nodes::SelfReport& report) {
+    report.has_security_problems = !security_->problems().empty();
     report.full_stores = kv_node_.stores().full();
     report.port_problems = store_ports_.problems();
   };
@@ -341,9 +346,7 @@ Status ServerImpl::start_rest() {
   options.version = MULTIRAFT_VERSION;
   options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = http_connections_max_;
-  options.allowed_hosts = options_.allowed_hosts;
-  // Other nodes use this name if the API is advertised without one.
-  if (!options.allowed_hosts.empty()) options.allowed_hosts.push_back(options_.advertise_raft.host);
+  options.allowed_hosts = allowed_hosts(options_);
   options.limits.probe_connections_max = plan.http_probes_max;
   options.limits.backlog_bytes_per_worker_max = memory_.http_backlog_bytes / routers.size();
   options.limits.pending_per_worker_max = std::min<uint64_t>(memory_.http_requests / routers.size(),

@@ -14,7 +14,9 @@
 #include "service/health/stop_check.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/restore_gate.h"
 #include "service/store_guard.h"
+#include "service/store_roles.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_wait.h"
 
@@ -75,20 +77,8 @@ bool is_one_of(const Change& change) {
   return (std::holds_alternative<Kinds>(change) || ...);
 }
 
-/// Whoever chooses the authority of a store can read its keys, and only admins restore backups.
-bool reaches_keys_of_stores(const Change& change) {
-  if (const auto* store = std::get_if<ChangeStore>(&change)) {
-    return store->change.client_ca || store->change.ends_restoration;
-  }
-  const auto* creation = std::get_if<CreateGroups>(&change);
-  return creation && std::ranges::any_of(creation->groups, [](const NewGroup& group) {
-           return group.store && group.store->restoring;
-         });
-}
-
 /// A new kind of change needs an admin until it is listed here.
 auth::Role role_for(const Change& change) {
-  if (reaches_keys_of_stores(change)) return auth::Role::kAdmin;
   const bool is_for_operators =
       is_one_of<ChangeStore, CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
                 PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
@@ -98,6 +88,7 @@ auth::Role role_for(const Change& change) {
 std::string_view not_found_reason(const Change& change) {
   if (is_one_of<DeleteUser, AddToken>(change)) return "no_such_user";
   if (is_one_of<RevokeToken>(change)) return "no_such_token";
+  if (is_one_of<ReinstateKey>(change)) return "no_such_revocation";
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
@@ -130,6 +121,22 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
 void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& options,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   if (Refusal refused = authorize(caller, role_for(change))) return done({*refused});
+  const bool is_admin = !authorize(caller, auth::Role::kAdmin);
+  if (is_admin || !concerns_stores(change)) {
+    return change_authorized(caller, std::move(change), options, std::move(done));
+  }
+  refresh_registry(
+      [this, caller, wanted = std::move(change), options, done = std::move(done)]() mutable {
+        if (Refusal no = authorize_store_effects(caller, wanted, *context_.controller->view())) {
+          return done({std::move(*no)});
+        }
+        change_authorized(caller, std::move(wanted), options, std::move(done));
+      });
+}
+
+void NodeAdministration::change_authorized(const Caller& caller, Change change,
+                                           const ChangeOptions& options,
+                                           Callback<void(Reply<ChangeAnswer>)> done) {
   if (auto* creation = std::get_if<CreateGroups>(&change)) {
     auto create = [this, caller, options, done = std::move(done)](CreateGroups found) mutable {
       // Whoever chooses the port and the authority of a store can read its keys.
@@ -156,8 +163,8 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
     }
     done({answer_of(std::move(result))});
   };
-  if (std::holds_alternative<ChangeStore>(change)) {
-    // The caller shows the new settings, which the registry here may not have yet.
+  if (is_one_of<ChangeStore, registry::UpdateRestore>(change)) {
+    // The caller relies on the new record, which the registry here may not have yet.
     answer = [this, then = std::move(answer)](cluster::ChangeResult result) mutable {
       refresh_registry([then = std::move(then), result = std::move(result)]() mutable {
         then(std::move(result));
@@ -210,13 +217,27 @@ void NodeAdministration::start(MoveReplica move, const ChangeOptions& options, S
   });
 }
 
-void NodeAdministration::refresh_registry(Task task) {
+void NodeServiceContext::refresh_registry(env::Executor& executor, Task task) const {
   // What this node knows is better than no answer.
-  if (context_.registry_silence_ns() > 0) return task();
-  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
-                      [this, task = std::move(task)](const host::ReadPermit&) mutable {
-                        on(executor_, std::move(task));
-                      });
+  if (registry_silence_ns() > 0) return task();
+  host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+             [&executor, task = std::move(task)](const host::ReadPermit&) mutable {
+               on(executor, std::move(task));
+             });
+}
+
+void NodeAdministration::refresh_registry(Task task) {
+  context_.refresh_registry(executor_, std::move(task));
+}
+
+void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) {
+  refresh_registry([this, done = std::move(done)]() mutable {
+    const auto view = context_.controller->view();
+    if (view->empty()) {
+      return done({Error{StatusCode::kUnavailable, "this node does not know the registry yet"}});
+    }
+    done({RestoreList{view->cluster_version() >= registry::kRestoresVersion, view->restores()}});
+  });
 }
 
 void NodeAdministration::list_operations(OperationId from, size_t limit,
@@ -279,6 +300,13 @@ void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Us
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   refresh_registry(
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->users()}); });
+}
+
+void NodeAdministration::list_revocations(const Caller& caller,
+                                          Callback<void(Reply<CertificateKeys>)> done) {
+  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  refresh_registry(
+      [this, done = std::move(done)]() mutable { done({context_.controller->view()->keys()}); });
 }
 
 void NodeAdministration::list_rules(
@@ -419,6 +447,14 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  // A backup of half of the keys would pass for a complete one.
+  if (is_restoring(context_)) {
+    auto retry = [this, caller, group, view, wake = std::move(wake)](auto reply) mutable {
+      backup(caller, group, view, std::move(wake), std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry),
+                                  StatusCode::kConflict);
+  }
   if (backups_.use_count() > kBackupsMax) {
     return done({Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
                                                     " backups already, as many as it may"}});
