@@ -1,7 +1,8 @@
 mr_module(registry
-  PUBLIC codec.h command.h machine.h operation.h range_map.h registry.h store.h
+  PUBLIC codec.h command.h machine.h operation.h range_map.h recovery_marks.h registry.h store.h
          targets.h types.h view.h
-  SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc targets.cc
+  SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc recovery_marks.cc
+          registry.cc targets.cc
           registry_groups.cc registry_merges.cc registry_operations.cc registry_placement.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc
           registry_users.cc registry_stores.cc store.cc

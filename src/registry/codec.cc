@@ -20,9 +20,14 @@ constexpr uint32_t kOldestVersion = 3;
 constexpr uint32_t kRangesSnapshotVersion = 4;
 /// From cluster version 3 on: adds the results of comparisons, users, and stores.
 constexpr uint32_t kSnapshotVersion = 5;
+/// From cluster version 4 on: adds the sections that follow the users.
+constexpr uint32_t kVersion4Snapshot = 6;
 
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
+  if (view.cluster_version() >= 4 && purpose == RegistryWriter::Purpose::kSnapshot) {
+    return kVersion4Snapshot;
+  }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
       view.stores()->empty()) {
     return kRangesSnapshotVersion;
@@ -241,6 +246,8 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   while (users_written_ < users.size() && piece.size() < bytes_target) {
     fields(io, *users[users_written_++]);
   }
+  if (version_ < kVersion4Snapshot || users_written_ < users.size()) return;
+  if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -293,10 +300,10 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   ByteReader in(bytes);
   const uint32_t version = in.u32();
   if (in.failed() || version < kOldestVersion) return corrupt("unknown version");
-  if (version > kSnapshotVersion) {
+  if (version > kVersion4Snapshot) {
     return Status(StatusCode::kUnsupported,
                   "registry snapshot of version " + std::to_string(version) +
-                      ", and this program knows " + std::to_string(kSnapshotVersion) +
+                      ", and this program knows " + std::to_string(kVersion4Snapshot) +
                       ": a newer version of multiraft has written it, upgrade this node");
   }
   RegistryView view;
@@ -338,6 +345,11 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
+  if (version >= kVersion4Snapshot) {
+    auto marks = std::make_shared<RecoveryMarks>();
+    if (!marks->read(in)) return corrupt("malformed marks of recoveries");
+    view.recovery_marks_ = std::move(marks);
+  }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
       version != version_to_write(view, RegistryWriter::Purpose::kBackup)) {

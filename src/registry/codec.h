@@ -33,6 +33,7 @@ class RegistryWriter {
   size_t operations_written_ = 0;
   size_t users_written_ = 0;
   bool header_written_ = false;
+  bool marks_written_ = false;
   bool remaining_written_ = false;
   bool placement_written_ = false;
 };

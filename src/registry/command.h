@@ -106,6 +106,8 @@ struct SetRegistryVoters {
 };
 
 /// The group's leader reports that the replica now has its intended role in the configuration.
+/// A replica that only a lost registry knew becomes a leaving member, so that its removal is
+/// recorded.
 struct MemberConfirmed {
   GroupId group;
   ReplicaId replica;

@@ -243,6 +243,14 @@ RegistryOutcome Registry::run(const RestoreRegistry& c) {
   if (!view_->empty()) return conflict("the registry is not empty");
   Result<RegistryView> former = RegistryReader::read(c.state);
   if (!former) return invalid(former.status().message());
+  if (const uint32_t version = former->cluster_version();
+      c.new_cluster && version >= kRecoveryMarksVersion && valid_node_id(c.node)) {
+    // The node may have learned that it was given up or replaced. It registers its addresses next.
+    const NodeRecord* known = former->node(c.node);
+    if (!known || known->uuid != c.uuid || known->state != NodeState::kMember) {
+      former->put_node({c.node, c.uuid, NodeState::kMember, 0, {}, {}, {version, version}});
+    }
+  }
   const NodeRecord* survivor = former->node(c.node);
   if (!survivor || survivor->uuid != c.uuid) {
     return invalid(node_text(c.node) + " is not registered in the former registry");
@@ -353,6 +361,14 @@ RegistryOutcome Registry::run(const MemberConfirmed& c) {
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);
   const MemberRecord* member = found->member(c.replica);
+  if (view_->is_unlisted(*found, c.replica)) {
+    GroupRecord group = *found;
+    add_member(group, c.replica, c.voter);
+    MemberRecord& added = *find_member(group, c.replica);
+    added.leaving = added.confirmed = added.node_stays = true;
+    edit().put_group(std::move(group));
+    return done();
+  }
   const bool stays = member && c.voter && may_stay_after_cancellation(*view_, *found, *member);
   if (!member || (member->leaving && !stays)) return nothing_to_do();
   if (member->voter != c.voter) return stale("the replica should have another role now");

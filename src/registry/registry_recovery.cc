@@ -111,7 +111,8 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
     if (survivor.group == kRegistryGroup) return conflict("group 0 is recovered in another way");
     if (!group) return no_such_group(survivor.group);
     // An earlier attempt may have replaced the members already; then the node of the survivor died.
-    const bool known = group->member(survivor.replica) != nullptr || group->takeover;
+    const bool known = group->member(survivor.replica) != nullptr || group->takeover ||
+                       view_->is_unlisted(*group, survivor.replica);
     if (group->is_reserved() || !known || !view_->node(survivor.replica.node())) {
       return stale("the replica on " + node_text(survivor.replica.node()) + " is not one of " +
                    group_text(survivor.group) + " any more");
@@ -119,12 +120,15 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
     replicas += group->members.size() + 2;
   }
   if (!serials_left(replicas)) return serials_used_up();
+  std::vector<GroupId> recovered;
+  for (const RemainingReplica& survivor : c.survivors) recovered.push_back(survivor.group);
+  edit().mark_superseded(recovered);
   for (const RemainingReplica& survivor : c.survivors) recover(survivor.group, survivor.replica);
   return c.survivors.empty() ? nothing_to_do() : done();
 }
 
 /// All members get new replicas, so that no message of a former one is ever taken for one of the
-/// recovered group. A node that comes back destroys its former replica, as after any removal.
+/// recovered group. A node that comes back sets its former replica aside.
 void Registry::recover(GroupId id, ReplicaId survivor) {
   const GroupRecord former = *view_->group(id);
   GroupRecord group = former;
@@ -257,6 +261,7 @@ RegistryOutcome Registry::run(const FillGap& c) {
 }
 
 void Registry::erase_lost_range(GroupId id) {
+  edit().mark_superseded({id});
   const GroupRecord lost = *view_->group(id);
   if (lost.range->is_locked() && lost.range->merge->left == id) {
     // Its neighbour may be frozen for it. That one thaws when it finds this version.
@@ -277,6 +282,13 @@ void Registry::become_cluster(const RestoreRegistry& c) {
   for (const NodeRecord& node : std::vector<NodeRecord>(view.nodes())) {
     if (node.id != c.node) view.erase_node(node.id);
   }
+  // A replica whose group the new cluster lacks may be the last copy of it.
+  std::vector<GroupId> left_out;
+  for (const auto& [id, replica] : c.survivors) {
+    const GroupRecord* group = view.group(id);
+    if (group ? group->is_reserved() : view.is_removed(id, replica)) left_out.push_back(id);
+  }
+  view.mark_superseded(left_out);
   std::vector<GroupId> groups;
   for (const GroupRecord* group : view.groups()) {
     if (group->id != kRegistryGroup && !group->is_reserved()) groups.push_back(group->id);

@@ -124,6 +124,53 @@ TEST_F(RegistryRecoveryTest, LearnedGroup_WithTwoReplicasOnANode_LosesTheOlderOn
   EXPECT_FALSE(apply_.view().group(GroupId(77))->member(successor)->leaving);
 }
 
+TEST_F(RegistryRecoveryTest, ReplacedReplicas_StayMarkedAfterTheirGroupHasEnded) {
+  const ReplicaId former = apply_.replica(2, 2);
+  EXPECT_FALSE(apply_.view().is_superseded(GroupId(2), former));
+  apply_(RecoverGroups{{{GroupId(2), apply_.replica(2, 1)}}});
+  const ReplicaId successor = apply_.replica(2, 2);
+  apply_(DeleteGroup{GroupId(2)});
+  const Result<RegistryView> restarted = RegistryReader::read(encoded());
+  ASSERT_TRUE(restarted);
+  EXPECT_TRUE(restarted->is_superseded(GroupId(2), former));
+  EXPECT_FALSE(restarted->is_superseded(GroupId(2), successor));
+}
+
+TEST_F(RegistryRecoveryTest, ReplicasOfALostRegistry_AreRemovedLikeAnyOther) {
+  const GroupId group(77);
+  const uint32_t serial = apply_.view().next_serial();
+  const ReplicaId kept = ReplicaId::make(NodeId(1), serial);
+  const ReplicaId learned = ReplicaId::make(NodeId(2), serial + 1);
+  const ReplicaId unlisted = ReplicaId::make(NodeId(3), serial + 2);
+  Applied next;
+  next(RestoreRegistry{NodeId(1), uuid_of(1), restored_replica(apply_.view(), NodeId(1)),
+                       encoded()});
+  ASSERT_TRUE(next(LearnGroups{{{group, {kept, learned}, {}}}}).changed);
+  EXPECT_FALSE(next.view().is_removed(group, unlisted));
+  ASSERT_TRUE(next(MemberConfirmed{group, unlisted, true}).changed);
+  next(RemoveMember{group, NodeId(2)});
+  for (const ReplicaId replica : {learned, unlisted}) {
+    EXPECT_FALSE(next.view().is_removed(group, replica));
+    next(ReplicaRemoved{group, replica});
+    EXPECT_TRUE(next.view().is_removed(group, replica));
+    EXPECT_FALSE(next(MemberConfirmed{group, replica, true}).changed);
+  }
+}
+
+TEST_F(RegistryRecoveryTest, NewCluster_OfANodeThatKnowsItWasGivenUp_KeepsItsCopies) {
+  const ReplicaId kept = apply_.replica(2, 2);
+  apply_(GiveUpNodes{{NodeId(2)}, {NodeId(1)}});
+  Applied next;
+  ASSERT_TRUE(next(RestoreRegistry{NodeId(2),
+                                   uuid_of(2),
+                                   restored_replica(apply_.view(), NodeId(2)),
+                                   encoded(),
+                                   ClusterId(123),
+                                   {{GroupId(2), kept}}})
+                  .changed);
+  EXPECT_EQ(next.group(2).takeover, (Takeover{kept, next.replica(2, 2)}));
+}
+
 TEST_F(RegistryRecoveryTest, NewCluster_KeepsWhatTheSurvivorHas) {
   apply_(EnableRanges{{NodeId(2), NodeId(3)}});
   const ReplicaId kept = apply_.replica(2, 1);

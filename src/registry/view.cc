@@ -142,9 +142,56 @@ bool RegistryView::is_removed(GroupId id, ReplicaId replica) const {
   if (std::binary_search(remaining_->begin(), remaining_->end(), RemainingReplica{id, replica})) {
     return true;
   }
-  return std::none_of(lost_serials_.begin(), lost_serials_.end(), [&](const SerialRange& lost) {
+  if (!has_lost_serial(replica)) return true;
+  return cluster_version_ >= kRecoveryMarksVersion &&
+         (recovery_marks_->has_departed(replica) || is_superseded(id, replica));
+}
+
+bool RegistryView::is_superseded(GroupId id, ReplicaId replica) const {
+  if (id == kRegistryGroup) return false;
+  if (recovery_marks_->is_superseded(id, replica)) return true;
+  // A recovery in an older cluster version has left no mark, but has given the group a new founder.
+  const GroupRecord* record = group(id);
+  return record && record->founders.size() == 1 &&
+         replica.serial() < record->founders.front().serial();
+}
+
+bool RegistryView::is_unlisted(const GroupRecord& record, ReplicaId replica) const {
+  return cluster_version_ >= kRecoveryMarksVersion && has_lost_serial(replica) &&
+         record.id != kRegistryGroup && !record.takeover && !record.is_reserved() &&
+         !record.member(replica) && !is_removed(record.id, replica);
+}
+
+bool RegistryView::has_lost_serial(ReplicaId replica) const {
+  return std::any_of(lost_serials_.begin(), lost_serials_.end(), [&](const SerialRange& lost) {
     return replica.serial() >= lost.first && replica.serial() <= lost.last;
   });
+}
+
+/// Every change of a record passes here, so no command can drop a member without a trace.
+void RegistryView::mark_departures(const GroupRecord& before, const GroupRecord* after) {
+  if (cluster_version_ < kRecoveryMarksVersion) return;
+  for (const MemberRecord& member : before.members) {
+    if (!has_lost_serial(member.replica) || (after && after->member(member.replica))) continue;
+    if (recovery_marks_->is_superseded(before.id, member.replica)) continue;
+    auto marks = std::make_shared<RecoveryMarks>(*recovery_marks_);
+    marks->add_departed(member.replica);
+    recovery_marks_ = std::move(marks);
+  }
+}
+
+void RegistryView::mark_superseded(const std::vector<GroupId>& ids) {
+  if (cluster_version_ < kRecoveryMarksVersion) return;
+  std::vector<GroupId> marked = ids;
+  for (const GroupId id : ids) {
+    // The lost members may have made a split that the registry has not heard of.
+    const GroupRecord* record = group(id);
+    if (record && record->range && record->range->offspring)
+      marked.push_back(record->range->offspring);
+  }
+  auto marks = std::make_shared<RecoveryMarks>(*recovery_marks_);
+  marks->supersede(marked, next_serial_);
+  recovery_marks_ = std::move(marks);
 }
 
 void RegistryView::put_node(NodeRecord node) {
@@ -213,6 +260,7 @@ void RegistryView::put_group(GroupRecord group) {
   auto record = std::make_shared<const GroupRecord>(std::move(group));
   const GroupRecord* const before = this->group(record->id);
   if (record->id != kRegistryGroup) count_groups(before, record.get());
+  if (before) mark_departures(*before, record.get());
   index_range(before, *record);
   index_store(before, record.get());
   Bucket bucket = *buckets_[index];
@@ -230,6 +278,7 @@ void RegistryView::put_group(GroupRecord group) {
 void RegistryView::erase_group(GroupId id) {
   const GroupRecord* record = group(id);
   if (!record) return;
+  mark_departures(*record, nullptr);
   count_groups(record, nullptr);
   index_store(record, nullptr);
   if (record->range && !record->is_reserved()) ranges_.erase(record->range->start);

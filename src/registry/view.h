@@ -15,6 +15,7 @@
 #include "placement/rule.h"
 #include "registry/operation.h"
 #include "registry/range_map.h"
+#include "registry/recovery_marks.h"
 #include "registry/types.h"
 
 namespace multiraft::registry {
@@ -83,6 +84,12 @@ class RegistryView {
   /// True if the replica existed, or was planned, and has left its group. It remains true, and an
   /// old view is right too, since the command that uses a serial number also adds its replica.
   bool is_removed(GroupId group, ReplicaId replica) const;
+  /// True if the replica is older than a recovery of its group. It may then have acknowledged
+  /// writes that the group lacks, so its node must set it aside before it destroys it.
+  bool is_superseded(GroupId group, ReplicaId replica) const;
+  /// True if a lost registry has added the replica to this group, and this registry can still enter
+  /// it as a member.
+  bool is_unlisted(const GroupRecord& group, ReplicaId replica) const;
 
   /// Calls visit(const GroupRecord&) for every group. The order is arbitrary but always the same.
   template <class Visit>
@@ -110,6 +117,10 @@ class RegistryView {
   void put_group(GroupRecord group);
   void erase_group(GroupId id);
   void set_rules(const std::vector<placement::Rule>& rules);
+  bool has_lost_serial(ReplicaId replica) const;
+  void mark_departures(const GroupRecord& before, const GroupRecord* after);
+  /// Marks all replicas that these groups have had so far.
+  void mark_superseded(const std::vector<GroupId>& ids);
   void count_groups(const GroupRecord* before, const GroupRecord* after);
   void index_store(const GroupRecord* before, const GroupRecord* after);
   void index_range(const GroupRecord* before, const GroupRecord& after);
@@ -130,6 +141,7 @@ class RegistryView {
   uint32_t cluster_version_ = 0;
   /// Serial numbers used by a lost group 0, or never used: nothing is known about such replicas.
   std::vector<SerialRange> lost_serials_;
+  std::shared_ptr<const RecoveryMarks> recovery_marks_ = std::make_shared<const RecoveryMarks>();
   uint64_t version_base_ = 0;  ///< Version of the lost registry that was restored.
   uint32_t next_serial_ = 1;
   LogIndex version_;
