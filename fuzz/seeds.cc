@@ -18,6 +18,7 @@
 #include "base/range_groups.h"
 #include "cluster/common/messages.h"
 #include "cluster/recovery/registry_restore.h"
+#include "cluster/recovery/set_aside_store.h"
 #include "env/sim/sim_file_system.h"
 #include "fuzz/log/directory.h"
 #include "host/replica/propose_codec.h"
@@ -520,6 +521,7 @@ void meta_seeds() {
   put("state_dir/corpus/files", "peers", 1, state_dir::encode_known_nodes(book));
   put("state_dir/corpus/files", "plan", 4,
       cluster::encode_plan({ReplicaId::make(NodeId(3), 9), "state"}));
+  put("state_dir/corpus/files", "label", 10, cluster::encode_label({true, 5, 2, "a", "m"}));
 
   constexpr std::string_view kCorpus = "cluster/corpus/messages";
   cluster::JoinRequest request{ClusterId(9), NodeId(3), {1, 2}, "a:1", "b:2", GroupId(1)};

@@ -142,6 +142,7 @@ std::string take_group(const json::value& value, service::NewGroup& group) {
 std::string take_recovery_field(const json::key_value_pair& field,
                                 service::RecoveryRequest& request) {
   if (field.key() == "dry_run") return take_bool(field, request.dry_run);
+  if (field.key() == "resume") return take_bool(field, request.resume);
   if (field.key() == "remove_lost") return take_bool(field, request.remove_lost);
   if (field.key() != "lost") return "the unknown field " + quoted_name(field.key());
   if (!field.value().is_array()) return "\"lost\" is no list of nodes";

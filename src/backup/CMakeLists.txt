@@ -1,9 +1,10 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup
   PUBLIC answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
-         stream_format.h
+         set_aside.h stream_format.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
+          set_aside.cc
   DEPS mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client Boost::headers Boost::json absl::strings absl::time)
 

@@ -210,6 +210,10 @@ Exit run_restore_store(Session& session, const Arguments& arguments) {
 
 }  // namespace
 
+Exit explain_backup_error(Session& session, const Status& status) {
+  return explain(session, status);
+}
+
 std::vector<Command> backup_commands() {
   return {
       {"backup save",

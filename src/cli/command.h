@@ -81,6 +81,7 @@ std::vector<Command> placement_commands();
 std::vector<Command> user_commands();
 std::vector<Command> backup_commands();
 std::vector<Command> unsafe_commands();
+std::vector<Command> set_aside_commands();
 std::vector<Command> change_commands();
 std::vector<Command> watch_commands();
 std::vector<Command> security_commands();

@@ -81,6 +81,7 @@ std::string subject_help(const std::string& subject) {
       {"range", "Parts of the sharded keyspace"},
       {"rule", "Rules for placement"},
       {"security", "The security directory"},
+      {"set-aside", "Copies that a recovery has kept"},
       {"snapshot", "The snapshot of a replica"},
       {"token", "The tokens of users"},
       {"unsafe", "Disaster recovery"},

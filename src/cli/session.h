@@ -135,6 +135,8 @@ bool is_stream(const Result<client::Response>& response);
 bool is_outage(int http_status);
 /// The exit status for an HTTP status.
 Exit exit_of(int http_status);
+/// Prints an error of src/backup, and returns its exit status.
+Exit explain_backup_error(Session& session, const Status& status);
 /// Parses a decimal number; nullopt for any other text.
 std::optional<uint64_t> parse_number(std::string_view text);
 

@@ -1,5 +1,6 @@
 // unsafe: what is left to do when a majority is lost for good.
 
+#include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <optional>
 #include <string>
@@ -25,10 +26,14 @@ std::optional<json::array> parse_nodes(std::string_view text) {
 
 /// Each request waits ten seconds for the recovery to end.
 constexpr int kRecoveryRequestsMax = 60;
+/// The command fails after this many requests in which no further group has begun to serve.
+constexpr int kStalledRequestsMax = 6;
 
-client::Request recovery_request(const json::array& lost, bool dry_run, bool removes) {
+client::Request recovery_request(const json::array& lost, bool dry_run, bool removes,
+                                 bool resumes = false) {
   json::object body{{"lost", lost}, {"dry_run", dry_run}};
   if (removes) body["remove_lost"] = true;
+  if (resumes) body["resume"] = true;
   return make_request("POST", "/v1/unsafe/recover?wait=10s", body);
 }
 
@@ -53,9 +58,33 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
     session.complain("these keys start empty: " + json::serialize(emptied) +
                      ". backup restore DIR --start KEY --end KEY brings them back");
   }
+  if (const json::array& refilled = list_in(answer, "refilled"); !refilled.empty()) {
+    session.complain(
+        "these keys continue from an older copy, which a survivor had from before a split: " +
+        json::serialize(refilled));
+  }
   if (const json::array& removed = list_in(answer, "removed"); !removed.empty()) {
     session.complain("the nodes " + json::serialize(removed) +
                      " leave the cluster; they can join again with empty state directories");
+  }
+}
+
+/// Adds the response to a further request to `total`.
+void add_progress(const json::value& more, json::object& total) {
+  for (const char* name : {"groups", "gone", "emptied", "refilled"}) {
+    for (const json::value& item : list_in(more, name)) {
+      json::array& items =
+          total[name].is_array() ? total[name].as_array() : total[name].emplace_array();
+      if (std::find(items.begin(), items.end(), item) == items.end()) items.push_back(item);
+    }
+  }
+  total["complete"] = !is_incomplete(more);
+  const json::array* unavailable = find_list(more, "unavailable");
+  if (unavailable == nullptr) return;
+  total["unavailable"] = *unavailable;
+  for (json::value& group : total["groups"].as_array()) {
+    const bool serves = std::count(unavailable->begin(), unavailable->end(), group.at("id")) == 0;
+    group.as_object()["has_leader"] = serves;
   }
 }
 
@@ -63,13 +92,21 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
 Exit complete_recovery(Session& session, json::array lost, bool removes, json::value& total) {
   // Nodes that have left the cluster count as lost without being named.
   if (!list_in(total, "removed").empty()) lost.clear();
-  for (int requests = 1; is_incomplete(total); ++requests) {
-    if (requests == kRecoveryRequestsMax) {
+  // Older nodes do not verify that groups serve, and would refuse the field "resume".
+  const bool resumes = find_list(total, "unavailable") != nullptr;
+  size_t fewest = SIZE_MAX;
+  for (int requests = 1, stalled = 0; is_incomplete(total); ++requests) {
+    const json::array& unavailable = list_in(total, "unavailable");
+    stalled = unavailable.empty() || unavailable.size() < fewest ? 0 : stalled + 1;
+    fewest = std::min(fewest, unavailable.size());
+    if (requests == kRecoveryRequestsMax || stalled == kStalledRequestsMax) {
+      if (!unavailable.empty())
+        session.complain("these groups do not serve: " + json::serialize(unavailable));
       return session.fail(Exit::kUnavailable,
                           "the recovery has not ended yet: look at health, and repeat the command");
     }
     Result<client::Response> response =
-        session.client().call(recovery_request(lost, false, removes));
+        session.client().call(recovery_request(lost, false, removes, resumes));
     json::object& sum = total.as_object();
     if (response && client::problem_code(*response) == "quorum_holds") {
       sum["complete"] = true;
@@ -79,10 +116,7 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
     if (!answer) return answer.exit;
     const json::value more = answer.json();
     if (!more.is_object()) return Exit::kFailure;
-    for (const char* name : {"groups", "gone", "emptied"}) {
-      for (const json::value& item : list_in(more, name)) sum[name].as_array().push_back(item);
-    }
-    sum["complete"] = !is_incomplete(more);
+    add_progress(more, sum);
   }
   return Exit::kOk;
 }
@@ -102,7 +136,10 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   json::value plan = planned.json();
   const bool removes = !arguments.has("keep-nodes") && plan.as_object().contains("removed");
   if (removes) plan.as_object()["removed"] = *lost;
-  if (!removes && !lost->empty()) plan.as_object().erase("emptied");
+  if (!removes && !lost->empty()) {
+    plan.as_object().erase("emptied");
+    plan.as_object().erase("refilled");
+  }
   if (arguments.has("dry-run") || !arguments.has("yes")) {
     explain_losses(session, plan, removes);
     session.show_rows(kRecoveredColumns, plan, "groups");
@@ -111,7 +148,8 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   const std::string consequences =
       std::to_string(list_in(plan, "groups").size()) +
       " groups continue with the copies that are left. Writes that only the lost nodes had are "
-      "gone, also acknowledged ones. Never start these nodes again while the others cannot be "
+      "missing from then on, also acknowledged ones. Never start these nodes again while the "
+      "others cannot be "
       "reached.";
   if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
   const Answer recovered = session.call(recovery_request(*lost, false, removes));

@@ -6,6 +6,7 @@ mr_module(cluster
          placer/placement_board.h placer/placement_commands.h placer/placement_messages.h
          placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
          recovery/rebuild_plan.h recovery/recovery_plan.h recovery/replica_reports.h
+         recovery/set_aside_store.h
   SOURCES cluster_agent.cc controller.cc cluster_agent_requests.cc common/address_publisher.cc
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc
@@ -21,7 +22,8 @@ mr_module(cluster
           ranges/range_merger.cc recovery/group_recovery.cc recovery/rebuild_plan.cc
           recovery/recovery_plan.cc recovery/registry_restore.cc recovery/replica_reports.cc
           lifecycle/return_check.cc recovery/registry_recovery.cc cluster_agent_recovery.cc
-          recovery/missed_merges.cc
+          recovery/missed_merges.cc recovery/copy_saver.cc recovery/remnants.cc
+          recovery/serving_check.cc recovery/set_aside_store.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 
@@ -33,6 +35,7 @@ mr_testing(mr_cluster_testing
 mr_test(cluster_plan_test
   SOURCES common/merge_rules_test.cc members/plan_test.cc members/registry_voters_test.cc
           recovery/rebuild_plan_test.cc recovery/recovery_plan_test.cc recovery/missed_merges_test.cc
+          recovery/set_aside_store_test.cc
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(cluster_test

@@ -40,17 +40,19 @@ Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
                owner.listener_),
       files_(context_, owner.identity_, owner.serial_floor_),
       addresses_(context_, files_),
-      replicas_(context_, files_,
+      copy_saver_(context_, owner.set_aside_, options_.has_keyspace),
+      remnants_(context_, owner.set_aside_),
+      replicas_(context_, files_, copy_saver_,
                 [this] {
                   return_check_.on_replicas();
                   check_ready();
                   deletions_.look();
                 }),
       keeper_(context_, options_.registry_voter_patience_ns),
-      ranges_(context_, options_.has_keyspace),
+      ranges_(context_, remnants_, options_.has_keyspace),
       flush_hints_(context_, options_.flush_engine),
       merger_(context_, flush_hints_, replicas_),
-      divider_(context_, flush_hints_, merger_),
+      divider_(context_, flush_hints_, merger_, copy_saver_),
       placement_(context_, options_.placement, range_stats_, owner.placement_board_, divider_),
       deletions_(context_, files_, replicas_),
       drain_(context_),
@@ -146,7 +148,8 @@ void Controller::ClusterAgent::warn_of_spent_flags() {
   if (options_.replaces_lost_disk && files_.facts().phase == state_dir::NodePhase::kMember) {
     context_.log(raft::LogLevel::kWarn,
                  "-replace_lost_disk is ignored: this node is a member already. Remove it, or a "
-                 "start without the disk mounted would replace the node again");
+                 "start without the disk mounted would replace the node again. -replace_disk "
+                 "does not have this risk");
   }
 }
 
@@ -211,7 +214,7 @@ void Controller::ClusterAgent::join() {
   request.initial_group = options_.initial_group;
   request.replaces_lost_disk = options_.replaces_lost_disk;
   request.versions = options_.versions;
-  joiner_.emplace(context_, join_targets(), std::move(request),
+  joiner_.emplace(context_, join_targets(), std::move(request), options_.replaced_disk,
                   [this](const JoinAnswer& answer) { accepted(answer); });
   joiner_->attempt();
 }
@@ -358,7 +361,8 @@ void Controller::ClusterAgent::removed(MembershipStatus verdict) {
     context_.listener.on_replaced(
         {StatusCode::kConflict,
          "another machine has taken over node id " + to_string(context_.self) +
-             " with -replace_lost_disk while this node was away. Its state directory is left "
+             " with -replace_disk or -replace_lost_disk while this node was away. Its state "
+             "directory is left "
              "as it is; if the wrong id was given there, that machine must leave the "
              "cluster, and this one can join again with an empty directory"});
   });

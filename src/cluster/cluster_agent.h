@@ -30,8 +30,10 @@
 #include "cluster/ranges/range_divider.h"
 #include "cluster/ranges/range_keeper.h"
 #include "cluster/ranges/range_merger.h"
+#include "cluster/recovery/copy_saver.h"
 #include "cluster/recovery/group_recovery.h"
 #include "cluster/recovery/registry_restore.h"
+#include "cluster/recovery/remnants.h"
 
 namespace multiraft::cluster {
 
@@ -114,6 +116,8 @@ class Controller::ClusterAgent {
   NodeContext context_;
   NodeFiles files_;
   AddressPublisher addresses_;
+  CopySaver copy_saver_;
+  Remnants remnants_;
   ReplicaReconciler replicas_;
   MembershipReconciler keeper_;
   RangeKeeper ranges_;

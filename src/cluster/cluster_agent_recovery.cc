@@ -14,7 +14,7 @@ void Controller::ClusterAgent::recover(RecoveryRequest request,
   auto begin = [this, request = std::move(request),
                 done = std::move(done)](const std::vector<NodeId>& unlisted) mutable {
     if (unlisted.empty()) {
-      return begin_recovery(context_, operations_, restore_now(), std::move(request),
+      return begin_recovery(context_, remnants_, restore_now(), std::move(request),
                             std::move(done));
     }
     RecoveryResult refusal;

@@ -113,6 +113,11 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
                     [respond = std::move(respond)](const ReplicaReports& reports) mutable {
                       respond(StatusCode::kOk, encode(reports));
                     });
+  } else if (std::get_if<RemnantsQuery>(&request)) {
+    remnants_.report([respond = std::move(respond)](const Result<ReplicaReports>& found) mutable {
+      if (found) return respond(StatusCode::kOk, encode(*found));
+      respond(found.status().code(), text_bytes(found.status().message()));
+    });
   } else if (std::get_if<MembersQuery>(&request)) {
     Members members{search_.registry_version(), context_.self, addresses_.all()};
     members.nodes.push_back({context_.self, options_.raft_address, context_.uuid});

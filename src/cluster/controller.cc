@@ -17,12 +17,14 @@ Controller::Controller(state_dir::NodeIdentity& identity, registry::RegistryEngi
       env_(env),
       options_(std::move(options)),
       listener_(listener),
-      serial_floor_(identity.facts().serial_floor) {}
+      serial_floor_(identity.facts().serial_floor),
+      set_aside_(env.file_system(), identity.state_dir()) {}
 
 Controller::~Controller() { MR_ASSERT_MSG(!live_.load(), "destroyed before it was stopped"); }
 
 Status Controller::attach(host::NodeHost& host) {
   MR_ASSERT(!work_);
+  MR_RETURN_IF_ERROR(set_aside_.load());
   work_ = std::make_unique<ClusterAgent>(*this, host);
   if (Status status = work_->check_start(); !status) {
     work_->context().stop();

@@ -19,6 +19,7 @@
 #include "cluster/placer/placement_board.h"
 #include "cluster/placer/placement_options.h"
 #include "cluster/recovery/group_recovery.h"
+#include "cluster/recovery/set_aside_store.h"
 #include "host/node_host.h"
 #include "registry/machine.h"
 #include "state_dir/node_identity.h"
@@ -33,6 +34,8 @@ struct ControllerOptions {
   /// find the others, if all addresses have changed.
   std::vector<env::Address> join;
   bool replaces_lost_disk = false;  ///< See JoinRequest.
+  /// The same, but only if the registered state directory has this id, as a refused join prints it.
+  std::string replaced_disk;
   /// Group 0 has lost the majority of its voters forever: this node creates it again
   /// (registry_restore.h).
   bool force_new_registry = false;
@@ -95,6 +98,8 @@ class Controller final : public host::HostListener {
                       Callback<void(RecoveryResult)> done);
   /// Adds to the registry what it lacks and the replicas know, or says what that is.
   void rebuild_registry(bool dry_run, env::Executor& reply_on, Callback<void(RebuildResult)> done);
+  /// The copies that recoveries have set aside on this node.
+  SetAsideStore& set_aside() { return set_aside_; }
 
   /// `done` comes when the group exists and has a leader. Idempotent. kInvalidArgument: unknown
   /// nodes; kConflict: it has other members; kUnavailable: not created; kUnknownOutcome: created or
@@ -169,6 +174,7 @@ class Controller final : public host::HostListener {
   const ControllerOptions options_;
   ControllerListener& listener_;
   std::atomic<uint32_t> serial_floor_;  ///< See SavedIdentity::serial_floor.
+  SetAsideStore set_aside_;
   RangeStatsTable range_stats_;
   PlacementBoard placement_board_;
   std::unique_ptr<ClusterAgent> work_;

@@ -51,6 +51,9 @@ class NodeHostImpl final : public NodeHost {
     post_to_owner(group, &Worker::take_over, group, from, to,
                   env::posted_to(reply_on, std::move(done)));
   }
+  void retire(GroupId group, ReplicaId replica, Callback<void(ReadPermit)> done) override {
+    post_to_owner(group, &Worker::retire, group, replica, std::move(done));
+  }
 
   void write(GroupId group, SharedBytes command, env::Executor& reply_on,
              Callback<void(WriteResult)> done) override;

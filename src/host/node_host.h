@@ -72,6 +72,10 @@ class NodeHost {
   /// kUnsupported if its log contains a command that this program does not know.
   virtual void take_over(GroupId group, ReplicaId from, ReplicaId to, env::Executor& reply_on,
                          Callback<void(Status)> done) = 0;
+  /// Stops a replica that is about to be destroyed, and applies everything in its log, committed or
+  /// not. Then calls `done` as read() does. It may be called again. kNotFound if the replica is not
+  /// here or has no state; kUnsupported as for take_over().
+  virtual void retire(GroupId group, ReplicaId replica, Callback<void(ReadPermit)> done) = 0;
 
   // -- Data.
   /// Proposes here or forwards to the leader; waits for one until the request timeout. kNoSpace:

@@ -2,7 +2,8 @@ mr_module(kv
   PUBLIC rocks/rocks_open.h
          change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
-         reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
+         reader_of.h revision_floor.h store.h stored_value.h
+         txn/backup_reader.h txn/step.h txn/txn_table.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc

@@ -140,7 +140,7 @@ Status EmbeddedNode::start() {
   if (options_.log_in_memory) options_.state_dir = "(memory)";  // Messages name it.
   MR_RETURN_IF_ERROR(check_engine(env_->file_system(), options_));
   MR_RETURN_IF_ERROR(node_.open(options_.id, options_.state_dir, options_.join.empty()));
-  if (node_.facts().phase == state_dir::NodePhase::kRemoved) {
+  if (node_.facts().phase == state_dir::NodePhase::kRemoved && !options_.force_new_cluster) {
     return {StatusCode::kConflict, options_.state_dir +
                                        ": the node was removed from its cluster, or gives up its "
                                        "replicas: see multiraft::give_up_replicas()"};

@@ -51,6 +51,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     const uint64_t age_s = transactions_.stats(kv::WallTime(now_ms)).oldest_lock_ms / 1'000;
     if (age_s >= nodes::SelfReport::kOldLockSeconds) report.old_lock_s = age_s;
     report.idempotency_ample_bytes = engine_->idempotency_memory().ample_bytes;
+    report.set_aside_copies = node_.controller().set_aside().count();
   };
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),

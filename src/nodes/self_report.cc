@@ -39,9 +39,11 @@ std::string encode(const SelfReport& report) {
   for (size_t i = 0; i < ports; ++i) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
-  if (report.old_lock_s != 0 || report.idempotency_ample_bytes != 0) {
+  if (report.old_lock_s != 0 || report.idempotency_ample_bytes != 0 ||
+      report.set_aside_copies != 0) {
     io(report.old_lock_s, report.idempotency_ample_bytes);
   }
+  if (report.set_aside_copies != 0) io(report.set_aside_copies);
   return bytes;
 }
 
@@ -62,6 +64,7 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
   }
   // A report of 0.2.0 ends here.
   if (in.remaining() >= 2 * sizeof(uint64_t)) io(report.old_lock_s, report.idempotency_ample_bytes);
+  if (in.remaining() >= sizeof(uint64_t)) io(report.set_aside_copies);
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);
   if (in.failed()) return std::nullopt;

@@ -40,6 +40,7 @@ struct SelfReport {
   /// The age of the oldest lock in its replicas, if that is at least kOldLockSeconds. Otherwise 0.
   uint64_t old_lock_s = 0;
   uint64_t idempotency_ample_bytes = 0;  ///< See kv::IdempotencyMemory.
+  uint64_t set_aside_copies = 0;         ///< Copies that recoveries have set aside on the node.
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

@@ -49,14 +49,6 @@ std::string judge_client_ca(const std::string& pem, security::Mode mode) {
   return usable ? std::string() : "\"client_ca\" " + usable.message();
 }
 
-/// Parses the number in the path. If that fails, answers 404 with this reason.
-bool take_id(Call& call, std::string_view reason, uint64_t& id) {
-  if (api::parse_number(call.path.name, id) && id > 0) return true;
-  send_error(*call.exchange,
-             {StatusCode::kNotFound, "it is named by a number, 1 or more", {}, reason});
-  return false;
-}
-
 void start_change(http::ExchangePtr exchange, const api::Query& query, service::Change change,
                   AfterChange then) {
   service::ChangeOptions options;
@@ -111,6 +103,13 @@ void send_operation(http::ExchangePtr exchange, service::OperationId id, int64_t
 }
 
 }  // namespace
+
+bool take_id(Call& call, std::string_view reason, uint64_t& id) {
+  if (api::parse_number(call.path.name, id) && id > 0) return true;
+  send_error(*call.exchange,
+             {StatusCode::kNotFound, "it is named by a number, 1 or more", {}, reason});
+  return false;
+}
 
 std::string take_wait(const api::Query& query, int64_t& wait_ns) {
   const std::string* const text = query.find("wait");

@@ -101,6 +101,8 @@ void drain_node(Call& call);
 void list_operations(Call& call);
 void show_operation(Call& call);
 void cancel_operation(Call& call);
+/// Parses the number in the path. If that fails, answers 404 with this reason.
+bool take_id(Call& call, std::string_view reason, uint64_t& id);
 /// The parameter "wait", if there is one. Returns what is wrong with it, or an empty string.
 std::string take_wait(const api::Query& query, int64_t& wait_ns);
 using AfterChange = Callback<void(http::ExchangePtr, const service::ChangeAnswer&)>;
@@ -123,6 +125,13 @@ void send_backup(Call& call);
 void load_backup(Call& call);
 void recover_groups(Call& call);
 void rebuild_registry(Call& call);
+/// Takes the exchange, and makes a callback that streams the backup or relays that of another node.
+Callback<void(service::Reply<service::BackupAnswer>)> then_send_backup(Call& call);
+
+// -- Copies that recoveries have set aside (set_aside_handlers.cc).
+void list_set_aside(Call& call);
+void send_set_aside(Call& call);
+void delete_set_aside(Call& call);
 
 // -- The state of the cluster (report_handler.cc, traffic_handler.cc).
 void show_health(Call& call);

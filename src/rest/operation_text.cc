@@ -167,8 +167,10 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
   json::array gone;
   for (const GroupId group : answer.plan.gone) gone.emplace_back(to_string(group));
   std::vector<cluster::KeySpan> emptied;
+  std::vector<cluster::KeySpan> refilled;
   for (const registry::FillGap& gap : answer.plan.gaps) {
-    if (!gap.heir) emptied.push_back({gap.start, gap.end});
+    if (gap.heir) continue;
+    (answer.plan.refilled.contains(gap.start) ? refilled : emptied).push_back({gap.start, gap.end});
   }
   json::object out{{"dry_run", dry_run},
                    {"complete", answer.plan.is_complete},
@@ -176,9 +178,38 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
                    {"gone", std::move(gone)},
                    {"removed", api::numbers_json(answer.plan.removed)}};
   if (const NodeId node = answer.plan.registry_survivor) out["registry_survivor"] = node.value;
+  if (!dry_run) {
+    json::array& unavailable = out["unavailable"].emplace_array();
+    for (const GroupId group : answer.plan.unavailable) unavailable.emplace_back(to_string(group));
+  }
   std::string text = json::serialize(out);
   text.pop_back();
+  if (!refilled.empty()) text += ",\"refilled\":" + spans_text(refilled);
   return text + ",\"emptied\":" + spans_text(emptied) + "}\n";
+}
+
+std::string set_aside_text(const service::SetAsidePage& page) {
+  std::string text = "{\"copies\":[";
+  for (const auto& [id, copy] : page.copies) {
+    if (!copy) {
+      append_to_list(text,
+                     json::serialize(json::object{{"id", id}, {"error", copy.status().message()}}));
+      continue;
+    }
+    const cluster::CopyLabel& label = copy->label;
+    json::object row{{"id", id},
+                     {"group", to_string(copy->group)},
+                     {"reason", label.is_remnant ? "missed_split" : "replaced"},
+                     {"term", to_string(copy->term)},
+                     {"index", to_string(copy->index)},
+                     {"bytes", copy->bytes},
+                     {"saved", api::time_text(label.saved_ms)}};
+    std::string item = json::serialize(row);
+    if (label.version > 0)
+      item.insert(item.size() - 1, ",\"keys\":" + span_text(label.start, label.end));
+    append_to_list(text, item);
+  }
+  return end_page(std::move(text), page.more ? page.copies.back().first : "");
 }
 
 std::string rebuild_text(const service::RebuildAnswer& answer, bool dry_run) {

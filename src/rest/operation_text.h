@@ -30,5 +30,7 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run);
 
 /// What the registry lacks, or what it has learnt.
 std::string rebuild_text(const service::RebuildAnswer& answer, bool dry_run);
+/// {"copies":[{"id":"7-12","group":"7",...}],"next_page_token":"7-12"}
+std::string set_aside_text(const service::SetAsidePage& page);
 
 }  // namespace multiraft::rest

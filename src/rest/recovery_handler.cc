@@ -53,6 +53,27 @@ class BackupStream final : public http::BodyStream {
 
 }  // namespace
 
+Callback<void(service::Reply<service::BackupAnswer>)> then_send_backup(Call& call) {
+  return [&forwarder = call.context.forwarder, exchange = std::move(call.exchange)](
+             service::Reply<service::BackupAnswer> reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
+        state_of(*exchange).forward) {
+      return relay_stream(forwarder, std::move(exchange), reply.error().members);
+    }
+    if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.position.leader);
+    auto& answer = std::get<service::BackupAnswer>(reply.result);
+    http::Response& response = exchange->response;
+    response.content_type = "application/octet-stream";
+    response.add_header("Multiraft-Index", answer.index.value);
+    response.headers.append("Cache-Control: no-store\r\n");
+    response.stream = std::make_unique<BackupStream>(
+        backup::StreamHeader{answer.cluster, answer.group, answer.index, answer.term, answer.store},
+        std::move(answer.backup));
+    exchange->finish();
+  };
+}
+
 void send_backup(Call& call) {
   service::KeptView view;
   std::string wrong = call.query.take_number("view", 1, UINT64_MAX, view.number);
@@ -67,26 +88,8 @@ void send_backup(Call& call) {
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   // The exchange owns the stream that owns the backup, so it is there whenever that wakes it.
   Task wake = [stream = &*call.exchange] { stream->resume(); };
-  call.context.admin.backup(
-      call.caller, call.path.group, view, std::move(wake),
-      [&forwarder = call.context.forwarder, group = call.path.group,
-       exchange = std::move(call.exchange)](service::Reply<service::BackupAnswer> reply) mutable {
-        if (exchange->is_abandoned()) return;
-        if (!reply.is_ok() && reply.error().code == StatusCode::kWrongNode &&
-            state_of(*exchange).forward) {
-          return relay_stream(forwarder, std::move(exchange), reply.error().members);
-        }
-        if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.position.leader);
-        auto& answer = std::get<service::BackupAnswer>(reply.result);
-        http::Response& response = exchange->response;
-        response.content_type = "application/octet-stream";
-        response.add_header("Multiraft-Index", answer.index.value);
-        response.headers.append("Cache-Control: no-store\r\n");
-        response.stream = std::make_unique<BackupStream>(
-            backup::StreamHeader{answer.cluster, group, answer.index, answer.term, answer.store},
-            std::move(answer.backup));
-        exchange->finish();
-      });
+  call.context.admin.backup(call.caller, call.path.group, view, std::move(wake),
+                            then_send_backup(call));
 }
 
 void load_backup(Call& call) {

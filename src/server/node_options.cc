@@ -56,6 +56,7 @@ cluster::ControllerOptions controller_options(const ServerOptions& flags) {
   options.etcd_host = flags.advertise_etcd;
   options.join = flags.join;
   options.replaces_lost_disk = flags.replace_lost_disk;
+  options.replaced_disk = flags.replace_disk;
   options.force_new_registry = flags.force_new_registry;
   options.founding_wait_ns = flags.bootstrap ? -1 : kFoundingWaitNs;
   options.initial_group = flags.initial_group;

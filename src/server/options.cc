@@ -40,8 +40,11 @@ ABSL_FLAG(std::string, join, "",
           "raft addresses of some nodes of the cluster, comma-separated: to join the cluster, or "
           "to find its nodes again after their addresses have changed");
 ABSL_FLAG(bool, replace_lost_disk, false,
-          "with -join and an empty state directory: replace the node with this id, whose disk is "
-          "lost for good");
+          "with -join and an empty state directory: replace the node with this id, whichever disk "
+          "it had; it acts whenever the directory is empty");
+ABSL_FLAG(std::string, replace_disk, "",
+          "like -replace_lost_disk, but it replaces only the disk with this id, which a refused "
+          "join prints, and so it acts only once");
 ABSL_FLAG(bool, force_new_cluster, false,
           "this once, when the other nodes are lost for good: make a new cluster of what this node "
           "has; the former one refuses it from then on (docs/operate/disaster-recovery.md)");
@@ -160,6 +163,7 @@ constexpr std::array kFlagNames = {"state_dir",
                                    "id",
                                    "join",
                                    "replace_lost_disk",
+                                   "replace_disk",
                                    "force_new_registry",
                                    "force_new_cluster",
                                    "restore",
@@ -432,6 +436,7 @@ Status read_known_nodes(ServerOptions& o) {
     MR_RETURN_IF_ERROR(read_address("join", address, o.join.emplace_back()));
   }
   o.replace_lost_disk = absl::GetFlag(FLAGS_replace_lost_disk);
+  o.replace_disk = absl::GetFlag(FLAGS_replace_disk);
   o.force_new_registry = absl::GetFlag(FLAGS_force_new_registry);
   o.force_new_cluster = absl::GetFlag(FLAGS_force_new_cluster);
   o.restore = absl::GetFlag(FLAGS_restore);
@@ -453,6 +458,9 @@ Status read_known_nodes(ServerOptions& o) {
         "-force_new_registry");
   }
   if (o.replace_lost_disk && o.join.empty()) return usage("-replace_lost_disk needs -join");
+  if (!o.replace_disk.empty() && (o.join.empty() || o.replace_lost_disk)) {
+    return usage("-replace_disk needs -join, and cannot be combined with -replace_lost_disk");
+  }
   return Status::ok();
 }
 

@@ -26,6 +26,7 @@ struct ServerOptions {
   NodeId id;
   std::vector<env::Address> join;
   bool replace_lost_disk = false;
+  std::string replace_disk;
   bool force_new_registry = false;
   bool force_new_cluster = false;
   std::string restore;  ///< Directory of a backup; empty: none.

@@ -214,7 +214,8 @@ Status ServerImpl::open_state() {
             (cut_off ? " was stopped while it was giving up its replicas. Complete that with "
                        "multiraft-log repair -from_peers -yes -state_dir=" +
                            options_.state_dir
-                     : " was removed from its cluster. Wipe the directory to join again"));
+                     : " was removed from its cluster. Wipe the directory to join again, or read "
+                       "its data by starting it with -force_new_cluster"));
   }
   if (auto space = env_.file_system().space(options_.state_dir)) {
     disk_total_bytes_ = space->total_bytes;

@@ -7,7 +7,7 @@ mr_module(service
          txn/kept_views.h txn/lock_budget.h txn/lock_queue.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc health.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
-          node_service.cc node_watches.cc range_hints.cc redirect_order.cc
+          node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
           registry_ranges.cc health/procedure_problems.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
           watch/contact_probe.cc authorization.cc

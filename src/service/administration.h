@@ -13,6 +13,7 @@
 #include "cluster/members/change_requests.h"
 #include "cluster/placer/placement_commands.h"
 #include "cluster/recovery/group_recovery.h"
+#include "cluster/recovery/set_aside_store.h"
 #include "env/event_history.h"
 #include "registry/command.h"
 #include "service/event_watch.h"
@@ -86,6 +87,7 @@ struct BackupAnswer {
   Term term;
   std::unique_ptr<GroupBackup> backup;
   std::optional<StoreRecord> store = {};
+  GroupId group = {};
 };
 
 /// A state that a node has kept at a cut (keyspace::Router::cut()).
@@ -104,6 +106,12 @@ struct RecoveryAnswer {
 struct RebuildAnswer {
   cluster::RebuildPlan plan;
   std::vector<NodeId> silent;  ///< Nodes that did not answer, ascending.
+};
+
+struct SetAsidePage {
+  /// Sorted by id. A copy whose file cannot be read has the error in place of its description.
+  std::vector<std::pair<std::string, Result<cluster::SetAsideCopy>>> copies;
+  bool more = false;
 };
 
 class Administration {
@@ -161,6 +169,14 @@ class Administration {
   /// Adds to the registry what it lacks and the replicas know, or says what that is.
   virtual void rebuild_registry(const Caller& caller, bool dry_run,
                                 Callback<void(Reply<RebuildAnswer>)> done) = 0;
+
+  // -- The copies that recoveries have set aside on `node`. Any other node returns kWrongNode.
+  virtual void list_set_aside(const Caller& caller, NodeId node, std::string after, size_t limit,
+                              Callback<void(Reply<SetAsidePage>)> done) = 0;
+  virtual void read_set_aside(const Caller& caller, NodeId node, std::string id, Task wake,
+                              Callback<void(Reply<BackupAnswer>)> done) = 0;
+  virtual void delete_set_aside(const Caller& caller, NodeId node, std::string id,
+                                Callback<void(Reply<ChangeAnswer>)> done) = 0;
 };
 
 }  // namespace multiraft::service

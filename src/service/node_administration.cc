@@ -412,6 +412,12 @@ void NodeAdministration::rebuild_registry(const Caller& caller, bool dry_run,
       });
 }
 
+std::optional<Error> NodeAdministration::check_backup_limit() const {
+  if (backups_.use_count() <= kBackupsMax) return std::nullopt;
+  return Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
+                                            " backups already, as many as it may"};
+}
+
 Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
   const auto view = context_.controller->view();
   const registry::NodeRecord* record = view->node(keeper);
@@ -427,10 +433,7 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
-  if (backups_.use_count() > kBackupsMax) {
-    return done({Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
-                                                    " backups already, as many as it may"}});
-  }
+  if (Refusal refused = check_backup_limit()) return done({*refused});
   std::unique_ptr<SnapshotReader> kept;
   if (view.number != 0) {
     if (view.node == context_.node) kept = context_.kept_views->take(group, view.number);
@@ -451,8 +454,12 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
       if (!reader) {
         return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done));
       }
-      BackupAnswer answer{context_.controller->view()->cluster(), (*reader)->applied_index(),
-                          (*reader)->applied_term(), nullptr, std::move(store)};
+      BackupAnswer answer{context_.controller->view()->cluster(),
+                          (*reader)->applied_index(),
+                          (*reader)->applied_term(),
+                          nullptr,
+                          std::move(store),
+                          group};
       answer.backup = std::make_unique<GroupBackup>(std::move(*reader), context_.host->pool(),
                                                     executor_, std::move(wake), std::move(place));
       const Position position{term, answer.index, leader.node()};

@@ -39,12 +39,20 @@ class NodeAdministration final : public Administration {
                Callback<void(Reply<RecoveryAnswer>)> done) override;
   void rebuild_registry(const Caller& caller, bool dry_run,
                         Callback<void(Reply<RebuildAnswer>)> done) override;
+  // -- node_set_aside.cc
+  void list_set_aside(const Caller& caller, NodeId node, std::string after, size_t limit,
+                      Callback<void(Reply<SetAsidePage>)> done) override;
+  void read_set_aside(const Caller& caller, NodeId node, std::string id, Task wake,
+                      Callback<void(Reply<BackupAnswer>)> done) override;
+  void delete_set_aside(const Caller& caller, NodeId node, std::string id,
+                        Callback<void(Reply<ChangeAnswer>)> done) override;
 
  private:
   using Started = Callback<void(cluster::ChangeResult)>;
 
   void start(registry::RegistryCommand command, const ChangeOptions& options, Started done);
   void start(MoveReplica move, const ChangeOptions& options, Started done);
+  std::optional<Error> check_backup_limit() const;
   Error view_missing(GroupId group, NodeId keeper) const;
   /// Runs the task once this node's registry is up to date, or cannot be brought up to date.
   void refresh_registry(Task task);

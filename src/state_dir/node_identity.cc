@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
+#include "state_dir/repair.h"
 
 namespace multiraft::state_dir {
 namespace {
@@ -206,7 +207,15 @@ Status NodeIdentity::separate(env::Environment& env) {
     separation_ = Separation::kIgnored;
     return Status::ok();
   }
-  if (facts_.phase != NodePhase::kMember) {
+  if (facts_.phase == NodePhase::kRemoved) {
+    // A node that was given up may have the newest copies. An interrupted repair leaves the same
+    // phase, but only a part of the files.
+    if (const auto repair = plan_repair(fs_, state_dir_); repair && repair->resumes) {
+      return {StatusCode::kConflict, state_dir_ +
+                                         ": -force_new_cluster: a repair was interrupted. Complete "
+                                         "it with multiraft-log repair -from_peers"};
+    }
+  } else if (facts_.phase != NodePhase::kMember) {
     return {StatusCode::kConflict,
             state_dir_ + ": -force_new_cluster: this node is not a member of a cluster"};
   }

@@ -63,9 +63,10 @@ class NodeIdentity {
                                                     bool found_cluster,
                                                     VersionRange versions = kSupportedVersions);
 
-  /// Gives a member of a cluster the id of a new one, durably. From then on the nodes of the former
-  /// cluster refuse it, and it refuses them. No effect if it was interrupted and begins again.
-  /// It acts once: until a start without it has called rearm_separation(), it does nothing.
+  /// Gives a present or former member of a cluster the id of a new one, durably. From then on the
+  /// nodes of the former cluster refuse it, and it refuses them. No effect if it was interrupted
+  /// and begins again. It acts once: until a start without it has called rearm_separation(), it
+  /// does nothing.
   Status separate(env::Environment& env);
   /// Call it at each start, after separate() if that is wanted. Returns true if separate() was
   /// called and ignored.

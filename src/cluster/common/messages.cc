@@ -29,6 +29,7 @@ struct AdminFields {
   }
   void operator()(ForceOrder&) {}
   void operator()(RestoreOrder& m) { io(m.lost); }
+  void operator()(RemnantsQuery&) {}
 };
 
 template <size_t I = 0>

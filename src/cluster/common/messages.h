@@ -48,6 +48,7 @@ struct JoinAnswer {
   ClusterId cluster = {};
   ReplicaId registry_replica = {};  ///< The node's replica of group 0.
   uint32_t serial_floor = 0;
+  /// A refusal because the id has another state directory lists that registered node.
   std::vector<state_dir::NodeAddress> nodes = {};
   friend bool operator==(const JoinAnswer&, const JoinAnswer&) = default;
 };
@@ -126,11 +127,15 @@ struct RestoreOrder {
   std::vector<NodeId> lost;
   friend bool operator==(const RestoreOrder&, const RestoreOrder&) = default;
 };
+/// -> ReplicaReports. "Which remnants have you set aside?" From registry::kRecoveryMarksVersion on.
+struct RemnantsQuery {
+  friend bool operator==(const RemnantsQuery&, const RemnantsQuery&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
                  TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
-                 RestoreOrder>;
+                 RestoreOrder, RemnantsQuery>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

@@ -38,6 +38,7 @@ std::vector<AdminRequest> admin_requests() {
           FlushHint{},
           ForceOrder{},
           RestoreOrder{{NodeId(2), NodeId(3)}},
+          RemnantsQuery{},
           ReplicasQuery{GroupId(5)}};
 }
 

@@ -19,6 +19,8 @@ JoinAnswer try_again_later(std::string why) {
 }
 JoinAnswer join_refusal(std::string why) { return {JoinAnswer::Kind::kRefused, std::move(why)}; }
 
+std::string disk_id(const StateDirId& uuid) { return std::to_string(uuid.low); }
+
 /// True if asking again cannot help. All other errors may pass.
 bool is_final(StatusCode code) {
   return code == StatusCode::kInvalidArgument || code == StatusCode::kConflict;
@@ -28,9 +30,9 @@ bool is_final(StatusCode code) {
 
 // -- The node that asks.
 
-void Joiner::attempt() {
+void Joiner::send(const JoinRequest& request) {
   ++attempts_;
-  context_.call(next_, wire::RequestKind::kJoin, encode(request_), kCallTimeoutNs,
+  context_.call(next_, wire::RequestKind::kJoin, encode(request), kCallTimeoutNs,
                 [this](Result<wire::Response> r) { answered(std::move(r)); });
 }
 
@@ -64,8 +66,24 @@ void Joiner::answered(Result<wire::Response> response) {
     case JoinAnswer::Kind::kTryAgain:
       return try_again(answer->text);
     case JoinAnswer::Kind::kRefused:
-      return refused(StatusCode::kConflict, answer->text);
+      return replace_if_named(*answer);
   }
+}
+
+/// The replacement gives the node's id another state directory, so the same flag cannot act again.
+void Joiner::replace_if_named(const JoinAnswer& refusal) {
+  if (replaced_disk_.empty() || refusal.nodes.empty()) {
+    return refused(StatusCode::kConflict, refusal.text);
+  }
+  if (disk_id(refusal.nodes.front().uuid) != replaced_disk_) {
+    return refused(StatusCode::kConflict,
+                   "-replace_disk does not name the node's current disk, so check that this disk "
+                   "is mounted: " +
+                       refusal.text);
+  }
+  JoinRequest replacing = request_;
+  replacing.replaces_lost_disk = true;
+  send(replacing);
 }
 
 void Joiner::follow(const std::string& leader_address) {
@@ -134,11 +152,14 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
     // Any other node may have a mistyped id.
     if (!request.replaces_lost_disk && !request.cluster) {
       MR_COVERAGE("meta: takeover of a registered id without a word refused");
-      return answer(join_refusal("node id " + to_string(request.node) +
-                                 " is registered for another state directory, at " +
-                                 registered->raft_address +
-                                 ". If that disk is lost for good, start once with "
-                                 "-replace_lost_disk; otherwise start with an unused id"));
+      JoinAnswer refused = join_refusal(
+          "node id " + to_string(request.node) + " is registered for another state directory, at " +
+          registered->raft_address +
+          ". If that disk is permanently lost, start with -replace_disk=" +
+          disk_id(registered->uuid) +
+          " (or once with -replace_lost_disk); otherwise start with an unused id");
+      refused.nodes = {{registered->id, registered->raft_address, registered->uuid}};
+      return answer(refused);
     }
     return judge_predecessor(request, *registered, std::move(answer));
   }

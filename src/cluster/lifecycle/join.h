@@ -14,20 +14,23 @@ namespace multiraft::cluster {
 class Joiner {
  public:
   /// Needs at least one target. Ends with one call of `accepted`, or of the listener's
-  /// on_refused().
+  /// on_refused(). For `replaced_disk`, see ControllerOptions.
   Joiner(NodeContext& context, std::vector<env::Address> targets, JoinRequest request,
-         Callback<void(JoinAnswer)> accepted)
+         std::string replaced_disk, Callback<void(JoinAnswer)> accepted)
       : context_(context),
         targets_(std::move(targets)),
         next_(targets_.front()),
         request_(std::move(request)),
+        replaced_disk_(std::move(replaced_disk)),
         accepted_(std::move(accepted)),
         backoff_(100 * env::kMillisecond, env::kSecond) {}
 
   /// Call it once; further attempts follow by themselves.
-  void attempt();
+  void attempt() { send(request_); }
 
  private:
+  void send(const JoinRequest& request);
+  void replace_if_named(const JoinAnswer& refusal);
   void answered(Result<wire::Response> response);
   void follow(const std::string& leader_address);
   void try_again(const std::string& why);
@@ -37,6 +40,7 @@ class Joiner {
   const std::vector<env::Address> targets_;
   env::Address next_;
   const JoinRequest request_;
+  const std::string replaced_disk_;
   Callback<void(JoinAnswer)> accepted_;
   Backoff backoff_;
   uint64_t attempts_ = 0;

@@ -23,6 +23,13 @@ constexpr uint64_t kLearnerAsksEveryTicks = 5;
 
 MembershipStatus verdict_on(const registry::RegistryView& view, GroupId group, ReplicaId replica) {
   if (view.is_removed(group, replica)) {
+    // A node destroys a replica that others call removed. If this may be the newest copy, the node
+    // has to wait for its own registry, which tells it to set the copy aside or to leave it alone.
+    const registry::NodeRecord* owner = view.node(replica.node());
+    const bool is_given_up = !owner || replica.serial() <= owner->serial_floor;
+    if (group != registry::kRegistryGroup && (is_given_up || view.is_superseded(group, replica))) {
+      return MembershipStatus::kUnknown;
+    }
     // All replicas of a registered node are above its floor: this one was on another disk.
     const registry::NodeRecord* node =
         group == registry::kRegistryGroup ? view.node(replica.node()) : nullptr;
@@ -184,7 +191,8 @@ void RemovalWatcher::gone(MembershipStatus verdict) {
   if (std::exchange(gone_, true)) return;
   if (verdict == MembershipStatus::kGivenUp) {
     context_.log(raft::LogLevel::kWarn,
-                 "the cluster was recovered without this node. To join it again, start the node "
+                 "the cluster was recovered without this node. Its state directory may have newer "
+                 "writes, which -force_new_cluster makes readable. To join again, start the node "
                  "with -join and an empty state directory");
   } else if (verdict != MembershipStatus::kReplaced) {
     context_.log(raft::LogLevel::kInfo, "this node was removed from the cluster");

@@ -172,6 +172,14 @@ void MembershipReconciler::second_look(GroupId group, Term term, Answered answer
         return set_registry_voters(std::move(*voters));
       }
     }
+    // If a member were removed before the registry lists it, its node would never learn of that.
+    const raft::ConfState& conf = status->raft.conf_state;
+    for (const auto* ids : {&conf.voters, &conf.learners}) {
+      for (const ReplicaId id : *ids) {
+        if (!view->is_unlisted(*record, id)) continue;
+        return report(group, registry::MemberConfirmed{group, id, ids == &conf.voters});
+      }
+    }
     const Step step = step_for(*view, *record, status->raft, status->last_index, answered);
     if (changes_voters(step) && !answered) {
       return ask_members(group, term, status->raft.conf_state);

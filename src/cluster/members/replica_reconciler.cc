@@ -171,6 +171,9 @@ void ReplicaReconciler::update(GroupId group) {
 
 bool ReplicaReconciler::is_removed(GroupId group, const Local& local) const {
   const registry::RegistryView& view = *context_.followed;
+  const registry::NodeRecord* self = view.node(context_.self);
+  if (!self || self->uuid != context_.uuid) return false;
+  if (local.busy) return false;  // A takeover is about to change which replica is here.
   // The claim of another node only counts if the registry here has at least assigned this serial
   // number. Then it also lists all older replicas that have to be created here.
   const bool is_reported =
@@ -180,7 +183,15 @@ bool ReplicaReconciler::is_removed(GroupId group, const Local& local) const {
 
 void ReplicaReconciler::doom(GroupId group, Local& local) {
   local.doomed = true;
-  doomed_.emplace(local.hosted.serial(), group);
+  const ReplicaId replica = local.hosted;
+  if (!context_.followed->is_superseded(group, replica)) {
+    doomed_.emplace(replica.serial(), group);
+    return;
+  }
+  saver_.save_replica(group, replica, [this, group, replica] {
+    doomed_.emplace(replica.serial(), group);
+    destroy_doomed();
+  });
 }
 
 void ReplicaReconciler::inspect(GroupId range) {
@@ -311,6 +322,7 @@ void ReplicaReconciler::created(GroupId group, ReplicaId replica, const Status& 
   context_.log(raft::LogLevel::kError,
                replica_text(group, replica) + " cannot be created: " + status.to_string());
   local.failed = true;
+  if (local.hosted) update(group);
   advance();  // Other groups may succeed.
   if (std::exchange(retry_scheduled_, true)) return;
   context_.after(context_.timing.election_ns, [this] {
@@ -346,9 +358,11 @@ void ReplicaReconciler::destroy_doomed() {
 
 void ReplicaReconciler::destroy(GroupId group) {
   const ReplicaId replica = local_[group].hosted;
-  context_.log(
-      raft::LogLevel::kInfo,
-      replica_text(group, replica) + " was removed from the group; its data here is being deleted");
+  if (!context_.followed->is_superseded(group, replica)) {
+    context_.log(raft::LogLevel::kInfo,
+                 replica_text(group, replica) +
+                     " was removed from the group; its data here is being deleted");
+  }
   context_.destroy_replica(group, replica, [this, group, replica](const Status& status) {
     Local& local = local_[group];
     local.busy = false;

@@ -12,6 +12,7 @@
 
 #include "cluster/common/node_context.h"
 #include "cluster/common/node_files.h"
+#include "cluster/recovery/copy_saver.h"
 #include "kv/range_descriptor.h"
 
 namespace multiraft::cluster {
@@ -23,11 +24,14 @@ namespace multiraft::cluster {
 /// empty, even if a restart begins with an old state of the registry (trap 27). This requires that
 /// all older replicas that are still wanted exist already. Therefore replicas are created in the
 /// order of their serial numbers, and a destruction waits until all older ones are created.
+///
+/// A replica that a recovery has replaced is set aside before it is destroyed. A node that is no
+/// longer registered destroys nothing.
 class ReplicaReconciler {
  public:
   /// `changed` is called when a replica was created or destroyed.
-  ReplicaReconciler(NodeContext& context, NodeFiles& files, Task changed)
-      : context_(context), files_(files), changed_(std::move(changed)) {}
+  ReplicaReconciler(NodeContext& context, NodeFiles& files, CopySaver& saver, Task changed)
+      : context_(context), files_(files), saver_(saver), changed_(std::move(changed)) {}
 
   /// The replicas in the log at the start.
   void recovered(const std::vector<std::pair<GroupId, ReplicaId>>& replicas);
@@ -90,6 +94,7 @@ class ReplicaReconciler {
 
   NodeContext& context_;
   NodeFiles& files_;
+  CopySaver& saver_;
   Task changed_;
   absl::flat_hash_map<GroupId, Local> local_;
   std::map<uint32_t, GroupId> wanted_;  ///< By serial number.

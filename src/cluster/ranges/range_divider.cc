@@ -325,17 +325,26 @@ void RangeDivider::cut_back(GroupId range, const Facts& facts) {
   const registry::GroupRecord& other = *view->group(neighbour->group);
   std::vector<NodeId> nodes;
   for (const registry::MemberRecord& m : other.members) nodes.push_back(m.replica.node());
-  ask_if_led(context_, nodes, other.id, [this, range, facts, end](bool is_led) {
+  // The ranges behind the neighbour may be lost, and then these are the last copies of their keys.
+  const bool reaches_further = !neighbour->end.empty() && facts.descriptor.contains(neighbour->end);
+  ask_if_led(context_, nodes, other.id, [this, range, facts, end, reaches_further](bool is_led) {
     if (!is_led) return look_again(range, context_.timing.election_ns);
-    context_.read_barrier([this, range, facts, end](const Status& fresh) {
-      const std::shared_ptr<const registry::RegistryView> now = context_.view();
-      if (!fresh || is_superseded(*now, range, facts.leader, facts.members) ||
-          !has_missed_split(*now, range, facts.descriptor) ||
-          now->group(range)->range->end != end) {
-        return look_again(range);
-      }
-      propose_cut(range, facts, end);
+    if (!reaches_further) return confirm_cut(range, facts, end);
+    saver_.save_remnant(range, facts.leader, [this, range, facts, end](const Status& saved) {
+      if (!saved) return look_again(range, 10 * context_.timing.election_ns);
+      confirm_cut(range, facts, end);
     });
+  });
+}
+
+void RangeDivider::confirm_cut(GroupId range, const Facts& facts, const std::string& end) {
+  context_.read_barrier([this, range, facts, end](const Status& fresh) {
+    const std::shared_ptr<const registry::RegistryView> now = context_.view();
+    if (!fresh || is_superseded(*now, range, facts.leader, facts.members) ||
+        !has_missed_split(*now, range, facts.descriptor) || now->group(range)->range->end != end) {
+      return look_again(range);
+    }
+    propose_cut(range, facts, end);
   });
 }
 

@@ -30,14 +30,15 @@
 #include "cluster/common/range_facts.h"
 #include "cluster/ranges/flush_hints.h"
 #include "cluster/ranges/range_merger.h"
+#include "cluster/recovery/copy_saver.h"
 
 namespace multiraft::cluster {
 
 /// On the controller's executor.
 class RangeDivider {
  public:
-  RangeDivider(NodeContext& context, FlushHints& flush_hints, RangeMerger& merger)
-      : context_(context), flush_hints_(flush_hints), merger_(merger) {}
+  RangeDivider(NodeContext& context, FlushHints& flush_hints, RangeMerger& merger, CopySaver& saver)
+      : context_(context), flush_hints_(flush_hints), merger_(merger), saver_(saver) {}
 
   /// Done once both halves have leaders; at once where the range begins with the key already.
   /// kNotLeader: another node leads the range; kConflict: the key is another range's by now;
@@ -86,6 +87,7 @@ class RangeDivider {
   void report(GroupId range, const Facts& facts);
   void correct(GroupId range, const Facts& facts);
   void cut_back(GroupId range, const Facts& facts);
+  void confirm_cut(GroupId range, const Facts& facts, const std::string& end);
   void propose_cut(GroupId range, const Facts& facts, const std::string& end);
   void drop(GroupId range, Term term);
   void begin(GroupId range, const Facts& facts);
@@ -97,6 +99,7 @@ class RangeDivider {
   NodeContext& context_;
   FlushHints& flush_hints_;
   RangeMerger& merger_;
+  CopySaver& saver_;
   absl::flat_hash_map<GroupId, Work> work_;
   Counter splits_;
 };

@@ -38,8 +38,9 @@ GroupId oldest_range_on(const registry::RegistryView& view, NodeId node, GroupId
 
 }  // namespace
 
-RangeKeeper::RangeKeeper(NodeContext& context, bool has_keyspace)
+RangeKeeper::RangeKeeper(NodeContext& context, Remnants& remnants, bool has_keyspace)
     : context_(context),
+      remnants_(remnants),
       has_keyspace_(has_keyspace),
       backoff_(context.timing.heartbeat_ns / 2, 10 * context.timing.election_ns) {}
 
@@ -101,8 +102,10 @@ void RangeKeeper::raise_and_claim(GroupId group, const SharedBytes& command) {
   const auto raise = [this, group, command](const Result<LocalRange>& other) {
     const kv::Revision known(other ? other->descriptor.base : 0);
     const kv::Revision floor = kv::replacement_floor(known, context_.unix_ms());
-    write(group, kv::encode_load({std::min(floor, kv::kLoadFloorMax)}),
-          [this, group, command] { write(group, command, [] {}); });
+    write(group, kv::encode_load({std::min(floor, kv::kLoadFloorMax)}), [this, group, command] {
+      write(group, command, [] {});
+      remnants_.refill(group);
+    });
   };
   const GroupId other = oldest_range_on(*context_.view(), context_.self, group);
   if (!other) return raise(Status(StatusCode::kNotFound, "no other range"));

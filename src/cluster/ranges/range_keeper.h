@@ -10,6 +10,7 @@
 
 #include "base/backoff.h"
 #include "cluster/common/node_context.h"
+#include "cluster/recovery/remnants.h"
 
 namespace multiraft::cluster {
 
@@ -17,7 +18,7 @@ namespace multiraft::cluster {
 class RangeKeeper {
  public:
   /// Stays idle if the cluster has no keyspace.
-  RangeKeeper(NodeContext& context, bool has_keyspace);
+  RangeKeeper(NodeContext& context, Remnants& remnants, bool has_keyspace);
 
   void on_registry() { look(); }
   /// This node has become the leader of the group.
@@ -34,6 +35,7 @@ class RangeKeeper {
   void claim_later(GroupId group);
 
   NodeContext& context_;
+  Remnants& remnants_;
   const bool has_keyspace_;
   bool busy_ = false;
   Backoff backoff_;

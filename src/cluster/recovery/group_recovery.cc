@@ -1,7 +1,7 @@
 // A recovery works in rounds, because each step may bring to light more to do: the log of a
 // survivor can contain a split, whose new range has lost its majority too.
 //
-//   roll call -> group 0 -> [ reports -> plan -> commands -> leaders -> registry at rest ] ...
+//   roll call -> group 0 -> [ reports -> plan -> commands ] ... -> every group serves
 //
 // All state is in the registry, so a request that was interrupted can simply be repeated.
 
@@ -10,8 +10,10 @@
 #include <algorithm>
 #include <deque>
 #include <iterator>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -21,12 +23,17 @@
 #include "cluster/common/roll_call.h"
 #include "cluster/recovery/missed_merges.h"
 #include "cluster/recovery/registry_recovery.h"
+#include "cluster/recovery/remnants.h"
+#include "cluster/recovery/serving_check.h"
 
 namespace multiraft::cluster {
 namespace {
 
 /// Groups per command: a registry may know a hundred thousand groups.
 constexpr size_t kGroupsAtOnce = 1'000;
+
+/// How long a round waits for takeovers or reads, so that one group cannot hold up the others.
+constexpr int64_t kRoundElections = 4;
 
 using CommandQueue = std::deque<registry::RegistryCommand>;
 
@@ -40,6 +47,11 @@ void propose_all(NodeContext& context, CommandQueue commands, Callback<void(Stat
     if (!status) return done(status);
     propose_all(context, std::move(commands), std::move(done));
   });
+}
+
+bool recovers_ranges(const RecoveryPlan& plan) {
+  return std::ranges::any_of(plan.groups,
+                             [](const auto& each) { return is_range_group(each.group); });
 }
 
 bool has_member_on(const registry::RegistryView& view, NodeId node) {
@@ -60,10 +72,10 @@ bool has_place(const registry::RegistryView& view, NodeId node) {
 /// One request of an operator.
 class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
  public:
-  RecoveryRun(NodeContext& context, AdminOperations& leaders, RestoreNow restore,
-              RecoveryRequest request, Callback<void(RecoveryResult)> done)
+  RecoveryRun(NodeContext& context, Remnants& remnants, RestoreNow restore, RecoveryRequest request,
+              Callback<void(RecoveryResult)> done)
       : context_(context),
-        leaders_(leaders),
+        remnants_(remnants),
         restore_(std::move(restore)),
         request_(std::move(request)),
         deadline_(context.now() + request_.wait_ns),
@@ -76,23 +88,30 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
 
   void check_nodes(const std::vector<NodeId>& live);
   void begin_round();
-  void on_reports(const View& view, const std::vector<NodeId>& answered,
-                  const std::vector<ReplicaReport>& reports);
+  void on_reports(const View& view, const Result<ReplicaReports>& remnants);
   void take_back(MissedMerge missed);
-  void judge(const registry::RegistryView& view, RecoveryPlan plan);
-  CommandQueue commands_for(const registry::RegistryView& view, const RecoveryPlan& plan);
-  void add_takeovers(const RecoveryPlan& plan, CommandQueue& commands);
-  void add_replacements(const RecoveryPlan& plan, CommandQueue& commands);
-  void await_leaders();
-  void await_rest();
+  void follow_plan(const registry::RegistryView& view);
+  CommandQueue commands_for(const registry::RegistryView& view);
+  void add_takeovers(CommandQueue& commands);
+  void add_replacements(CommandQueue& commands);
+  void propose_each(CommandQueue commands);
+  void on_accepted(const registry::RegistryCommand& command);
+  void on_rejected(const registry::RegistryCommand& command, const std::string& why,
+                   CommandQueue& commands);
+  GroupHolders groups_to_probe(const registry::RegistryView& view) const;
+  void check_serving(const registry::RegistryView& view);
+  void end_round(env::MonotonicTime patience_ends);
+  void end_round() { end_round(context_.now() + kRoundElections * context_.timing.election_ns); }
+  std::vector<GroupId> unavailable_groups(const registry::RegistryView& view) const;
+  void time_out();
   bool is_at_rest(const registry::RegistryView& view) const;
   bool can_give_up() const {
     return context_.view()->cluster_version() >= registry::kGivingUpVersion;
   }
   bool removes() const { return request_.remove_lost && can_give_up(); }
   void finish() {
-    std::sort(result_.plan.groups.begin(), result_.plan.groups.end(),
-              [](const auto& a, const auto& b) { return a.group < b.group; });
+    for (const auto& each : recovered_) result_.plan.groups.push_back(each.second);
+    result_.led.assign(serving_.begin(), serving_.end());
     done_(std::move(result_));
   }
   void refuse(Status status, std::string_view reason) {
@@ -102,19 +121,24 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   }
 
   NodeContext& context_;
-  AdminOperations& leaders_;
+  Remnants& remnants_;
   const RestoreNow restore_;
   const RecoveryRequest request_;
   const env::MonotonicTime deadline_;
   Callback<void(RecoveryResult)> done_;
   RecoveryResult result_;
   std::vector<NodeId> live_;
-  bool is_needed_ = false;    ///< Something has lost its majority.
-  bool has_learned_ = false;  ///< In this round.
-  bool is_last_round_ = false;
-  std::optional<MissedMerge> suspected_;   ///< A replica of it has caught up before this round.
-  std::vector<GroupId> awaited_;           ///< Groups that are about to get a leader.
-  std::vector<std::string> awaited_keys_;  ///< Likewise the ranges that begin at these keys.
+  bool is_needed_ = false;                ///< Something has lost its majority.
+  std::optional<MissedMerge> suspected_;  ///< A replica of it has caught up before this round.
+  std::map<GroupId, RecoveryPlan::Group> recovered_;
+  std::set<GroupId> serving_;
+  // -- The current round.
+  std::vector<ReplicaReport> reports_;
+  RecoveryPlan plan_;
+  bool has_learned_ = false;
+  bool is_keyspace_whole_ = false;
+  bool knows_remnants_ = false;
+  bool has_progressed_ = false;  ///< The registry has accepted a command.
 };
 
 void RecoveryRun::start() {
@@ -154,7 +178,7 @@ void RecoveryRun::check_nodes(const std::vector<NodeId>& live) {
                    [self = shared_from_this()](const RegistryRecoveryResult& registry) {
                      if (!registry.status) return self->refuse(registry.status, registry.reason);
                      self->result_.plan.registry_survivor = registry.survivor;
-                     self->is_needed_ = registry.survivor != NodeId();
+                     self->is_needed_ = registry.survivor != NodeId() || self->request_.resume;
                      self->begin_round();
                    });
 }
@@ -173,40 +197,44 @@ void RecoveryRun::begin_round() {
   collect_reports(context_, std::move(nodes),
                   [self = shared_from_this(), view](const std::vector<NodeId>& answered,
                                                     const std::vector<ReplicaReport>& reports) {
-                    self->on_reports(view, answered, reports);
+                    self->live_ = answered;
+                    self->reports_ = reports;
+                    // A range saves its remnant before it drops the keys, so in this order one of
+                    // the two is seen.
+                    self->remnants_.collect(answered,
+                                            [self, view](const Result<ReplicaReports>& found) {
+                                              self->on_reports(view, found);
+                                            });
                   });
 }
 
-void RecoveryRun::on_reports(const View& view, const std::vector<NodeId>& answered,
-                             const std::vector<ReplicaReport>& reports) {
-  live_ = answered;
+void RecoveryRun::on_reports(const View& view, const Result<ReplicaReports>& remnants) {
   // A registry that was created again may lack the last groups and splits.
   if (!request_.dry_run && view->restorations() > 0 && !std::exchange(has_learned_, true)) {
-    if (RebuildPlan missing = plan_rebuild(*view, reports); !missing.groups.empty()) {
+    if (RebuildPlan missing = plan_rebuild(*view, reports_); !missing.groups.empty()) {
       // A leader may have reported the same meanwhile. The next reports show what is left.
       return propose_all(context_, {registry::LearnGroups{std::move(missing.groups)}},
                          [self = shared_from_this()](const Status&) { self->begin_round(); });
     }
   }
-  has_learned_ = false;
-  RecoveryPlan plan = plan_recovery(*view, request_.lost, answered, reports);
+  has_learned_ = has_progressed_ = false;
+  knows_remnants_ = remnants.status().is_ok();
+  plan_ = plan_recovery(*view, request_.lost, live_, reports_,
+                        remnants ? remnants->replicas : std::vector<ReplicaReport>());
   // The log of a survivor may still contain the merge, so takeovers come first.
-  if (plan.groups.empty() && plan.silent.empty()) {
-    std::vector<MissedMerge> missed = find_missed_merges(*view, reports);
+  if (!recovers_ranges(plan_) && plan_.silent.empty()) {
+    std::vector<MissedMerge> missed = find_missed_merges(*view, reports_);
     if (request_.dry_run) {
       is_needed_ |= !missed.empty();
     } else if (!missed.empty()) {
       return take_back(std::move(missed.front()));
     }
   }
-  judge(*view, std::move(plan));
+  follow_plan(*view);
 }
 
 void RecoveryRun::take_back(MissedMerge missed) {
-  if (context_.now() >= deadline_) {
-    result_.plan.is_complete = false;
-    return finish();
-  }
+  if (context_.now() >= deadline_) return time_out();
   const auto self = shared_from_this();
   const std::optional<MissedMerge> before = std::exchange(suspected_, std::nullopt);
   if (!before || !before->is_same(missed)) {
@@ -225,13 +253,14 @@ void RecoveryRun::take_back(MissedMerge missed) {
   });
 }
 
-void RecoveryRun::judge(const registry::RegistryView& view, RecoveryPlan plan) {
-  if (!plan.silent.empty()) return refuse(silence_of(plan.silent), "node_is_silent");
+void RecoveryRun::follow_plan(const registry::RegistryView& view) {
+  if (!plan_.silent.empty()) return refuse(silence_of(plan_.silent), "node_is_silent");
+  is_keyspace_whole_ = plan_.gaps.empty();
   // Nodes that keep their places may return with the only copies. A dry run shows what is at stake.
   const bool may_return = !request_.remove_lost && !request_.lost.empty() && !request_.dry_run;
-  if (!can_give_up() || may_return) plan.gaps.clear();
+  if (!can_give_up() || may_return) plan_.gaps.clear();
   const bool is_under_way = is_recovery_under_way(view, live_);
-  is_needed_ |= is_under_way || !plan.groups.empty() || !plan.gone.empty() || !plan.gaps.empty();
+  is_needed_ |= is_under_way || !plan_.groups.empty() || !plan_.gone.empty() || !plan_.gaps.empty();
   if (!is_needed_) {
     return refuse({StatusCode::kConflict,
                    "each group has a majority of its members on nodes that are not lost: nothing "
@@ -241,23 +270,17 @@ void RecoveryRun::judge(const registry::RegistryView& view, RecoveryPlan plan) {
   }
   if (removes()) result_.plan.removed = request_.lost;
   if (request_.dry_run) {
-    plan.registry_survivor = result_.plan.registry_survivor;
-    plan.removed = result_.plan.removed;
-    result_.plan = std::move(plan);
+    plan_.registry_survivor = result_.plan.registry_survivor;
+    plan_.removed = result_.plan.removed;
+    result_.plan = std::move(plan_);
     return finish();
   }
-  CommandQueue commands = commands_for(view, plan);
-  if (commands.empty() && is_at_rest(view)) return finish();
-  // What replaces lost groups is the last step: nothing follows from it.
-  is_last_round_ = plan.groups.empty() && !is_under_way;
-  propose_all(context_, std::move(commands), [self = shared_from_this()](const Status& status) {
-    if (!status) return self->refuse(status, {});
-    self->await_leaders();
-  });
+  CommandQueue commands = commands_for(view);
+  if (commands.empty()) return check_serving(view);
+  propose_each(std::move(commands));
 }
 
-CommandQueue RecoveryRun::commands_for(const registry::RegistryView& view,
-                                       const RecoveryPlan& plan) {
+CommandQueue RecoveryRun::commands_for(const registry::RegistryView& view) {
   CommandQueue commands;
   const std::vector<NodeId>& lost = request_.lost;
   // First, so that the recovered groups get no new members on these nodes.
@@ -266,22 +289,18 @@ CommandQueue RecoveryRun::commands_for(const registry::RegistryView& view,
     context_.log(raft::LogLevel::kWarn, "an operator gave up " + nodes_text(lost));
     commands.emplace_back(registry::GiveUpNodes{lost, live_});
   }
-  add_takeovers(plan, commands);
+  add_takeovers(commands);
   // Until all survivors have applied their logs, a range without a copy may still get one.
-  if (plan.groups.empty() && !is_recovery_under_way(view, live_)) add_replacements(plan, commands);
+  if (!recovers_ranges(plan_) && !is_recovery_under_way(view, live_, /*only_ranges=*/true)) {
+    add_replacements(commands);
+  }
   return commands;
 }
 
-void RecoveryRun::add_takeovers(const RecoveryPlan& plan, CommandQueue& commands) {
+void RecoveryRun::add_takeovers(CommandQueue& commands) {
   registry::RecoverGroups command;
-  for (const RecoveryPlan::Group& group : plan.groups) {
-    context_.log(raft::LogLevel::kWarn,
-                 "group " + to_string(group.group) + " is recovered from node " +
-                     to_string(group.survivor.node()) + ", whose log ends at index " +
-                     to_string(group.last_index) + ". An operator gave up " +
-                     nodes_text(group.lost));
-    result_.plan.groups.push_back(group);
-    awaited_.push_back(group.group);
+  for (const RecoveryPlan::Group& group : plan_.groups) {
+    serving_.erase(group.group);
     command.survivors.push_back({group.group, group.survivor});
     if (command.survivors.size() == kGroupsAtOnce)
       commands.emplace_back(std::exchange(command, {}));
@@ -289,52 +308,133 @@ void RecoveryRun::add_takeovers(const RecoveryPlan& plan, CommandQueue& commands
   if (!command.survivors.empty()) commands.emplace_back(std::move(command));
 }
 
-void RecoveryRun::add_replacements(const RecoveryPlan& plan, CommandQueue& commands) {
-  for (const GroupId group : plan.gone) {
-    context_.log(raft::LogLevel::kWarn, "no copy is left of group " + to_string(group));
-    insert_id(result_.plan.gone, group);
+void RecoveryRun::add_replacements(CommandQueue& commands) {
+  for (const GroupId group : plan_.gone) {
+    if (!contains(result_.plan.gone, group)) {
+      context_.log(raft::LogLevel::kWarn, "no replica is left of group " + to_string(group));
+      insert_id(result_.plan.gone, group);
+    }
     if (!is_range_group(group) && removes()) {
       commands.emplace_back(registry::DeleteGroup{group, context_.unix_ms()});
     }
   }
-  for (const registry::FillGap& gap : plan.gaps) {
-    result_.plan.gaps.push_back(gap);
-    awaited_keys_.push_back(gap.start);
-    commands.emplace_back(gap);
+  const size_t ready = knows_remnants_ ? std::min(plan_.gaps_ready, plan_.gaps.size()) : 0;
+  for (size_t i = 0; i < ready; ++i) commands.emplace_back(plan_.gaps[i]);
+}
+
+/// If the registry rejects a command, the others are still proposed, and the next round plans
+/// again.
+void RecoveryRun::propose_each(CommandQueue commands) {
+  const auto self = shared_from_this();
+  if (commands.empty()) {
+    return context_.read_barrier([self](const Status& fresh) {
+      if (!fresh) return self->refuse(fresh, {});
+      if (self->has_progressed_) return self->end_round();
+      self->check_serving(*self->context_.view());
+    });
+  }
+  const registry::RegistryCommand command = std::move(commands.front());
+  commands.pop_front();
+  context_.propose(command,
+                   [self, command, rest = std::move(commands)](const Outcome& outcome) mutable {
+                     if (!outcome) return self->refuse(outcome.status(), {});
+                     if (outcome->is_ok()) {
+                       self->on_accepted(command);
+                     } else if (std::holds_alternative<registry::GiveUpNodes>(command)) {
+                       return self->refuse(outcome->status(), {});
+                     } else {
+                       self->on_rejected(command, outcome->text, rest);
+                     }
+                     self->propose_each(std::move(rest));
+                   });
+}
+
+void RecoveryRun::on_accepted(const registry::RegistryCommand& command) {
+  has_progressed_ = true;
+  if (const auto* gap = std::get_if<registry::FillGap>(&command)) {
+    result_.plan.gaps.push_back(*gap);
+    if (plan_.refilled.contains(gap->start)) result_.plan.refilled.insert(gap->start);
+  } else if (const auto* batch = std::get_if<registry::RecoverGroups>(&command)) {
+    for (const registry::RemainingReplica& survivor : batch->survivors) {
+      const RecoveryPlan::Group& group =
+          *std::ranges::lower_bound(plan_.groups, survivor.group, {}, &RecoveryPlan::Group::group);
+      context_.log(raft::LogLevel::kWarn,
+                   "group " + to_string(group.group) + " is recovered from node " +
+                       to_string(group.survivor.node()) + ", whose log ends at index " +
+                       to_string(group.last_index) + ". An operator gave up " +
+                       nodes_text(group.lost));
+      recovered_[group.group] = group;
+    }
   }
 }
 
-void RecoveryRun::await_leaders() {
-  for (const std::string& key : std::exchange(awaited_keys_, {})) {
-    const View view = context_.view();
-    if (const registry::RangeEntry* range = view->ranges().find(key))
-      awaited_.push_back(range->group);
+void RecoveryRun::on_rejected(const registry::RegistryCommand& command, const std::string& why,
+                              CommandQueue& commands) {
+  const auto* batch = std::get_if<registry::RecoverGroups>(&command);
+  if (!batch || batch->survivors.size() == 1) {
+    return context_.log(raft::LogLevel::kWarn, "a step of the recovery will be retried: " + why);
   }
-  const int64_t left_ns = deadline_ - context_.now();
-  if (awaited_.empty() || left_ns <= 0) return await_rest();
-  const GroupId group = awaited_.back();
-  awaited_.pop_back();
-  leaders_.await_leader(
-      group, left_ns,
-      context_.guard_posted<Status>([self = shared_from_this(), group](const Status& led) {
-        if (led) insert_id(self->result_.led, group);
-        self->await_leaders();
-      }));
+  // One group is enough to make the registry reject the whole batch.
+  for (const registry::RemainingReplica& survivor : batch->survivors) {
+    commands.emplace_front(registry::RecoverGroups{{survivor}});
+  }
 }
 
-void RecoveryRun::await_rest() {
-  const View view = context_.view();
-  const bool is_quiet = !view->empty() && is_at_rest(*view);
-  if (is_quiet && is_last_round_) return finish();
-  if (context_.now() >= deadline_) {
-    result_.plan.is_complete = false;
-    return finish();
+GroupHolders RecoveryRun::groups_to_probe(const registry::RegistryView& view) const {
+  // A range first has to claim its keys, thaw, or drop the keys of other ranges. It keeps those
+  // while they have no other copy, so then its version stays behind.
+  const bool awaits_versions = can_give_up() && is_keyspace_whole_;
+  GroupHolders holders;
+  for (const ReplicaReport& report : reports_) {
+    const registry::GroupRecord* group = view.group(report.group);
+    if (!group || group->takeover || serving_.contains(group->id)) continue;
+    if (report.voters.empty() || view.is_removed(group->id, report.replica)) continue;
+    if (group->range && report.version < (awaits_versions ? group->range->version : 1)) continue;
+    holders[group->id].push_back(report.replica.node());
   }
-  // Members on lost nodes stay for as long as their group needs a later round.
-  if (!is_last_round_ && !view->empty() && !is_recovery_under_way(*view, live_)) {
-    return begin_round();
+  return holders;
+}
+
+void RecoveryRun::check_serving(const registry::RegistryView& view) {
+  const int64_t election_ns = context_.timing.election_ns;
+  const int64_t timeout_ns =
+      std::clamp(deadline_ - context_.now(), election_ns / 2, kRoundElections * election_ns);
+  const bool is_last =
+      plan_.groups.empty() && plan_.gaps.empty() && knows_remnants_ && is_at_rest(view);
+  find_serving(context_, groups_to_probe(view), timeout_ns,
+               [self = shared_from_this(), is_last](std::set<GroupId> serving) {
+                 self->serving_.merge(serving);
+                 const View now = self->context_.view();
+                 if (is_last && !now->empty() && self->unavailable_groups(*now).empty())
+                   return self->finish();
+                 self->end_round();
+               });
+}
+
+void RecoveryRun::end_round(env::MonotonicTime patience_ends) {
+  if (context_.now() >= deadline_) return time_out();
+  context_.after(context_.timing.heartbeat_ns, [self = shared_from_this(), patience_ends] {
+    const View view = self->context_.view();
+    const bool waits =
+        self->context_.now() < patience_ends && is_recovery_under_way(*view, self->live_);
+    if (waits || view->empty()) return self->end_round(patience_ends);
+    self->begin_round();
+  });
+}
+
+std::vector<GroupId> RecoveryRun::unavailable_groups(const registry::RegistryView& view) const {
+  std::vector<GroupId> ids;
+  for (const registry::GroupRecord* group : view.groups()) {
+    if (group->id == registry::kRegistryGroup || group->is_reserved()) continue;
+    if (!serving_.contains(group->id) && !contains(plan_.gone, group->id)) ids.push_back(group->id);
   }
-  context_.after(context_.timing.heartbeat_ns, [self = shared_from_this()] { self->await_rest(); });
+  return ids;
+}
+
+void RecoveryRun::time_out() {
+  result_.plan.is_complete = false;
+  result_.plan.unavailable = unavailable_groups(*context_.view());
+  finish();
 }
 
 bool RecoveryRun::is_at_rest(const registry::RegistryView& view) const {
@@ -360,12 +460,12 @@ void fill_holes(NodeContext& context, const std::vector<NodeId>& answered,
 
 }  // namespace
 
-void begin_recovery(NodeContext& context, AdminOperations& leaders, RestoreNow restore,
+void begin_recovery(NodeContext& context, Remnants& remnants, RestoreNow restore,
                     RecoveryRequest request, Callback<void(RecoveryResult)> done) {
   std::vector<NodeId>& lost = request.lost;
   std::sort(lost.begin(), lost.end());
   lost.erase(std::unique(lost.begin(), lost.end()), lost.end());
-  std::make_shared<RecoveryRun>(context, leaders, std::move(restore), std::move(request),
+  std::make_shared<RecoveryRun>(context, remnants, std::move(restore), std::move(request),
                                 std::move(done))
       ->start();
 }

@@ -8,11 +8,12 @@
 #include <vector>
 
 #include "cluster/common/node_context.h"
-#include "cluster/members/admin_operations.h"
 #include "cluster/recovery/rebuild_plan.h"
 #include "cluster/recovery/recovery_plan.h"
 
 namespace multiraft::cluster {
+
+class Remnants;
 
 struct RecoveryRequest {
   std::vector<NodeId> lost;  ///< In any order. They will never come back, says the operator.
@@ -21,6 +22,8 @@ struct RecoveryRequest {
   /// The lost nodes leave the cluster, and explicit groups without a copy are deleted. Otherwise
   /// the nodes keep their places, and are filled again if they return.
   bool remove_lost = false;
+  /// It continues an incomplete recovery, so it waits for the groups even if nothing is left to do.
+  bool resume = false;
 };
 
 struct RecoveryResult {
@@ -30,7 +33,7 @@ struct RecoveryResult {
   Status status;
   std::string_view reason = {};
   RecoveryPlan plan;
-  std::vector<GroupId> led;  ///< Recovered groups that have leaders already, ascending.
+  std::vector<GroupId> led;  ///< Groups that are known to serve, ascending.
 };
 
 struct RebuildResult {
@@ -44,8 +47,8 @@ using RestoreNow = std::function<void(const std::vector<NodeId>& lost, Callback<
 
 // -- On the controller's executor.
 
-/// `leaders` waits for those of the recovered groups.
-void begin_recovery(NodeContext& context, AdminOperations& leaders, RestoreNow restore,
+/// The recovery is complete when every group that has a copy has served a linearizable read.
+void begin_recovery(NodeContext& context, Remnants& remnants, RestoreNow restore,
                     RecoveryRequest request, Callback<void(RecoveryResult)> done);
 /// Enters in the registry what the replicas of all nodes know and it lacks. If all nodes answer,
 /// keys that none of them has get empty ranges.

@@ -12,6 +12,22 @@ namespace {
 /// Only a takeover brings a log this far (host/worker/worker_takeovers.cc).
 constexpr LogIndex kRecoveredIndexMin{uint64_t{1} << 32};
 
+using Reports = std::vector<const ReplicaReport*>;
+
+bool has_newer_log(const ReplicaReport& report, const ReplicaReport* other) {
+  return !other || std::tie(other->last_term, other->last_index) <
+                       std::tie(report.last_term, report.last_index);
+}
+
+/// The copy with the newest boundaries among those that have the key; null if there is none.
+const ReplicaReport* newest_with_key(const Reports& copies, const std::string& key) {
+  const ReplicaReport* newest = nullptr;
+  for (const ReplicaReport* copy : copies) {
+    if (copy->has_key(key) && (!newest || newest->version < copy->version)) newest = copy;
+  }
+  return newest;
+}
+
 class RecoveryPlanner {
  public:
   RecoveryPlanner(const registry::RegistryView& view, const std::vector<NodeId>& lost,
@@ -21,7 +37,7 @@ class RecoveryPlanner {
   void consider(const registry::GroupRecord& group,
                 const std::vector<const ReplicaReport*>& replicas);
   /// After all groups were considered.
-  void plan_gaps();
+  void plan_gaps(const std::vector<ReplicaReport>& remnants);
   RecoveryPlan take() { return std::move(plan_); }
 
  private:
@@ -29,13 +45,14 @@ class RecoveryPlanner {
   bool is_lost(ReplicaId replica) const {
     return is_lost(replica.node()) || replica.serial() <= view_.node(replica.node())->serial_floor;
   }
-  /// True if the voters can elect a leader once all nodes are up that are not lost.
-  bool has_majority(const std::vector<ReplicaId>& voters) const {
-    const auto left = std::count_if(voters.begin(), voters.end(),
-                                    [&](ReplicaId voter) { return !is_lost(voter); });
+  static bool has_majority(const std::vector<ReplicaId>& voters, const auto& remains) {
+    const auto left = std::ranges::count_if(voters, remains);
     return voters.empty() || static_cast<size_t>(left) > voters.size() / 2;
   }
   bool is_gone(const registry::GroupRecord& group) const;
+  bool is_destroyed(GroupId group, ReplicaId replica, const Reports& replicas) const;
+  bool can_elect(const ReplicaReport& report, const Reports& replicas) const;
+  const ReplicaReport* choose_source(registry::FillGap& gap);
   void add_gap(std::string start, const std::string& end, const registry::RangeEntry* lost);
 
   const registry::RegistryView& view_;
@@ -45,6 +62,8 @@ class RecoveryPlanner {
   /// Reports of ranges that were or will be recovered. Other ranges cannot have missed a split.
   std::map<GroupId, const ReplicaReport*> borders_;
   const ReplicaReport* before_gap_ = nullptr;  ///< Of the last range with a copy in plan_gaps().
+  Reports uncut_;  ///< Ranges that have missed splits, and still have the keys of other ranges.
+  Reports remnants_;
 };
 
 void RecoveryPlanner::consider(const registry::GroupRecord& group,
@@ -52,23 +71,36 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
   // An earlier recovery is under way, unless its survivor was lost meanwhile.
   if (group.takeover && !is_lost(group.takeover->from)) return;
   const ReplicaReport* newest = nullptr;
+  // The replica with the newest log may not have applied the last change of members yet. If another
+  // one has, its configuration decides whether the group has a majority.
+  const ReplicaReport* current = nullptr;
+  const auto destroyed = [&](ReplicaId id) { return is_destroyed(group.id, id, replicas); };
   for (const ReplicaReport* replica : replicas) {
     if (!replica->last_index || replica->voters.empty()) continue;  // It waits for its state.
     if (view_.is_removed(group.id, replica->replica)) continue;
-    if (!newest || std::tie(newest->last_term, newest->last_index) <
-                       std::tie(replica->last_term, replica->last_index)) {
-      newest = replica;
+    // The registry accepts no other replica as a survivor.
+    if (!group.member(replica->replica) && !group.takeover &&
+        !view_.is_unlisted(group, replica->replica)) {
+      if (can_elect(*replica, replicas)) return;
+      continue;
     }
+    if (has_newer_log(*replica, newest)) newest = replica;
+    const bool is_outdated = std::ranges::any_of(replica->voters, destroyed) ||
+                             std::ranges::any_of(replica->voters_outgoing, destroyed);
+    if (!is_outdated && has_newer_log(*replica, current)) current = replica;
   }
   if (newest && newest->last_index >= kRecoveredIndexMin) borders_[group.id] = newest;
   std::vector<NodeId> members;
   for (const registry::MemberRecord& m : group.members) insert_id(members, m.replica.node());
   std::vector<NodeId> lost;
   if (newest) {
-    if (has_majority(newest->voters) && has_majority(newest->voters_outgoing)) return;
+    if (!group.takeover && can_elect(current ? *current : *newest, replicas)) return;
+    for (const registry::MemberRecord& m : group.members) {
+      if (m.voter && m.confirmed && is_lost(m.replica)) insert_id(lost, m.replica.node());
+    }
     for (const auto* voters : {&newest->voters, &newest->voters_outgoing}) {
       for (const ReplicaId voter : *voters) {
-        insert_id(members, voter.node());
+        if (!destroyed(voter)) insert_id(members, voter.node());
         if (is_lost(voter)) insert_id(lost, voter.node());
       }
     }
@@ -89,6 +121,23 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
   }
 }
 
+/// True for a replica that no longer exists, although its node may be alive.
+bool RecoveryPlanner::is_destroyed(GroupId group, ReplicaId replica,
+                                   const Reports& replicas) const {
+  if (view_.is_removed(group, replica)) return true;
+  // A lost registry may have removed it. Then only its node can tell.
+  return view_.precedes_restoration(replica) && contains(answered_, replica.node()) &&
+         std::ranges::none_of(replicas, [&](const auto* each) { return each->replica == replica; });
+}
+
+/// True if the configuration in `report` has a majority once all nodes are up that are not lost.
+bool RecoveryPlanner::can_elect(const ReplicaReport& report, const Reports& replicas) const {
+  const auto remains = [&](ReplicaId voter) {
+    return !is_lost(voter) && !is_destroyed(report.group, voter, replicas);
+  };
+  return has_majority(report.voters, remains) && has_majority(report.voters_outgoing, remains);
+}
+
 /// For a group of which no node reports a state. Members that wait for theirs do not save it.
 bool RecoveryPlanner::is_gone(const registry::GroupRecord& group) const {
   std::vector<ReplicaId> voters;
@@ -97,11 +146,15 @@ bool RecoveryPlanner::is_gone(const registry::GroupRecord& group) const {
     if (group.is_founder(member.replica) && !is_lost(member.replica)) return false;
     if (member.voter && member.confirmed) voters.push_back(member.replica);
   }
-  return group.takeover || !has_majority(voters);
+  return group.takeover || !has_majority(voters, [this](ReplicaId id) { return !is_lost(id); });
 }
 
-void RecoveryPlanner::plan_gaps() {
+void RecoveryPlanner::plan_gaps(const std::vector<ReplicaReport>& remnants) {
   if (view_.ranges().size() == 0) return;
+  for (const ReplicaReport& remnant : remnants) {
+    const registry::NodeRecord* node = view_.node(remnant.replica.node());
+    if (node && node->state == registry::NodeState::kMember) remnants_.push_back(&remnant);
+  }
   std::string next;  // The first key behind the ranges so far.
   view_.ranges().for_each([&](const registry::RangeEntry& range) {
     if (next < range.start) add_gap(next, range.start, nullptr);
@@ -110,35 +163,48 @@ void RecoveryPlanner::plan_gaps() {
     } else {
       const auto found = borders_.find(range.group);
       before_gap_ = found == borders_.end() ? nullptr : found->second;
+      if (before_gap_ && before_gap_->version < range.version &&
+          view_.cluster_version() >= registry::kRecoveryMarksVersion) {
+        uncut_.push_back(before_gap_);
+      }
     }
     next = range.end;
   });
   if (!next.empty()) add_gap(next, {}, nullptr);
 }
 
-/// A survivor that has missed a split still has the keys of the range that the split made.
+/// Decides who gets the gap, and returns the copy that has its first key, if there is one. A
+/// survivor that has missed a split still has the keys of the range that the split made.
+const ReplicaReport* RecoveryPlanner::choose_source(registry::FillGap& gap) {
+  if (before_gap_ && before_gap_->has_key(gap.start)) {
+    gap.heir = before_gap_->group;
+    return before_gap_;
+  }
+  const ReplicaReport* uncut = newest_with_key(uncut_, gap.start);
+  if (uncut) plan_.gaps_ready = std::min(plan_.gaps_ready, plan_.gaps.size());
+  const ReplicaReport* source = uncut ? uncut : newest_with_key(remnants_, gap.start);
+  if (source) plan_.refilled.insert(gap.start);
+  gap.nodes = source ? std::vector{source->replica.node()} : answered_;
+  return source;
+}
+
 void RecoveryPlanner::add_gap(std::string start, const std::string& end,
                               const registry::RangeEntry* lost) {
   registry::FillGap gap{std::move(start), end};
   if (lost) std::tie(gap.lost, gap.lost_version) = std::tie(lost->group, lost->version);
-  const ReplicaReport* heir = before_gap_;
-  if (heir && heir->version > 0 && (heir->end.empty() || heir->end > gap.start)) {
-    const bool has_all = heir->end.empty() || (!end.empty() && end <= heir->end);
-    gap.heir = heir->group;
-    if (!has_all) gap.end = heir->end;
-    plan_.gaps.push_back(std::move(gap));
-    if (has_all) return;
-    gap = {heir->end, end};
-  }
-  gap.nodes = answered_;
+  const ReplicaReport* source = choose_source(gap);
+  const bool has_all = !source || source->end.empty() || (!end.empty() && end <= source->end);
+  if (!has_all) gap.end = source->end;
   plan_.gaps.push_back(std::move(gap));
+  if (!has_all) add_gap(source->end, end, nullptr);
 }
 
 }  // namespace
 
 RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector<NodeId>& lost,
                            const std::vector<NodeId>& answered,
-                           const std::vector<ReplicaReport>& reports) {
+                           const std::vector<ReplicaReport>& reports,
+                           const std::vector<ReplicaReport>& remnants) {
   std::map<GroupId, std::vector<const ReplicaReport*>> by_group;
   for (const ReplicaReport& report : reports) by_group[report.group].push_back(&report);
   RecoveryPlanner planner(view, lost, answered);
@@ -147,13 +213,15 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
       planner.consider(*group, by_group[group->id]);
     }
   }
-  planner.plan_gaps();
+  planner.plan_gaps(remnants);
   return planner.take();
 }
 
-bool is_recovery_under_way(const registry::RegistryView& view, const std::vector<NodeId>& live) {
+bool is_recovery_under_way(const registry::RegistryView& view, const std::vector<NodeId>& live,
+                           bool only_ranges) {
   bool is_under_way = false;
   view.for_each_group([&](const registry::GroupRecord& group) {
+    if (only_ranges && !group.range) return;
     if (const auto& takeover = group.takeover) {
       const NodeId node = takeover->from.node();
       is_under_way |= contains(live, node) && view.node(node) &&

@@ -127,6 +127,29 @@ TEST_F(RecoveryPlanTest, ReplicaWithoutItsState_IsNoCopy) {
   EXPECT_EQ(plan({1, 3}, {2, 4, 5}).groups.at(0).survivor, apply_.replica(7, 2));
 }
 
+TEST_F(RecoveryPlanTest, VoterThatWasRemoved_CountsAsLostAlthoughItsNodeLives) {
+  make_group(3);
+  report(3, 2, 10);
+  const ReplicaId removed = apply_.replica(7, 1);
+  apply_(registry::RemoveMember{GroupId(7), NodeId(1)});
+  apply_(registry::ReplicaRemoved{GroupId(7), removed});
+  const RecoveryPlan found = plan({2}, {1, 3, 4, 5});
+  ASSERT_EQ(found.groups.size(), 1u);
+  EXPECT_THAT(found.groups[0].lost, ElementsAre(NodeId(2)));
+}
+
+TEST_F(RecoveryPlanTest, NewestLogHasAnOutdatedConfiguration_TheMajorityOfTheNewOneHolds) {
+  make_group(3);
+  report(3, 2, 10);
+  const ReplicaId removed = apply_.replica(7, 1);
+  apply_(registry::AddMember{GroupId(7), NodeId(4)});
+  apply_(registry::RemoveMember{GroupId(7), NodeId(1)});
+  apply_(registry::ReplicaRemoved{GroupId(7), removed});
+  report(4, 2, 9);
+  reports_[1].voters = {apply_.replica(7, 2), apply_.replica(7, 3), apply_.replica(7, 4)};
+  EXPECT_EQ(plan({2}, {1, 3, 4, 5}), RecoveryPlan());
+}
+
 TEST_F(RecoveryPlanTest, RecoveryUnderWay_IsNotBegunAgain) {
   make_group(3);
   report(1, 2, 10);

@@ -258,6 +258,13 @@ void RegistryRestore::read_tail() {
       }
       if (command) (void)registry.apply(*command, entry.index);
     }
+    const registry::NodeRecord* self = registry.state().node(context_.self);
+    const bool registers_itself =
+        new_cluster_ && registry.state().cluster_version() >= registry::kRecoveryMarksVersion;
+    if ((!self || self->uuid != context_.uuid) && !registers_itself) {
+      return refuse(
+          "this node's copy of the registry no longer lists it: use the flag on another node");
+    }
     RestorePlan plan;
     plan.state = encoded_state(registry.share());
     plan.replica = registry::restored_replica(registry.state(), context_.self);

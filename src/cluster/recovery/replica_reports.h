@@ -25,6 +25,10 @@ struct ReplicaReport {
   std::string start = {};
   std::string end = {};
 
+  bool has_key(const std::string& key) const {
+    return version > 0 && start <= key && (end.empty() || key < end);
+  }
+
   static constexpr size_t kEncodedBytesMin = 60;
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };

@@ -65,6 +65,11 @@ class FakeHost final : public host::NodeHost {
                       env::Executor& reply_on, Callback<void(Status)> done) override;
   void destroy_replica(GroupId group, ReplicaId replica, env::Executor& reply_on,
                        Callback<void(Status)> done) override;
+  void retire(GroupId, ReplicaId, Callback<void(host::ReadPermit)> done) override {
+    host::ReadPermit permit;
+    permit.status = {StatusCode::kNotFound, "fake replicas have no state"};
+    done(std::move(permit));
+  }
   void take_over(GroupId, ReplicaId, ReplicaId, env::Executor&, Callback<void(Status)>) override {
     MR_UNREACHABLE("not used by meta");
   }

@@ -91,6 +91,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void destroy_replica(GroupId group, ReplicaId replica, Callback<void(Status)> done);
   /// NodeHost::take_over().
   void take_over(GroupId group, ReplicaId from, ReplicaId to, Callback<void(Status)> done);
+  /// NodeHost::retire().
+  void retire(GroupId group, ReplicaId id, Callback<void(ReadPermit)> done);
   /// True if the log contained groups at the start. An empty log may mean that the old one was
   /// lost. Then other files are kept, because they may be all that is left.
   bool recovered_any() const { return recovered_any_; }

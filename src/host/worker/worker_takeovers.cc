@@ -39,6 +39,30 @@ void Worker::take_over(GroupId group, ReplicaId from, ReplicaId to, Callback<voi
   await_retired(group);
 }
 
+void Worker::retire(GroupId group, ReplicaId id, Callback<void(ReadPermit)> done) {
+  ReadPermit permit;
+  Replica* const replica = closed() ? nullptr : find(group, id);
+  if (closed() || node_.nursery.awaits(group)) {
+    permit.status = {StatusCode::kUnavailable, "the node is stopping, or a split is in progress"};
+  } else if (!replica || replica->unfilled()) {
+    permit.status = {StatusCode::kNotFound, "this node has no state of the replica"};
+  } else {
+    // It has no successor, and no replica ever gets this serial number.
+    permit.status = replica->retire(ReplicaId::make(id.node(), UINT32_MAX));
+  }
+  if (!permit.status) return done(std::move(permit));
+  if (replica->retired()) {
+    permit.state_machine = &replica->state_machine();
+    permit.applied_index = replica->readable_index();
+    return done(std::move(permit));
+  }
+  replica->retry_reads();
+  executor_.run_at(now() + options().heartbeat_ns / 2,
+                   [this, watch = lifetime_.watch(), group, id, done = std::move(done)]() mutable {
+                     if (!watch.ended()) retire(group, id, std::move(done));
+                   });
+}
+
 void Worker::await_retired(GroupId group) {
   Takeover& takeover = starting_.takeovers.at(group);
   Replica* const former = find(group, takeover.from);

@@ -212,6 +212,13 @@ std::span<const Route> all_routes() {
       {kPost, "/v1/unsafe/rebuild-registry", kAdmin, kManagement, Body::kJson, "", Body::kJson,
        "200", "Adds to the registry the groups and ranges that only their replicas know",
        rebuild_registry},
+      {kGet, "/v1/nodes/{id}/set-aside", kAdmin, kLists, Body::kNone, "limit page_token",
+       Body::kJson, "200 307 404", "Lists the copies that recoveries have set aside on a node",
+       list_set_aside},
+      {kGet, "/v1/nodes/{id}/set-aside/{copy}", kAdmin, kManagement, Body::kNone, "", Body::kBackup,
+       "200 307 404", "A set-aside copy, as the backup of its group", send_set_aside},
+      {kDelete, "/v1/nodes/{id}/set-aside/{copy}", kAdmin, kManagement, Body::kNone, "",
+       Body::kNone, "204 307 404", "Deletes a set-aside copy", delete_set_aside},
 
       {kGet, "/livez", kAnyone, kProbes, Body::kNone, "", Body::kText, "200",
        "Says whether the process is alive", probe_live},

@@ -48,6 +48,18 @@ class FakeAdministration final : public service::Administration {
                Callback<void(service::Reply<service::RecoveryAnswer>)> done) override;
   void rebuild_registry(const Caller& caller, bool dry_run,
                         Callback<void(service::Reply<service::RebuildAnswer>)> done) override;
+  void list_set_aside(const Caller&, NodeId, std::string, size_t,
+                      Callback<void(service::Reply<service::SetAsidePage>)> done) override {
+    done({service::SetAsidePage(), {}});
+  }
+  void read_set_aside(const Caller&, NodeId, std::string, Task,
+                      Callback<void(service::Reply<service::BackupAnswer>)> done) override {
+    done({service::Error{StatusCode::kNotFound, "no such copy", {}, "no_such_copy"}, {}});
+  }
+  void delete_set_aside(const Caller&, NodeId, std::string,
+                        Callback<void(service::Reply<service::ChangeAnswer>)> done) override {
+    done({service::ChangeAnswer(), {}});
+  }
   void backup(const Caller& caller, GroupId group, service::KeptView view, Task wake,
               Callback<void(service::Reply<service::BackupAnswer>)> done) override;
 

@@ -17,11 +17,28 @@ void add_restoring_stores(const registry::RegistryView& view, std::vector<Proble
                       "multiraftctl backup restore PATH --continue"});
 }
 
+void add_set_aside_copies(const registry::RegistryView& view, const nodes::ReportTable& reports,
+                          std::vector<Problem>& problems) {
+  NameList holders;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto entry = reports.find(node.id);
+    const uint64_t copies = entry ? entry->report.set_aside_copies : 0;
+    if (copies > 0)
+      holders.add(node.id, " (" + std::to_string(copies) + (copies == 1 ? " copy)" : " copies)"));
+  }
+  if (holders.count() == 0) return;
+  problems.push_back({"copies_set_aside",
+                      "nodes with copies that a recovery has set aside: " + holders.text(),
+                      "They may hold writes that the cluster lacks. Export what you need and then "
+                      "delete them, starting with",
+                      "multiraftctl set-aside list"});
+}
+
 }  // namespace
 
-void add_procedure_problems(const registry::RegistryView& view,
-                            [[maybe_unused]] const nodes::ReportTable& reports,
+void add_procedure_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
                             std::vector<Problem>& problems) {
+  add_set_aside_copies(view, reports, problems);
   add_restoring_stores(view, problems);
 }
 

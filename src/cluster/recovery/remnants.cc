@@ -1,0 +1,158 @@
+#include "cluster/recovery/remnants.h"
+
+#include <deque>
+#include <optional>
+#include <utility>
+
+#include "base/limits.h"
+#include "cluster/common/ask.h"
+#include "kv/command.h"
+#include "kv/snapshot_format.h"
+
+namespace multiraft::cluster {
+namespace {
+
+constexpr size_t kRemnantsReportedMax = 2'000;
+/// Attempts per piece, a heartbeat apart.
+constexpr int kRefillAttemptsMax = 300;
+
+ReplicaReport report_of_copy(const SetAsideCopy& copy) {
+  const CopyLabel& label = copy.label;
+  return {copy.group, copy.replica,  {},          {},       {}, copy.term,
+          copy.index, label.version, label.start, label.end};
+}
+
+}  // namespace
+
+/// Belongs to the pool during read(), and otherwise to the controller's executor.
+struct Remnants::Refill {
+  GroupId range;
+  std::string start;
+  std::string end;
+  std::optional<SetAsideStore::Opened> source;
+  std::optional<kv::SnapshotDecoder> decoder;
+  std::deque<SharedBytes> pieces;
+  int attempts = 0;
+
+  void choose_source(const SetAsideStore& store) {
+    for (const std::string& id : store.remnant_ids()) {
+      auto opened = store.open(id);
+      if (!opened || !report_of_copy(opened->copy).has_key(start)) continue;
+      if (source && source->copy.label.version >= opened->copy.label.version) continue;
+      source = std::move(*opened);
+      decoder.emplace(source->copy.index, source->copy.term);
+    }
+  }
+
+  /// Turns the next chunk into pieces. Returns false at the end.
+  Result<bool> read(const SetAsideStore& store) {
+    if (!source) choose_source(store);
+    if (!source) return false;
+    std::string chunk;
+    MR_RETURN_IF_ERROR(source->state->next(limits::kSnapshotChunkBytes, chunk));
+    if (chunk.empty()) return false;
+    std::vector<std::pair<std::string, std::string>> rows;
+    MR_RETURN_IF_ERROR(decoder->append(chunk, [&](const kv::Record& row) {
+      if (row.space == kv::Space::kData && row.key >= start && (end.empty() || row.key < end)) {
+        rows.emplace_back(row.key, row.stored);
+      }
+      return Status::ok();
+    }));
+    kv::Load load{decoder->descriptor().revision_at(source->copy.index)};
+    for (const auto& row : rows) {
+      load.rows.push_back({row.first, row.second});
+      if (load.rows.size() < limits::kTransactionItemsMax && &row != &rows.back()) continue;
+      pieces.push_back(kv::encode_load(load));
+      load.rows.clear();
+    }
+    return true;
+  }
+};
+
+void Remnants::report(Reported done) {
+  if (!refilling_.empty()) return done(Status(StatusCode::kUnavailable, "a range is being filled"));
+  if (store_.count() == 0) return done(ReplicaReports());
+  context_.host.pool().post(
+      env::BlockingPool::Lane::kBulk,
+      [&store = store_, done = context_.guard_posted(std::move(done))]() mutable {
+        ReplicaReports found;
+        for (const std::string& id : store.remnant_ids()) {
+          if (found.replicas.size() == kRemnantsReportedMax) break;
+          if (const auto opened = store.open(id))
+            found.replicas.push_back(report_of_copy(opened->copy));
+        }
+        done(std::move(found));
+      });
+}
+
+void Remnants::collect(const std::vector<NodeId>& nodes, Reported done) {
+  if (context_.view()->cluster_version() < registry::kRecoveryMarksVersion) {
+    return done(ReplicaReports());
+  }
+  const auto ask_one = [this](NodeId node, Reported answer) {
+    if (node == context_.self) return report(std::move(answer));
+    ask_node(context_, node, RemnantsQuery{}, 4 * context_.timing.election_ns, std::move(answer));
+  };
+  auto join = [done = std::move(done)](const Answers<Result<ReplicaReports>>& answers) mutable {
+    ReplicaReports all;
+    for (const auto& [node, found] : answers) {
+      if (!found) return done(found.status());
+      all.replicas.insert(all.replicas.end(), found->replicas.begin(), found->replicas.end());
+    }
+    done(std::move(all));
+  };
+  ask_all<Result<ReplicaReports>>(nodes, ask_one, std::move(join));
+}
+
+void Remnants::refill(GroupId range) {
+  const auto view = context_.view();
+  const registry::GroupRecord* record = view->group(range);
+  // A recovery that has chosen a remnant makes its node the only founder.
+  if (!record || record->founders.size() != 1 || store_.count() == 0) return;
+  if (!refilling_.insert(range).second) return;
+  const auto job = std::make_shared<Refill>();
+  job->range = range;
+  job->start = record->range->start;
+  job->end = record->range->end;
+  read_chunk(job);
+}
+
+void Remnants::read_chunk(const std::shared_ptr<Refill>& job) {
+  auto done = context_.guard_posted<Result<bool>>([this, job](const Result<bool>& has_more) {
+    if (has_more && *has_more) return write_piece(job);
+    end(*job, has_more.status());
+  });
+  context_.host.pool().post(
+      env::BlockingPool::Lane::kBulk,
+      [&store = store_, job, done = std::move(done)]() mutable { done(job->read(store)); });
+}
+
+void Remnants::write_piece(const std::shared_ptr<Refill>& job) {
+  if (job->pieces.empty()) return read_chunk(job);
+  auto written = [this, job](const host::WriteResult& write) {
+    if (write.status && write.result.code == static_cast<uint64_t>(kv::ResultCode::kApplied)) {
+      job->pieces.pop_front();
+      job->attempts = 0;
+      return write_piece(job);
+    }
+    // Retrying is safe, because a load keeps the keys that the range already has.
+    if (++job->attempts < kRefillAttemptsMax) {
+      return context_.after(context_.timing.heartbeat_ns, [this, job] { write_piece(job); });
+    }
+    end(*job, write.status ? Status(StatusCode::kConflict, "it refuses the keys") : write.status);
+  };
+  context_.host.write(job->range, job->pieces.front(), context_.executor,
+                      context_.guard_posted<host::WriteResult>(written));
+}
+
+void Remnants::end(const Refill& job, const Status& status) {
+  refilling_.erase(job.range);
+  if (!job.source) return;
+  const std::string range = "range " + to_string(job.range);
+  const std::string copy = " filled from the set-aside copy " + job.source->copy.id();
+  if (status) return context_.log(raft::LogLevel::kWarn, range + " was" + copy);
+  context_.log(raft::LogLevel::kError, range + " could not be" + copy + ": " + status.message() +
+                                           ". multiraftctl set-aside read prints its keys");
+}
+
+}  // namespace multiraft::cluster

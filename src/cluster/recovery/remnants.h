@@ -1,0 +1,44 @@
+#pragma once
+// A recovered range that had missed splits drops the keys of other ranges, and saves its former
+// state as a remnant first. If one of those ranges has lost all replicas, its successor is created
+// on the node with the remnant, and is filled from it.
+
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cluster/common/node_context.h"
+#include "cluster/recovery/replica_reports.h"
+#include "cluster/recovery/set_aside_store.h"
+
+namespace multiraft::cluster {
+
+/// Used on the controller's executor.
+class Remnants {
+ public:
+  Remnants(NodeContext& context, SetAsideStore& store) : context_(context), store_(store) {}
+
+  using Reported = Callback<void(Result<ReplicaReports>)>;
+  /// Describes this node's remnants like replicas. Returns kUnavailable during a refill.
+  void report(Reported done);
+  /// The same for all of these nodes, which may include this one. Fails if one of them does.
+  void collect(const std::vector<NodeId>& nodes, Reported done);
+
+  /// Loads the keys of a new range from the newest remnant here that has its first key, if there is
+  /// one. The range's revisions must have been raised, so that keys that clients write are kept. A
+  /// refill does not resume after a restart.
+  void refill(GroupId range);
+
+ private:
+  struct Refill;
+  void read_chunk(const std::shared_ptr<Refill>& job);
+  void write_piece(const std::shared_ptr<Refill>& job);
+  void end(const Refill& job, const Status& status);
+
+  NodeContext& context_;
+  SetAsideStore& store_;
+  std::set<GroupId> refilling_;
+};
+
+}  // namespace multiraft::cluster
