@@ -157,6 +157,10 @@ NODE_CASES: dict[str, Case] = {
     "GET /v1/operations": listing("/v1/operations?limit=10000", many_groups),
     "GET /v1/operations/{id}": missing(ONE_RECORD, "GET", f"/v1/operations/{MISSING}"),
     "DELETE /v1/operations/{id}": missing(ONE_CHANGE, "DELETE", f"/v1/operations/{MISSING}"),
+    "GET /v1/nodes/{id}/set-aside": Fixed("a page has the headers of at most 100 files"),
+    "GET /v1/nodes/{id}/set-aside/{copy}": Fixed(
+        "it is streamed like the backup of a group, and counts toward the same limit"),
+    "DELETE /v1/nodes/{id}/set-aside/{copy}": Fixed("it removes one file"),
     "POST /v1/unsafe/recover": Fixed(
         "only an admin sends it, after a majority is lost; its cost follows the number of groups"),
     "POST /v1/unsafe/rebuild-registry": [

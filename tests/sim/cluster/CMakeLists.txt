@@ -7,6 +7,7 @@ target_include_directories(mr_sim_nodes PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS mr_sim_nodes)
 # Bounded; scripts/crash_test runs all of it.
 mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
+mr_test(lost_majority_test SOURCES lost_majority_test.cc DEPS mr_sim_nodes)
 
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc coverage_points.cc histories.cc key_watchers.cc machines.cc main.cc

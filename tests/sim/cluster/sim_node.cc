@@ -27,20 +27,21 @@ SimNode::~SimNode() {
   destroy();
 }
 
-Status SimNode::start() {
+Status SimNode::start(bool forces_new_cluster) {
   ready_ = removed_ = rejoins_ = false;
   failure_ = Status::ok();
   rollback_claimed_.clear();
   running_ = true;
-  const Status status = compose();
+  const Status status = compose(forces_new_cluster);
   if (status.is_ok() || env_.disk().crashed()) return Status::ok();
   crash(env::CrashMode::kKeepAll, 0);
   return status;
 }
 
-Status SimNode::compose() {
+Status SimNode::compose(bool forces_new_cluster) {
   node_ = std::make_unique<node::KvNode>(env_, *this, kv_node_options());
   MR_RETURN_IF_ERROR(node_->node().open(settings_.id, kStateDir, settings_.join.empty()));
+  if (forces_new_cluster) MR_RETURN_IF_ERROR(node_->node().separate());
   if (node_->node().facts().phase == state_dir::NodePhase::kRemoved) {
     left_ = true;
     return Status(StatusCode::kConflict, "this node was removed from its cluster");

@@ -69,7 +69,7 @@ class SimNode final : public node::NodeListener {
   void set_port(uint16_t port) { settings_.port = port; }
   /// Starts the process. Returns the error with which the program would end, or ok if the disk
   /// reached its crash point during the start: see must_end().
-  Status start();
+  Status start(bool forces_new_cluster = false);
   /// Stops the process as SIGTERM does, but without transferring leaderships.
   void stop();
   /// Cuts the power, whether the process runs or not. `mode` says which data the disk keeps.
@@ -120,7 +120,7 @@ class SimNode final : public node::NodeListener {
   static std::string host_name(NodeId id) { return "n" + to_string(id); }
 
  private:
-  Status compose();
+  Status compose(bool forces_new_cluster);
   void destroy();
   node::KvNodeOptions kv_node_options() const;
   cluster::ControllerOptions controller_options() const;

@@ -1,0 +1,177 @@
+"""A recovery destroys no copy, and succeeds only when the groups serve."""
+
+import json
+import re
+import shutil
+
+from contents import get_json, read_items, read_ranges
+from harness import eventually
+from test_recovery import FLAGS, ctl, has_registry_leader, place, put, recover, value
+
+KEY = "/v1/groups/1/kv/k"
+
+
+def wait_for_local_value(node, path, expected):
+    local = f"{path}?consistency=local"
+    eventually(lambda: node.request("GET", local).body == expected, f"node {node.id} has {path}")
+
+
+def copies_in(node):
+    return json.loads(ctl(node, "-o", "json", "set-aside", "list").stdout)["copies"]
+
+
+def is_listed_by_health(node):
+    return "set-aside list" in str(node.request("GET", "/v1/health").json())
+
+
+def lose_the_newest_writes(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one = cluster[1]
+    for path in (KEY, "/v1/kv/a"):
+        put(one, path, b"old")
+        wait_for_local_value(one, path, b"old")
+    place(one, read_ranges(one)[0].id, [1, 2, 3])
+    one.kill()
+    put(cluster[2], "/v1/kv/a", b"newest")
+    put(cluster[2], "/v1/groups/1/kv/%FF?ttl=3600", b"\xfe")
+    put(cluster[2], KEY, b"newest")
+    cluster.kill_all()
+    eventually(one.start().is_listening, "node 1 answers")
+    return cluster
+
+
+def test_NodeReturnsAsAMember_ItsCopiesCanBeListedReadExportedAndDeleted(new_cluster):
+    cluster = lose_the_newest_writes(new_cluster)
+    one, two = cluster[1], cluster[2]
+    recover(one, "--lost", "2,3", "--keep-nodes")
+    ctl(one, "node", "remove", "3", "--yes", "--no-wait", "--force")
+    two.start().wait_ready()
+    for path in (KEY, "/v1/kv/a"):
+        wait_for_local_value(two, path, b"old")
+    two.kill()
+    two.start().wait_ready()
+    eventually(lambda: is_listed_by_health(one), "health names the copies")
+    eventually(
+        lambda: [node["state"] == "dead" for node in get_json(one, "/v1/nodes")["nodes"]] == [False] * 2,
+        "only nodes 1 and 2 are left, and alive")
+
+    of_group, of_range = copies_in(one)
+    assert (of_group["node"], of_group["group"], of_group["reason"]) == (2, "1", "replaced")
+    token = get_json(two, "/v1/nodes/2/set-aside?limit=1")["next_page_token"]
+    [second] = get_json(two, f"/v1/nodes/2/set-aside?page_token={token}")["copies"]
+    assert (second["id"], second["keys"]) == (of_range["id"], {"start": "", "end": ""})
+
+    rows = cluster.folder / "rows.jsonl"
+    rows.write_text(ctl(one, "set-aside", "read", "2", of_group["id"]).stdout)
+    assert "expires_at" in rows.read_text()
+    ctl(one, "-g", "1", "import", rows)
+    assert (value(one, KEY), value(one, "/v1/groups/1/kv/%FF")) == (b"newest", b"\xfe")
+
+    backup = cluster.folder / "backup"
+    ctl(one, "set-aside", "export", "2", "1-1", backup, status=3)
+    ctl(one, "set-aside", "export", "2", of_range["id"], backup)
+    scratch = new_cluster(flags=FLAGS).start(1)[1]
+    ctl(scratch, "backup", "restore", backup, "--only", of_range["group"], "--yes")
+    assert value(scratch, "/v1/kv/a") == b"newest"
+
+    ctl(one, "set-aside", "delete", "2", "all", status=2)
+    ctl(one, "set-aside", "delete", "2", "../node", "--yes", status=3)
+    ctl(one, "set-aside", "delete", "2", of_group["id"], "--yes")
+    assert copies_in(one) == [of_range]
+    ctl(one, "set-aside", "delete", "2", "all", "--yes")
+    eventually(lambda: not is_listed_by_health(one), "health no longer names them")
+
+
+def test_CopyCannotBeWritten_TheReplicaStaysUntilItCan(new_cluster):
+    cluster = lose_the_newest_writes(new_cluster)
+    one, two = cluster[1], cluster[2]
+    # Without a directory of this name, no copy can be created.
+    obstacle = two.state_dir / "set-aside"
+    obstacle.symlink_to(cluster.folder / "unmounted")
+    recover(one, "--lost", "2,3", "--keep-nodes")
+    two.start().wait_logged("cannot be set aside")
+    assert two.request("GET", f"{KEY}?consistency=local").body != b"newest"
+    two.kill()
+    obstacle.unlink()
+    two.start().wait_ready()
+    wait_for_local_value(two, KEY, b"old")
+    copy = get_json(two, "/v1/nodes/2/set-aside")["copies"][0]["id"]
+    printed = ctl(two, "set-aside", "read", "2", copy, "--prefix", "k").stdout
+    assert json.loads(printed) == {"key": "k", "value": "newest"}
+
+
+def test_NodeThatWasGivenUpReturns_ForceNewClusterReadsItsDirectory(new_cluster):
+    cluster = lose_the_newest_writes(new_cluster)
+    recover(cluster[1], "--lost", "2,3")
+    two = cluster[2].start()
+    assert two.wait_exit() == 0
+    two.join = None
+    two.start(["-force_new_cluster"]).wait_ready()
+    assert [value(two, path) for path in (KEY, "/v1/kv/a")] == [b"newest"] * 2
+    assert value(cluster[1], KEY) == b"old"
+
+
+def test_LostRangeBehindALiveOne_IsFilledFromTheSurvivorThatMissedTheSplits(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(5)
+    one, five = cluster[1], cluster[5]
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    place(one, read_ranges(one)[0].id, [3, 4, 5])
+    for key in "anz":
+        put(one, f"/v1/kv/{key}", b"old")
+    wait_for_local_value(five, "/v1/kv/z", b"old")
+    five.kill()
+    assert one.ask("POST", "/v1/ranges/split", {"keys": ["m", "t"]}).status == 200
+    eventually(lambda: len(read_ranges(one)) == 3, "the registry knows the splits")
+    place(one, read_ranges(one)[1].id, [1, 2])
+    put(one, "/v1/kv/n", b"new")
+    last_etag = put(one, "/v1/kv/z", b"lost")
+    cluster[3].kill()
+    cluster[4].kill()
+    eventually(five.start().is_listening, "node 5 answers")
+    eventually(lambda: has_registry_leader(five), "the registry has a majority")
+    for flags in (["--dry-run"], []):
+        done = recover(one, "--lost", "3,4", *flags)
+        assert (done["emptied"], done["refilled"]) == ([], [{"start": "t", "end": ""}])
+    keys = {key: item.value for key, item in read_items(one, "/v1").items()}
+    assert keys == {b"a": b"old", b"n": b"new", b"z": b"old"}
+    assert put(one, "/v1/kv/z", b"new") > last_etag
+
+
+def test_OneGroupCannotServe_TheOthersAreRecovered_AndTheRecoveryIsIncomplete(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(5)
+    one = cluster[1]
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    place(one, read_ranges(one)[0].id, [1, 2, 3])
+    for group, members in ((7, [1, 5]), (8, [1, 4, 5])):
+        assert one.ask("POST", "/v1/groups", {"id": group, "members": members}).status in (200, 201)
+        put(one, f"/v1/groups/{group}/kv/k", b"v")
+    cluster[4].kill()
+    cluster[5].kill()
+
+    def progress():
+        request = {"lost": [5], "resume": True}
+        done = one.request("POST", "/v1/unsafe/recover?wait=1s", request).json()
+        return done.get("complete"), done.get("unavailable")
+
+    eventually(lambda: progress() == (False, ["8"]), "only group 8 waits for node 4")
+    assert value(one, "/v1/groups/7/kv/k") == b"v"
+    cluster[4].start()
+    eventually(lambda: progress() == (True, []), "all groups serve")
+
+
+def test_ReplaceDisk_StaysInTheConfiguration_AndDoesNotActAgain(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    three = cluster[3]
+    put(three, KEY, b"v")
+    three.kill()
+    shutil.rmtree(three.state_dir)
+    assert three.start().wait_exit() == 4
+    flags = [re.search(r"-replace_disk=\d+", three.tail()).group()]
+    three.start(flags).wait_ready()
+    wait_for_local_value(three, KEY, b"v")
+    three.kill()
+    disk, three.state_dir = three.state_dir, cluster.folder / "unmounted"
+    assert three.start(flags).wait_exit() == 4
+    assert "check that this disk is mounted" in three.tail()
+    three.state_dir = disk
+    assert value(three.start(flags).wait_ready(), KEY) == b"v"
