@@ -278,12 +278,14 @@ class Disasters {
     MR_RETURN_IF_ERROR(wait("a lost node leaves", [&] { return node(id).removed(); }));
     node(id).stop();
     node(id).set_join({});
+    node(id).set_port(kRaftPort + 1);  // The -join lists of the survivors name its usual address.
     MR_RETURN_IF_ERROR(node(id).start(/*forces_new_cluster=*/true));
     MR_RETURN_IF_ERROR(wait("a lost node is a new cluster", [&] { return node(id).ready(); }));
     pass(env::kSecond);
     MR_RETURN_IF_ERROR(read_node(id, keys, keys));
     crash(id);
     node(id).wipe();
+    node(id).set_port(kRaftPort);
     node(id).set_join(ids_);
     return Status::ok();
   }
