@@ -23,9 +23,16 @@ constexpr uint32_t kSnapshotVersion = 5;
 /// From cluster version 4 on: adds the sections that follow the users.
 constexpr uint32_t kVersion4Snapshot = 6;
 
+bool has_voters_to_regain(const RegistryView& view) {
+  bool found = false;
+  view.for_each_group([&](const GroupRecord& group) { found |= group.voters_to_regain != 0; });
+  return found;
+}
+
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
-  if (view.cluster_version() >= 4 && purpose == RegistryWriter::Purpose::kSnapshot) {
+  if (view.cluster_version() >= 4 &&
+      (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view))) {
     return kVersion4Snapshot;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
@@ -247,6 +254,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
     fields(io, *users[users_written_++]);
   }
   if (version_ < kVersion4Snapshot || users_written_ < users.size()) return;
+  if (!std::exchange(targets_written_, true)) write_targets(out);
   if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
 }
 
@@ -345,6 +353,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
+  if (version >= kVersion4Snapshot && !read_targets(in, view)) return corrupt("malformed targets");
   if (version >= kVersion4Snapshot) {
     auto marks = std::make_shared<RecoveryMarks>();
     if (!marks->read(in)) return corrupt("malformed marks of recoveries");
