@@ -51,9 +51,11 @@ def test_NodeReturnsAsAMember_ItsCopiesCanBeListedReadExportedAndDeleted(new_clu
     two.kill()
     two.start().wait_ready()
     eventually(lambda: is_listed_by_health(one), "health names the copies")
-    eventually(
-        lambda: [node["state"] == "dead" for node in get_json(one, "/v1/nodes")["nodes"]] == [False] * 2,
-        "only nodes 1 and 2 are left, and alive")
+
+    def are_dead():
+        return [node["state"] == "dead" for node in get_json(one, "/v1/nodes")["nodes"]]
+
+    eventually(lambda: are_dead() == [False, False], "only nodes 1 and 2 are left, and alive")
 
     of_group, of_range = copies_in(one)
     assert (of_group["node"], of_group["group"], of_group["reason"]) == (2, "1", "replaced")
