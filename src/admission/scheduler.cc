@@ -1,5 +1,7 @@
 #include "admission/scheduler.h"
 
+#include <algorithm>
+
 #include "base/coverage.h"
 #include "base/small_limits.h"
 
@@ -16,7 +18,7 @@ bool Scheduler::try_run(absl::FunctionRef<void()> work) {
 
 void Scheduler::enqueue(Account account, Size size, Work work) {
   MR_COVERAGE("admission: work waits for the next turn");
-  const uint64_t flow = 3 * account.tenant().id() + static_cast<uint64_t>(size);
+  const uint64_t flow = 4 * account.tenant().id() + static_cast<uint64_t>(size);
   const env::MonotonicTime deadline = account.wait_until(clock_.now());
   waiting_.push(flow, {std::move(account), flow, deadline, std::move(work)});
   schedule_turn();
@@ -38,7 +40,11 @@ void Scheduler::schedule_turn() {
 
 void Scheduler::next_turn() {
   is_scheduled_ = false;
-  used_ = 0;
+  // Work that has exceeded its turn also uses up the next ones. A round of the event loop serves
+  // only some of the ready connections, so Raft would otherwise wait for one such task in each
+  // round.
+  constexpr Cost kDebtMax = 64 * kCostPerTurn;
+  used_ = std::min(used_ - std::min(used_, kCostPerTurn), kDebtMax);
   const env::MonotonicTime now = clock_.now();
   while (!waiting_.empty() && used_ < limit_of("cost of a turn", kCostPerTurn, kRowCost)) {
     Waiting next = waiting_.pop();

@@ -47,10 +47,11 @@ std::vector<Command> tool_commands() {
 const std::vector<Command>& commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> list;
-    for (auto part : {key_commands(), lock_commands(), cluster_commands(), group_commands(),
-                      change_commands(), range_commands(), placement_commands(), watch_commands(),
-                      backup_commands(), user_commands(), unsafe_commands(), set_aside_commands(),
-                      security_commands(), bench_commands(), tool_commands()}) {
+    for (auto part :
+         {key_commands(), lock_commands(), cluster_commands(), group_commands(), change_commands(),
+          range_commands(), placement_commands(), watch_commands(), backup_commands(),
+          user_commands(), unsafe_commands(), set_aside_commands(), security_commands(),
+          revocation_commands(), bench_commands(), tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;
@@ -68,7 +69,8 @@ const std::vector<OptionSpec>& global_options() {
       {"token-file", "FILE", "a file with your token, which can also be in MULTIRAFTCTL_TOKEN"},
       {"cert", "FILE", "your client certificate, instead of a token"},
       {"key", "FILE", "the key of that certificate"},
-      {"security-dir", "DIR", "act as the admin, with ca.crt and admin.token of this directory"},
+      {"security-dir", "DIR",
+       "act as the admin with an admin directory, or as the node with a node directory"},
   };
   return options;
 }

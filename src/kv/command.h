@@ -30,6 +30,8 @@ inline constexpr uint8_t kCommandVersion = 1;
 inline constexpr uint8_t kStampedCommandVersion = 2;
 /// The cluster version from which they may be proposed.
 inline constexpr uint32_t kStampsVersion = 4;
+/// The cluster version from which a transaction may contain an add.
+inline constexpr uint32_t kAddVersion = 4;
 
 enum class CommandKind : uint8_t {
   kPut = 1,
@@ -63,14 +65,16 @@ enum class ResultCode : uint64_t {
   kStaleRange = 8,  ///< The range has another version than the command expects: nothing changed.
   kLocked = 9,      ///< A transaction across ranges holds one of the keys: nothing changed.
   kFenced = 10,     ///< For a step: a backup keeps new locks out for a moment.
-  /// A step has no such record or fence; a store command is too late; a lookup has found nothing.
+  /// A step has no such record or fence; a store command or a load is too late; a lookup has found
+  /// nothing.
   kEnded = 11,
   /// The group cannot tell whether an earlier attempt was applied: nothing changed.
   /// Outcome::revision is a time that the group would accept as Stamp::first_attempt.
   kForgotten = 12,
   kResponseDropped = 13,  ///< An earlier attempt was applied, but its results are no longer kept.
+  kAddFailed = 14,        ///< Nothing changed. See add_failure_of() in counter.h.
 };
-inline constexpr ResultCode kLastResultCode = ResultCode::kResponseDropped;
+inline constexpr ResultCode kLastResultCode = ResultCode::kAddFailed;
 
 /// "APPLIED", "NOT_FOUND", ...; "UNKNOWN_CODE" for a number that is no ResultCode.
 std::string_view result_code_name(uint64_t code);
@@ -104,11 +108,12 @@ struct Compare {
 };
 
 struct Operation {
-  enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3 };
+  enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3, kAdd = 4 };
   Kind kind = Kind::kGet;
   std::string_view key;
   std::string_view value{};  ///< For kPut.
-  uint32_t ttl_seconds = 0;  ///< For kPut; see WriteOptions.
+  uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates its key; see WriteOptions.
+  int64_t by = 0;            ///< For kAdd.
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 
@@ -168,7 +173,9 @@ struct LoadedRow {
   friend bool operator==(const LoadedRow&, const LoadedRow&) = default;
 };
 
-/// Part of a backup. A key that has been written since, or was loaded before, stays as it is.
+/// Part of a backup. With a Stamp it never replaces a key, and its floor is a fencing token: the
+/// result is kEnded if the group has applied a stamped load with a higher floor. Without a Stamp it
+/// replaces keys that have lower revisions.
 struct Load {
   /// All later revisions of the group are above this one, and those of the rows are not.
   Revision floor;
@@ -253,6 +260,8 @@ bool is_checkpoint(std::string_view payload);
 bool is_split(std::string_view payload);
 bool is_merge_step(std::string_view payload);
 bool is_load(std::string_view payload);
+/// True for a transaction or a step that contains an add.
+bool has_add(std::string_view payload);
 inline bool is_store_command(std::string_view payload) {
   return payload.size() > 1 && payload[0] == kCommandVersion &&
          payload[1] == static_cast<char>(CommandKind::kStore);

@@ -32,7 +32,8 @@ bool has_voters_to_regain(const RegistryView& view) {
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (view.cluster_version() < 2) return kOldestVersion;
   if (view.cluster_version() >= 4 &&
-      (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view))) {
+      (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view) ||
+       !view.keys()->revoked.empty() || !view.keys()->pending.empty())) {
     return kVersion4Snapshot;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
@@ -255,6 +256,9 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   }
   if (version_ < kVersion4Snapshot || users_written_ < users.size()) return;
   if (!std::exchange(targets_written_, true)) write_targets(out);
+  if (!std::exchange(keys_written_, true)) io(*view_->keys());
+  if (!std::exchange(restores_written_, true)) io(view_->restores());
+  if (!std::exchange(ports_written_, true)) view_->former_ports().encode(out);
   if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
 }
 
@@ -269,6 +273,20 @@ bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
   }
   view.users_ = std::make_shared<const auth::UserTable>(std::move(users));
   return !in.failed();
+}
+
+bool RegistryReader::read_keys(ByteReader& in, RegistryView& view) {
+  KeyTable table;
+  FieldDecoder{in}(table);
+  view.keys_ = std::make_shared<const KeyTable>(std::move(table));
+  return !in.failed();
+}
+
+bool RegistryReader::read_restores(ByteReader& in, RegistryView& view) {
+  Restores restores;
+  FieldDecoder{in}(restores);
+  view.restores_ = std::make_shared<const Restores>(std::move(restores));
+  return !in.failed() && are_valid(view.restores());
 }
 
 bool RegistryReader::read_placement(ByteReader& in, RegistryView& view) {
@@ -354,6 +372,12 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
   if (version >= kVersion4Snapshot && !read_targets(in, view)) return corrupt("malformed targets");
+  if (version >= kVersion4Snapshot && !read_keys(in, view)) return corrupt("malformed revocations");
+  if (version >= kVersion4Snapshot && !read_restores(in, view))
+    return corrupt("malformed restores");
+  if (version >= kVersion4Snapshot && !view.former_ports_.decode(in)) {
+    return corrupt("malformed former ports");
+  }
   if (version >= kVersion4Snapshot) {
     auto marks = std::make_shared<RecoveryMarks>();
     if (!marks->read(in)) return corrupt("malformed marks of recoveries");

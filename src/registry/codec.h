@@ -35,10 +35,13 @@ class RegistryWriter {
   size_t operations_written_ = 0;
   size_t users_written_ = 0;
   bool header_written_ = false;
+  bool ports_written_ = false;
   bool marks_written_ = false;
   bool remaining_written_ = false;
+  bool restores_written_ = false;
   bool placement_written_ = false;
   bool targets_written_ = false;
+  bool keys_written_ = false;
 };
 
 /// Begins an entry of group 0 that is no command, but has the records that a command of an old
@@ -57,7 +60,9 @@ class RegistryReader {
 
  private:
   static bool read_operations(ByteReader& in, RegistryView& view);
+  static bool read_restores(ByteReader& in, RegistryView& view);
   static bool read_placement(ByteReader& in, RegistryView& view);
+  static bool read_keys(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };

@@ -120,6 +120,10 @@ void delete_rule(Call& call);
 void move_replica(Call& call);
 void merge_ranges(Call& call);
 
+// -- The records of restores (restore_handlers.cc).
+void list_restores(Call& call);
+void update_restore(Call& call);
+
 // -- Backups of groups, and the way back (recovery_handler.cc).
 void send_backup(Call& call);
 void load_backup(Call& call);
@@ -152,6 +156,11 @@ void list_tokens(Call& call);
 void create_token(Call& call);
 void restore_token(Call& call);
 void revoke_token(Call& call);
+
+// -- Below /v1/auth/revocations (access/revocation_handler.cc).
+void list_revocations(Call& call);
+void revoke_certificate(Call& call);
+void reinstate_certificate(Call& call);
 
 // -- The console (console_handler.cc).
 void serve_console(Call& call);

@@ -44,6 +44,7 @@ void log_failure(const http::Exchange& exchange, const RequestState& state,
 void RequestState::clear() {
   route = nullptr;
   user.reset();
+  is_unrestricted = false;
   is_forwarded = false;
   first_attempt_ms = 0;
   is_retry = false;
@@ -62,6 +63,7 @@ void RequestState::clear() {
   audit = nullptr;
   is_admitted = false;
   forwarded_for.clear();
+  token_id.reset();
   stream_check.reset();
 }
 

@@ -7,8 +7,8 @@
 
 #include "api/query.h"
 #include "http/connection_set.h"
+#include "http/hosts.h"
 #include "rest/access/gate.h"
-#include "rest/access/hosts.h"
 #include "rest/handlers.h"
 #include "rest/limited_log.h"
 
@@ -41,14 +41,18 @@ class RestHandler final : public http::Handler {
   std::optional<api::Problem> admit(http::Exchange& exchange, const RouteMatch& path,
                                     const http::RequestHead& head);
   void open_account(http::Exchange& exchange);
-  /// Calls the handler of the route, for a request that was admitted. `forwards`: if its group is
+  /// Calls the handler of an admitted request, now or in its turn. `forwards`: if its group is
   /// not here, the request is sent to a member.
   void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
                 std::string_view body, bool forwards);
+  void call_handler(http::ExchangePtr exchange, const RouteMatch& path,
+                    const http::RequestHead& head, std::string_view body, bool forwards);
+  /// Fills `query_`. Returns what is wrong, or an empty string.
+  std::string parse_query(const RouteMatch& path);
 
   Context context_;
   LimitedLog failures_{context_.env, /*lines_per_window=*/10};
-  const HostNames hosts_{context_.options.advertised_host, context_.options.allowed_hosts};
+  const http::HostNames hosts_{context_.options.advertised_host, context_.options.allowed_hosts};
   std::optional<Gate> gate_;  ///< Only on a secure node.
   api::Query query_;  ///< The current request's query. A member, so that its memory is reused.
 };

@@ -33,6 +33,7 @@ struct Identity {
 Result<std::vector<Certificate>> parse_certificates(std::string_view pem);
 Result<PrivateKey> parse_private_key(std::string_view pem);
 std::string to_pem(const Certificate& certificate);
+std::string to_pem(const std::vector<Certificate>& certificates);
 std::string to_pem(const PrivateKey& key);
 
 bool key_belongs_to(const PrivateKey& key, const Certificate& certificate);
@@ -42,6 +43,11 @@ int64_t valid_until(const X509* certificate);
 std::string common_name_of(const X509* certificate);
 /// The DNS names and URIs among its alternative names, and its common name.
 std::vector<std::string> names_of(const X509* certificate);
+/// As in env::Peer. Unlike a hash of the whole certificate, it does not cover the signature, which
+/// anybody can replace by an equally valid one if it is ECDSA.
+std::string key_fingerprint(const X509* certificate);
+/// The DNS names and IP addresses among its alternative names.
+std::vector<std::string> hosts_of(const X509* certificate);
 /// "2031-05-17T08:00:00Z".
 std::string date_text(int64_t seconds);
 /// Why the last call of OpenSSL on this thread has failed. Clears its errors.
@@ -58,12 +64,18 @@ struct Subject {
   std::string common_name;
   std::vector<std::string> hosts;  ///< Each one is_ip_address() or is_dns_name().
   int64_t lifetime_s = 0;
+  PrivateKey key = nullptr;  ///< Null: a new key is made.
 };
-/// Makes a new key and its certificate, which is valid from a day before `now`, since clocks
+/// Makes a certificate, which is valid from a day before `now`, since clocks
 /// differ. Without an `issuer` it is self-signed.
 Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t now);
+/// A CA for ten years. Each has its own name, so that clients can tell them apart in a rotation.
+Result<Identity> new_authority(const std::string& of_whom, int64_t now);
 
 // -- Verifying.
+
+/// The form in which OpenSSL takes a chain. The certificates must outlive the result.
+std::shared_ptr<STACK_OF(X509)> stack_of(const std::vector<Certificate>& certificates);
 
 /// The certificates of a file such as ca.crt. Each is trusted, whether it is a root or not.
 class Authorities {
@@ -72,6 +84,7 @@ class Authorities {
   struct Verdict {
     int error = X509_V_OK;
     int64_t issuers_valid_until = INT64_MAX;  ///< The earliest end among those that were needed.
+    std::vector<Certificate> chain = {};      ///< From the leaf to the trusted certificate.
   };
 
   explicit Authorities(std::vector<Certificate> certificates = {});

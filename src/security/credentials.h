@@ -13,25 +13,23 @@
 #include "nodes/gossip/packet.h"
 #include "security/certificates.h"
 #include "security/directory.h"
+#include "security/expiry.h"
+#include "security/live_trust.h"
 #include "security/tls_context.h"
 
 namespace multiraft::security {
 
 /// Never changes: new files make new credentials.
 struct Credentials {
-  struct Expiry {
-    std::string certificate;  ///< The label of the metric: "node".
-    std::string advice;       ///< How to replace it.
-    int64_t at = 0;           ///< Seconds since 1970.
-  };
-
   std::shared_ptr<const TlsContext> raft_server;  ///< Accepts nodes.
   std::shared_ptr<const TlsContext> api_server;   ///< Accepts nodes, users and anonymous clients.
   std::shared_ptr<const TlsContext> node_client;  ///< Connects to either port of a node.
   /// Makes the context of a server that accepts only nodes and the clients of these authorities.
-  std::function<Result<std::shared_ptr<const TlsContext>>(Authorities)> tenant_server;
+  std::function<Result<std::shared_ptr<const TlsContext>>(CaSet)> tenant_server;
+  std::shared_ptr<const Issuers> issuers;
   std::vector<nodes::gossip::Key> gossip_keys;
-  std::vector<std::string> admin_tokens;
+  std::vector<std::string> admin_token_hashes;
+  std::string admin_token;  ///< Empty in a node directory.
   std::vector<Expiry> expiries;
   /// When the node has issued its own certificate; nullopt for that of the operator.
   std::optional<int64_t> issued_at;
@@ -49,10 +47,11 @@ struct CredentialOptions {
 std::vector<std::string> credential_files();
 
 /// kInvalidArgument names the file and the cause. The node's own certificate must pass the checks
-/// that other nodes will make. `clock` must outlive the result and all of its connections.
-Result<std::shared_ptr<const Credentials>> make_credentials(const Files& files,
-                                                            const CredentialOptions& options,
-                                                            const env::Clock& clock);
+/// that other nodes will make. The contexts judge peers by `trust`, into which the caller puts
+/// the new issuers.
+Result<std::shared_ptr<const Credentials>> make_credentials(
+    const Files& files, const CredentialOptions& options,
+    const std::shared_ptr<const LiveTrust>& trust);
 
 /// The certificate in the file `certificates` to which the key in the file `key` belongs.
 Result<Identity> find_authority(const Files& files, const std::string& certificates,

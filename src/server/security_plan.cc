@@ -22,6 +22,7 @@ security::NodeSecurityOptions security_options(const ServerOptions& flags,
                                                uint64_t descriptors_max) {
   security::NodeSecurityOptions options;
   options.directory = flags.security_dir;
+  options.state_dir = flags.state_dir;
   options.is_permissive = flags.security_permissive;
   options.hosts = {flags.advertise_api.host, flags.advertise_raft.host, flags.api.host,
                    env::host_name(),         flags.advertise_etcd,      flags.etcd};
@@ -29,6 +30,15 @@ security::NodeSecurityOptions security_options(const ServerOptions& flags,
   options.peer_names = flags.peer_names;
   options.pending_connections_max = pending_per_port(descriptors_max);
   return options;
+}
+
+std::vector<std::string> allowed_hosts(const ServerOptions& flags) {
+  std::vector<std::string> hosts = flags.allowed_hosts;
+  if (hosts.empty()) return hosts;
+  // Other nodes use the host of the Raft port if the API is advertised without one.
+  hosts.insert(hosts.end(),
+               {flags.advertise_raft.host, flags.advertise_api.host, flags.advertise_etcd});
+  return hosts;
 }
 
 size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t memory_bytes) {

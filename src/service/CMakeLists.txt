@@ -8,16 +8,16 @@ mr_module(service
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc health.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
           node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
-          admitted_write.cc registry_ranges.cc health/procedure_problems.cc
+          admitted_write.cc registry_ranges.cc restore_gate.cc health/procedure_problems.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc reported_facts.cc
-          watch/contact_probe.cc authorization.cc
+          watch/contact_probe.cc authorization.cc store_roles.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           forgotten_stores.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test
   SOURCES health_test.cc node_service_cluster_test.cc node_service_reads_test.cc
-          range_hints_test.cc redirect_order_test.cc watch/watch_test.cc
+          range_hints_test.cc redirect_order_test.cc watch/watch_test.cc authorization_test.cc
   DEPS mr_service mr_cluster_testing mr_env_posix mr_env_sim)
 
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_testing mr_env_sim)

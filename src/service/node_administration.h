@@ -20,9 +20,11 @@ class NodeAdministration final : public Administration {
                        Callback<void(Reply<OperationPage>)> done) override;
   void operation(OperationId id, int64_t wait_ns,
                  Callback<void(Reply<OperationPage>)> done) override;
+  void list_restores(Callback<void(Reply<RestoreList>)> done) override;
   void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
   void force_placement(const Caller& caller, Callback<void(Reply<PlacementStatus>)> done) override;
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override;
+  void list_revocations(const Caller& caller, Callback<void(Reply<CertificateKeys>)> done) override;
   Users known_users() const override;
   bool has_caught_up() const override;
   uint64_t unix_ms() const override;
@@ -50,6 +52,8 @@ class NodeAdministration final : public Administration {
  private:
   using Started = Callback<void(cluster::ChangeResult)>;
 
+  void change_authorized(const Caller& caller, Change change, const ChangeOptions& options,
+                         Callback<void(Reply<ChangeAnswer>)> done);
   void start(registry::RegistryCommand command, const ChangeOptions& options, Started done);
   void start(MoveReplica move, const ChangeOptions& options, Started done);
   std::optional<Error> check_backup_limit() const;

@@ -4,6 +4,7 @@
 #include <rocksdb/sst_file_manager.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "base/assert.h"
@@ -18,6 +19,19 @@ namespace multiraft::kv {
 namespace {
 
 constexpr std::string_view kStagingDirectory = "/staging";
+
+/// RocksDB lets every user read its files, which hold all values. This also closes a directory that
+/// an earlier version has created.
+void make_directory_private(const RocksOptions& options) {
+  namespace files = std::filesystem;
+  std::error_code error;
+  files::permissions(options.directory, files::perms::group_all | files::perms::others_all,
+                     files::perm_options::remove, error);
+  // Some file systems have no modes, and a simulated directory does not exist on the disk.
+  if (!error || error == std::errc::no_such_file_or_directory || !options.on_warning) return;
+  options.on_warning("cannot make " + options.directory + " private (" + error.message() +
+                     "); restrict access to the state directory yourself");
+}
 
 Status open_conflict(GroupId group) {
   return {StatusCode::kConflict, "group " + to_string(group) + " is open"};
@@ -81,6 +95,7 @@ Status RocksEngine::start() {
   const std::string staging = options_.directory + std::string(kStagingDirectory);
   MR_RETURN_IF_ERROR(
       from_rocks(env.CreateDirIfMissing(options_.directory), "create " + options_.directory));
+  make_directory_private(options_);
   const rocksdb::Status opened = open_rocks(rocks_options_, options_.directory, db_);
   MR_RETURN_IF_ERROR(from_rocks(opened, "open " + options_.directory));
   expiry_.emplace(*db_);
@@ -421,7 +436,7 @@ void RocksEngine::request_flush() {
   options.wait = false;
   options.allow_write_stall = true;  // False would mean to wait until a stall is over.
   // After a failed flush the database stops, and the next commit reports it.
-  db_->Flush(options).PermitUncheckedError();
+  (void)listener_->flush(*db_, options);
 }
 
 Status RocksEngine::keeps_up() const {
@@ -438,7 +453,7 @@ Status RocksEngine::flush() {
   const uint64_t epoch = tracker().open_epoch();
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
-  MR_RETURN_IF_ERROR(from_rocks(db_->Flush(options), "flush " + options_.directory));
+  MR_RETURN_IF_ERROR(listener_->flush(*db_, options));
   // The database may return a moment before its listeners are notified.
   tracker().wait_for(epoch);
   return Status::ok();
@@ -465,10 +480,10 @@ std::string RocksEngine::staging_path() {
 }
 
 Status RocksEngine::ingest(const std::vector<std::string>& paths) {
+  MR_RETURN_IF_ERROR(can_flush());  // An ingestion flushes a memtable that overlaps with it.
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;            // A link instead of a copy, on one file system.
   options.snapshot_consistency = true;  // Readers with a snapshot keep the old state.
-  options.write_global_seqno = false;   // Do not change the synced files; the manifest has it.
   return from_rocks(db_->IngestExternalFile(paths, options), "ingest into " + options_.directory);
 }
 

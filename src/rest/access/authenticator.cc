@@ -24,11 +24,18 @@ Identity users_not_known() {
 
 Identity Authenticator::identify(const Claim& claim) const {
   const env::Peer& peer = claim.peer;
+  // The certificate may have been revoked while this node was down. If group 0 stays unreachable,
+  // the admin and the nodes must still get in, so that they can recover it.
+  if (claim.authorization.empty() && !peer.fingerprint.empty() &&
+      policy_.freshness() == security::Freshness::kStarting) {
+    return users_not_known();
+  }
   if (claim.authorization.empty() && peer.is_node) {
-    return claim.on_behalf_of.empty() ? Identity() : by_name(claim.on_behalf_of);
+    return claim.on_behalf_of.empty() ? Identity{.is_unrestricted = true}
+                                      : by_name(claim.on_behalf_of);
   }
   if (claim.authorization.empty() && peer.user.empty()) {
-    if (policy_.mode() == security::Mode::kPermissive) return {};
+    if (policy_.mode() == security::Mode::kPermissive) return {.is_unrestricted = true};
     return unknown_sender(
         "this request needs credentials: a token in \"Authorization: Bearer TOKEN\", or a client "
         "certificate");
@@ -48,22 +55,33 @@ Identity Authenticator::by_token(std::string_view authorization) const {
         "the Authorization field must be \"Bearer TOKEN\", or Basic with the name of a user and a "
         "token as the password");
   }
+  const std::string hash = auth::hash_of(credentials->token);
   std::shared_ptr<const auth::User> user = admin_;
   if (!policy_.is_admin_token(credentials->token)) {
-    const service::Users users = administration_.known_users();
+    const service::Users users = current_users();
     if (!users) return users_not_known();
-    user = users->owner_of(auth::hash_of(credentials->token), administration_.unix_ms());
+    user = users->owner_of(hash, administration_.unix_ms());
   }
-  if (user && (!credentials->user || *credentials->user == user->name)) return {std::move(user)};
+  if (user && (!credentials->user || *credentials->user == user->name)) {
+    return {.user = std::move(user), .token_id = auth::id_of(hash)};
+  }
   if (!user && !administration_.has_caught_up()) return users_not_known();
-  return unknown_sender(
+  Identity refused = unknown_sender(
       "the token is unknown, revoked, expired or that of another user; an admin can create one "
       "with multiraftctl token create");
+  // Anything else may be a password, which could be guessed from a part of its hash.
+  if (credentials->token.starts_with(auth::kTokenPrefix)) refused.token_id = auth::id_of(hash);
+  return refused;
+}
+
+service::Users Authenticator::current_users() const {
+  const bool is_confirmed = policy_.freshness() == security::Freshness::kConfirmed;
+  return is_confirmed ? administration_.known_users() : nullptr;
 }
 
 Identity Authenticator::by_name(std::string_view name) const {
   if (name == auth::kAdminName) return {admin_};
-  const service::Users users = administration_.known_users();
+  const service::Users users = current_users();
   if (!users) return users_not_known();
   if (std::shared_ptr<const auth::User> user = users->find(name)) return {std::move(user)};
   if (!administration_.has_caught_up()) return users_not_known();

@@ -29,8 +29,15 @@ class FakeAdministration final : public service::Administration {
                        Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     explain_placement({}, std::move(done));
   }
+  void list_restores(Callback<void(service::Reply<service::RestoreList>)> done) override {
+    done({service::RestoreList()});
+  }
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override {
     done(std::make_shared<placement::RuleSet>());
+  }
+  void list_revocations(const Caller&,
+                        Callback<void(service::Reply<service::CertificateKeys>)> done) override {
+    done({std::make_shared<const service::KeyTable>(), {}});
   }
   service::Users known_users() const override { return std::make_shared<auth::UserTable>(); }
   bool has_caught_up() const override { return true; }

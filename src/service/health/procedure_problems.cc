@@ -5,6 +5,16 @@
 namespace multiraft::service {
 namespace {
 
+void add_unfinished_restore(const registry::RegistryView& view, std::vector<Problem>& problems) {
+  const registry::RestoreRecord* const restore = view.unfinished_restore();
+  if (restore == nullptr) return;
+  problems.push_back({"restore_incomplete",
+                      registry::summary_of(*restore) + ", so its keys are unavailable",
+                      "If it was interrupted, give it up with multiraftctl backup abandon, or "
+                      "resume it with the same flags as before",
+                      "multiraftctl backup restore DIR --continue", /*is_outage=*/true});
+}
+
 void add_restoring_stores(const registry::RegistryView& view, std::vector<Problem>& problems) {
   NameList stores;
   for (const auto& [port, id] : *view.stores()) {
@@ -15,6 +25,21 @@ void add_restoring_stores(const registry::RegistryView& view, std::vector<Proble
                       "etcd stores that are closed until their restoration ends: " + stores.text(),
                       "If the restore was interrupted, resume it",
                       "multiraftctl backup restore PATH --continue"});
+}
+
+void add_security_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
+                           std::vector<Problem>& problems) {
+  NameList affected;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto entry = reports.find(node.id);
+    if (entry && entry->report.has_security_problems) affected.add(node.id);
+  }
+  if (affected.count() == 0) return;
+  problems.push_back(
+      {"security",
+       "nodes with a certificate that expires soon, or with faults in their security files: " +
+           affected.text(),
+       "Ask each of them for the details", "multiraftctl --endpoints HOST:PORT health"});
 }
 
 void add_set_aside_copies(const registry::RegistryView& view, const nodes::ReportTable& reports,
@@ -38,8 +63,10 @@ void add_set_aside_copies(const registry::RegistryView& view, const nodes::Repor
 
 void add_procedure_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
                             std::vector<Problem>& problems) {
+  add_unfinished_restore(view, problems);
   add_set_aside_copies(view, reports, problems);
   add_restoring_stores(view, problems);
+  add_security_problems(view, reports, problems);
 }
 
 }  // namespace multiraft::service
