@@ -18,7 +18,7 @@ TEST(SelfReport, Bytes_AreGolden) {
       "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"
       "\0\0"s;
   EXPECT_EQ(encode(sample_report()), golden);
-  EXPECT_EQ(decode_self_report(golden + std::string(17, '\0') + "a later field"), sample_report());
+  EXPECT_EQ(decode_self_report(golden + std::string(25, '\0') + "a later field"), sample_report());
   for (size_t size = 0; size < golden.size(); ++size) {
     EXPECT_FALSE(decode_self_report(golden.substr(0, size))) << size;
   }
@@ -46,6 +46,7 @@ TEST(SelfReport, NewerFields_AreAppendedToTheFieldsOfOlderNodes) {
   SelfReport report = sample_report();
   report.has_security_problems = true;
   report.old_lock_s = 31;
+  report.set_aside_copies = 3;
   report.idempotency_ample_bytes = 5;
   EXPECT_TRUE(encode(report).starts_with(encode(sample_report())));
   EXPECT_EQ(decode_self_report(encode(report)), report);
