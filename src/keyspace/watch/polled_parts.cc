@@ -52,6 +52,10 @@ bool PolledParts::next(size_t bytes_max, WatchUpdates& updates) {
 
 void PolledParts::poll(size_t bytes_max) {
   asks_for_changes_ = bytes_max > 0;
+  if (is_busy_ && asks_for_changes_ && !reserved_ &&
+      hub_.budget->used() < hub_.budget->total() / 4) {
+    reserved_ = MemoryCharge::take(hub_.budget, kPollBytes);
+  }
   const uint32_t poll_bytes = reserved_ ? kPollBytes : kUnreservedPollBytes;
   Poll poll{session_, ++sent_, asks_for_changes_ ? poll_bytes : 0, std::exchange(removed_, {}), {}};
   for (; !added_.empty() && poll.added.size() < limit_of("parts per poll", kAddedPerPollMax);
@@ -67,11 +71,8 @@ void PolledParts::poll(size_t bytes_max) {
 
 bool PolledParts::keep(uint64_t sequence, Result<SharedBytes> answer) {
   if (!answer) return false;
-  if (answer->size() < kBusyResponseBytes) {
-    reserved_.reset();
-  } else if (!reserved_ && hub_.budget->used() < hub_.budget->total() / 4) {
-    reserved_ = MemoryCharge::take(hub_.budget, kPollBytes);
-  }
+  is_busy_ = answer->size() >= kBusyResponseBytes;
+  if (!is_busy_) reserved_.reset();
   std::optional<WatchUpdates> updates = hub_.answers.hold(std::move(*answer), hub_.budget);
   if (!updates) return false;
   answers_[sequence] = std::move(*updates);

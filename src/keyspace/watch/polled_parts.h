@@ -42,6 +42,7 @@ class PolledParts final : public PartSource {
   /// By sequence number, because a short response may overtake a long one.
   std::map<uint64_t, WatchUpdates> answers_;
   bool is_broken_ = false;
+  bool is_busy_ = false;        ///< The last response was not a short one.
   admission::Charge reserved_;  ///< For the decoded changes of a large response.
   Lifetime lifetime_;
 };
