@@ -111,9 +111,9 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
   // The list of changes takes memory too, however short their keys are.
   constexpr size_t kBytesPerListedChange = 128;
   constexpr size_t kBatchChangesMin = 128;
-  const size_t changes_max =
-      std::min(limit_of("changes per batch", kBatchChangesMax),
-               std::max(kBatchChangesMin, bytes_max / kBytesPerListedChange));
+  const size_t changes_max = limit_of("changes per batch", kBatchChangesMax);
+  const size_t enough_changes = std::max(kBatchChangesMin, bytes_max / kBytesPerListedChange);
+  size_t entry_changes = 0;
   size_t bytes = 0;
   bool full = false;
   while (!full && at_ < end.offset) {
@@ -131,13 +131,16 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
       ChangeHistory::next(rest, change);
       full = bytes >= bytes_max && change.revision != after_;
       const bool is_wanted = !full && change.revision > from_ && matches(change.key);
-      if (is_wanted && batch.changes.size() >= changes_max) {
+      // A stream cannot move to another member within an entry, so a small entry is completed.
+      const size_t counted = change.revision == after_ ? entry_changes : batch.changes.size();
+      if (is_wanted && (counted >= enough_changes || batch.changes.size() >= changes_max)) {
         full = true;
         batch.ends_within_entry = change.revision == after_;
       }
       if (full) break;
       at_ += left - rest.size();
       if (!is_wanted) continue;
+      entry_changes = change.revision == after_ ? entry_changes + 1 : 1;
       after_ = change.revision;
       bytes += change.key.size() + change.value.size();
       batch.changes.push_back(change);

@@ -122,6 +122,15 @@ TEST_F(WatchTest, Batch_EndsWithAnIndex) {
   EXPECT_THAT(next(*all, 1), ElementsAre("2 a=2", "progress 2"));
 }
 
+TEST_F(WatchTest, SmallBatch_DividesOnlyLargeEntries) {
+  const auto all = watch({"", true, kv::Revision(0)});
+  for (int i = 0; i < 43; ++i) write({{"a", "1"}, {"b", "1"}, {"c", "1"}});
+  write(std::vector<std::pair<std::string, std::string>>(1'000, {"k", ""}));
+  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(3 * 43));
+  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(128));
+  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(128));
+}
+
 TEST_F(WatchTest, Silence_IsBrokenByProgress) {
   const auto all = watch({"nothing", true, {}});
   EXPECT_THAT(next(*all), ElementsAre("progress 0"));
