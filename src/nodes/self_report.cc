@@ -39,11 +39,13 @@ std::string encode(const SelfReport& report) {
   for (size_t i = 0; i < ports; ++i) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
-  if (report.has_security_problems || report.old_lock_s != 0 ||
+  const bool has_copies = report.set_aside_copies != 0;
+  if (has_copies || report.has_security_problems || report.old_lock_s != 0 ||
       report.idempotency_ample_bytes != 0) {
     io(report.old_lock_s, report.idempotency_ample_bytes);
   }
-  if (report.has_security_problems) io(report.has_security_problems);
+  if (has_copies || report.has_security_problems) io(report.has_security_problems);
+  if (has_copies) io(report.set_aside_copies);
   return bytes;
 }
 
@@ -65,6 +67,7 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
   // A report of 0.2.0 ends here.
   if (in.remaining() >= 2 * sizeof(uint64_t)) io(report.old_lock_s, report.idempotency_ample_bytes);
   if (in.remaining() > 0) io(report.has_security_problems);
+  if (in.remaining() >= sizeof(uint64_t)) io(report.set_aside_copies);
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);
   if (in.failed()) return std::nullopt;

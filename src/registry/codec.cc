@@ -259,6 +259,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(keys_written_, true)) io(*view_->keys());
   if (!std::exchange(restores_written_, true)) io(view_->restores());
   if (!std::exchange(ports_written_, true)) view_->former_ports().encode(out);
+  if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -376,6 +377,11 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
     return corrupt("malformed restores");
   if (version >= kVersion4Snapshot && !view.former_ports_.decode(in)) {
     return corrupt("malformed former ports");
+  }
+  if (version >= kVersion4Snapshot) {
+    auto marks = std::make_shared<RecoveryMarks>();
+    if (!marks->read(in)) return corrupt("malformed marks of recoveries");
+    view.recovery_marks_ = std::move(marks);
   }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&

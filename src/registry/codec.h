@@ -36,6 +36,7 @@ class RegistryWriter {
   size_t users_written_ = 0;
   bool header_written_ = false;
   bool ports_written_ = false;
+  bool marks_written_ = false;
   bool remaining_written_ = false;
   bool restores_written_ = false;
   bool placement_written_ = false;
