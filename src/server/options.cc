@@ -40,11 +40,9 @@ ABSL_FLAG(std::string, join, "",
           "raft addresses of some nodes of the cluster, comma-separated: to join the cluster, or "
           "to find its nodes again after their addresses have changed");
 ABSL_FLAG(bool, replace_lost_disk, false,
-          "with -join and an empty state directory: replace the node with this id, whichever disk "
-          "it had; it acts whenever the directory is empty");
+          "with -join: replace the node with this id whenever the state directory is empty");
 ABSL_FLAG(std::string, replace_disk, "",
-          "like -replace_lost_disk, but it replaces only the disk with this id, which a refused "
-          "join prints, and so it acts only once");
+          "with -join: replace only the lost disk with this id, which a refused join prints");
 ABSL_FLAG(bool, force_new_cluster, false,
           "this once, when the other nodes are lost for good: make a new cluster of what this node "
           "has; the former one refuses it from then on (docs/operate/disaster-recovery.md)");
@@ -488,9 +486,8 @@ Status read_known_nodes(ServerOptions& o) {
         "-force_new_registry");
   }
   if (o.replace_lost_disk && o.join.empty()) return usage("-replace_lost_disk needs -join");
-  if (!o.replace_disk.empty() && (o.join.empty() || o.replace_lost_disk)) {
+  if (!o.replace_disk.empty() && (o.join.empty() || o.replace_lost_disk))
     return usage("-replace_disk needs -join, and cannot be combined with -replace_lost_disk");
-  }
   return Status::ok();
 }
 
