@@ -42,6 +42,7 @@ struct SelfReport {
   uint64_t idempotency_ample_bytes = 0;  ///< See kv::IdempotencyMemory.
   /// A certificate expires soon, or its security files need attention.
   bool has_security_problems = false;
+  uint64_t set_aside_copies = 0;  ///< Copies that recoveries have set aside on the node.
   /// Changes whenever its ReplicationReport does. 0: the node is too old to have one.
   uint64_t replication_revision = 0;
   bool stopping = false;  ///< The process is shutting down.

@@ -1,8 +1,8 @@
 mr_module(registry
   PUBLIC codec.h command.h former_ports.h machine.h operation.h range_map.h registry.h store.h
-         targets.h types.h view.h key_table.h restore.h
+         targets.h types.h view.h key_table.h recovery_marks.h restore.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc targets.cc
-          codec_targets.cc registry_targets.cc
+          codec_targets.cc registry_targets.cc recovery_marks.cc
           registry_groups.cc registry_merges.cc registry_operations.cc registry_placement.cc
           registry_restores.cc former_ports.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc

@@ -42,11 +42,29 @@ void add_security_problems(const registry::RegistryView& view, const nodes::Repo
        "Ask each of them for the details", "multiraftctl --endpoints HOST:PORT health"});
 }
 
+void add_set_aside_copies(const registry::RegistryView& view, const nodes::ReportTable& reports,
+                          std::vector<Problem>& problems) {
+  NameList holders;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto entry = reports.find(node.id);
+    const uint64_t copies = entry ? entry->report.set_aside_copies : 0;
+    if (copies > 0)
+      holders.add(node.id, " (" + std::to_string(copies) + (copies == 1 ? " copy)" : " copies)"));
+  }
+  if (holders.count() == 0) return;
+  problems.push_back({"copies_set_aside",
+                      "nodes with copies that a recovery has set aside: " + holders.text(),
+                      "They may hold writes that the cluster lacks. Export what you need and then "
+                      "delete them, starting with",
+                      "multiraftctl set-aside list", /*is_outage=*/false, /*is_notice=*/true});
+}
+
 }  // namespace
 
 void add_procedure_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
                             std::vector<Problem>& problems) {
   add_unfinished_restore(view, problems);
+  add_set_aside_copies(view, reports, problems);
   add_restoring_stores(view, problems);
   add_security_problems(view, reports, problems);
 }
