@@ -73,14 +73,6 @@ SharedBytes saving_memory(const SharedBytes& command) {
   return kv::with_stamp(command, stamp);
 }
 
-/// A backup brings no idempotency keys. The stamp makes the group refuse the retries of requests
-/// from before the restore, which would otherwise pass for new ones. It also makes the group
-/// keep existing keys and refuse late pieces (kv::Load).
-SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command) {
-  if (view.cluster_version() < kv::kStampsVersion || view.store(group) != nullptr) return command;
-  return kv::with_stamp(command, {});
-}
-
 size_t bytes_of(const ScanAnswer& answer) {
   size_t bytes = 0;
   for (const kv::KvItem& item : answer.page.items) bytes += item.key.size() + item.value.size();
@@ -145,6 +137,13 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     return done({range_too_large(group)});
   }
   const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
+  if (!step && !kv::is_load(command.view())) {
+    auto is_closed = [this, group, command] {
+      return is_command_restoring(context_, group, command);
+    };
+    done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed),
+                           StatusCode::kUnknownOutcome);
+  }
   if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock) {
     return write_in_turn(caller.account, group, std::move(command), std::move(done));
   }
@@ -343,6 +342,10 @@ void NodeService::read(const Caller& caller, GroupId group, std::string key,
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
+  if (options.consistency != Consistency::kLocal) {
+    auto is_closed = [this, group, key] { return is_key_restoring(context_, group, key); };
+    done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed));
+  }
   permit(group, options,
          [this, account = caller.account, group, options, key = std::move(key),
           done = std::move(done)](const host::ReadPermit& permit) mutable {
@@ -420,6 +423,12 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
+  if (options.consistency != Consistency::kLocal) {
+    auto is_closed = [this, group, start = query.start, end = query.end] {
+      return is_span_restoring(context_, group, start, end);
+    };
+    done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed));
+  }
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
@@ -473,6 +482,10 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
+  auto is_closed = [this, group, command] {
+    return is_command_restoring(context_, group, command);
+  };
+  done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed));
   if (is_range_group(group)) done = or_through_log(caller.account, group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.

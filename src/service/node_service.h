@@ -73,6 +73,8 @@ struct NodeServiceContext {
   std::atomic<bool> draining{false};
   /// The node was started to restore a backup, and the registry may not have recorded that yet.
   std::atomic<bool> expects_restore{false};
+  /// The highest revision after which the registry here was brought up to date (restore_gate.h).
+  mutable std::atomic<uint64_t> checked_revision{0};
 
   /// Runs the task on `executor`, which is the calling thread, once this node's registry is up to
   /// date or cannot be brought up to date.

@@ -4,10 +4,17 @@
 #include <string>
 
 #include "kv/command.h"
+#include "kv/revision_floor.h"
 #include "kv/txn/step.h"
+#include "service/replies.h"
 
 namespace multiraft::service {
 namespace {
+
+/// The floors of restores rise by this much per second. A group needs millions of writes for that.
+constexpr uint64_t kRevisionJumpMin = 1'000 * kv::kRevisionsPerMs;
+/// Groups serve without the registry, so no request waits for one that has had no leader for long.
+constexpr int64_t kRegistryElectionNsMax = 10 * env::kSecond;
 
 /// The decoder reads log entries, to which the leader has appended its time.
 SharedBytes as_log_entry(std::string_view command) {
@@ -56,6 +63,11 @@ bool is_command_restoring(const NodeServiceContext& context, GroupId group,
          std::ranges::any_of(view.transaction.otherwise, is_closed);
 }
 
+SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command) {
+  if (view.cluster_version() < kv::kStampsVersion || view.store(group) != nullptr) return command;
+  return kv::with_stamp(command, {});
+}
+
 bool is_late_piece(const registry::RegistryView& view, std::string_view command) {
   kv::CommandView piece;
   if (kv::decode_command(command, piece) != kv::ResultCode::kApplied) return false;
@@ -64,6 +76,23 @@ bool is_late_piece(const registry::RegistryView& view, std::string_view command)
     return restore.state != registry::RestoreState::kUnfinished &&
            (run == restore.first_run || run == restore.run);
   });
+}
+
+bool is_unchecked_jump(const NodeServiceContext& context, LogIndex revision) {
+  return revision.value >= kv::kRevisionsSkipped &&
+         revision.value - kRevisionJumpMin > context.checked_revision &&
+         context.registry_silence_ns() < kRegistryElectionNsMax;
+}
+
+void check_jump(const NodeServiceContext& context, env::Executor& executor, LogIndex revision,
+                Task task) {
+  auto checked = [&context, &executor, revision,
+                  task = std::move(task)](const host::ReadPermit&) mutable {
+    // A failure counts too, or every request would wait. A lost update only causes another check.
+    if (revision.value > context.checked_revision) context.checked_revision = revision.value;
+    on(executor, std::move(task));
+  };
+  context.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable, std::move(checked));
 }
 
 ReadinessCheck restore_readiness(const NodeServiceContext& context) {
@@ -80,7 +109,8 @@ Error restoring_error(const NodeServiceContext& context, StatusCode code) {
           restore != nullptr ? registry::explain(*restore)
                              : "this node is restoring a backup: retry when it is ready",
           {},
-          kRestoring};
+          // This reason promises that nothing was applied.
+          code == StatusCode::kUnknownOutcome ? std::string_view() : kRestoring};
 }
 
 }  // namespace multiraft::service
