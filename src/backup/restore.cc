@@ -26,6 +26,7 @@ namespace json = boost::json;
 /// For one step: long enough for an election, a move or a slow disk.
 constexpr int64_t kPatienceNs = 300 * env::kSecond;
 constexpr int64_t kPlacementPollNs = 200 * env::kMillisecond;
+constexpr int64_t kTurnPollNs = 500 * env::kMillisecond;
 /// Each record of progress is a write to the registry. A resumed run repeats at most so many
 /// pieces.
 constexpr uint64_t kPiecesPerRecord = 8;
@@ -83,15 +84,17 @@ Status Restorer::run() {
   MR_RETURN_IF_ERROR(
       read_file(env_.file_system(), options_.directory, archive_.files.front(), registry_reader));
   const registry::RegistryView& former = registry_reader.registry();
-  MR_RETURN_IF_ERROR(journal_.read());
-  const Result<bool> has_work = check_history();
-  if (!has_work || !*has_work) return has_work.status();
-  MR_RETURN_IF_ERROR(find_stores(former));
-  if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
-
-  const Result<kv::Revision> floor = journal_.start(source_, scope_, file_numbers_.size(), floor_);
-  if (!floor) return floor.status();
-  floor_ = *floor;
+  MR_RETURN_IF_ERROR(await_turn());
+  Result<bool> is_started = start(former);
+  while (is_part() && is_started.status().code() == StatusCode::kConflict) {
+    // Another partial restore may have taken the turn first.
+    const registry::Restores seen = journal_.restores();
+    if (journal_.unfinished() != nullptr) break;
+    MR_RETURN_IF_ERROR(await_turn());
+    if (journal_.restores() == seen) break;
+    is_started = start(former);
+  }
+  if (!is_started || !*is_started) return is_started.status();
   if (options_.on_started) options_.on_started();
   const Status restored = restore(former);
   options_.progress("");
@@ -103,6 +106,34 @@ Status Restorer::run() {
                         "repeated with --continue");
   }
   return restored;
+}
+
+Status Restorer::await_turn() {
+  registry::RestoreRecord seen;
+  env::MonotonicTime deadline = env_.clock().now();
+  for (;; wait_for(env_, kTurnPollNs)) {
+    MR_RETURN_IF_ERROR(journal_.read());
+    const registry::RestoreRecord* const other = journal_.unfinished();
+    if (!is_part() || other == nullptr || other->is_full() || other->source == source_) break;
+    if (seen.run == 0)
+      options_.warn("this restore waits for its turn: " + registry::explain(*other));
+    if (*other != seen) deadline = env_.clock().now() + kPatienceNs;
+    if (env_.clock().now() >= deadline) break;
+    seen = *other;
+  }
+  return Status::ok();
+}
+
+Result<bool> Restorer::start(const registry::RegistryView& former) {
+  Result<bool> has_work = check_history();
+  if (!has_work || !*has_work) return has_work;
+  MR_RETURN_IF_ERROR(find_stores(former));
+  if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
+
+  const Result<kv::Revision> floor = journal_.start(source_, scope_, file_numbers_.size(), floor_);
+  if (!floor) return floor.status();
+  floor_ = *floor;
+  return true;
 }
 
 Result<bool> Restorer::check_history() {

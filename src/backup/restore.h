@@ -75,6 +75,10 @@ class Restorer {
   /// Reduces the archive to the chosen files and checks them.
   Status choose_files();
   Status check_all_empty(const registry::RegistryView& former);
+  /// Reads the recorded restores. A partial restore waits while another one makes progress.
+  Status await_turn();
+  /// Checks the cluster and records this run. False if there is nothing left to do.
+  Result<bool> start(const registry::RegistryView& former);
   /// Compares this run with the recorded restores. False if there is nothing left to do.
   Result<bool> check_history();
   Status restore(const registry::RegistryView& former);
@@ -99,7 +103,8 @@ class Restorer {
   /// Fills stores_, and drops from the archive the stores that need or can get no restoration.
   Status find_stores(const registry::RegistryView& former);
   /// False if an interrupted restoration has completed the store; an error if the group is in use.
-  Result<bool> needs_restoration(GroupId store);
+  /// `path` is the file for the store, or empty if the backup lacks it.
+  Result<bool> needs_restoration(GroupId store, const std::string& path);
   Status create_stores(const registry::RegistryView& former, Placer& placer);
   Status open_store(GroupId store);
   Status call(std::string target, std::string body, std::string method = "POST");

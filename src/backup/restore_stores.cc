@@ -9,6 +9,7 @@
 #include "backup/answers.h"
 #include "backup/restore.h"
 #include "kv/revision_floor.h"
+#include "kv/snapshot_format.h"
 
 namespace multiraft::backup {
 namespace {
@@ -39,15 +40,59 @@ std::string new_store_json(GroupId group, boost::json::value members, boost::jso
 /// The answer comes before the client gives up; the leader may come later.
 constexpr const char* kNewStoreTarget = "/v1/groups?wait=500ms";
 
+/// The number and the checksum of the first rows of a store.
+struct RowDigest {
+  uint64_t rows = 0;
+  uint64_t checksum = 0;
+};
+
+RecordSink digesting_sink(RowDigest& digest, uint64_t rows_max) {
+  return [&digest, rows_max](const kv::Record& record) {
+    if (record.space != kv::Space::kData || digest.rows == rows_max) return Status::ok();
+    ++digest.rows;
+    digest.checksum = kv::crc64(record.stored, kv::crc64(record.key, digest.checksum));
+    return Status::ok();
+  };
+}
+
+/// The rows of two backups do not make a valid store. Rows are loaded in order, so a closed store
+/// must hold the first rows of the file. An empty `path` stands for a file without rows.
+Status check_loaded_rows(client::Client& client, env::FileSystem& fs, GroupId store,
+                         const std::string& path) {
+  RowDigest loaded;
+  StateReader store_reader(digesting_sink(loaded, UINT64_MAX));
+  Status received;
+  const std::string target = "/v1/groups/" + to_string(store) + "/backup?forward=1";
+  const auto response = client.call({"GET", target, {}, {}, {}}, [&](std::string_view bytes) {
+    received = store_reader.append(bytes);
+    return received.is_ok();
+  });
+  if (!response) return response.status();
+  if (response->status != 200) return problem_of(*response);
+  if (!received) return received;
+  MR_RETURN_IF_ERROR(store_reader.finish());
+
+  RowDigest saved;
+  StateReader file_reader(digesting_sink(saved, loaded.rows));
+  if (!path.empty()) MR_RETURN_IF_ERROR(read_path(fs, path, file_reader).status());
+  if (saved.rows == loaded.rows && saved.checksum == loaded.checksum) return Status::ok();
+  return {
+      StatusCode::kConflict,
+      "store " + to_string(store) +
+          " holds a part of another backup. Continue with that backup, or delete the store first"};
+}
+
 }  // namespace
 
 Status Restorer::find_stores(const registry::RegistryView& former) {
+  std::map<GroupId, std::string> paths;
   for (const ArchiveFile& file : archive_.files) {
     if (!file.name.starts_with("group-")) continue;
     const auto header = read_header(env_.file_system(), options_.directory + "/" + file.name);
     if (!header) return header.status();
     if (!header->store) continue;
     stores_[file.group] = header->store->settings;
+    paths[file.group] = options_.directory + "/" + file.name;
     if (header->store->restoring) {
       options_.warn("store " + to_string(file.group) + " was saved during its own restoration");
     }
@@ -64,7 +109,8 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
       options_.warn("store " + to_string(group) +
                     " has no port: restore its file with multiraftctl group restore --etcd-port");
     }
-    const Result<bool> is_needed = settings.port == 0 ? false : needs_restoration(group);
+    const Result<bool> is_needed =
+        settings.port == 0 ? false : needs_restoration(group, paths[group]);
     if (!is_needed) return is_needed.status();
     if (!*is_needed) skipped.push_back(group);
   }
@@ -76,15 +122,15 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
   return Status::ok();
 }
 
-Result<bool> Restorer::needs_restoration(GroupId store) {
+Result<bool> Restorer::needs_restoration(GroupId store, const std::string& path) {
   const Result<GroupKind> kind = ask_group_kind(client_, store);
   if (!kind) return kind.status();
   if (*kind == GroupKind::kMissing) return true;
   if (options_.goes_on && *kind == GroupKind::kRestoringStore) {
-    // The rows of two backups do not make a valid store.
-    if (journal_.restores().empty() || journal_.restores().back().source == source_) return true;
-    return Status(StatusCode::kConflict, "store " + to_string(store) +
-                                             " may hold a part of another backup. Delete it first");
+    // The first run of a recorded restore has checked the store.
+    if (journal_.unfinished() != nullptr) return true;
+    MR_RETURN_IF_ERROR(check_loaded_rows(client_, env_.file_system(), store, path));
+    return true;
   }
   if (options_.goes_on && *kind != GroupKind::kNative) {
     options_.warn("store " + to_string(store) +
@@ -127,7 +173,7 @@ Status Restorer::run(const StoreFile& file) {
   floor_ = kv::revision_floor(summary.revision(), now_ms());
   // A user who has mistyped the endpoint should not have to wait.
   MR_RETURN_IF_ERROR(ask_cluster(direct_client_).status());
-  const Result<bool> is_needed = needs_restoration(file.group);
+  const Result<bool> is_needed = needs_restoration(file.group, file.path);
   if (!is_needed || !*is_needed) return is_needed.status();
 
   boost::json::object store = closed_store_json(summary.header.store->settings);

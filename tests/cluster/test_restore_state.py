@@ -1,13 +1,17 @@
 """A restore is a recorded state: interrupted, resumed, taken over, repeated and abandoned."""
 
 import contextlib
+import http.client
 import http.server
 import json
+import signal
 import socket
+import subprocess
 import threading
 
 import pytest
-from harness import STEADY, eventually
+from harness import BIN, PORTS, STEADY, eventually
+from stores import Store, start_with_stores
 from test_backup import ctl
 from test_backup_faults import one_node, write
 
@@ -154,6 +158,57 @@ def test_PartialRestore_ClosesOnlyItsKeys_UntilItIsAbandoned(new_cluster, saved)
     assert node.ask("GET", "/v1/kv/z").body == LAST_PIECE
     for wrong in ([], {"action": "end", "run": "2"}, {"action": "begin", "run": "2", "files": -1}):
         assert node.ask("POST", "/v1/restores", json.dumps(wrong).encode()).status == 400
+
+
+def test_PartialRestores_WaitForTheirTurn(new_cluster, saved):
+    node = one_node(new_cluster)
+
+    def overtake(path, body):
+        if path == "/v1/restores" and body and not states(node):
+            interrupt([node], saved, "--start", "n")
+
+    with relay([node], overtake) as front:
+        command = [BIN / "multiraftctl", "--endpoints", front.url, "backup", "restore", saved]
+        with subprocess.Popen([*command, "--yes", "--only", "7"], stderr=subprocess.PIPE) as second:
+            assert any(b"waits for its turn" in line for line in second.stderr)
+            restore(node, saved, "--start", "n", "--continue")
+            assert second.wait() == 0
+    assert states(node) == ["finished", "finished"]
+    assert node.ask("GET", "/v1/groups/7/kv/k").body == b"v"
+
+
+def test_NodeThatMissedTheBeginning_DoesNotServeTheKeys(new_cluster, saved):
+    cluster = new_cluster().start(3)
+    cluster.wait_placed(3)
+    late = cluster[3]
+    late.signal(signal.SIGSTOP)
+    interrupt(cluster.others(late), saved, "--start", "n")
+    connections = []
+    for method, path in (("GET", "/v1/kv/z"), ("GET", "/v1/kv?prefix=z"), ("DELETE", "/v1/kv/z")):
+        connections.append(http.client.HTTPConnection(late.address, late.api_port, timeout=60))
+        connections[-1].request(method, path)
+    late.signal(signal.SIGCONT)
+    for connection in connections:
+        with contextlib.closing(connection):
+            assert connection.getresponse().status in (503, 504)
+
+
+def test_InterruptedRestoreOfAStore_ContinuesOnlyWithItsFile(new_cluster, tmp_path):
+    cluster = start_with_stores(new_cluster(flags=STEADY), 1)
+    node, store = cluster[1], Store.create(cluster)
+    older, newer = tmp_path / "older.db", tmp_path / "newer.db"
+    for file in (older, newer):
+        for key in LARGE_KEYS[:2]:
+            store.put(key, bytes(1 << 20))
+        store.put("k", file.stem)
+        file.write_bytes(node.ask("GET", f"/v1/groups/{store.group}/backup").body)
+    copy = Store(cluster, 8, PORTS.take(), [1])
+    command = ("group", "restore", 8, 1, "--etcd-port", copy.port)
+    with relay([node], lambda *_: len(front.pieces) > 3 and (400, "bad_request")) as front:
+        ctl(front, *command, newer, status=1)
+    assert "another backup" in ctl(node, *command, older, "--continue", status=4)
+    ctl(node, *command, newer, "--continue")
+    assert copy.wait().get("k") == b"newer"
 
 
 def test_RunThatWasTakenOver_BringsNoDeletedKeyBack(new_cluster, saved):
