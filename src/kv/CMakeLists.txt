@@ -2,7 +2,7 @@ mr_module(kv
   PUBLIC rocks/rocks_open.h
          change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
-         counter.h
+         counter.h refill.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
          stored_value.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc

@@ -13,6 +13,7 @@
 #include "base/coverage.h"
 #include "kv/counter.h"
 #include "kv/range_merge.h"
+#include "kv/refill.h"
 #include "kv/row_keys.h"
 #include "kv/txn/step_runner.h"
 
@@ -104,7 +105,8 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
     case CommandKind::kExpire:
       return owns_each(descriptor, command.expiring);
     case CommandKind::kLoad:
-      return owns_each(descriptor, command.load.rows);
+      if (!is_refill(command)) return owns_each(descriptor, command.load.rows);
+      return descriptor.is_unclaimed();
     case CommandKind::kCheckpoint:
     case CommandKind::kReport:
     case CommandKind::kClaim:

@@ -186,7 +186,7 @@ struct Load {
 inline constexpr Revision kLoadFloorMax{uint64_t{1} << 61};
 
 /// Accompanies a command that has an idempotency key, so that the group never mistakes a request
-/// that it has forgotten for a new one (idempotency_horizon.h). A stamped kLoad ignores the fields.
+/// that it has forgotten for a new one (idempotency_horizon.h). For kLoad, see Load and refill.h.
 struct Stamp {
   /// Chosen before the first attempt, and the same in every attempt of the request.
   WallTime first_attempt;

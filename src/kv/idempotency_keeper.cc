@@ -237,7 +237,7 @@ Result<bool> IdempotencyKeeper::admit_load(const CommandView& command,
                                            const RangeDescriptor& descriptor, Revision revision,
                                            RowStore& rows) {
   // A range that has not claimed its keys yet has no place for the row.
-  if (descriptor.kind == RangeDescriptor::Kind::kRange && descriptor.version == 0) return true;
+  if (descriptor.is_unclaimed()) return true;
   MR_RETURN_IF_ERROR(load_horizon(descriptor, rows));
   if (!horizon_) horizon_.emplace();
   if (command.load.floor < horizon_->loaded_floor()) return false;

@@ -50,6 +50,8 @@ struct RangeDescriptor {
   }
 
   Revision revision_at(LogIndex index) const { return Revision(base + index.value); }
+  /// True for a range that has not claimed its keys yet. It may have rows already (refill.h).
+  bool is_unclaimed() const { return kind == Kind::kRange && version == 0; }
   /// True if the key lies within the borders.
   bool contains(std::string_view key) const {
     if (kind == Kind::kExplicit) return true;

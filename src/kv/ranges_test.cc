@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "base/range_groups.h"
+#include "kv/refill.h"
+#include "kv/stored_value.h"
 #include "kv/testing/rocks_fixture.h"
 #include "kv/testing/snapshots.h"
 
@@ -62,6 +64,23 @@ TEST_P(RangesTest, NewRange_UntilItsClaim_OwnsNothing) {
               ElementsAre(ResultCode::kApplied, ResultCode::kApplied));
   EXPECT_EQ(machine_->reader()->descriptor().version, 1u);
   EXPECT_EQ((*machine_->get("a"))->value.view(), "1");
+}
+
+TEST_P(RangesTest, Refill_IsHiddenUntilTheClaim_AndRefusedAfterIt) {
+  const std::string stored = std::string(ValueHead(Revision(9), WallTime(5)).view()) + "old";
+  const Load load{Revision(10), {{"c", stored}}};
+  EXPECT_THAT(run({encode_load(load), with_stamp(encode_load(load), {})}),
+              ::testing::Each(ResultCode::kNotInRange));
+  EXPECT_THAT(run({encode_refill(load), encode_refill(load)}),
+              ::testing::Each(ResultCode::kApplied));
+  EXPECT_EQ(code_of_get("c"), StatusCode::kConflict);
+  EXPECT_TRUE(machine_->reader()->expired(WallTime(10'000), 10)->empty());
+  ASSERT_TRUE(testing::restore(*machine_, testing::take_snapshot(*machine_)).is_ok());
+
+  run({encode_claim("b", "d")});
+  EXPECT_EQ(machine_->reader()->expired(WallTime(10'000), 10)->size(), 1u);
+  EXPECT_THAT(run({encode_delete("c"), encode_refill(load)}),
+              ElementsAre(ResultCode::kApplied, ResultCode::kNotInRange));
 }
 
 TEST_P(RangesTest, Claim_Again_ChangesNothing) {

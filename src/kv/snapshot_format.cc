@@ -49,13 +49,13 @@ bool is_within(const RangeDescriptor& descriptor, const Record& record) {
   if (descriptor.kind != RangeDescriptor::Kind::kRange) return record.space != Space::kTransactions;
   switch (record.space) {
     case Space::kData:
-      return descriptor.contains(record.key);
+      return descriptor.is_unclaimed() || descriptor.contains(record.key);
     case Space::kTransactions:
     case Space::kIdempotency:
       return record.key >= idempotency_bound(descriptor.start) &&
              (descriptor.end.empty() || record.key < idempotency_bound(descriptor.end));
     case Space::kExpiry:
-      return descriptor.contains(decode_expiry_row(record.key)->key);
+      return descriptor.is_unclaimed() || descriptor.contains(decode_expiry_row(record.key)->key);
   }
   return false;
 }

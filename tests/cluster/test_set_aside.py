@@ -113,7 +113,7 @@ def test_NodeThatWasGivenUpReturns_ForceNewClusterReadsItsDirectory(new_cluster)
     assert value(cluster[1], KEY) == b"old"
 
 
-def test_LostRangeBehindALiveOne_IsFilledFromTheSurvivorThatMissedTheSplits(new_cluster):
+def lose_a_range_behind_a_live_one(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(5)
     one, five = cluster[1], cluster[5]
     assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
@@ -131,12 +131,40 @@ def test_LostRangeBehindALiveOne_IsFilledFromTheSurvivorThatMissedTheSplits(new_
     cluster[4].kill()
     eventually(five.start().is_listening, "node 5 answers")
     eventually(lambda: has_registry_leader(five), "the registry has a majority")
+    return one, five, last_etag
+
+
+def test_LostRangeBehindALiveOne_IsFilledFromTheSurvivorThatMissedTheSplits(new_cluster):
+    one, _, last_etag = lose_a_range_behind_a_live_one(new_cluster)
     for flags in (["--dry-run"], []):
         done = recover(one, "--lost", "3,4", *flags)
         assert (done["emptied"], done["refilled"]) == ([], [{"start": "t", "end": ""}])
     keys = {key: item.value for key, item in read_items(one, "/v1").items()}
     assert keys == {b"a": b"old", b"n": b"new", b"z": b"old"}
     assert put(one, "/v1/kv/z", b"new") > last_etag
+
+
+def test_RefillIsInterrupted_TheRangeStaysClosed_AndIsFilledAfterARestart(new_cluster):
+    one, five, _ = lose_a_range_behind_a_live_one(new_cluster)
+    recover(one, "--lost", "3,4", "--keep-nodes")
+    [copy] = eventually(lambda: get_json(five, "/v1/nodes/5/set-aside")["copies"], "a remnant")
+    file = five.state_dir / "set-aside" / copy["id"]
+    intact = file.read_bytes()
+    file.write_bytes(intact.replace(b"old", b"bad"))
+
+    def is_complete(lost):
+        request = {"lost": lost, "resume": True}
+        return one.request("POST", "/v1/unsafe/recover?wait=1s", request).json().get("complete")
+
+    lost_range = read_ranges(one)[2].id
+    eventually(lambda: is_complete([3, 4]) or read_ranges(one)[2].id != lost_range, "a new range")
+    five.wait_logged("be filled from")
+    assert not is_complete([])
+    five.kill()
+    file.write_bytes(intact)
+    five.start().wait_ready()
+    eventually(lambda: is_complete([]), "the recovery is complete")
+    assert value(one, "/v1/kv/z") == b"old"
 
 
 def test_OneGroupCannotServe_TheOthersAreRecovered_AndTheRecoveryIsIncomplete(new_cluster):

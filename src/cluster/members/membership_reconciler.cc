@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/small_limits.h"
+#include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/former_leader.h"
 #include "cluster/members/leader_fitness.h"
@@ -18,6 +19,13 @@ constexpr size_t kParallelMax = 32;
 bool leads(const registry::RegistryView& view, const host::ReplicaStatus& status) {
   return status.raft.soft_state.role == raft::Role::kLeader &&
          !leads_former_group(view, status.group, status.raft.id, status.raft.conf_state);
+}
+
+/// True if this replica has founded a range alone and is still its only member. The first range of
+/// a cluster does not count while it has its first version, because it replaces no lost range.
+bool may_be_refilling(const registry::GroupRecord& record, const raft::RaftStatus& raft) {
+  return record.range && record.range->version > 1 && record.founders.size() == 1 &&
+         raft.conf_state.voters == record.founders && raft.conf_state.learners.empty();
 }
 
 /// The next step for this registry record and this status of the replica.
@@ -184,7 +192,14 @@ void MembershipReconciler::second_look(GroupId group, Term term, Answered answer
     if (changes_voters(step) && !answered) {
       return ask_members(group, term, status->raft.conf_state);
     }
-    take(group, term, step);
+    if (step.kind != StepKind::kAddLearner || !may_be_refilling(*record, status->raft)) {
+      return take(group, term, step);
+    }
+    // Another leader would lack the remnant, and would claim the keys before all are loaded.
+    read_local_range(context_, group, [this, group, term, step](const Result<LocalRange>& local) {
+      if (!local || local->descriptor.is_unclaimed()) return finish(group, Next::kWait);
+      take(group, term, step);
+    });
   });
 }
 

@@ -97,14 +97,16 @@ void RangeKeeper::claim(GroupId group) {
 }
 
 /// The keys belonged to a lost range, whose ETags must never come again. The range serves nobody
-/// before its claim, so its revisions are raised first.
+/// before its claim, so its revisions are raised and its keys are loaded first.
 void RangeKeeper::raise_and_claim(GroupId group, const SharedBytes& command) {
   const auto raise = [this, group, command](const Result<LocalRange>& other) {
     const kv::Revision known(other ? other->descriptor.base : 0);
     const kv::Revision floor = kv::replacement_floor(known, context_.unix_ms());
     write(group, kv::encode_load({std::min(floor, kv::kLoadFloorMax)}), [this, group, command] {
-      write(group, command, [] {});
-      remnants_.refill(group);
+      remnants_.refill(group, [this, group, command](const Status& filled) {
+        if (filled) return write(group, command, [] {});
+        context_.after(10 * context_.timing.election_ns, [this, group] { claim(group); });
+      });
     });
   };
   const GroupId other = oldest_range_on(*context_.view(), context_.self, group);

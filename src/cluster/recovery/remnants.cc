@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "cluster/common/ask.h"
 #include "kv/command.h"
+#include "kv/refill.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::cluster {
@@ -33,20 +34,23 @@ struct Remnants::Refill {
   std::optional<kv::SnapshotDecoder> decoder;
   std::deque<SharedBytes> pieces;
   int attempts = 0;
+  Callback<void(Status)> done;
 
-  void choose_source(const SetAsideStore& store) {
+  Status choose_source(const SetAsideStore& store) {
     for (const std::string& id : store.remnant_ids()) {
       auto opened = store.open(id);
+      if (!opened && opened.status().code() != StatusCode::kNotFound) return opened.status();
       if (!opened || !report_of_copy(opened->copy).has_key(start)) continue;
       if (source && source->copy.label.version >= opened->copy.label.version) continue;
       source = std::move(*opened);
       decoder.emplace(source->copy.index, source->copy.term);
     }
+    return Status::ok();
   }
 
   /// Turns the next chunk into pieces. Returns false at the end.
   Result<bool> read(const SetAsideStore& store) {
-    if (!source) choose_source(store);
+    if (!source) MR_RETURN_IF_ERROR(choose_source(store));
     if (!source) return false;
     std::string chunk;
     MR_RETURN_IF_ERROR(source->state->next(limits::kSnapshotChunkBytes, chunk));
@@ -62,7 +66,7 @@ struct Remnants::Refill {
     for (const auto& row : rows) {
       load.rows.push_back({row.first, row.second});
       if (load.rows.size() < limits::kTransactionItemsMax && &row != &rows.back()) continue;
-      pieces.push_back(kv::encode_load(load));
+      pieces.push_back(kv::encode_refill(load));
       load.rows.clear();
     }
     return true;
@@ -104,14 +108,20 @@ void Remnants::collect(const std::vector<NodeId>& nodes, Reported done) {
   ask_all<Result<ReplicaReports>>(nodes, ask_one, std::move(join));
 }
 
-void Remnants::refill(GroupId range) {
+void Remnants::refill(GroupId range, Callback<void(Status)> done) {
   const auto view = context_.view();
   const registry::GroupRecord* record = view->group(range);
+  if (refilling_.contains(range)) return;
+  if (!record) return done(Status(StatusCode::kNotFound, "the registry lacks the range"));
   // A recovery that has chosen a remnant makes its node the only founder.
-  if (!record || record->founders.size() != 1 || store_.count() == 0) return;
-  if (!refilling_.insert(range).second) return;
+  if (record->founders.size() != 1 || store_.count() == 0 ||
+      view->cluster_version() < kv::kStampsVersion) {
+    return done(Status::ok());
+  }
+  refilling_.insert(range);
   const auto job = std::make_shared<Refill>();
   job->range = range;
+  job->done = std::move(done);
   job->start = record->range->start;
   job->end = record->range->end;
   read_chunk(job);
@@ -135,6 +145,10 @@ void Remnants::write_piece(const std::shared_ptr<Refill>& job) {
       job->attempts = 0;
       return write_piece(job);
     }
+    // An earlier refill was complete, and the range has claimed its keys since.
+    if (write.status && write.result.code == static_cast<uint64_t>(kv::ResultCode::kNotInRange)) {
+      return end(*job, Status::ok());
+    }
     // Retrying is safe, because a load keeps the keys that the range already has.
     if (++job->attempts < kRefillAttemptsMax) {
       return context_.after(context_.timing.heartbeat_ns, [this, job] { write_piece(job); });
@@ -145,14 +159,21 @@ void Remnants::write_piece(const std::shared_ptr<Refill>& job) {
                       context_.guard_posted<host::WriteResult>(written));
 }
 
-void Remnants::end(const Refill& job, const Status& status) {
+void Remnants::end(Refill& job, const Status& status) {
   refilling_.erase(job.range);
-  if (!job.source) return;
   const std::string range = "range " + to_string(job.range);
-  const std::string copy = " filled from the set-aside copy " + job.source->copy.id();
-  if (status) return context_.log(raft::LogLevel::kWarn, range + " was" + copy);
-  context_.log(raft::LogLevel::kError, range + " could not be" + copy + ": " + status.message() +
-                                           ". multiraftctl set-aside read prints its keys");
+  const std::string copy =
+      job.source ? "the set-aside copy " + job.source->copy.id() : "a set-aside copy";
+  if (!status) {
+    context_.log(raft::LogLevel::kError,
+                 range + " is unavailable until it can be filled from " + copy + ": " +
+                     status.message() +
+                     ". If the copy is damaged, move its file out of the directory set-aside, and "
+                     "the range opens with the keys that it has");
+  } else if (job.source) {
+    context_.log(raft::LogLevel::kWarn, range + " was filled from " + copy);
+  }
+  std::exchange(job.done, nullptr)(status);
 }
 
 }  // namespace multiraft::cluster

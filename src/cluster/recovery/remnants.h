@@ -26,15 +26,15 @@ class Remnants {
   void collect(const std::vector<NodeId>& nodes, Reported done);
 
   /// Loads the keys of a new range from the newest remnant here that has its first key, if there is
-  /// one. The range's revisions must have been raised, so that keys that clients write are kept. A
-  /// refill does not resume after a restart.
-  void refill(GroupId range);
+  /// one. The range may claim its keys once `done` has received ok. A refill that has failed or was
+  /// interrupted can be repeated. If one is running for this range already, `done` is not called.
+  void refill(GroupId range, Callback<void(Status)> done);
 
  private:
   struct Refill;
   void read_chunk(const std::shared_ptr<Refill>& job);
   void write_piece(const std::shared_ptr<Refill>& job);
-  void end(const Refill& job, const Status& status);
+  void end(Refill& job, const Status& status);
 
   NodeContext& context_;
   SetAsideStore& store_;

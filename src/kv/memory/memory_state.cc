@@ -169,7 +169,9 @@ Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_m
   WallTime first;
   std::vector<ExpiredKey> keys;
   for (auto at = rows.of(Space::kExpiry).begin();
-       !position.descriptor.frozen && !at.at_end() && keys.size() < keys_max; at.advance()) {
+       !position.descriptor.frozen && !position.descriptor.is_unclaimed() && !at.at_end() &&
+       keys.size() < keys_max;
+       at.advance()) {
     const std::optional<ExpiryRow> row = decode_expiry_row(at->key.view());
     MR_ASSERT(row);
     if (!first) first = row->at;

@@ -65,6 +65,7 @@ inline KeySpan span_of(const StatePosition& state, Space space) {
 /// True if this row, which is in one of the group's spans, belongs to the group.
 inline bool owns_row(const RangeDescriptor& descriptor, Space space, std::string_view row) {
   if (descriptor.kind != RangeDescriptor::Kind::kRange || space != Space::kExpiry) return true;
+  if (descriptor.is_unclaimed()) return true;  // Such a range is alone in its tablet.
   const std::optional<ExpiryRow> expiring = decode_expiry_row(row);
   return !expiring || descriptor.contains(expiring->key);  // Others report malformed rows.
 }

@@ -293,7 +293,7 @@ Result<std::vector<ExpiredKey>> RocksState::expired(WallTime now, size_t keys_ma
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
   Result<ExpiryIndex::Due> due = ExpiryIndex::Due();
-  if (!view.at().position.descriptor.frozen)
+  if (!view.at().position.descriptor.frozen && !view.at().position.descriptor.is_unclaimed())
     due = engine.expiry().find_due(view.at(), now, keys_max);
   if (closed) return closed_status();
   if (!due) return due.status();
