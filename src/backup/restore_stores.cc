@@ -39,6 +39,13 @@ std::string new_store_json(GroupId group, boost::json::value members, boost::jso
 /// The answer comes before the client gives up; the leader may come later.
 constexpr const char* kNewStoreTarget = "/v1/groups?wait=500ms";
 
+bool lacks_client_ca(RetryingClient& cluster, GroupId store) {
+  const auto response = cluster.call({"GET", "/v1/groups/" + to_string(store), {}, {}, {}});
+  return response && response->status == 200 &&
+         response->body.find("\"etcd\":") != std::string::npos &&
+         response->body.find("\"client_ca\":") == std::string::npos;
+}
+
 }  // namespace
 
 Status Restorer::find_stores(const registry::RegistryView& former) {
@@ -112,6 +119,13 @@ Status Restorer::create_stores(const registry::RegistryView& former, Placer& pla
 }
 
 Status Restorer::open_store(GroupId store) {
+  if (!stores_.at(store).client_ca.empty() && lacks_client_ca(client_, store)) {
+    options_.warn("store " + to_string(store) +
+                  " was restored without its client_ca, which must not contain a CA of this "
+                  "cluster's nodes or users. It admits nobody until you run multiraftctl group "
+                  "set " +
+                  to_string(store) + " --client-ca FILE");
+  }
   return call("/v1/groups/" + to_string(store), R"({"etcd":{"restoring":false}})", "PATCH");
 }
 
@@ -133,11 +147,13 @@ Status Restorer::run(const StoreFile& file) {
   boost::json::object store = closed_store_json(summary.header.store->settings);
   const boost::json::value given = boost::json::parse(file.settings_json);
   for (const auto& setting : given.as_object()) store[setting.key()] = setting.value();
+  const std::string client_ca(store["client_ca"].as_string());
   boost::json::array voters;
   for (const NodeId node : file.voters) voters.emplace_back(node.value);
   MR_RETURN_IF_ERROR(
       call(kNewStoreTarget, new_store_json(file.group, std::move(voters), std::move(store))));
   stores_[file.group] = summary.header.store->settings;
+  stores_[file.group].client_ca = client_ca;
   MR_RETURN_IF_ERROR(load(file.group, {}, 0, [&](StateReader& reader) {
     return read_path(env_.file_system(), file.path, reader).status();
   }));

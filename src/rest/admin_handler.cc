@@ -49,6 +49,19 @@ std::string judge_client_ca(const std::string& pem, const Context& context) {
   return usable ? std::string() : "\"client_ca\" " + usable.message();
 }
 
+/// A backup may come from a cluster with other CAs, and its data matters more than its port. So a
+/// store whose CA has another purpose here is restored without one, and admits nobody. A permissive
+/// node keeps the CA, because it would otherwise admit everybody.
+void drop_unusable_client_ca(service::NewGroup& restored, const Context& context) {
+  std::string& pem = restored.store->settings.client_ca;
+  if (pem.empty() || context.security_mode() != security::Mode::kStrict) return;
+  const std::string wrong = judge_client_ca(pem, context);
+  if (wrong.empty()) return;
+  pem.clear();
+  context.env.event_log().warn("store is restored without its client_ca",
+                               {{"group", to_string(restored.group)}, {"reason", wrong}});
+}
+
 void start_change(http::ExchangePtr exchange, const api::Query& query, service::Change change,
                   AfterChange then) {
   service::ChangeOptions options;
@@ -148,9 +161,12 @@ void create_groups(Call& call) {
         "with an Idempotency-Key every group needs its \"id\", because a repetition "
         "would create another group otherwise");
   }
-  for (const service::NewGroup& group : request.groups) {
-    // A backup may come from a cluster with other security. Its data matters more than its port.
-    if (!group.store || group.store->restoring) continue;
+  for (service::NewGroup& group : request.groups) {
+    if (!group.store) continue;
+    if (group.store->restoring) {
+      drop_unusable_client_ca(group, call.context);
+      continue;
+    }
     std::string wrong = judge_client_ca(group.store->settings.client_ca, call.context);
     if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   }

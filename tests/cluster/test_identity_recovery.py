@@ -1,0 +1,61 @@
+"""Certificates and their rights in a recovery and in a restore."""
+
+import pytest
+
+from certificates import Pair
+from credentials import NODE_NAME, Company, api_identity, raft_admits, store_admits
+from harness import eventually
+
+
+@pytest.fixture
+def company(new_cluster):
+    return Company(new_cluster(flags=["-workers=1"], security="strict"))
+
+
+def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
+    own, lost, tenant = company.node_pair(), company.node_pair(), company.ca("tenant")
+    node, second, _ = (company.start_node(*each) for each in enumerate((own, lost, None), 1))
+    company.cluster.wait_voters(1, range(1, 4))
+    company.cluster.wait_registry(3)
+    store = company.create_store(tenant)
+    leaked = Pair("admin", company.users)
+    company.ctl("user", "set", "ann", "admin")
+    company.ctl("security", "revoke", leaked.fingerprint)
+    node.write(1, "key", "value")
+    company.cluster.kill_all()
+
+    node.start()
+    eventually(lambda: node.is_listening() and api_identity(node, own), "the node admits itself")
+    certificate, key = own.write(tmp_path)
+    as_node = ("--cert", certificate, "--key", key)
+    output = company.ctl(*as_node, "unsafe", "recover", "--lost", "2,3", "--yes")
+    assert "may have returned" in output
+    node.wait_ready()
+    assert node.read(1, "key").body == b"value\n"
+    assert api_identity(node, Pair("ann", company.users)) == "ann"
+    assert api_identity(node, leaked) is None
+    eventually(lambda: store_admits(node, store, Pair("client", tenant)), "the store serves")
+
+    company.ctl("security", "revoke", lost.fingerprint)
+    assert second.start().wait_exit() == 4
+
+
+def test_RestoredStore_DoesNotShareACaWithUsersOrNodes(company, tmp_path):
+    node = company.start_node(1)
+    of_users, of_nodes, tenant = (company.ca(name) for name in ("first", "second", "tenant"))
+    stores = [company.create_store(ca) for ca in (of_users, of_nodes)]
+    company.ctl("backup", "save", tmp_path / "backup")
+    for store in stores:
+        company.ctl("group", "delete", store, "--yes")
+    company.reload(node, {"client-ca.crt": of_users.pem})
+    company.reload(node, {"ca.crt": company.root.pem + of_nodes.pem})
+
+    for store in stores:
+        output = company.ctl("backup", "restore", tmp_path / "backup", "--only", store, "--yes")
+        assert api_identity(node, Pair("admin", of_users)) == "admin"
+        assert raft_admits(node, Pair(NODE_NAME, of_nodes))
+        assert f"store {store} was restored without its client_ca" in output
+        assert not store_admits(node, store, Pair("client", of_users))
+        (tmp_path / "tenant.crt").write_bytes(tenant.pem)
+        company.ctl("group", "set", store, "--client-ca", tmp_path / "tenant.crt")
+        eventually(lambda: store_admits(node, store, Pair("client", tenant)), "the store serves")
