@@ -321,6 +321,7 @@ def test_a_secure_node_forwards_unless_asked_to_redirect(secure):
     for name, method, last in (("ops", "POST", "snapshot"), ("admin", "GET", "backup")):
         line = audit_lines(secure[1], f"{method} /v1/groups/7/{last}")[-1]
         assert line["user"] == name and line["forwarded_for"].startswith("127.0.0.1:")
+        assert "certificate" not in line and len(line["node_certificate"]) == 64
 
 
 def audit_lines(node, request, text="audit: request"):

@@ -44,7 +44,9 @@ std::vector<env::EventField> audit_fields(http::Exchange& exchange, std::string_
       {"request_id", for_audit(exchange.request_id)}};
   if (state.token_id) fields.push_back({"token_id", auth::id_text(*state.token_id)});
   if (const std::string& fingerprint = exchange.peer().fingerprint; !fingerprint.empty()) {
-    fields.push_back({"certificate", fingerprint});
+    // Otherwise an admin who wants to shut out the user would revoke the node that has forwarded.
+    const bool is_own = state.forwarded_for.empty();
+    fields.push_back({is_own ? "certificate" : "node_certificate", fingerprint});
   }
   if (!state.forwarded_for.empty()) {
     fields.push_back({"forwarded_for", for_audit(state.forwarded_for)});
