@@ -8,6 +8,19 @@
 #include "security/names.h"
 
 namespace multiraft::security {
+namespace {
+
+// Changing only the store ends the report of a conflict, but its clients keep their certificates.
+constexpr const char* kOwnIssuerConflictText =
+    ", so clients of that store may be able to act as nodes. A CA may have only one purpose: first "
+    "give the store its own CA (multiraftctl security tenant). Then also replace the CA of nodes, "
+    "because the old certificates of those clients stay valid; see docs/security.md";
+constexpr const char* kListedCaConflictText =
+    ", so its certificates count only for that store. A CA may have only one purpose: replace it "
+    "in the security directories. If you only change or delete the store, the certificates that "
+    "this CA has issued to its clients can act as nodes or users; see docs/security.md";
+
+}  // namespace
 
 std::string quoted_name(const X509* certificate) {
   return '"' + printable_name(common_name_of(certificate)) + '"';
@@ -87,10 +100,7 @@ std::vector<std::string> Issuers::conflicts_with(const TrustRecords& records) co
       if (!store) continue;
       conflicts.push_back(
           purpose_of(fingerprint) + " is also in the client_ca of store " + to_string(store) +
-          (fingerprint == own_issuer ? ", so clients of that store may be able to act as nodes"
-                                     : ", so its certificates count only for that store") +
-          ". A CA may have only one purpose: give the store its own CA (multiraftctl security "
-          "tenant), or replace the CA in the security directory");
+          (fingerprint == own_issuer ? kOwnIssuerConflictText : kListedCaConflictText));
     }
   }
   if (records.is_revoked(own_key)) {

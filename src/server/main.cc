@@ -153,6 +153,19 @@ int serve(const CommandLine& line, env::Environment& env, env::StopSignal& stop_
   return as_int(*status);
 }
 
+/// Version 0.2.0 keeps the CAs of stores only in the registry, which a check does not open.
+void note_unchecked_stores(const ServerOptions& options, env::FileSystem& fs) {
+  const auto has_file = [&](const char* name) {
+    const Result<bool> exists = fs.exists(options.state_dir + "/" + name);
+    return exists && *exists;
+  };
+  if (!has_file("node") || has_file(security::kTrustFile)) return;
+  log_event(Severity::kInfo, "the CAs of stores were not checked",
+            {{"detail",
+              "if you upgrade from 0.2.0 and have etcd stores, make sure that no client_ca "
+              "contains a CA of ca.crt, tls.crt or client-ca.crt; see docs/security.md"}});
+}
+
 /// The flags were checked already.
 int check_configuration(const ServerOptions& options, env::Environment& env) {
   const auto security =
@@ -163,6 +176,7 @@ int check_configuration(const ServerOptions& options, env::Environment& env) {
   }
   // start() has logged them.
   if (!security->conflicts().empty()) return as_int(ExitStatus::kUsage);
+  if (security->mode() != security::Mode::kOff) note_unchecked_stores(options, env.file_system());
   std::puts("the configuration is valid");
   return 0;
 }

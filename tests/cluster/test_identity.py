@@ -135,6 +135,8 @@ def test_EveryCredential_GetsOnlyWhatTheTableAllows(company):
 
 def test_CaWithTwoPurposes_IsRefusedWithBothNames(company):
     node, tenant = company.start_node(1), company.ca("tenant")
+    status, said = run_to_exit([*node.command()[1:], "-check_config"])
+    assert status == 0 and "the CAs of stores were not checked" in said, said
     store, root, users = company.create_store(tenant), company.root.pem, company.users.pem
     for pem, purpose in (
         (tenant.chain, "of nodes (ca.crt)"),
@@ -164,6 +166,7 @@ def test_CaWithTwoPurposes_IsRefusedWithBothNames(company):
     eventually(lambda: store_admits(node, store, client), "the store serves")
     assert not raft_admits(node, client) and api_identity(node, client) is None
     eventually(lambda: of_store in node.request("GET", "/v1/health").text(), "health names it")
+    node.wait_logged("If you only change or delete the store")
 
     successor = company.ca("next nodes")
     renewed = Pair(NODE_NAME, successor)

@@ -15,7 +15,8 @@ Identity unknown_sender(std::string detail) {
 Identity users_not_known() {
   const service::Error error{
       StatusCode::kUnavailable,
-      "this node has not caught up with the users of the cluster yet: try again",
+      "this node has not caught up with the users of the cluster yet: try again. If group 0 "
+      "has lost its majority, use the admin token, or a certificate of admin or of a node",
       {}};
   return {nullptr, api::status_problem(error, NodeId(), true)};
 }
