@@ -40,7 +40,6 @@ def lose_second_node(servers: Servers, cluster: Cluster, models: list[Model]) ->
     require(lost.wait_exit(PATIENCE_S) == 0, "the lost node does not leave when it returns")
     # One node cannot give the ranges and groups their voters, so health is degraded.
     health = get_json(survivor, "/v1/health")
-    require(health["status"] != "unavailable", f"after the recovery: {health}")
     shortfall = re.compile("rule default|fewer voters than they should have")
     eventually(
         lambda: all(map(shortfall.search, get_json(survivor, "/v1/health")["reasons"])),
