@@ -14,7 +14,7 @@ def company(new_cluster):
 
 def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
     own, lost, tenant = company.node_pair(), company.node_pair(), company.ca("tenant")
-    node, second, _ = (company.start_node(*each) for each in enumerate((own, lost, None), 1))
+    node, *others = (company.start_node(*each) for each in enumerate((own, lost, lost), 1))
     company.cluster.wait_voters(1, range(1, 4))
     company.cluster.wait_registry(3)
     store = company.create_store(tenant)
@@ -37,7 +37,15 @@ def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
     eventually(lambda: store_admits(node, store, Pair("client", tenant)), "the store serves")
 
     company.ctl("security", "revoke", lost.fingerprint)
-    assert second.start().wait_exit() == 4
+    # Together they are a majority of the old groups, and each calls the other a member.
+    assert node.stop() == 0
+    for other in others:
+        other.start()
+    for other in others:
+        other.wait_ready()
+    node.start().wait_ready()
+    assert [other.wait_exit() for other in others] == [4, 4]
+    assert [other.start().wait_exit() for other in others] == [4, 4]
 
 
 def test_RestoredStore_DoesNotShareACaWithUsersOrNodes(company, tmp_path):

@@ -124,7 +124,10 @@ void RemovalWatcher::inquire(GroupId group, ReplicaId replica) {
 
 void RemovalWatcher::next_question(std::shared_ptr<Inquiry> inquiry) {
   const size_t nodes = inquiry->nodes.size();
-  const bool enough = inquiry->removed >= kWitnesses || inquiry->removed > nodes / 2;
+  // One node that calls this node's certificate revoked is enough. It may be the only survivor of a
+  // recovery, and the nodes that were given up with this one would contradict it forever.
+  const bool is_revoked = inquiry->removed > 0 && inquiry->verdict == MembershipStatus::kUnknown;
+  const bool enough = is_revoked || inquiry->removed >= kWitnesses || inquiry->removed > nodes / 2;
   // Nodes that do not answer cannot contradict. Those that say "member" may have an older registry.
   // If answers differ, the removal is not believed yet, but the question is repeated later.
   if (inquiry->next == nodes || enough) {

@@ -1,6 +1,7 @@
 #include "cluster/lifecycle/return_check.h"
 
 #include "base/coverage.h"
+#include "env/peer.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -16,9 +17,14 @@ constexpr int64_t kCatchUpElections = 30;
 /// In a larger cluster, survivors are among any such number of nodes that are spread over all ids.
 constexpr size_t kNodesAskedMax = 32;
 
+/// Once the certificates of lost nodes are revoked, a survivor's refusal is all that they hear.
 bool is_of_former_registry(const Result<MembershipStatus>& verdict) {
-  return verdict &&
-         (*verdict == MembershipStatus::kSuperseded || *verdict == MembershipStatus::kGivenUp);
+  if (!verdict) return env::is_revoked_by_peer(verdict.status());
+  return *verdict == MembershipStatus::kSuperseded || *verdict == MembershipStatus::kGivenUp;
+}
+
+bool disputes_membership(const Result<MembershipStatus>& verdict) {
+  return is_of_former_registry(verdict) || (verdict && *verdict >= MembershipStatus::kRemoved);
 }
 
 }  // namespace
@@ -71,7 +77,7 @@ void ReturnCheck::ask_silent_node() {
   addresses_.ask(chosen, MembershipCheck{registry::kRegistryGroup, own},
                  context_.timing.election_ns, [this, own](const Result<MembershipStatus>& verdict) {
                    is_asking_silent_ = false;
-                   if (!verdict || *verdict < MembershipStatus::kRemoved) return;
+                   if (!disputes_membership(verdict)) return;
                    removal_.on_notice(registry::kRegistryGroup, own);
                    if (is_serving_ && is_of_former_registry(verdict)) check();
                  });
@@ -104,7 +110,7 @@ void ReturnCheck::judge(ReplicaId asked_about, const Answers<Result<MembershipSt
   bool is_disputed = false;
   bool is_former = false;
   for (const auto& answer : answers) {
-    is_disputed |= answer.second && *answer.second >= MembershipStatus::kRemoved;
+    is_disputed |= disputes_membership(answer.second);
     is_former |= is_of_former_registry(answer.second);
   }
   // The watcher decides what to believe, and makes the node follow or leave.
