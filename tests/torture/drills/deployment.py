@@ -2,6 +2,7 @@
 
 import pathlib
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -137,11 +138,11 @@ class Deployment:
 
     def run(self, *words: object, done_if: str = "") -> str:
         """Runs a command that must succeed, and retries it while its exit status permits that.
-        `done_if` is a part of the error which says that an earlier attempt has done the work."""
+        `done_if` is a pattern for the errors which say that an earlier run has done the work."""
         end = time.monotonic() + PATIENCE_S * SLOWDOWN
         while True:
             status, output = self.attempt(*words)
-            if status == 0 or (done_if and done_if in output):
+            if status == 0 or (done_if and re.search(done_if, output)):
                 return output
             if status not in RETRYABLE_STATUSES or time.monotonic() > end:
                 raise Finding(f"`{' '.join(map(str, words))}` exits with {status}: {output}")

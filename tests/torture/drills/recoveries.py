@@ -26,7 +26,10 @@ def lose_majority(operator: Operator, *options: str) -> tuple[list[Node], dict[K
     if not nodes.running:
         nodes.start(survivor)
     command = ("unsafe", "recover", "--lost", nodes.ids(lost), "--yes", *options)
-    operator.run_unreliably(*command, done_if="nothing needs to be recovered")
+    output = operator.run_unreliably(*command, done_if="quorum_holds|no_such_node")
+    # An interrupted recovery may have removed the lost nodes, which must then be left out.
+    if "no_such_node" in output:
+        nodes.run("unsafe", "recover", "--yes", done_if="quorum_holds")
     operator.oracles.check_writes("after the recovery")
     operator.oracles.check_writable("after the recovery")
     return lost, markers

@@ -95,12 +95,14 @@ class Operator:
         elif status != UNHEALTHY_STATUS:
             raise Finding(f"ok-to-stop exits with status {status}: {output}")
 
-    def run_unreliably(self, *words: object, done_if: str = "") -> None:
+    def run_unreliably(self, *words: object, done_if: str = "") -> str:
         """May interrupt the command first, and may run it again after it has succeeded."""
         if self.maybe():
             self.nodes.interrupt(*words, requests_max=3)
-        for _ in range(self.chance.randint(1, 2)):
+        output = self.nodes.run(*words, done_if=done_if)
+        if self.chance.randint(1, 2) == 2:
             self.nodes.run(*words, done_if=done_if)
+        return output
 
     def delete_group(self, group: int) -> None:
         """Also waits until the number of the group can be used again."""
