@@ -5,7 +5,8 @@ import re
 import shutil
 
 from contents import get_json, read_items, read_ranges
-from harness import eventually
+from harness import PORTS, eventually
+from stores import Store, start_with_stores
 from test_recovery import FLAGS, ctl, has_registry_leader, place, put, recover, value
 
 KEY = "/v1/groups/1/kv/k"
@@ -84,6 +85,31 @@ def test_NodeReturnsAsAMember_ItsCopiesCanBeListedReadExportedAndDeleted(new_clu
     eventually(lambda: not is_listed_by_health(one), "health no longer names them")
 
 
+def test_CopyOfAStore_IsExported_AndBecomesANewStore(new_cluster):
+    cluster = start_with_stores(new_cluster(flags=FLAGS))
+    one, two, store = cluster[1], cluster[2], Store.create(cluster)
+    store.put("k", "old")
+    assert store.get("k", 1) == b"old"
+    one.kill()
+    store.put("k", "newest", 2)
+    cluster.kill_all()
+    eventually(one.start().is_listening, "node 1 answers")
+    recover(one, "--lost", "2,3", "--keep-nodes")
+    two.start().wait_ready()
+
+    def ids_of_copies():
+        copies = get_json(two, "/v1/nodes/2/set-aside")["copies"]
+        return [copy["id"] for copy in copies if copy["group"] == str(store.group)]
+
+    [copy] = eventually(ids_of_copies, "node 2 has set the store aside")
+    assert "set-aside export" in ctl(one, "set-aside", "read", "2", copy, status=4).stderr
+    ctl(one, "set-aside", "export", "2", copy, cluster.folder / "saved")
+    file = cluster.folder / "saved" / f"group-{store.group}"
+    restored = Store(cluster, 8, PORTS.take(), [1])
+    ctl(one, "group", "restore", "8", "1", file, "--etcd-port", str(restored.port))
+    assert (restored.wait().get("k"), store.get("k")) == (b"newest", b"old")
+
+
 def test_CopyCannotBeWritten_TheReplicaStaysUntilItCan(new_cluster):
     cluster = lose_the_newest_writes(new_cluster)
     one, two = cluster[1], cluster[2]
@@ -111,6 +137,26 @@ def test_NodeThatWasGivenUpReturns_ForceNewClusterReadsItsDirectory(new_cluster)
     two.start(["-force_new_cluster"]).wait_ready()
     assert [value(two, path) for path in (KEY, "/v1/kv/a")] == [b"newest"] * 2
     assert value(cluster[1], KEY) == b"old"
+
+
+def test_NodeReturnsWithASplitThatWasDiscarded_ItsRangeNeverGetsTheKeysBack(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one, two = cluster[1], cluster[2]
+    place(one, read_ranges(one)[0].id, [1, 2, 3])
+    put(one, "/v1/kv/z", b"old")
+    wait_for_local_value(one, "/v1/kv/z", b"old")
+    one.kill()
+    put(two, "/v1/kv/z", b"discarded")
+    assert two.ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
+    cluster.kill_all()
+    eventually(one.start().is_listening, "node 1 answers")
+    recover(one, "--lost", "2,3", "--keep-nodes")
+    put(one, "/v1/kv/z", b"acknowledged")
+    for node in (two, cluster[3]):
+        wait_for_local_value(node.start().wait_ready(), "/v1/kv/z", b"acknowledged")
+    ctl(one, "unsafe", "rebuild-registry", "--yes")
+    assert [value(node, "/v1/kv/z") for node in cluster] == [b"acknowledged"] * 3
+    assert len(read_ranges(one)) == 1
 
 
 def lose_a_range_behind_a_live_one(new_cluster):
@@ -153,7 +199,7 @@ def test_RefillIsInterrupted_TheRangeStaysClosed_AndIsFilledAfterARestart(new_cl
     file.write_bytes(intact.replace(b"old", b"bad"))
 
     def is_complete(lost):
-        request = {"lost": lost, "resume": True}
+        request = {"lost": lost, "resume": True, "remove_lost": True}
         return one.request("POST", "/v1/unsafe/recover?wait=1s", request).json().get("complete")
 
     lost_range = read_ranges(one)[2].id

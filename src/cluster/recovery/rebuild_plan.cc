@@ -36,6 +36,22 @@ struct Claim {
   GroupId group;
 };
 
+/// True if a recovery has discarded the split that made this range, so that its version says
+/// nothing. The replicas of a new range have higher serial numbers than those of its parent. So if
+/// even newer voters hold its first key, they continue another history, and clients have written
+/// there since.
+bool is_of_discarded_split(const registry::RegistryView& view,
+                           const std::map<GroupId, Evidence>& evidence,
+                           const ReplicaReport& range) {
+  const registry::RangeEntry* listed = view.ranges().find(range.start);
+  const auto found = listed ? evidence.find(listed->group) : evidence.end();
+  const ReplicaReport* owner = found == evidence.end() ? nullptr : found->second.newest_borders;
+  return owner && owner->has_key(range.start) &&
+         std::ranges::all_of(owner->voters, [&](ReplicaId voter) {
+           return voter.serial() > range.replica.serial();
+         });
+}
+
 /// Gives every key to the claim with the highest version. A claim keeps one piece: the first that
 /// is left of it.
 std::vector<Claim> settle(std::vector<Claim> claims, std::vector<KeySpan>& overlaps) {
@@ -102,6 +118,7 @@ RebuildPlan plan_rebuild(const registry::RegistryView& view,
     const bool is_new = !record || record->is_reserved();
     if (!is_range_group(group) || !is_new || !known.newest_log) continue;
     const ReplicaReport& report = *known.newest_borders;
+    if (is_of_discarded_split(view, evidence, report)) continue;
     if (report.version > 0) claims.push_back({{report.start, report.end}, report.version, group});
   }
   RebuildPlan plan;
