@@ -151,8 +151,10 @@ bool RegistryView::is_superseded(GroupId id, ReplicaId replica) const {
   if (id == kRegistryGroup) return false;
   if (recovery_marks_->is_superseded(id, replica)) return true;
   // A recovery in an older cluster version has left no mark, but has given the group a new founder.
+  // And a group that only a lost registry knew may have been created again under the same id.
   const GroupRecord* record = group(id);
-  return record && record->founders.size() == 1 &&
+  if (!record || record->founders.empty()) return false;
+  return (record->founders.size() == 1 || has_lost_serial(replica)) &&
          replica.serial() < record->founders.front().serial();
 }
 

@@ -148,6 +148,7 @@ def test_NodeReturnsWithASplitThatWasDiscarded_ItsRangeNeverGetsTheKeysBack(new_
     one.kill()
     put(two, "/v1/kv/z", b"discarded")
     assert two.ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
+    put(two, "/v1/kv/y", b"discarded")
     cluster.kill_all()
     eventually(one.start().is_listening, "node 1 answers")
     recover(one, "--lost", "2,3", "--keep-nodes")
@@ -157,6 +158,33 @@ def test_NodeReturnsWithASplitThatWasDiscarded_ItsRangeNeverGetsTheKeysBack(new_
     ctl(one, "unsafe", "rebuild-registry", "--yes")
     assert [value(node, "/v1/kv/z") for node in cluster] == [b"acknowledged"] * 3
     assert len(read_ranges(one)) == 1
+
+    def upper_halves():
+        copies = get_json(two, "/v1/nodes/2/set-aside")["copies"]
+        return [copy["id"] for copy in copies if copy.get("keys") == {"start": "m", "end": ""}]
+
+    [copy] = eventually(upper_halves, "node 2 has set the discarded range aside")
+    assert "discarded" in ctl(two, "set-aside", "read", "2", copy).stdout
+
+
+def test_GroupThatTheSurvivorMissedIsCreatedAgain_ReturningNodesServeTheNewOne(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one, two, path = cluster[1], cluster[2], "/v1/groups/7/kv/k"
+    put(one, "/v1/kv/a", b"v")
+    place(one, read_ranges(one)[0].id, [1, 2, 3])
+    one.kill()
+    assert two.ask("POST", "/v1/groups", {"id": 7, "members": [2, 3]}).status in (200, 201)
+    put(two, path, b"discarded")
+    cluster.kill_all()
+    eventually(one.start().is_listening, "node 1 answers")
+    recover(one, "--lost", "2,3", "--keep-nodes")
+    for node in (two, cluster[3]):
+        node.start().wait_ready()
+    assert one.ask("POST", "/v1/groups", {"id": 7, "members": [1, 2, 3]}).status in (200, 201)
+    eventually(lambda: value(two, path) == 404, "node 2 has stopped serving the former group")
+    put(one, path, b"new")
+    wait_for_local_value(two, path, b"new")
+    assert "7" in [copy["group"] for copy in get_json(two, "/v1/nodes/2/set-aside")["copies"]]
 
 
 def lose_a_range_behind_a_live_one(new_cluster):

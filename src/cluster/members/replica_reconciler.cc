@@ -21,6 +21,37 @@ std::string replica_text(GroupId group, ReplicaId replica) {
   return "group " + to_string(group) + ": replica " + std::to_string(replica.serial());
 }
 
+/// Calls `act` if this node's replica of `range` is a member, has the key, and knows only voters
+/// that were created after the last restoration of the registry.
+void if_new_voters_hold(NodeContext& context, GroupId range, const std::string& key, Task act) {
+  context.replica_status(range, [&context, range, key, act = std::move(act)](
+                                    const Result<host::ReplicaStatus>& status) mutable {
+    const registry::GroupRecord* record = context.followed->group(range);
+    if (!status || !record || !record->member(status->raft.id)) return;
+    const auto is_old = [&](ReplicaId id) { return context.followed->precedes_restoration(id); };
+    const std::vector<ReplicaId>& voters = status->raft.conf_state.voters;
+    if (is_old(status->raft.id) || voters.empty() || std::ranges::any_of(voters, is_old)) return;
+    read_local_range(context, range,
+                     [key, act = std::move(act)](const Result<LocalRange>& state) mutable {
+                       if (state && state->descriptor.owns(key)) act();
+                     });
+  });
+}
+
+/// For a range that only a lost registry knew. Calls `act` if a recovery has continued its keys
+/// from before the split that made it. The registry's boundaries do not prove that, because they
+/// may lag.
+void if_split_is_discarded(NodeContext& context, GroupId range, Task act) {
+  read_local_range(context, range,
+                   [&context, act = std::move(act)](const Result<LocalRange>& state) mutable {
+                     if (!state || !state->descriptor.owns(state->descriptor.start)) return;
+                     const std::string& key = state->descriptor.start;
+                     if (const registry::RangeEntry* owner = context.followed->ranges().find(key)) {
+                       if_new_voters_hold(context, owner->group, key, std::move(act));
+                     }
+                   });
+}
+
 /// Limit for creations and destructions at the same time. A node that returns with an empty disk
 /// has thousands to create, and its worker has other work, too.
 constexpr size_t kReplicasParallelMax = 64;
@@ -37,7 +68,19 @@ void ReplicaReconciler::recovered(const std::vector<std::pair<GroupId, ReplicaId
 
 void ReplicaReconciler::update_unlisted() {
   for (const GroupId group : std::exchange(unlisted_, {})) {
-    if (!context_.followed->group(group)) update(group);
+    if (context_.followed->group(group)) continue;
+    update(group);
+    const ReplicaId replica = hosted(group);
+    if (!is_range_group(group) || !stays(group, replica)) continue;
+    if (!context_.followed->precedes_restoration(replica)) continue;
+    if_split_is_discarded(context_, group, [this, group, replica] {
+      if (!stays(group, replica) || context_.followed->group(group)) return;
+      local_.at(group).doomed = true;
+      saver_.save_replica(group, replica, [this, group, replica] {
+        doomed_.emplace(replica.serial(), group);
+        destroy_doomed();
+      });
+    });
   }
 }
 
