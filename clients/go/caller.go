@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"hash/maphash"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -51,7 +52,9 @@ func (c *caller) call(ctx context.Context, r *request) (attempt, error) {
 	silence := longer(silenceMin, shorter(silenceMax, timeout/3))
 	state := call{caller: c, request: r, deadline: time.Now().Add(timeout), silence: silence}
 	if r.isWrite {
-		r.header["Idempotency-Key"] = []string{randomID()}
+		// With the canonical spelling, net/http would resend the write by itself after a broken
+		// connection, which is not safe below cluster version 4.
+		r.header[strings.ToLower("Idempotency-Key")] = []string{randomID()}
 	}
 	a, err := state.run(ctx)
 	if err == nil {
@@ -77,6 +80,7 @@ func (c *call) run(ctx context.Context) (attempt, *Error) {
 		if err := c.take(ctx, slots); err != nil {
 			return attempt{}, err
 		}
+		began := time.Now()
 		a := c.try(ctx)
 		<-slots
 		if a.err == nil || isFinal(a.err) {
@@ -86,6 +90,10 @@ func (c *call) run(ctx context.Context) (attempt, *Error) {
 		hasTimedOut := a.err.Code == "no_response"
 		if ctx.Err() != context.Canceled {
 			c.cluster.noteFailure(a.endpoint, hasTimedOut)
+		}
+		// Behind a TCP load balancer, only a new connection can lead to another node.
+		if (hasTimedOut && time.Since(began) >= silenceMin) || (a.status >= 500 && failures > 0) {
+			c.transport.http.CloseIdleConnections()
 		}
 		// What a node or a TLS handshake has said explains more than a missing response does.
 		if reason == nil || a.status != 0 || (reason.RequestID == "" && reason.Code != "tls") {

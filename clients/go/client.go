@@ -17,7 +17,7 @@ type Client struct {
 }
 
 // New returns a client for the nodes at the given endpoints, each HOST:PORT or a URL. Without
-// endpoints, it takes them and the credentials from the environment variables of multiraftctl.
+// endpoints, it takes them, the credentials and the group from the environment of multiraftctl.
 // The client connects when it is first used.
 func New(endpoints []string, options ...Option) (*Client, error) {
 	s := settings{endpoints: endpoints, timeout: 30 * time.Second}
@@ -44,7 +44,11 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 		return nil, err
 	}
 	c := newCaller(newTransport(scheme, s.token, config), newCluster(addresses), s.timeout)
-	return &Client{Keyspace{caller: c, locks: &closerSet{}, path: "/v1"}}, nil
+	client := &Client{Keyspace{caller: c, locks: &closerSet{}, path: "/v1"}}
+	if s.group != 0 {
+		client.Keyspace = *client.Group(s.group)
+	}
+	return client, nil
 }
 
 // Group returns the keys of an explicit group. They are reached over the client's connections.

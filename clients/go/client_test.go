@@ -63,7 +63,7 @@ func TestCancelledWriteIsUnknownOnlyIfItWasSent(t *testing.T) {
 	}
 }
 
-func TestRefusalAfterAResendByNetHTTPIsUnknown(t *testing.T) {
+func TestRefusalAfterABrokenConnectionIsUnknown(t *testing.T) {
 	var attempts atomic.Int32
 	db := connect(t, "", func(w http.ResponseWriter, _ *http.Request) {
 		if attempts.Add(1) == 1 {

@@ -1,6 +1,7 @@
 package multiraft
 
 import (
+	"math/rand"
 	"strings"
 	"testing"
 )
@@ -38,6 +39,11 @@ func TestStreamThatBreaksAnywhereDeliversWhatItsPositionCovers(t *testing.T) {
 
 func FuzzEventReader(f *testing.F) {
 	f.Add(eventStream, uint(100))
+	random := rand.New(rand.NewSource(1))
+	for i := 0; i < 50; i++ {
+		head, tail := random.Intn(len(eventStream)), random.Intn(len(eventStream))
+		f.Add(eventStream[:head]+eventStream[tail:], uint(random.Uint32()))
+	}
 	f.Fuzz(func(t *testing.T, text string, cut uint) {
 		text = strings.ReplaceAll(text, "\r", "")
 		_, all := readEvents(text)

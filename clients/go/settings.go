@@ -43,6 +43,7 @@ type settings struct {
 	endpoints                        []string
 	token, caFile, certFile, keyFile string
 	timeout                          time.Duration
+	group                            uint64 // 0 for the sharded keyspace.
 }
 
 // readEnvironment takes from the variables of multiraftctl what the options have left open.
@@ -51,6 +52,13 @@ func (s *settings) readEnvironment() error {
 	s.endpoints = []string{"localhost:9090"}
 	if list := variable("ENDPOINTS"); list != "" {
 		s.endpoints = strings.Split(list, ",")
+	}
+	if text := variable("GROUP"); text != "" {
+		group, err := strconv.ParseUint(text, 10, 64)
+		if err != nil || group == 0 {
+			return invalid("MULTIRAFTCTL_GROUP must be a whole number from 1 up, not %q", text)
+		}
+		s.group = group
 	}
 	directory := variable("SECURITY_DIR")
 	if s.caFile == "" {

@@ -151,7 +151,7 @@ func (t *transport) send(ctx context.Context, to *endpoint, r *request, silence 
 		return a
 	}
 	a.interpret(response.StatusCode, r.result)
-	// If a reused connection breaks, net/http sends the request again without telling us.
+	// If net/http has tried a second connection, we cannot tell what the first one has carried.
 	a.isInDoubt = a.isInDoubt || sends.Load() > 1
 	return a
 }

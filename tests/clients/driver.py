@@ -80,7 +80,7 @@ class Driver:
             self.process.stdin.flush()
         return future
 
-    def open(self, endpoints: list[str], timeout: float = 90, **options: Any) -> "Client":
+    def open(self, endpoints: list[str] | None, timeout: float = 90, **options: Any) -> "Client":
         client = Client(self, client=f"client-{next(self.numbers)}")
         client.open(endpoints=endpoints, timeout=timeout, **options)
         self.clients.append(client)

@@ -91,6 +91,8 @@ class FaultProxy:
         self.node = ("127.0.0.1", node_port)
         self.held: list[Message] = []
         self.sockets: set[socket.socket] = set()
+        self.spoiled: dict[socket.socket, Fault | Page] = {}
+        self.spoiled_requests = 0
         self.listener = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -113,7 +115,8 @@ class FaultProxy:
             while True:
                 request, plan = read_message(requests), self.plan
                 plan.requests.append(request)
-                fault = plan.choose(request)
+                self.spoiled_requests += client in self.spoiled
+                fault = self.spoiled.get(client) or plan.choose(request)
                 if fault is Fault.HOLD:
                     self.held.append(request)
                 if fault is Fault.SILENCE:
@@ -149,6 +152,10 @@ class FaultProxy:
     def release_held(self) -> None:
         while self.held:
             self.deliver(self.held.pop())
+
+    def spoil_connections(self, fault: Fault | Page) -> None:
+        """Only new connections work, as behind a TCP load balancer one of whose nodes fails."""
+        self.spoiled = dict.fromkeys(self.sockets.copy(), fault)
 
     def break_connections(self) -> None:
         for client in self.sockets.copy():

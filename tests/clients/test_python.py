@@ -4,18 +4,15 @@ import asyncio
 import inspect
 import os
 import pickle
-import random
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import fuzz_python
 import multiraft
 import pytest
-from fault_proxy import Fault, Page
 from harness import PORTS, ROOT, eventually
-from multiraft._async_io import AsyncConnection
-from multiraft._event_stream import EventStream
 
 
 @pytest.fixture
@@ -88,15 +85,6 @@ def test_Credentials_OfTheEnvironment_GoOnlyToItsEndpoints(secure_node, monkeypa
         db.get("k")
 
 
-def test_Write_InDoubtWithoutTheClustersTime_IsNotRetried(db, cluster, prefix):
-    old_probe = Page(200, "Multiraft-Served-By: 1\r\n")
-    faults = {b"GET /livez": old_probe, b"PUT /v1/kv": Fault.DROP_RESPONSE}
-    cluster.plan.choose = lambda request: faults.get(request.head[:10])
-    with pytest.raises(multiraft.OutcomeUnknown):
-        db.put(prefix, "v")
-    assert len(cluster.plan.key_requests()) == 1
-
-
 def test_Client_AfterAFork_LeavesConnectionsAndLocksToItsParent(cluster, prefix):
     program = """if True:
         import os, sys, multiraft
@@ -157,40 +145,15 @@ def test_AsyncCalls_ManyAtOnce_ShareFewConnections(cluster, prefix, monkeypatch)
 
 
 def test_Parsers_WithSplitOrDamagedInput_ReturnEventsOrAnOSError():
-    body = b'id: 6\nevent: put\ndata: {"key":"a","value_base64":"/w==","etag":"5","index":"7"}\n\n'
-    body += b': comment\r\nid: 7\r\nevent: delete\r\ndata: {"key":"b","etag":"7"}\r\n\r\n'
+    asyncio.run(fuzz_python.fuzz(range(200)))
 
-    class Writer:
-        def write(self, data):
-            pass
 
-    async def parse(response):
-        reader, stream, events = asyncio.StreamReader(), EventStream(None), []
-        reader.feed_data(response)
-        reader.feed_eof()
-        connection = AsyncConnection("node", reader, Writer())
-        await connection.request("GET", "/", {}, None, 60)
-        while data := await connection.read(60):
-            events += stream.feed(data)
-        return [(event.key, event.value) for event in events]
-
-    async def main():
-        rng = random.Random(1)
-        for cut in range(1, len(body)):
-            chunks = [b"%x\r\n%s\r\n" % (len(part), part) for part in (body[:cut], body[cut:], b"")]
-            response = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + b"".join(chunks)
-            assert await parse(response) == [(b"a", b"\xff"), (b"b", None)]
-            with pytest.raises(OSError):
-                await parse(response[:-cut])
-            for _ in range(20):
-                damaged = bytearray(response)
-                damaged[rng.randrange(len(damaged))] = rng.choice(b'\0\xff\n-:"9 ')
-                try:
-                    assert len(await parse(damaged)) <= 2
-                except OSError:
-                    pass
-
-    asyncio.run(main())
+def test_Token_GivenInPlaceOfItsFile_IsNotShown(cluster, monkeypatch):
+    monkeypatch.setenv("MULTIRAFTCTL_ENDPOINTS", cluster.endpoints[0])
+    monkeypatch.setenv("MULTIRAFTCTL_TOKEN_FILE", "secret")
+    with pytest.raises(multiraft.InvalidRequest, match="token file") as raised:
+        multiraft.Client()
+    assert "secret" not in repr(raised.value)
 
 
 def test_JobQueue_WhenAWorkerDies_AnotherOneFinishesItsJob(db, cluster):

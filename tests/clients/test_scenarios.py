@@ -5,7 +5,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from driver import REPLY_DEADLINE_S
+from driver import REPLY_DEADLINE_S, Driver
 from fault_proxy import Fault, FaultProxy, Page, Plan
 from harness import BIN, PORTS, eventually
 from security import Directory
@@ -128,6 +128,17 @@ def test_Group_ThroughANodeWithoutAReplica_HasItsOwnKeys(db, prefix):
     assert (error.kind, error.code) == ("InvalidRequest", "no_such_group")
 
 
+def test_Environment_OfMultiraftctl_SelectsTheSameGroup(db, cluster, prefix, monkeypatch):
+    monkeypatch.setenv("MULTIRAFTCTL_ENDPOINTS", ",".join(cluster.endpoints))
+    monkeypatch.setenv("MULTIRAFTCTL_GROUP", "7")
+    driver = Driver(db.driver.language)
+    driver.open(None).put(prefix, b"in the group")
+    assert driver.open(cluster.endpoints).get(prefix) is None
+    driver.close_clients()
+    driver.stop()
+    assert db.group(7).get(prefix)["value"] == b"in the group"
+
+
 # -- Retries.
 
 
@@ -160,9 +171,18 @@ def test_Write_InDoubt_IsNeverReportedAsNotApplied(db, cluster, prefix):
     full = problem(507, "no_space")
     cluster.plan.script(then=full)
     assert db.failure("put", prefix, b"").kind == "Unavailable"
-    for last in full, problem(403, "forbidden"), problem(504, "idempotency_key_expired", "unknown"):
+    expired = problem(504, "idempotency_key_expired", "unknown")
+    for last in full, expired, problem(403, "forbidden"), problem(413, "too_large"):
         cluster.plan.script(Fault.DROP_RESPONSE, then=last)
         assert db.failure("put", prefix, b"").kind == "OutcomeUnknown"
+
+
+def test_Write_InDoubtWithoutTheClustersTime_IsNotRetried(db, cluster, prefix):
+    old_probe = Page(200, "Multiraft-Served-By: 1\r\n")
+    faults = {b"GET /livez": old_probe, b"PUT /v1/kv": Fault.DROP_RESPONSE}
+    cluster.plan.choose = lambda request: faults.get(request.head[:10])
+    assert db.failure("put", prefix, b"v").kind == "OutcomeUnknown"
+    assert len([request for request in cluster.plan.requests if request.body == b"v"]) <= 1
 
 
 def test_Calls_WithoutAResponse_EndAtTheirDeadline(drivers, cluster, prefix):
@@ -192,11 +212,37 @@ def test_Read_NeverTakesThePageOfAProxy_NorFollowsItsRedirect(db, cluster, prefi
 def test_Endpoint_ThatFallsSilent_IsReplacedByALearnedNode(drivers, cluster, prefix):
     clients = [driver.open(cluster.endpoints[:1]) for driver in drivers]
     for db in clients:
-        db.get(prefix)
+        # On a slow machine, the first discovery may time out.
+        cluster.heal()
+        eventually(
+            lambda: not db.get(prefix) and any(r.is_for("nodes") for r in cluster.plan.requests),
+            "the client asks for the nodes",
+        )
     silent = cluster.proxies[0].plan = Plan(choose=lambda request: Fault.SILENCE)
     at_once(lambda db: [db.add(prefix, by="1") for _ in range(20)], clients)
     assert clients[0].get(prefix)["value"] == b"%d" % (20 * len(clients))
     assert len(silent.requests) <= 4 * len(clients)
+
+
+@pytest.mark.parametrize("fault", [Fault.SILENCE, problem(503, "unavailable")])
+def test_Connections_ToAFailedNodeBehindABalancer_AreAllReplaced(drivers, cluster, prefix, fault):
+    def choose(request):
+        return problem(403, "forbidden") if request.is_for("cluster") else Fault.DELAY
+
+    def check(driver):
+        balancer = balancers[driver]
+        db = driver.open([balancer.address])
+        while len(balancer.sockets) < 6:
+            at_once(db.get, [prefix] * 8)
+        balancer.spoil_connections(fault)
+        assert db.get(prefix) is None
+        balancer.close()
+        return driver.language, balancer.spoiled_requests
+
+    node_port = cluster.nodes[1].api_port
+    balancers = {driver: FaultProxy(PORTS.take(), node_port, Plan(choose)) for driver in drivers}
+    failures = dict(at_once(check, drivers))
+    assert max(failures.values()) <= 4, failures
 
 
 def test_LearnedAddresses_OfAnotherCluster_AreNotUsed(drivers, cluster, new_cluster, prefix):

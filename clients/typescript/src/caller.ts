@@ -79,6 +79,7 @@ export class Caller {
       if (!slots.tryTake() && !(await slots.take(deadline, signal, this.closed))) {
         throw error(this.interruption(signal) ?? reason ?? QUEUED);
       }
+      const triedAt = performance.now();
       let attempt;
       try {
         attempt = await this.#try(call);
@@ -96,6 +97,9 @@ export class Caller {
       if (problem.code !== "cancelled" && (!signal?.aborted || isTimeout(signal))) {
         this.cluster.noteFailure(attempt.endpoint, hasTimedOut);
       }
+      // Behind a TCP load balancer, only a new connection can lead to another node.
+      const wasSilent = hasTimedOut && performance.now() - triedAt >= SILENCE_MIN_MS;
+      if (wasSilent || ((attempt.status ?? 0) >= 500 && failures > 0)) this.#transport.closeIdle();
       // What a node or a TLS handshake has said explains more than a missing response does.
       if (!reason || attempt.status || !(reason.requestId || reason.code === "tls")) {
         reason = problem;

@@ -15,13 +15,14 @@ export class Client extends Keyspace {
   readonly #locks: HeldLocks;
 
   /**
-   * Each endpoint is HOST:PORT or a URL. Without endpoints, the client takes them and the
-   * credentials from the environment variables of multiraftctl. It connects when it is first used.
+   * Each endpoint is HOST:PORT or a URL. Without endpoints, the client takes them, the credentials
+   * and the group from the environment of multiraftctl. It connects when it is first used.
    */
   constructor(endpoints?: string | readonly string[], options: ClientOptions = {}) {
-    const caller = new Caller(resolveSettings(endpoints, options));
+    const settings = resolveSettings(endpoints, options);
+    const caller = new Caller(settings);
     const locks = new HeldLocks();
-    super(new Routes(caller), locks);
+    super(new Routes(caller, settings.group), locks);
     this.#caller = caller;
     this.#locks = locks;
   }

@@ -47,6 +47,8 @@ export class EventParser {
       this.#heldLength += data.length;
     }
     if (!id) return;
+    // The id is sent back in a header.
+    if (!/^[!-~]+$/.test(id)) throw new SyntaxError("the id of an event is malformed");
     this.position = id;
     // The position of several ranges is not a number, and covers everything before it.
     const through = /^\d+$/.test(id) ? BigInt(id) : Infinity;

@@ -26,6 +26,7 @@ export interface Settings {
   token?: string;
   tls?: SecureContext;
   timeoutMs: number;
+  group?: bigint;
 }
 
 const CREDENTIALS_BYTES_MAX = 1 << 20;
@@ -38,7 +39,8 @@ export function resolveSettings(
 ): Settings {
   checkOptions(options, "token", "ca", "cert", "key", "timeout");
   if (endpoints === undefined) {
-    return resolveSettings(variable("ENDPOINTS") ?? "localhost:9090", withEnvironment(options));
+    const list = variable("ENDPOINTS") ?? "localhost:9090";
+    return { ...resolveSettings(list, withEnvironment(options)), group: groupOfEnvironment() };
   }
   const list = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
   if (!list?.length) throw invalid("endpoints must be a list with at least one HOST:PORT");
@@ -71,6 +73,13 @@ export function parseAddress(text: string): Address | undefined {
   const [, scheme, ipv6, name, digits] = parts;
   const port = Number(digits ?? (scheme && (scheme === "https" ? 443 : 80)));
   return port > 0 && port < 65_536 ? { host: ipv6 ?? name ?? "", port } : undefined;
+}
+
+function groupOfEnvironment(): bigint | undefined {
+  const text = variable("GROUP");
+  if (text === undefined) return undefined;
+  if (/^0*[1-9]\d*$/.test(text)) return BigInt(text);
+  throw invalid(`MULTIRAFTCTL_GROUP must be a whole number from 1 up, not "${text}"`);
 }
 
 /** Takes from the variables of multiraftctl what the options have left open. */

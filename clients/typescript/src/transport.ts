@@ -73,6 +73,10 @@ export class Transport {
     this.#agent.destroy();
   }
 
+  closeIdle() {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
+  }
+
   /** Gives up after `silenceMs` without data. */
   send(endpoint: Endpoint, request: Request, silenceMs: number, limits: Limits): Promise<Attempt> {
     const { signal, deadline = Infinity } = limits;

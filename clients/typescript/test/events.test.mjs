@@ -18,3 +18,31 @@ test("a stream that is cut anywhere delivers what its position covers", () => {
     assert.equal(first + keysIn(STREAM.slice(cut)), "abc");
   }
 });
+
+const FRAGMENTS = ["", "\n", "\n\n", "\r", "\0", ": ", '"', "-", "null", "1e999", "[", "id: ", "€"];
+
+function parse(pieces) {
+  const parser = new EventParser();
+  try {
+    return { events: pieces.flatMap((piece) => parser.feed(piece)), position: parser.position };
+  } catch {
+    return { events: [] }; // A watch reconnects after any error of the parser.
+  }
+}
+
+test("a damaged stream has the same result however it is split", () => {
+  for (let seed = 1; seed <= Number(process.env.FUZZ_SEEDS ?? 3000); seed++) {
+    let state = seed;
+    const below = (limit) => (state = (state * 48_271) % 0x7fffffff) % limit;
+    let text = STREAM;
+    for (let edits = below(4); edits >= 0; edits--) {
+      const at = below(text.length);
+      const insert = below(4) ? FRAGMENTS[below(FRAGMENTS.length)] : text.slice(below(text.length));
+      text = text.slice(0, at) + insert + text.slice(at + below(6));
+    }
+    const whole = parse([text]);
+    assert.deepEqual(parse(text.match(RegExp(`.{1,${1 + below(40)}}`, "gs"))), whole, text);
+    assert.match(whole.position ?? "", /^[!-~]*$/, text);
+    assert.ok(whole.events.length < text.split(/event: (?:put|delete)/).length, text);
+  }
+});

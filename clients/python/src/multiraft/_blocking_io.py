@@ -27,7 +27,11 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 class FastResponse(http.client.HTTPResponse):
-    """http.client parses headers with the email package, which is its largest cost per request."""
+    """Replaces the header parser of http.client, which is its largest cost per request, and which
+    takes a response that is cut off in its headers for a complete one with an empty body.
+
+    begin() is not documented, so run tests/clients/fuzz_python.py with each new version of Python.
+    """
 
     def begin(self) -> None:
         head = self._read_head()

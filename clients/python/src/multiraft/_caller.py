@@ -123,7 +123,11 @@ class Caller:
                 call.refusal = response.error()
                 if not response.is_temporary():
                     break
-                self.fail(response.endpoint)
+                if response.status == 429:
+                    # New connections would add to the node's load.
+                    self._endpoints.fail(response.endpoint)
+                else:
+                    self.fail(response.endpoint)
             # Without the time of its first attempt, a late retry could be applied again.
             if call.is_in_doubt and "Idempotency-Time" not in request.headers:
                 break

@@ -2,11 +2,14 @@
 
 import json
 import math
+import re
 from collections import deque
 
 from ._values import Event, decode
+from .errors import Compacted
 
 HELD_BYTES_MAX = 256 << 20
+MALFORMED = (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError)
 
 
 class EventStream:
@@ -24,7 +27,7 @@ class EventStream:
         self._held_bytes = 0
 
     def feed(self, data: bytes) -> list[Event]:
-        """Returns the changes up to the new `position`, or raises an OSError."""
+        """Returns the changes up to the new `position`, or raises an OSError or Compacted."""
         events: list[Event] = []
         complete, newline, rest = data.rpartition(b"\n")
         if newline:
@@ -33,11 +36,13 @@ class EventStream:
             try:
                 for line in lines:
                     self._take_line(line.removesuffix(b"\r"), events)
-            except (ValueError, LookupError, TypeError, AttributeError):
+            except MALFORMED:
                 raise ConnectionError("the watch has received a malformed event") from None
         self._partial_line += rest
         if self._held_bytes + len(self._partial_line) > HELD_BYTES_MAX:
-            raise ConnectionError(f"the watch has received {HELD_BYTES_MAX} bytes without an id")
+            # Another node would send the same changes again.
+            detail = "more than 256 MiB of changes arrived without a position: read the keys again"
+            raise Compacted(detail, "too_large")
         return events
 
     def _take_line(self, line: bytes, events: list[Event]) -> None:
@@ -57,6 +62,8 @@ class EventStream:
             self._held.append((int(change.get("index", etag)), len(fields[b"data"]), event))
             self._held_bytes += len(fields[b"data"])
         if fields.get(b"id"):
+            if not re.fullmatch(rb"[!-~]+", fields[b"id"]):
+                raise ValueError("the id cannot be sent back in a header")
             self.position = fields[b"id"].decode("ascii")
             # The id of one range is an index. That of several ranges covers all earlier events.
             through = int(self.position) if self.position.isdecimal() else math.inf

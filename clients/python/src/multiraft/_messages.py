@@ -71,7 +71,7 @@ class Response:
 
     def is_verdict(self) -> bool:
         """Whether this problem holds for all attempts of a write, and not only for this one."""
-        return self.status in (412, 413, 422)
+        return self.document["code"] in ("precondition_failed", "not_a_number", "overflow")
 
     def error(self) -> errors.Error:
         kind = ERROR_TYPES.get(self.status, errors.InvalidRequest)

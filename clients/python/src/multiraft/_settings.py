@@ -122,7 +122,8 @@ def _environment_token(has_certificate: bool) -> str | None:
         with open(path, encoding="utf-8-sig", errors="replace") as file:
             return next((line for line in file if line.strip()), "")
     except OSError as error:
-        raise InvalidRequest(f"cannot read the token file {path}: {error.strerror}") from None
+        # The path is left out, because it may be the token itself.
+        raise InvalidRequest(f"cannot read the token file: {error.strerror}") from None
 
 
 def _tls_context(
@@ -138,5 +139,5 @@ def _tls_context(
         try:
             context.load_cert_chain(cert, key)
         except OSError as error:
-            raise InvalidRequest(f"cannot load certificate {cert} or its key: {error}") from None
+            raise InvalidRequest(f"cannot load the files in cert and key: {error}") from None
     return context
