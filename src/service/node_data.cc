@@ -130,7 +130,8 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   }
   if (kv::is_load(command.view())) {
     const auto view = context_.controller->view();
-    if (is_late_piece(*view, command)) return done({WriteAnswer{{.code = kv::ResultCode::kEnded}}});
+    if (is_late_piece(*view, command))
+      return done({WriteAnswer{{.code = kv::ResultCode::kEnded, .revision = {}}}});
     command = stamped_load(*view, group, std::move(command));
   }
   if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
