@@ -43,6 +43,9 @@ struct SelfReport {
   /// A certificate expires soon, or its security files need attention.
   bool has_security_problems = false;
   uint64_t set_aside_copies = 0;  ///< Copies that recoveries have set aside on the node.
+  /// Changes whenever its ReplicationReport does. 0: the node is too old to have one.
+  uint64_t replication_revision = 0;
+  bool stopping = false;  ///< The process is shutting down.
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

@@ -56,7 +56,7 @@ void add_set_aside_copies(const registry::RegistryView& view, const nodes::Repor
                       "nodes with copies that a recovery has set aside: " + holders.text(),
                       "They may hold writes that the cluster lacks. Export what you need and then "
                       "delete them, starting with",
-                      "multiraftctl set-aside list"});
+                      "multiraftctl set-aside list", /*is_outage=*/false, /*is_notice=*/true});
 }
 
 }  // namespace
