@@ -64,7 +64,16 @@ Refusal authorize_store_effects(const Caller& caller, const Change& change,
   if (const auto* store = std::get_if<ChangeStore>(&change)) effect = admin_effect(*store, view);
   if (const auto* creation = std::get_if<CreateGroups>(&change)) {
     for (const NewGroup& group : creation->groups) {
-      if (effect.empty()) effect = admin_effect(group, view);
+      effect = admin_effect(group, view);
+      if (effect.empty()) continue;
+      const uint32_t port = group.store->settings.port;
+      if (group.store->restoring || !view.stores()->contains(port)) break;
+      // No role would help here, so an operator gets the same status as an admin.
+      return Error{StatusCode::kConflict,
+                   "port " + std::to_string(port) + " belongs to the store of group " +
+                       to_string(view.stores()->at(port)) +
+                       ": choose another port, or change that store with multiraftctl group set",
+                   {}};
     }
   }
   if (effect.empty()) return std::nullopt;

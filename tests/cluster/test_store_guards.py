@@ -52,6 +52,7 @@ def test_PortOfAStore_GoesToAnotherOne_OnlyByAnAdmin(secure, operator, tmp_path)
     assert change(store, operator, port=second).status == 403
     assert change(store, port=second).status == 200
     assert create(7, store.port, operator) == 403
+    assert create(7, second, operator) == create(7, second) == 409
     assert node.ask("POST", "/v1/groups/0/snapshot").status == 200
     assert node.ask("DELETE", f"/v1/groups/{store.group}").status == 204
     node.kill()
