@@ -11,6 +11,7 @@ namespace {
 /// Limit for I/O completions in one round. Sockets that are always ready would otherwise delay the
 /// deferred tasks, which answer them, forever.
 constexpr int kCompletionsPerRound = 256;
+constexpr int64_t kBacklogNsMax = 200 * kMillisecond;
 /// Cancelled timers that may stay in the heap before it is rebuilt.
 constexpr size_t kDeadTimersMin = 64;
 
@@ -64,7 +65,20 @@ void ExecutorCore::run() {
 }
 
 void ExecutorCore::run_ready() {
-  for (int i = 0; i < kCompletionsPerRound && reactor_.poll_one(); ++i) {
+  // While thousands of clients are ready, a connection of Raft gets its turn only after many
+  // rounds. That takes seconds if the rounds have long tasks. So as long as a backlog lasts, it
+  // gets at least as much time as the rest of the previous round has taken.
+  MonotonicTime until;
+  if (const std::optional<MonotonicTime> since = std::exchange(backlog_left_at_, std::nullopt)) {
+    const MonotonicTime now = monotonic_now();
+    until = now + std::min(now - *since, kBacklogNsMax);
+  }
+  for (int done = 1; reactor_.poll_one(); ++done) {
+    if (done < kCompletionsPerRound) continue;
+    if (const MonotonicTime now = monotonic_now(); now >= until) {
+      backlog_left_at_ = now;
+      return;
+    }
   }
 }
 

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/mutex.h"
@@ -91,6 +92,8 @@ class ExecutorCore {
   std::vector<Task> local_;
   uint64_t local_queued_ = 0;
   uint64_t local_ran_ = 0;
+  /// Set if the last round has stopped before it had run all I/O completions.
+  std::optional<MonotonicTime> backlog_left_at_;
   std::vector<Task> batch_;  ///< The running tasks; kept for its memory.
   std::deque<Deferred> deferred_;
   std::vector<HeapTimer> heap_;  ///< Also has cancelled ones, skipped later.

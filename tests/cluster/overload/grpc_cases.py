@@ -229,8 +229,9 @@ LEASE_CASES: dict[str, Case] = {
 NO_LEADER = field(1, field(1, b"v") + field(2, long_name("v/none")) + field(3, 1) + field(4, 1))
 CONTEST_CASES: dict[str, Case] = {
     LOCK + "Lock": [
+        # The calls of a client share one key, which a refused call deletes.
         Shape("many waiters", contender(LOCK + "Lock"), LEASES, 10, variants=0, waits=True,
-              needs=(many_leases,)),
+              needs=(many_leases,), expected=("grpc 2: mutex: session is expired",)),
     ],
     **fixed("it deletes one key", LOCK + "Unlock", field(1, long_name("none"))),
     ELECTION + "Campaign": [
