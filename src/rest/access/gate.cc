@@ -14,7 +14,7 @@ constexpr int64_t kStreamCheckNs = 500 * env::kMillisecond;
 /// The checks that /readyz lists on request describe the cluster.
 Access access_of(const RouteMatch& path) {
   const bool is_verbose =
-      path.route->query == "verbose" && http::has_parameter(path.query, "verbose");
+      path.route->path == "/readyz" && http::has_parameter(path.query, "verbose");
   return is_verbose ? Access::kMonitor : path.route->access;
 }
 
