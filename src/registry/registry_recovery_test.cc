@@ -136,6 +136,17 @@ TEST_F(RegistryRecoveryTest, ReplacedReplicas_StayMarkedAfterTheirGroupHasEnded)
   EXPECT_FALSE(restarted->is_superseded(GroupId(2), successor));
 }
 
+TEST_F(RegistryRecoveryTest, ReservedRangeOfARecoveredOne_StaysMarkedAfterItsReservationHasEnded) {
+  const GroupId range = kFirstRangeGroup;
+  const GroupId upper = reserve();
+  const ReplicaId former = on_node_1(upper);
+  ASSERT_EQ(recover(range.value, on_node_1(range)).code, RegistryCode::kOk);
+  apply_(MemberConfirmed{range, on_node_1(range), true});
+  apply_(DropReservation{range, Term(9)});
+  EXPECT_FALSE(apply_.view().group(upper));
+  EXPECT_TRUE(apply_.view().is_superseded(upper, former));
+}
+
 TEST_F(RegistryRecoveryTest, ReplicasOfALostRegistry_AreRemovedLikeAnyOther) {
   const GroupId group(77);
   const uint32_t serial = apply_.view().next_serial();

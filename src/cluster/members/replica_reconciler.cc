@@ -52,6 +52,13 @@ void if_split_is_discarded(NodeContext& context, GroupId range, Task act) {
                    });
 }
 
+/// In older cluster versions, a recovery leaves no mark on the reserved range of a split that it
+/// discards, so that range looks as if it had been merged.
+bool may_be_unmarked_split(const registry::RegistryView& view, GroupId range, ReplicaId replica) {
+  return view.cluster_version() < registry::kRecoveryMarksVersion && !view.group(range) &&
+         view.precedes_restoration(replica);
+}
+
 /// Limit for creations and destructions at the same time. A node that returns with an empty disk
 /// has thousands to create, and its worker has other work, too.
 constexpr size_t kReplicasParallelMax = 64;
@@ -227,7 +234,9 @@ bool ReplicaReconciler::is_removed(GroupId group, const Local& local) const {
 void ReplicaReconciler::doom(GroupId group, Local& local) {
   local.doomed = true;
   const ReplicaId replica = local.hosted;
-  if (!context_.followed->is_superseded(group, replica)) {
+  // Newer ranges cover the keys of a range that the registry has lost, but may lack its writes.
+  const bool is_lost = local.unknown && !context_.followed->group(group);
+  if (!is_lost && !context_.followed->is_superseded(group, replica)) {
     doomed_.emplace(replica.serial(), group);
     return;
   }
@@ -255,6 +264,7 @@ void ReplicaReconciler::inspect(GroupId range) {
       return inspected(range, false);
     }
     if (state && state->descriptor.frozen) return inspect_frozen(range, *state->descriptor.frozen);
+    if (state && may_be_unmarked_split(view, range, hosted(range))) local_.at(range).unknown = true;
     inspected(range, true);
   });
 }
