@@ -21,7 +21,7 @@ function encode(name, value) {
 
 const operations = {
   open(_, { client, endpoints, token, ca, timeout }) {
-    clients.set(client, new Client(endpoints ?? undefined, { token, ca, timeout }));
+    clients.set(client, new Client(endpoints, { token, ca, timeout }));
   },
   close: (db) => db.close(),
   get: (db, { key }) => db.get(key),
