@@ -43,7 +43,7 @@ def test_Page_WithThePackageFromAWheelAndFromGit_WorksAsWritten(tmp_path):
         run(*pip, "install", *OFFLINE, "--target", name, source, cwd=tmp_path)
         assert (tmp_path / name / "multiraft/py.typed").exists()
         commands += [
-            f"PYTHONPATH={name} {sys.executable} -S -X dev page.py 2>&1 | diff expected -",
+            f"PYTHONPATH={name} {sys.executable} -S -Wd page.py 2>&1 | diff expected -",
             "multiraftctl del '' --prefix --yes",
         ]
     # The page's own commands start the cluster with scripts/quickstart --secure.
