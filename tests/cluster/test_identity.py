@@ -222,6 +222,8 @@ def test_OpenConnections_EndWithTheirCertificate(company, tmp_path):
     assert "client" in company.ctl("security", "revocations")
     company.ctl("security", "reinstate", first.fingerprint)
     company.ctl("security", "reinstate", first.fingerprint, status=3)
+    absent = member.ask("DELETE", f"/v1/auth/revocations/{first.fingerprint}")
+    assert absent.json()["code"] == "no_such_revocation"
     assert api_identity(member, first) == "admin"
     assert "no certificate" in company.ctl("security", "revoke", tmp_path / "tls.key", status=2)
     for key, body, status in (

@@ -72,6 +72,7 @@ def test_NodeReturnsAsAMember_ItsCopiesCanBeListedReadExportedAndDeleted(new_clu
 
     backup = cluster.folder / "backup"
     ctl(one, "set-aside", "export", "2", "1-1", backup, status=3)
+    assert one.ask("GET", "/v1/nodes/1/set-aside/1-1").json()["code"] == "no_such_copy"
     ctl(one, "set-aside", "export", "2", of_range["id"], backup)
     scratch = new_cluster(flags=FLAGS).start(1)[1]
     ctl(scratch, "backup", "restore", backup, "--only", of_range["group"], "--yes")
