@@ -96,8 +96,9 @@ class StopCheck {
     // A drain is recorded in the registry. So if two operators each drain a node and then ask, at
     // least one of them sees the other's drain.
     if (!replication_.registry().node(copy.node)->draining) return {};
-    return "is drained and may be about to stop (multiraftctl node undrain " +
-           to_string(copy.node) + " ends that)";
+    return "is drained and may be about to stop (if nobody is going to stop it, run multiraftctl "
+           "node undrain " +
+           to_string(copy.node) + ")";
   }
 
   bool hears(NodeId listener, NodeId speaker) {
