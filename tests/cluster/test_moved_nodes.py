@@ -5,6 +5,7 @@ import shutil
 import pytest
 from harness import PORTS, Node, eventually
 from raft_wire import CALL, MESSAGES, PROPOSE, RaftConnection, removed_notice, request
+from test_placement import ctl
 
 FLAGS = ("-log_segment_mb=13", "-election_ms=500", "-heartbeat_ms=50")
 
@@ -115,6 +116,18 @@ def test_JoinOfANodeThatHasMadeItsOwnCluster_IsRefused(new_cluster):
     two.start()
     assert two.wait_exit() == 3
     assert "another cluster" in two.tail() and "empty state directory" in two.tail()
+
+
+def test_JoinNamesALostNodeThatBecameACluster_TheSurvivorKeepsServing(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one, two = cluster[1], cluster[2]
+    one.kill()
+    cluster[3].kill()
+    ctl(two, "unsafe", "recover", "--lost", "1,3", "--yes")
+    two.stop()
+    one.start(["-force_new_cluster"]).wait_ready()
+    two.start().wait_logged("is ignored, because it now belongs to another cluster")
+    two.wait_ready().write(1, "k", "v")
 
 
 def test_Strangers_LearnNothing_AndChangeNothing(new_cluster):

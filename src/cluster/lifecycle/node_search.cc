@@ -13,7 +13,15 @@ namespace {
 /// Nodes call one that they miss twice a second.
 constexpr int64_t kAllHaveCalledNs = 1'500 * env::kMillisecond;
 constexpr int64_t kStrangerKeptNs = 5 * env::kSecond;
+constexpr int64_t kLoadedNs = 10 * env::kSecond;
 constexpr size_t kStrangersMax = 64;
+
+/// The -join of such a node may name a lost node, which the operator starts as a cluster of its own
+/// to read its copies. That must not stop the survivor.
+bool has_survived_recovery(const NodeContext& context, const NodeFiles& files) {
+  if (files.facts().former_cluster) return false;  // This node is the one that has left.
+  return files.facts().registry_floor != 0 || context.view()->restorations() > 0;
+}
 
 }  // namespace
 
@@ -50,14 +58,22 @@ void NodeSearch::ask_hint(Task done) {
   const env::Address& hint = hints_[next_hint_];
   ask_for_members(hint, [this, text = hint.to_string(),
                          done = std::move(done)](const Status& status) mutable {
-    if (transport::is_other_cluster(status)) {
+    const bool is_foreign = transport::is_other_cluster(status);
+    // The node learns of a recovery only when it has loaded its copy of the registry.
+    const bool is_loading = context_.view()->empty() && context_.now() - started_ < kLoadedNs;
+    if (is_foreign && is_loading) return done();
+    if (is_foreign && !has_survived_recovery(context_, files_)) {
       MR_COVERAGE("meta: -join leads to another cluster than the state");
       return other_cluster_("-join " + text + " belongs to another cluster than the state " +
                             "directory (" + status.message() + "). To leave the old cluster and " +
                             "join the new one, start with an empty state directory");
     }
+    if (is_foreign) {
+      context_.log(raft::LogLevel::kWarn,
+                   "-join " + text + " is ignored, because it now belongs to another cluster");
+    }
     // All nodes may be started with the same list.
-    if (transport::leads_back(status)) {
+    if (is_foreign || transport::leads_back(status)) {
       hints_.erase(hints_.begin() + static_cast<std::ptrdiff_t>(next_hint_));
       next_hint_ = 0;
     }
