@@ -204,7 +204,8 @@ class FaultyRanges {
 
   service::LockQueue queue_{
       *executor, env.clock(), std::make_shared<service::LockBudget>(swept.tables(), limits::kMiB),
-      [this](GroupId range, SharedBytes command, service::LockQueue::Written done) {
+      [this](const admission::Account&, GroupId range, SharedBytes command,
+             service::LockQueue::Written done) {
         if (ranges.id_of(key_of(command)) != range) {
           host::WriteResult moved;
           moved.result.code = static_cast<uint64_t>(kv::ResultCode::kNotInRange);
