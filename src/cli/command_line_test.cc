@@ -86,8 +86,8 @@ TEST(Manual, NamesEveryVerbAndOption) {
   const std::string script = completion_script("bash");
   for (const Command& command : commands()) {
     // In the language of manual pages a plain "-" is a hyphen that nobody can search for.
-    std::string name(command.name);
-    if (const size_t dash = name.find('-'); dash != std::string::npos) name.insert(dash, 1, '\\');
+    std::string name;
+    for (const char c : command.name) name.append(c == '-' ? "\\" : "").push_back(c);
     EXPECT_NE(page.find(".SS " + name), std::string::npos) << command.name;
     EXPECT_NE(script.find("\"" + std::string(command.name) + "\""), std::string::npos)
         << command.name;
