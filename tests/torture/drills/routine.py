@@ -91,7 +91,8 @@ class Operator:
         if status == 0:
             self.nodes.kill([node])
             self.oracles.check_stop(node)
-            self.nodes.start(node)
+            # A replacement that has not joined yet still needs its flag.
+            self.nodes.start(node, *{"-replace_lost_disk"} & set(node.process.args))
         elif status != UNHEALTHY_STATUS:
             raise Finding(f"ok-to-stop exits with status {status}: {output}")
 
