@@ -92,6 +92,7 @@ class Operator:
             self.nodes.kill([node])
             self.oracles.check_stop(node)
             # A replacement that has not joined yet still needs its flag.
+            assert node.process is not None
             self.nodes.start(node, *{"-replace_lost_disk"} & set(node.process.args))
         elif status != UNHEALTHY_STATUS:
             raise Finding(f"ok-to-stop exits with status {status}: {output}")
