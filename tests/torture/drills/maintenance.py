@@ -65,8 +65,10 @@ def replace_disk(operator: Operator) -> None:
     operator.stop_safely(old)
     nodes.discard([old])
     new = nodes.add("-replace_lost_disk", node_id=old.id)
+    new.flags.append("-replace_lost_disk")  # Every start needs it until the node has joined.
     if operator.maybe():
         nodes.kill([new])
-        nodes.start(new, "-replace_lost_disk")
+        nodes.start(new)
     operator.try_another_stop()
     operator.grow()
+    new.flags.remove("-replace_lost_disk")

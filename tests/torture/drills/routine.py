@@ -91,9 +91,7 @@ class Operator:
         if status == 0:
             self.nodes.kill([node])
             self.oracles.check_stop(node)
-            # A replacement that has not joined yet still needs its flag.
-            assert node.process is not None
-            self.nodes.start(node, *{"-replace_lost_disk"} & set(node.process.args))
+            self.nodes.start(node)
         elif status != UNHEALTHY_STATUS:
             raise Finding(f"ok-to-stop exits with status {status}: {output}")
 
