@@ -93,6 +93,15 @@ Status judge_readiness(const kv::MergeStep& step, const kv::RangeDescriptor& lef
   return Status::ok();
 }
 
+bool may_be_discarded_split(const registry::RegistryView& view, GroupId range, ReplicaId replica) {
+  if (view.group(range) != nullptr) return false;
+  bool has_recovered = view.precedes_restoration(replica);
+  view.ranges().for_each([&](const registry::RangeEntry& other) {
+    has_recovered = has_recovered || view.is_superseded(other.group, replica);
+  });
+  return has_recovered;
+}
+
 bool is_superseded(const registry::RangeMap& ranges, const kv::RangeDescriptor& state) {
   if (state.version == 0) return true;  // It has no keys.
   for (const registry::RangeEntry* owner = ranges.find(state.start);

@@ -45,6 +45,12 @@ Status judge_readiness(const kv::MergeStep& step, const kv::RangeDescriptor& lef
 /// left the registry is only destroyed then: otherwise it may hold the only copy of its keys.
 bool is_superseded(const registry::RangeMap& ranges, const kv::RangeDescriptor& state);
 
+/// For a removed replica that is not frozen. True if its range may have ended because a recovery
+/// discarded the split that made it, and not by a merge. A recovery below cluster version 4 leaves
+/// no mark on such a range, and the node may return after an upgrade, so any recovery since the
+/// creation of the replica counts.
+bool may_be_discarded_split(const registry::RegistryView& view, GroupId range, ReplicaId replica);
+
 /// True if `left`, a replica on the same node as the frozen one, may still have to absorb it. That
 /// the registry knows the end of the merge says nothing about this node.
 bool may_absorb(const kv::RangeDescriptor& left, const kv::Freeze& frozen);

@@ -83,5 +83,29 @@ TEST_F(MergeRules, State_IsSuperseded_OnlyIfAllItsKeysHaveNewerOwners) {
   EXPECT_FALSE(is_superseded(apply_.view().ranges(), state(3, "c", "t")));
 }
 
+TEST(DiscardedSplit, OfARecoveryAtVersion3_IsRecognizedAfterTheUpgrade) {
+  registry::testing::Applied apply;
+  apply(registry::testing::bootstrap(1, 1, {1, 3}));
+  apply(registry::EnableRanges{{NodeId(1)}});
+  apply.settle_all();
+  apply(registry::ReserveSplit{kLeft, 1, Term(1), {apply.replica(kLeft.value, 1)}, {}});
+  const GroupId upper = apply.group(kLeft.value).range->offspring;
+  const ReplicaId replica = apply.replica(upper.value, 1);
+  EXPECT_FALSE(may_be_discarded_split(apply.view(), GroupId(upper.value + 1), replica))
+      << "no recovery yet";
+
+  apply(registry::RecoverGroups{{{kLeft, apply.replica(kLeft.value, 1)}}});
+  apply(registry::MemberConfirmed{kLeft, apply.replica(kLeft.value, 1), true});
+  apply(registry::DropReservation{kLeft, Term(9)});
+  EXPECT_TRUE(may_be_discarded_split(apply.view(), upper, replica));
+
+  const registry::NodeRecord node = *apply.view().node(NodeId(1));
+  apply(registry::UpdateNode{node.id, node.uuid, node.raft_address, node.api_address, {1, 4}});
+  apply(registry::RaiseClusterVersion{4});
+  ASSERT_EQ(apply.view().cluster_version(), 4u);
+  ASSERT_FALSE(apply.view().is_superseded(upper, replica));
+  EXPECT_TRUE(may_be_discarded_split(apply.view(), upper, replica));
+}
+
 }  // namespace
 }  // namespace multiraft::cluster

@@ -52,13 +52,6 @@ void if_split_is_discarded(NodeContext& context, GroupId range, Task act) {
                    });
 }
 
-/// In older cluster versions, a recovery leaves no mark on the reserved range of a split that it
-/// discards, so that range looks as if it had been merged.
-bool may_be_unmarked_split(const registry::RegistryView& view, GroupId range, ReplicaId replica) {
-  return view.cluster_version() < registry::kRecoveryMarksVersion && !view.group(range) &&
-         view.precedes_restoration(replica);
-}
-
 /// Limit for creations and destructions at the same time. A node that returns with an empty disk
 /// has thousands to create, and its worker has other work, too.
 constexpr size_t kReplicasParallelMax = 64;
@@ -264,7 +257,8 @@ void ReplicaReconciler::inspect(GroupId range) {
       return inspected(range, false);
     }
     if (state && state->descriptor.frozen) return inspect_frozen(range, *state->descriptor.frozen);
-    if (state && may_be_unmarked_split(view, range, hosted(range))) local_.at(range).unknown = true;
+    if (state && may_be_discarded_split(view, range, hosted(range)))
+      local_.at(range).unknown = true;
     inspected(range, true);
   });
 }
