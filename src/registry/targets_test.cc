@@ -42,6 +42,19 @@ class Targets : public ::testing::Test {
   Applied apply_;
 };
 
+TEST_F(Targets, Bytes_AreGolden) {
+  using namespace std::string_literals;
+  CreateGroups command{{{GroupId(9), {{NodeId(1), Place::kVoter}}}}};
+  const std::string plain(encode_command(command).view());
+  command.groups[0].target_voters = 5;
+  EXPECT_EQ(encode_command(command).view(), plain + "\0\5\0\0\0"s);  // No store, and the target.
+
+  start(3);
+  run(command);
+  const std::string section = "\1\0\0\0\11\0\0\0\0\0\0\0\5\0\0\0"s;  // Count, group and voters.
+  EXPECT_NE(encoded().find(section), std::string::npos);
+}
+
 TEST_F(Targets, NodesThatLeaveOneByOne_DoNotLowerIt) {
   start(3);
   run(RemoveNode{NodeId(3), {}});
