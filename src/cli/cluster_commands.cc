@@ -125,7 +125,11 @@ Exit run_health(Session& session, const Arguments& arguments) {
 
 void show_stop_verdict(Session& session, const std::string& node, bool is_safe,
                        const json::value& verdict) {
-  std::string text = "node " + node + (is_safe ? " can be stopped\n" : " must keep running\n");
+  const json::value* const down = find_field(verdict, "down");
+  const bool is_down = down != nullptr && down->is_bool() && down->get_bool();
+  const char* const refusal =
+      is_down ? " is down, but the cluster needs it: start it again\n" : " must keep running\n";
+  std::string text = "node " + node + (is_safe ? " can be stopped\n" : refusal);
   for (const char* field : {"reasons", "warnings"}) {
     for (const json::value& line : list_in(verdict, field)) {
       if (!line.is_string()) continue;

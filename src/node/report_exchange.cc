@@ -177,6 +177,8 @@ void ReportExchange::begin_collection() {
   };
   const auto add = [this, is_over](NodeId node, std::optional<Entry> entry) {
     if (is_over()) return;
+    if (node == self_) publish_own();
+    if (entry && contains(others_, node)) publish(node, *entry, clock_.error_ns(node));
     if (entry) collection_->table->put(node, std::move(*entry));
     if (--collection_->missing == 0) end_collection();
   };

@@ -111,6 +111,7 @@ void check_node_stop(Call& call) {
     const json::object out{
         {"node", request.node.value},
         {"ok", verdict.reasons.empty()},
+        {"down", verdict.is_down},
         {"reasons", json::array(verdict.reasons.begin(), verdict.reasons.end())},
         {"warnings", json::array(verdict.warnings.begin(), verdict.warnings.end())}};
     send_json(*exchange, json::serialize(out) + "\n");

@@ -333,6 +333,8 @@ void NodeAdministration::check_stop(StopRequest request, Callback<void(Reply<Sto
   auto collect = [this, request, done = std::move(done)](const Status& registry_read) mutable {
     if (!registry_read) {
       StopVerdict verdict;
+      verdict.is_down = context_.controller->view()->node(request.node) != nullptr &&
+                        context_.is_node_dead(request.node);
       verdict.reasons.push_back("node " + to_string(context_.node) +
                                 " cannot read the registry (group 0); see multiraftctl health");
       return done({std::move(verdict)});

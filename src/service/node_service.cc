@@ -8,6 +8,7 @@
 #include "cluster/common/range_stats_query.h"
 #include "registry/targets.h"
 #include "service/authorization.h"
+#include "service/fresh_health.h"
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"
@@ -444,8 +445,10 @@ std::vector<ReadinessCheck> NodeService::readiness() {
 }
 
 void NodeService::metrics(Callback<void(std::string)> done) {
-  context_.host->stats(executor_, [this, done = std::move(done)](host::HostStats stats) mutable {
-    done(context_.render_metrics(stats));
+  confirm_problems(context_, executor_, [this, done = std::move(done)]() mutable {
+    context_.host->stats(executor_, [this, done = std::move(done)](host::HostStats stats) mutable {
+      done(context_.render_metrics(stats));
+    });
   });
 }
 

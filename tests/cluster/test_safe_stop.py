@@ -69,6 +69,8 @@ def test_DrainedNode_ReservesTheStop(healthy):
     ctl(healthy[1], "node", "drain", "3")
     wait_refusal(healthy[2], 2, "node undrain 3")
     wait_safe(healthy[2], 3)
+    wait_health(healthy[2], "ok")
+    assert "node undrain 3" in ctl(healthy[2], "health", "--exit-when-healthy")
     ctl(healthy[1], "node", "undrain", "3")
     wait_safe(healthy[2], 2)
 
@@ -131,6 +133,7 @@ def test_VoterThatWaitsForASnapshot_CountsNowhere(new_cluster):
     two.kill()
     first = wait_health(three, "unavailable", "--lost 1,2")["problems"][0]
     assert first["code"] == "nodes_dead" and one.raft_address in first["summary"]
+    assert "node 1 is down" in ctl(three, "node", "ok-to-stop", "1", status=8)
     wait_health(three, "unavailable", "all keys (range ")
     wait_gauge(three, 'status{status="unavailable"} 1')
 

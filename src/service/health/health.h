@@ -46,6 +46,7 @@ struct StopRequest {
 struct StopVerdict {
   std::vector<std::string> reasons;   ///< Why the node must keep running. Empty: it may stop.
   std::vector<std::string> warnings;  ///< What was accepted, or could not be checked.
+  bool is_down = false;               ///< The node is considered dead already.
 };
 
 }  // namespace multiraft::service

@@ -90,8 +90,8 @@ Health HealthMonitor::assess(const HealthFacts& facts) {
               {"replication_unknown", "groups on which no leader reports to this node",
                "Check that this node can reach their members",
                "multiraftctl group show " + unreported.first()});
-  assess_nodes(facts.known_nodes, replication, snapshot->census.has_lost_quorum, health);
   add_local_problems(facts, health.problems);
+  assess_nodes(facts.known_nodes, replication, snapshot->census.has_lost_quorum, health);
   add_procedure_problems(*facts.view, facts.reports, health.problems);
   std::ranges::stable_sort(health.problems, {}, [](const Problem& p) { return p.code.rank(); });
   return health;

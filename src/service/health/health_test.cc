@@ -85,6 +85,12 @@ TEST_F(HealthTest, OneNodeIsDead_IsDegraded) {
   EXPECT_THAT(reasons(), ElementsAre(HasSubstr("node remove 3"), HasSubstr("group 1, group 7")));
 }
 
+TEST_F(HealthTest, SecondNodeIsNotYetDeclaredDead_RemovalIsNotAdvised) {
+  nodes_[0].dead = true;
+  nodes_[1].state = "suspect";
+  EXPECT_EQ(assess().problems.at(0).command, "multiraftctl node list");
+}
+
 TEST_F(HealthTest, MajorityIsDead_NamesTheNodesFirst) {
   nodes_[0].dead = nodes_[1].dead = true;
   const Health health = assess();

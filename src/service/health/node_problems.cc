@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "env/clock.h"
 #include "service/health/group_census.h"
@@ -126,15 +127,25 @@ void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& 
   }
   health.dead = dead.count();
 
+  // Nodes that fail together are declared dead one by one, so a quorum may be gone unnoticed.
+  const bool may_lack_quorum =
+      unreachable.count() > 0 || std::ranges::any_of(health.problems, [](const Problem& problem) {
+        return problem.code.name() == "registry_unavailable" || problem.code.name() == "no_leader";
+      });
+  Problem problem{"nodes_dead", "dead nodes",
+                  "Start them again. If a node will not come back, remove it",
+                  "multiraftctl node remove " + dead.first(), has_lost_quorum};
   // A group without a quorum cannot remove a member, so `node remove` would be refused.
-  add_problem(
-      health.problems, dead,
-      {"nodes_dead", "dead nodes",
-       has_lost_quorum ? "Start them again, because groups are down without them. Only if they are "
-                         "lost permanently, recover, which can lose the latest writes"
-                       : "Start them again. If a node will not come back, remove it",
-       has_lost_quorum ? recovery_command(replication) : "multiraftctl node remove " + dead.first(),
-       has_lost_quorum});
+  if (has_lost_quorum) {
+    problem.advice =
+        "Start them again, because groups are down without them. Only if they are lost "
+        "permanently, recover, which can lose the latest writes";
+    problem.command = recovery_command(replication);
+  } else if (may_lack_quorum) {
+    problem.advice = "Start them again, and check whether more nodes have failed";
+    problem.command = "multiraftctl node list";
+  }
+  add_problem(health.problems, dead, std::move(problem));
   add_problem(health.problems, unreachable,
               {"nodes_unreachable", "nodes that do not answer everybody",
                "Check that they run, and that TCP and UDP reach their Raft port",

@@ -11,6 +11,7 @@
 namespace multiraft::service {
 
 /// Counts the nodes, and adds their problems. `has_lost_quorum`: some group has no live majority.
+/// The advice also depends on the problems of groups and of the registry, so add those first.
 void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& replication,
                   bool has_lost_quorum, Health& health);
 

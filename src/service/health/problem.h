@@ -22,7 +22,7 @@ inline constexpr std::string_view kProblemCodes[] = {
     "old_locks",         "clock_offset",
     "store_port_failed", "store_full",
     "store_unreachable", "store_restoring",
-    "security",
+    "security",          "nodes_drained",
 };
 
 /// One of kProblemCodes. Any other text does not compile.

@@ -23,7 +23,8 @@ void add_restoring_stores(const registry::RegistryView& view, std::vector<Proble
   if (stores.count() == 0) return;
   problems.push_back({"store_restoring",
                       "etcd stores that are closed until their restoration ends: " + stores.text(),
-                      "If the restore was interrupted, resume it",
+                      "If the restore was interrupted, run the same group restore or backup "
+                      "restore command with --continue",
                       "multiraftctl backup restore PATH --continue"});
 }
 
@@ -59,6 +60,20 @@ void add_set_aside_copies(const registry::RegistryView& view, const nodes::Repor
                       "multiraftctl set-aside list", /*is_outage=*/false, /*is_notice=*/true});
 }
 
+/// A notice, because maintenance waits for the status "ok" before it ends the drain.
+void add_drained_nodes(const registry::RegistryView& view, std::vector<Problem>& problems) {
+  NameList drained;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    if (node.draining && node.state == registry::NodeState::kMember) drained.add(node.id);
+  }
+  if (drained.count() == 0) return;
+  problems.push_back({"nodes_drained",
+                      "drained nodes, which are not ready and count as stopped: " + drained.text(),
+                      "A drain survives a restart, so end it when the maintenance is over",
+                      "multiraftctl node undrain " + drained.first(), /*is_outage=*/false,
+                      /*is_notice=*/true});
+}
+
 }  // namespace
 
 void add_procedure_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
@@ -66,6 +81,7 @@ void add_procedure_problems(const registry::RegistryView& view, const nodes::Rep
   add_unfinished_restore(view, problems);
   add_set_aside_copies(view, reports, problems);
   add_restoring_stores(view, problems);
+  add_drained_nodes(view, problems);
   add_security_problems(view, reports, problems);
 }
 

@@ -22,6 +22,7 @@ class StopCheck {
       if (!group.is_reserved() && std::ranges::any_of(group.members, is_there)) visit(group);
     });
     StopVerdict verdict;
+    verdict.is_down = replication_.condition(request_.node).state == nodes::CopyState::kDown;
     for (const auto& [cause, groups] : endangered_) {
       verdict.reasons.push_back(cause + ", so these groups need node " + to_string(request_.node) +
                                 ": " + groups.text());
