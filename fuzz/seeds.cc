@@ -223,6 +223,7 @@ void kv_command_seeds() {
                                           {kFirstRangeGroup, right, 2, 3, {ReplicaId(1)}}));
   const std::string stored = std::string(kv::ValueHead(kv::Revision(5), now).view()) + "value";
   command("load", kv::encode_load({kv::Revision(9), {{"a", stored}}}));
+  command("closing_load", kv::with_stamp(kv::encode_load({kv::Revision(9), {}, {{"a", "c"}}}), {}));
 }
 
 void kv_state_seeds() {

@@ -1,5 +1,7 @@
 #include "backup/key_loader.h"
 
+#include <absl/strings/numbers.h>
+
 #include <algorithm>
 
 #include "backup/answers.h"
@@ -102,7 +104,7 @@ Result<size_t> KeyLoader::send_piece(GroupId group, size_t first) {
     }
     kv::Load piece{floor_};
     for (size_t i = first; i < end; ++i) piece.rows.push_back({rows_[i].first, rows_[i].second});
-    const Result<bool> loaded = post(to, piece);
+    const Result<bool> loaded = post(to, std::move(piece));
     if (!loaded) return loaded.status();
     if (*loaded) return end;
   }
@@ -110,15 +112,27 @@ Result<size_t> KeyLoader::send_piece(GroupId group, size_t first) {
 }
 
 /// A piece that was applied already changes nothing when it comes again.
-Result<bool> KeyLoader::post(GroupId group, const kv::Load& piece) {
+Result<bool> KeyLoader::post(GroupId group, kv::Load piece) {
+  piece.file = file_;
+  for (const auto& span : closed_keys_) piece.closes.emplace_back(span.start, span.end);
+  SharedBytes command = kv::encode_load(piece);
+  if (piece.needs_stamp()) command = kv::with_stamp(command, {});
   const std::string target = "/v1/groups/" + to_string(group) + "/load";
-  std::string body(kv::encode_load(piece).view());
+  std::string body(command.view());
   const auto answer =
       client_.call({"POST", target, {}, std::move(body), "application/octet-stream"});
   if (!answer) return answer.status();
   if (answer->status == 204) return true;
   const std::string_view code = client::problem_code(*answer);
   if (code == "range_moved" || code == "no_such_group") return false;
+  const bool is_fenced =
+      answer->status == 409 &&
+      absl::SimpleAtoi(std::string(answer->field("Multiraft-Index")), &fence_.value);
+  if (is_fenced && file_ != 0) {
+    return Status(StatusCode::kConflict, "store " + to_string(group) +
+                                             " is being restored from another backup. Continue "
+                                             "with that backup, or delete the store first");
+  }
   const Status refused = problem_of(*answer);
   if (answer->status != 421) return refused;
   return Status(refused.code(),

@@ -23,6 +23,16 @@ class KeyLoader {
   KeyLoader(client::Client& client, env::Environment& env, kv::Revision floor)
       : client_(client), env_(env), floor_(floor) {}
 
+  /// Makes the pieces close these keys. Needs cluster version 4.
+  void set_closed_keys(std::vector<registry::RestoreSpan> spans) {
+    closed_keys_ = std::move(spans);
+  }
+  /// Sets kv::Load::file for the pieces of a store. Needs cluster version 4.
+  void set_file(uint64_t checksum) { file_ = checksum; }
+  /// After a group has refused a piece as too late: a revision that is above its fence. Otherwise
+  /// 0.
+  kv::Revision fence() const { return fence_; }
+
   /// Sends a piece without rows, which only sets the floor.
   Status raise_group(GroupId group);
   /// The same for every range that has any of these keys.
@@ -41,11 +51,14 @@ class KeyLoader {
   /// Returns where the next piece begins.
   Result<size_t> send_piece(GroupId group, size_t first);
   /// False if the group is not, or not yet, the one to ask.
-  Result<bool> post(GroupId group, const kv::Load& piece);
+  Result<bool> post(GroupId group, kv::Load piece);
 
   client::Client& client_;
   env::Environment& env_;
   const kv::Revision floor_;
+  std::vector<registry::RestoreSpan> closed_keys_;
+  uint64_t file_ = 0;
+  kv::Revision fence_;
   std::vector<std::pair<std::string, std::string>> rows_;  ///< Keys and what is stored for them.
   size_t row_bytes_ = 0;
 };

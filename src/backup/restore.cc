@@ -64,6 +64,19 @@ class LabelFilter {
   std::string dropped_;
 };
 
+/// Never 0.
+Result<uint64_t> checksum_of_rows(const std::function<Status(StateReader&)>& read,
+                                  const Progress& progress) {
+  const RecordSink report = reporting_sink([&] { progress("computes the checksum of a store"); });
+  uint64_t checksum = 0;
+  StateReader reader([&](const kv::Record& record) {
+    checksum = kv::crc64(record.stored, kv::crc64(record.key, checksum));
+    return report(record);
+  });
+  MR_RETURN_IF_ERROR(read(reader));
+  return std::max<uint64_t>(checksum, 1);
+}
+
 }  // namespace
 
 // -- The cluster.
@@ -176,21 +189,37 @@ Status Restorer::restore(const registry::RegistryView& former) {
     MR_RETURN_IF_ERROR(create_groups(former));
   }
   // Also where there are no keys, the revisions continue above those of the former cluster.
-  MR_RETURN_IF_ERROR(raise_floors(former, floor_));
+  MR_RETURN_IF_ERROR(close_groups(former));
   MR_RETURN_IF_ERROR(is_part() ? load_files() : restore_all(former));
-  // This seals the groups. Otherwise a delayed copy of a piece could bring back a key that a client
-  // deletes after the end.
-  if (journal_.is_recorded()) MR_RETURN_IF_ERROR(raise_floors(former, floor_ + 1));
+  // The seal opens the keys, and keeps a delayed copy of a piece from bringing back a key that a
+  // client deletes afterwards.
+  KeyLoader sealer(client_, env_, floor_ + 1);
+  if (journal_.is_recorded()) MR_RETURN_IF_ERROR(raise_floors(former, sealer, /*closes=*/false));
   for (const auto& store : stores_) MR_RETURN_IF_ERROR(open_store(store.first));
   return journal_.finish();
 }
 
-Status Restorer::raise_floors(const registry::RegistryView& former, kv::Revision floor) {
-  KeyLoader loader(client_, env_, floor);
+Status Restorer::close_groups(const registry::RegistryView& former) {
+  for (;;) {
+    KeyLoader loader(client_, env_, floor_);
+    Status closed = raise_floors(former, loader, journal_.is_recorded());
+    if (closed || !loader.fence() || !journal_.is_recorded()) return closed;
+    // If a later run has set the fence, the registry refuses this step. Otherwise the fence is from
+    // a restore whose record was lost with an earlier registry.
+    const auto floor = journal_.renumber(source_, kv::revision_floor(loader.fence(), now_ms()));
+    if (!floor) return floor.status();
+    floor_ = *floor;
+  }
+}
+
+Status Restorer::raise_floors(const registry::RegistryView& former, KeyLoader& loader,
+                              bool closes) {
+  if (closes) loader.set_closed_keys({Span()});
   for (const GroupId group : explicit_groups()) {
     options_.progress("raises the revisions of group " + to_string(group));
     MR_RETURN_IF_ERROR(loader.raise_group(group));
   }
+  if (closes && is_part()) loader.set_closed_keys(scope_.spans);
   for (const Span& keys : scope_.spans) MR_RETURN_IF_ERROR(loader.raise_ranges(keys));
   return !is_part() && former.ranges().size() > 0 ? loader.raise_ranges({}) : Status::ok();
 }
@@ -470,6 +499,17 @@ Status Restorer::load_files() {
 Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
                       const std::function<Status(StateReader&)>& read) {
   KeyLoader loader(client_, env_, floor_);
+  if (stores_.contains(group)) {
+    const auto version = ask_cluster_version(client_);
+    if (!version) return version.status();
+    if (*version >= kv::kStampsVersion) {
+      const Result<uint64_t> checksum = checksum_of_rows(read, options_.progress);
+      if (!checksum) return checksum.status();
+      loader.set_file(*checksum);
+      // Even a file without rows must not open a store that another command is filling.
+      MR_RETURN_IF_ERROR(loader.raise_group(group));
+    }
+  }
   registry::RestorePosition position{file_number, 0};
   const auto send = [&]() -> Status {
     if (loader.gathered_bytes() == 0) return Status::ok();

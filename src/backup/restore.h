@@ -26,6 +26,8 @@
 
 namespace multiraft::backup {
 
+class KeyLoader;
+
 /// Every key comes back with its value, its revision and its time to live. Later revisions of a
 /// group are above all that the former cluster can have given out: a client that has seen an ETag
 /// there never meets it on another value here. Idempotency keys are not brought back.
@@ -90,7 +92,10 @@ class Restorer {
   /// The explicit groups of the backup, also those that it lacks. Without the stores.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
-  Status raise_floors(const registry::RegistryView& former, kv::Revision floor);
+  /// Makes the groups close the keys of this restore. It may raise floor_.
+  Status close_groups(const registry::RegistryView& former);
+  /// Sends a piece without rows to each group of this restore.
+  Status raise_floors(const registry::RegistryView& former, KeyLoader& loader, bool closes);
   Status set_rules(const std::vector<placement::Rule>& rules);
   Status set_users(const auth::UserTable& users);                    ///< In restore_users.cc.
   Status restore_revocations(const registry::RegistryView& former);  ///< In restore_users.cc.

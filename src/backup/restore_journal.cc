@@ -57,6 +57,14 @@ Result<kv::Revision> RestoreJournal::start(const registry::RestoreSource& source
   return kv::Revision(run_);
 }
 
+Result<kv::Revision> RestoreJournal::renumber(const registry::RestoreSource& source,
+                                              kv::Revision floor_min) {
+  const uint64_t run = std::max(floor_min.value, run_ + registry::kRestoreRunStep);
+  MR_RETURN_IF_ERROR(record({Action::kResume, run, run_, source}));
+  run_ = run;
+  return kv::Revision(run_);
+}
+
 Status RestoreJournal::advance(registry::RestorePosition position) {
   return record({.action = Action::kAdvance, .run = run_, .position = position});
 }

@@ -32,6 +32,8 @@ class RestoreJournal {
   /// run, which is at least `floor_min`.
   Result<kv::Revision> start(const registry::RestoreSource& source, registry::RestoreScope scope,
                              uint64_t files, kv::Revision floor_min);
+  /// Continues this run under a higher number, and returns that as the new floor.
+  Result<kv::Revision> renumber(const registry::RestoreSource& source, kv::Revision floor_min);
   Status advance(registry::RestorePosition position);
   Status finish();
   /// Ends the unfinished restore, which must exist, without completing it.

@@ -1,5 +1,7 @@
 #include "backup/restore_json.h"
 
+#include <absl/time/time.h>
+
 #include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 
@@ -129,6 +131,8 @@ std::string restores_json(const RestoreHistory& history) {
     json::object object = shared_fields(restore);
     object["state"] = kStateNames[static_cast<size_t>(restore.state)];
     object["kind"] = restore.is_full() ? "full" : "partial";
+    const absl::Time taken = absl::FromUnixMillis(static_cast<int64_t>(restore.source.taken_ms));
+    object["taken"] = absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", taken, absl::UTCTimeZone());
     object["started_unix_ms"] = restore.started_ms;
     list.push_back(std::move(object));
   }

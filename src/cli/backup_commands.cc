@@ -195,10 +195,9 @@ Exit run_restore(Session& session, const Arguments& arguments) {
 }
 
 Exit run_restore_status(Session& session, const Arguments&) {
-  const std::vector<Column> columns = {
-      {"STATE", "state"},           {"KIND", "kind"},
-      {"SAVED CLUSTER", "cluster"}, {"TAKEN (UNIX MS)", "taken_unix_ms"},
-      {"FILES DONE", "files_done"}, {"FILES", "files"}};
+  const std::vector<Column> columns = {{"STATE", "state"},           {"KIND", "kind"},
+                                       {"SAVED CLUSTER", "cluster"}, {"TAKEN", "taken"},
+                                       {"FILES DONE", "files_done"}, {"FILES", "files"}};
   return session.show_rows(columns, session.get("/v1/restores"), "restores");
 }
 

@@ -2,7 +2,7 @@ mr_module(kv
   PUBLIC rocks/rocks_open.h
          change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
-         counter.h refill.h
+         counter.h refill.h restore_mark.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
          stored_value.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
@@ -12,7 +12,7 @@ mr_module(kv
           rocks/rocks_listener.cc rocks/rocks_memtable.cc rocks/rocks_options.cc
           rocks/rocks_reader.cc rocks/rocks_removal.cc rocks/rocks_rows.cc rocks/rocks_sizes.cc
           rocks/rocks_snapshot.cc rocks/rocks_state_machine.cc rocks/rocks_verify.cc
-          rocks/rocks_witnesses.cc rocks/block_size.cc
+          rocks/rocks_witnesses.cc rocks/block_size.cc restore_mark.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
           counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc

@@ -122,6 +122,17 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
   MR_UNREACHABLE("command kind");
 }
 
+/// Why the command cannot be executed in this state; kApplied if it can.
+ResultCode obstacle_to(CommandView& command, const RangeDescriptor& descriptor,
+                       const TxnTable* locks) {
+  if (descriptor.kind != RangeDescriptor::Kind::kExplicit && !is_owned(command, descriptor)) {
+    return ResultCode::kNotInRange;
+  }
+  if (descriptor.restore.run && descriptor.restore.closes(command)) return ResultCode::kRestoring;
+  const bool is_locked = locks != nullptr && !locks->empty() && meets_lock(*locks, command);
+  return is_locked ? ResultCode::kLocked : ResultCode::kApplied;
+}
+
 ResultCode claim(const CommandView& command, RangeDescriptor& descriptor) {
   if (descriptor.kind != RangeDescriptor::Kind::kRange || descriptor.version > 1) {
     return ResultCode::kStaleRange;
@@ -511,6 +522,9 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command,
   if (!owns_step(descriptor, step)) {
     return ApplyResult{static_cast<uint64_t>(ResultCode::kNotInRange), {}};
   }
+  if (descriptor.restore.run && descriptor.restore.closes(command)) {
+    return ApplyResult{static_cast<uint64_t>(ResultCode::kRestoring), {}};
+  }
   const Revision revision = descriptor.revision_at(index);
   StepRunner runner(rows, descriptor, step, revision);
   const Result<bool> is_once = step.token.empty() ? Result<bool>(false) : runner.is_pending();
@@ -533,6 +547,32 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command,
   const Result<Outcome> outcome = runner.run();
   if (!outcome) return outcome.status();
   return encode_outcome(*outcome, index);
+}
+
+Result<ApplyResult> Applier::apply_load(const CommandView& command, RangeDescriptor& descriptor,
+                                        LogIndex index, RowStore& rows) {
+  const Load& load = command.load;
+  const bool jumps = descriptor.revision_at(index) <= load.floor;
+  rise_above(load.floor, index, descriptor);
+  Outcome outcome{.revision = descriptor.revision_at(index)};
+  // This comes before the fence, because a merge can bring the fence of a later restore.
+  if (is_seal(command) && descriptor.restore.run && descriptor.restore.run < load.floor) {
+    descriptor.restore = {};
+  }
+  Result<bool> is_admitted = true;
+  if (load.file != 0) {
+    is_admitted = bind_to_file(load.file, descriptor);
+  } else if (command.stamp) {
+    is_admitted = idempotency_.admit_load(command, descriptor, outcome.revision, rows);
+  }
+  if (!is_admitted) return is_admitted.status();
+  if (!*is_admitted) {
+    outcome.code = ResultCode::kEnded;
+  } else if (jumps || !is_seal(command)) {  // A repeated seal must not end the new watches.
+    close_keys(command, descriptor);
+    MR_RETURN_IF_ERROR(Runner(rows, command, outcome.revision).run(outcome));
+  }
+  return encode_outcome(outcome, index);
 }
 
 Result<ResultCode> Applier::merge(const Command& entry, const CommandView& command,
@@ -585,10 +625,7 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = {static_cast<uint64_t>(*ran), {}};
       continue;
     }
-    const bool is_foreign =
-        descriptor.kind != RangeDescriptor::Kind::kExplicit && !is_owned(view, descriptor);
-    if (is_foreign || (locks != nullptr && !locks->empty() && meets_lock(*locks, view))) {
-      const ResultCode why = is_foreign ? ResultCode::kNotInRange : ResultCode::kLocked;
+    if (const ResultCode why = obstacle_to(view, descriptor, locks); why != ResultCode::kApplied) {
       Result<ApplyResult> result = refuse(why, command, view, descriptor, rows);
       if (!result) return result.status();
       results[i] = std::move(*result);
@@ -599,7 +636,12 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       continue;
     }
     MR_ASSERT_MSG(view.kind != CommandKind::kSplit, "a split is applied by apply_split()");
-    if (view.kind == CommandKind::kLoad) rise_above(view.load.floor, command.index, descriptor);
+    if (view.kind == CommandKind::kLoad) {
+      Result<ApplyResult> result = apply_load(view, descriptor, command.index, rows);
+      if (!result) return result.status();
+      results[i] = std::move(*result);
+      continue;
+    }
     const Revision revision = descriptor.revision_at(command.index);
     if (view.kind == CommandKind::kPut && view.options == WriteOptions() && descriptor.base == 0) {
       // Most commands: nothing needs to be read and the answer has no data.
@@ -612,14 +654,6 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       if (!result) return result.status();
       results[i] = std::move(*result);
       continue;
-    }
-    if (view.stamp) {
-      const Result<bool> is_admitted = idempotency_.admit_load(view, descriptor, revision, rows);
-      if (!is_admitted) return is_admitted.status();
-      if (!*is_admitted) {
-        results[i] = {static_cast<uint64_t>(ResultCode::kEnded), {}};
-        continue;
-      }
     }
     Outcome outcome;
     MR_RETURN_IF_ERROR(Runner(rows, view, revision).run(outcome));

@@ -86,6 +86,8 @@ class Applier {
   /// The result of a command that cannot be executed now.
   Result<ApplyResult> refuse(ResultCode why, const Command& entry, const CommandView& command,
                              const RangeDescriptor& descriptor, RowStore& rows);
+  Result<ApplyResult> apply_load(const CommandView& command, RangeDescriptor& descriptor,
+                                 LogIndex index, RowStore& rows);
   Result<ApplyResult> apply_step(const CommandView& command, const RangeDescriptor& descriptor,
                                  LogIndex index, RowStore& rows);
 

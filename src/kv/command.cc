@@ -145,7 +145,7 @@ std::string_view result_code_name(uint64_t code) {
   static constexpr auto kNames = std::to_array<std::string_view>(
       {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
        "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED", "FORGOTTEN",
-       "RESPONSE_DROPPED", "ADD_FAILED"});
+       "RESPONSE_DROPPED", "ADD_FAILED", "RESTORING"});
   static_assert(kNames.size() == static_cast<size_t>(kLastResultCode) + 1);
   return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
 }
@@ -314,6 +314,15 @@ SharedBytes encode_load(const Load& load) {
       out.bytes(row.key);
       out.bytes(row.stored);
     }
+    if (!load.needs_stamp()) return;
+    out.u64(load.file);
+    out.u16(load.closes.size());
+    for (const auto& span : load.closes) {
+      for (const std::string_view key : {span.first, span.second}) {
+        out.u16(key.size());
+        out.bytes(key);
+      }
+    }
   });
 }
 
@@ -380,8 +389,14 @@ std::optional<size_t> count_named_keys(std::string_view payload) {
 bool grows(std::string_view payload) {
   switch (kind_of(payload)) {
     case CommandKind::kPut:
-    case CommandKind::kLoad:
       return true;
+    case CommandKind::kLoad: {
+      // A seal has no rows. It must be accepted, or a full disk would keep the keys closed.
+      ByteReader in(payload);
+      in.u32();  // The version, the kind, the flags and the size of the token.
+      in.u64();  // The floor.
+      return in.u16() > 0;
+    }
     case CommandKind::kStore:
       return payload.size() > 4 && payload[4] != 0;
     case CommandKind::kStep: {

@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/limits.h"
@@ -73,8 +74,9 @@ enum class ResultCode : uint64_t {
   kForgotten = 12,
   kResponseDropped = 13,  ///< An earlier attempt was applied, but its results are no longer kept.
   kAddFailed = 14,        ///< Nothing changed. See add_failure_of() in counter.h.
+  kRestoring = 15,        ///< A restore has closed one of the keys: nothing changed.
 };
-inline constexpr ResultCode kLastResultCode = ResultCode::kAddFailed;
+inline constexpr ResultCode kLastResultCode = ResultCode::kRestoring;
 
 /// "APPLIED", "NOT_FOUND", ...; "UNKNOWN_CODE" for a number that is no ResultCode.
 std::string_view result_code_name(uint64_t code);
@@ -180,6 +182,14 @@ struct Load {
   /// All later revisions of the group are above this one, and those of the rows are not.
   Revision floor;
   std::vector<LoadedRow> rows{};  ///< At most kTransactionItemsMax.
+  // The other fields need a Stamp. See restore_mark.h.
+  /// The spans [first, second) that clients cannot use until a seal with a higher floor.
+  std::vector<std::pair<std::string_view, std::string_view>> closes{};
+  /// For a store: a checksum of all rows of the backup. It takes the place of the fencing token:
+  /// the result is kEnded if the group has applied a piece of another file.
+  uint64_t file = 0;
+
+  bool needs_stamp() const { return !closes.empty() || file != 0; }
   friend bool operator==(const Load&, const Load&) = default;
 };
 /// Revisions leave space for the index of the log.

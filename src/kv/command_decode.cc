@@ -199,6 +199,17 @@ ResultCode Decoder::load() {
     if (!valid_key(row.key) || !valid_value(stored->value)) return ResultCode::kTooLarge;
     load.rows.push_back(row);
   }
+  if (out_.stamp && in_.remaining() > 0) {
+    load.file = in_.u64();
+    for (size_t left = in_.u16(); left > 0 && !in_.failed(); --left) {
+      const std::string_view start = in_.bytes(in_.u16());
+      const std::string_view end = in_.bytes(in_.u16());
+      // The seal needs a higher floor.
+      if (load.floor >= kLoadFloorMax || (!end.empty() && end <= start)) in_.fail();
+      load.closes.emplace_back(start, end);
+    }
+    if (!load.needs_stamp()) return ResultCode::kBadCommand;
+  }
   return verdict(complete(false) && load.floor <= kLoadFloorMax);
 }
 

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "kv/restore_mark.h"
 #include "kv/types.h"
 #include "multiraft/types.h"
 
@@ -41,6 +42,7 @@ struct RangeDescriptor {
   GroupId last_child{};
   /// A frozen range keeps its rows as they are, and answers for none of them.
   std::optional<Freeze> frozen{};
+  RestoreMark restore{};
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -70,9 +72,20 @@ struct RangeDescriptor {
 
 /// Takes the place of the kind in the encoding of a frozen range.
 inline constexpr uint8_t kFrozenRangeTag = 2;
+/// Begins a RestoreMark, which precedes the descriptor unless it is empty.
+inline constexpr uint8_t kRestoreMarkTag = 0x80;
 
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
+  if (const RestoreMark& mark = descriptor.restore; !mark.empty()) {
+    out.u8(kRestoreMarkTag);
+    out.u64(mark.run.value);
+    out.u64(mark.file);
+    for (const std::string* key : {&mark.start, &mark.end}) {
+      out.u16(static_cast<uint16_t>(key->size()));
+      out.bytes(*key);
+    }
+  }
   out.u8(descriptor.frozen ? kFrozenRangeTag : static_cast<uint8_t>(descriptor.kind));
   out.u64(descriptor.base);
   out.u64(descriptor.version);
@@ -89,7 +102,16 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
-  const uint8_t tag = in.u8();
+  uint8_t tag = in.u8();
+  out.restore = {};
+  if (tag == kRestoreMarkTag) {
+    out.restore.run = Revision(in.u64());
+    out.restore.file = in.u64();
+    out.restore.start = in.bytes(in.u16());
+    out.restore.end = in.bytes(in.u16());
+    if (out.restore.empty()) return false;
+    tag = in.u8();
+  }
   out.kind = tag == 0 ? RangeDescriptor::Kind::kExplicit : RangeDescriptor::Kind::kRange;
   const bool is_store = tag == static_cast<uint8_t>(RangeDescriptor::Kind::kStore);
   if (is_store) out.kind = RangeDescriptor::Kind::kStore;

@@ -59,6 +59,7 @@ void absorb(const RangeDescriptor& right, LogIndex index, RangeDescriptor& left)
                 "a merge of ranges that are no neighbours");
   left.version = merged_version(left.version, right.version - 1);
   left.end = right.end;
+  left.restore.extend(right.restore);
   left.last_child = {};
   left.base = std::max(left.revision_at(index), right.frozen->at).value - index.value;
 }

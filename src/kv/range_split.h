@@ -21,6 +21,7 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
   child.version = parent.version + 1;
   child.start = split.key;
   child.end = parent.end;
+  child.restore = parent.restore.within(child.start, child.end);
   return child;
 }
 
@@ -28,6 +29,7 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
 inline void divide(const SplitRange& split, RangeDescriptor& parent) {
   ++parent.version;
   parent.end = split.key;
+  parent.restore = parent.restore.within(parent.start, parent.end);
   parent.last_child = split.child.group;
 }
 

@@ -227,6 +227,48 @@ TEST_P(StampedKeys, LoadAfterTheSeal_IsRefusedInBothHalvesOfASplit) {
   }
 }
 
+SharedBytes closing_piece(uint64_t floor, std::string_view start, std::string_view end) {
+  return with_stamp(encode_load({Revision(floor), {}, {{start, end}}}), {});
+}
+
+SharedBytes sealing_piece(uint64_t floor) { return with_stamp(encode_load({Revision(floor)}), {}); }
+
+TEST(RestoreMark, Bytes_AreGolden) {
+  using namespace std::string_literals;
+  EXPECT_EQ(encode_load({Revision(7), {}, {{"k", "m"}}, 5}).view(),
+            "\1\14\0\0\7\0\0\0\0\0\0\0\0\0\5\0\0\0\0\0\0\0\1\0\1\0k\1\0m"s);
+  const RangeDescriptor closed{.restore = {Revision(7), "k", "m", 5}};
+  std::string encoded;
+  encode_descriptor(closed, encoded);
+  EXPECT_EQ(encoded, "\200\7\0\0\0\0\0\0\0\5\0\0\0\0\0\0\0\1\0k\1\0m"s + std::string(21, '\0'));
+  ByteReader in(encoded);
+  RangeDescriptor decoded;
+  EXPECT_TRUE(decode_descriptor(in, decoded));
+  EXPECT_EQ(decoded, closed);
+  EXPECT_FALSE(grows(sealing_piece(8)));
+}
+
+TEST_P(StampedKeys, ClosedKeys_FollowSplitsAndMerges_UntilTheirSeal) {
+  const auto closed_keys = [this] {
+    std::string closed;
+    for (const char* key : {"a", "k", "n", "z"}) {
+      if (run(key, encode_delete(key)).code == ResultCode::kRestoring) closed += key;
+    }
+    return closed;
+  };
+  run("k", closing_piece(1'000, "k", "z"));
+  EXPECT_EQ(run("k", sealing_piece(999)).code, ResultCode::kEnded);
+  ranges_.split("m");
+  EXPECT_EQ(closed_keys(), "kn");
+  run("k", sealing_piece(2'001));
+  EXPECT_EQ(closed_keys(), "n");
+  ranges_.merge("m");
+  EXPECT_EQ(closed_keys(), "n");
+  run("n", sealing_piece(1'001));
+  EXPECT_EQ(run("k", closing_piece(1'000, "k", "z")).code, ResultCode::kEnded);
+  EXPECT_EQ(closed_keys(), "");
+}
+
 TEST_P(StampedKeys, KeysThatWereForgottenBeforeTheFirstStamp_AreCovered) {
   const SharedBytes paid = put_with_key("k", "paid", "pay");
   const WallTime first_attempt = now_;

@@ -66,6 +66,7 @@ bool was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
     case kv::ResultCode::kLocked:
     case kv::ResultCode::kFenced:
     case kv::ResultCode::kEnded:
+    case kv::ResultCode::kRestoring:
     case kv::ResultCode::kForgotten:  // The router turns these two into errors.
     case kv::ResultCode::kResponseDropped:
       break;

@@ -94,8 +94,13 @@ void send_backup(Call& call) {
 
 void load_backup(Call& call) {
   kv::CommandView command;
-  if (!kv::is_load(call.body) || kv::is_stamped(call.body) ||
-      kv::decode_command(call.body, command) != kv::ResultCode::kApplied) {
+  // The decoder reads log entries, and the leader appends its time to a stamped command.
+  const bool is_stamped = kv::is_stamped(call.body);
+  const SharedBytes timed = is_stamped ? kv::with_time(call.body, kv::WallTime(1)) : SharedBytes();
+  if (!kv::is_load(call.body) ||
+      kv::decode_command(is_stamped ? timed.view() : std::string_view(call.body), command) !=
+          kv::ResultCode::kApplied ||
+      (is_stamped && (command.stamp != kv::Stamp() || !command.load.needs_stamp()))) {
     return send_problem(
         *call.exchange,
         "the body is no piece of a backup, as multiraftctl backup restore sends them");
@@ -110,6 +115,7 @@ void load_backup(Call& call) {
            std::move(call.exchange)](const service::Reply<service::WriteAnswer>& reply) mutable {
         if (exchange->is_abandoned()) return;
         if (reply.is_ok() && reply.value().outcome.code == kv::ResultCode::kEnded) {
+          add_position(*exchange, reply.position);
           return send_error(*exchange, {StatusCode::kConflict,
                                         "this piece is too late: its restore has ended, or a later "
                                         "run has taken over. See multiraftctl backup status"});

@@ -1,6 +1,7 @@
 // The part of NodeService that reads and writes keys.
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -73,6 +74,13 @@ SharedBytes saving_memory(const SharedBytes& command) {
   return kv::with_stamp(command, stamp);
 }
 
+/// A restore replaces no key and admits no write, so a value that exists is final. Only the absence
+/// of a key or of its group proves nothing.
+bool is_valid_during_restore(const Reply<ReadAnswer>& reply) {
+  return reply.is_ok() ? reply.value().value.has_value()
+                       : reply.error().code != StatusCode::kNotFound;
+}
+
 size_t bytes_of(const ScanAnswer& answer) {
   size_t bytes = 0;
   for (const kv::KvItem& item : answer.page.items) bytes += item.key.size() + item.value.size();
@@ -116,7 +124,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
-  if (kv::is_stamped(command)) {
+  if (kv::is_stamped(command) && !kv::is_load(command.view())) {
     // The router that has stamped it has seen the cluster version, although this node may not have.
     if (is_short_of_idempotency_memory(context_, group)) command = saving_memory(command);
   } else if (const uint32_t needed = kv::version_needed(command.view());
@@ -129,22 +137,12 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     }
   }
   if (kv::is_load(command.view())) {
-    const auto view = context_.controller->view();
-    if (is_late_piece(*view, command))
-      return done({WriteAnswer{{.code = kv::ResultCode::kEnded, .revision = {}}}});
-    command = stamped_load(*view, group, std::move(command));
+    command = stamped_load(*context_.controller->view(), group, std::move(command));
   }
   if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
     return done({range_too_large(group)});
   }
   const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
-  if (!step && !kv::is_load(command.view())) {
-    auto is_closed = [this, group, command] {
-      return is_command_restoring(context_, group, command);
-    };
-    done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed),
-                           StatusCode::kUnknownOutcome);
-  }
   if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock) {
     return write_in_turn(caller.account, group, std::move(command), std::move(done));
   }
@@ -154,17 +152,26 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
       keep_view(group, cut, std::move(reply), std::move(done));
     };
   }
-  // Most writes meet no lock, so they only go to the queue once they have.
-  SharedBytes kept = is_range_group(group) && !step ? command : SharedBytes();
+  propose(caller.account, group, std::move(command), std::move(done));
+}
+
+void NodeService::propose(const Account& account, GroupId group, SharedBytes command,
+                          WriteDone done) {
+  SharedBytes kept = command;
   write_admitted(
-      *context_.host, context_.admission->windows_of(executor_), executor_, caller.account, group,
+      *context_.host, context_.admission->windows_of(executor_), executor_, account, group,
       std::move(command),
-      [this, account = caller.account, group, kept = std::move(kept),
+      [this, payer = account, group, kept = std::move(kept),
        done = std::move(done)](host::WriteResult result) mutable {
+        // Most writes meet no lock, so they only go to the queue once they have.
         if (result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
-            !kept.empty()) {
+            !kv::step_kind(kept.view())) {
           MR_COVERAGE("service: write meets a lock");
-          return write_in_turn(std::move(account), group, std::move(kept), std::move(done));
+          return write_in_turn(std::move(payer), group, std::move(kept), std::move(done));
+        }
+        if (met_closed_key(result)) {
+          return reopen_or_refuse(context_, executor_, group, std::move(done),
+                                  std::bind_front(&NodeService::propose, this, payer, group, kept));
         }
         answer_write(group, std::move(result), std::move(done));
       });
@@ -204,6 +211,23 @@ void NodeService::permit(GroupId group, const ReadOptions& options, PermitDone d
     return permit_recent(group, options, std::move(done));
   }
   context_.read_trusted(group, options.consistency, std::move(done));
+}
+
+template <class IsClosed>
+void NodeService::permit_open(GroupId group, const ReadOptions& options, IsClosed is_closed,
+                              PermitDone done) {
+  auto check = [this, group, options, is_closed = std::move(is_closed),
+                done = std::move(done)](const host::ReadPermit& permit) mutable {
+    if (!is_closed(restore_mark_of(group, permit))) return done(permit);
+    reopen_group(context_, executor_, group,
+                 [this, group, options, is_closed, done = std::move(done)](bool is_open) mutable {
+                   if (is_open) return permit_open(group, options, is_closed, std::move(done));
+                   host::ReadPermit refusal;
+                   refusal.status = closed_keys_status();
+                   done(std::move(refusal));
+                 });
+  };
+  permit(group, options, std::move(check));
 }
 
 void NodeService::permit_recent(GroupId group, const ReadOptions& options, PermitDone done) {
@@ -255,6 +279,7 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
                               const host::ReadPermit& permit, Callback<void(Reply<T>)> done) {
   const Position position = position_of(group, permit);
   const Status& status = permit.status;
+  if (is_closed_keys_status(status)) return answer<T>(group, position, status, std::move(done));
   if (status.code() == StatusCode::kConflict && is_range_group(group)) {
     return refuse_moved(group, position, std::move(done));
   }
@@ -277,7 +302,9 @@ void NodeService::answer(GroupId group, const Position& position, Result<T> valu
   if (value.status().code() == StatusCode::kConflict) {
     return refuse_moved(group, position, std::move(done));
   }
-  reply_on(executor_, std::move(done), {to_error(value.status()), position});
+  Error error =
+      is_closed_keys_status(value.status()) ? restoring_error(context_) : to_error(value.status());
+  reply_on(executor_, std::move(done), {std::move(error), position});
 }
 
 template <class T, class Fetch>
@@ -338,18 +365,31 @@ void NodeService::read(const Caller& caller, GroupId group, std::string key,
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
   if (is_key_restoring(context_, group, key)) {
-    auto retry = [this, caller, group, key, options](auto reply) mutable {
-      read(caller, group, std::move(key), options, std::move(reply));
+    done = [this, caller, group, key, options,
+            done = std::move(done)](Reply<ReadAnswer> reply) mutable {
+      if (is_valid_during_restore(reply)) return done(std::move(reply));
+      refuse_while_restoring(
+          context_, executor_, std::move(done),
+          std::bind_front(&NodeService::read, this, caller, group, key, options));
     };
-    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
-  if (options.consistency != Consistency::kLocal) {
-    auto is_closed = [this, group, key] { return is_key_restoring(context_, group, key); };
-    done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed));
-  }
+  read_key(caller.account, group, std::move(key), options, std::move(done));
+}
+
+void NodeService::read_key(Account account, GroupId group, std::string key,
+                           const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) {
   permit(group, options,
-         [this, account = caller.account, group, options, key = std::move(key),
+         [this, account = std::move(account), group, options, key = std::move(key),
           done = std::move(done)](const host::ReadPermit& permit) mutable {
+           if (restore_mark_of(group, permit).closes_key(key)) {
+             done = [this, account, group, key, options,
+                     done = std::move(done)](Reply<ReadAnswer> reply) mutable {
+               if (is_valid_during_restore(reply)) return done(std::move(reply));
+               reopen_or_refuse(
+                   context_, executor_, group, std::move(done),
+                   std::bind_front(&NodeService::read_key, this, account, group, key, options));
+             };
+           }
            const bool waits = permit.status && heeds_locks(group, options) && !is_free(permit, key);
            const std::string awaited = waits ? key : std::string();
            auto fetch = [this, group, key = std::move(key)](
@@ -424,12 +464,9 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
-  if (options.consistency != Consistency::kLocal) {
-    auto is_closed = [this, group, start = query.start, end = query.end] {
-      return is_span_restoring(context_, group, start, end);
-    };
-    done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed));
-  }
+  auto is_closed = [start = query.start, end = query.end](const kv::RestoreMark& mark) {
+    return mark.closes_span(start, end);
+  };
   const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
@@ -452,6 +489,9 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     request.ends_at_lock = ends_at_lock;
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
+    // A restore may have begun while this read was waiting.
+    if (reader.descriptor().restore.closes_span(query.start, query.end))
+      return closed_keys_status();
     ScanAnswer read{std::move(*page), nullptr};
     const size_t bytes = bytes_of(read);
     count_read(group, query.start, bytes);
@@ -463,14 +503,14 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   PermitDone read =
       reading(caller.account, group, options, cheap ? Effort::kSomeKeys : Effort::kPoolOnly,
               std::move(fetch), std::move(done));
-  if (!awaited) return permit(group, options, std::move(read));
-  permit(group, options,
-         [this, account = caller.account, group, span = std::move(*awaited),
-          read = std::move(read)](const host::ReadPermit& permit) mutable {
-           if (!permit.status) return read(permit);
-           await_locks(context_, account, group, permit, std::move(span.first),
-                       std::move(span.second), std::move(read));
-         });
+  if (!awaited) return permit_open(group, options, std::move(is_closed), std::move(read));
+  permit_open(group, options, std::move(is_closed),
+              [this, account = caller.account, group, span = std::move(*awaited),
+               read = std::move(read)](const host::ReadPermit& permit) mutable {
+                if (!permit.status) return read(permit);
+                await_locks(context_, account, group, permit, std::move(span.first),
+                            std::move(span.second), std::move(read));
+              });
 }
 
 void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBytes command,
@@ -483,10 +523,7 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
-  auto is_closed = [this, group, command] {
-    return is_command_restoring(context_, group, command);
-  };
-  done = recheck_restore(context_, executor_, std::move(done), std::move(is_closed));
+  auto is_closed = [command](const kv::RestoreMark& mark) { return closes_command(mark, command); };
   if (is_range_group(group)) done = or_through_log(caller.account, group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.
@@ -504,6 +541,7 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
                              std::max(transaction.then.size(), transaction.otherwise.size())));
     Result<kv::Outcome> outcome = reader.read(transaction, tier);
     if (!outcome) return outcome.status();
+    if (reader.descriptor().restore.closes(view)) return closed_keys_status();
     WriteAnswer read{std::move(*outcome)};
     const size_t bytes = bytes_of(read);
     count_read(group, kv::remembering_key(transaction), bytes);
@@ -514,11 +552,12 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
     return read;
   };
   const ReadOptions options = Consistency::kLinearizable;
-  permit(group, options,
-         reading<WriteAnswer>(caller.account, group, options, Effort::kSomeKeys, std::move(fetch),
-                              [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
-                                done(std::move(reply));
-                              }));
+  permit_open(
+      group, options, std::move(is_closed),
+      reading<WriteAnswer>(caller.account, group, options, Effort::kSomeKeys, std::move(fetch),
+                           [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
+                             done(std::move(reply));
+                           }));
 }
 
 }  // namespace multiraft::service

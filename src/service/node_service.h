@@ -76,8 +76,6 @@ struct NodeServiceContext {
   std::atomic<bool> draining{false};
   /// The node was started to restore a backup, and the registry may not have recorded that yet.
   std::atomic<bool> expects_restore{false};
-  /// The highest revision after which the registry here was brought up to date (restore_gate.h).
-  mutable std::atomic<uint64_t> checked_revision{0};
 
   /// Runs the task on `executor`, which is the calling thread, once this node's registry is up to
   /// date or cannot be brought up to date.
@@ -140,6 +138,10 @@ class NodeService final : public Service {
   /// Where a read runs first, and in which queue of the worker it waits.
   enum class Effort : uint8_t { kOneKey, kSomeKeys, kPoolOnly };
 
+  /// The parts of write() and read() that follow the checks of the request.
+  void propose(const Account& account, GroupId group, SharedBytes command, WriteDone done);
+  void read_key(Account account, GroupId group, std::string key, const ReadOptions& options,
+                Callback<void(Reply<ReadAnswer>)> done);
   void answer_write(GroupId group, host::WriteResult result, WriteDone done);
   /// For the reply to a transaction that only reads: if that has met a lock, it takes its turn.
   WriteDone or_through_log(Account account, GroupId range, SharedBytes command, WriteDone done);
@@ -149,6 +151,9 @@ class NodeService final : public Service {
 
   /// `done` is called on the thread of the group's worker.
   void permit(GroupId group, const ReadOptions& options, PermitDone done);
+  /// Like permit(), but fails if `is_closed(mark)` holds for the group's kv::RestoreMark.
+  template <class IsClosed>
+  void permit_open(GroupId group, const ReadOptions& options, IsClosed is_closed, PermitDone done);
   void permit_recent(GroupId group, const ReadOptions& options, PermitDone done);
   /// The state here has not reached the index yet: asks again when it has.
   void await_index(GroupId group, const ReadOptions& options, const host::ReadPermit& permit,

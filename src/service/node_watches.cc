@@ -90,6 +90,12 @@ void NodeService::find_watch(GroupId group, WatchRequest request, Task wake, Wat
       group, host::ReadMode::kLocal,
       [this, group, request = std::move(request), wake = std::move(wake),
        done = std::move(done)](const host::ReadPermit& permit) mutable {
+        if (restore_mark_of(group, permit).closes_span(request.key, request.keys_end())) {
+          auto retry = [this, group, request, wake = std::move(wake)](WatchDone reply) mutable {
+            find_watch(group, std::move(request), std::move(wake), std::move(reply));
+          };
+          return reopen_or_refuse(context_, executor_, group, std::move(done), std::move(retry));
+        }
         if (permit.status) {
           return start_watch(group, permit, std::move(request), std::move(wake), std::move(done));
         }

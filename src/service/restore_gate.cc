@@ -4,22 +4,39 @@
 #include <string>
 
 #include "kv/command.h"
-#include "kv/revision_floor.h"
-#include "kv/txn/step.h"
+#include "kv/reader_of.h"
 #include "service/replies.h"
 
 namespace multiraft::service {
 namespace {
 
-/// The floors of restores rise by this much per second. A group needs millions of writes for that.
-constexpr uint64_t kRevisionJumpMin = 1'000 * kv::kRevisionsPerMs;
-/// Groups serve without the registry, so no request waits for one that has had no leader for long.
-constexpr int64_t kRegistryElectionNsMax = 10 * env::kSecond;
-
 /// The decoder reads log entries, to which the leader has appended its time.
 SharedBytes as_log_entry(std::string_view command) {
   return kv::takes_time(command) ? kv::with_time(command, kv::WallTime(1))
                                  : SharedBytes::copy_of(command);
+}
+
+bool has_ended(const registry::RegistryView& view, kv::Revision run) {
+  return std::ranges::any_of(view.restores(), [run](const registry::RestoreRecord& restore) {
+    return restore.state != registry::RestoreState::kUnfinished && restore.first_run <= run.value &&
+           run.value <= restore.run;
+  });
+}
+
+/// Calls `done` on any thread, with true if the restore of this run is certainly over.
+void check_run_is_over(const NodeServiceContext& context, kv::Revision run,
+                       Callback<void(bool)> done) {
+  if (has_ended(*context.controller->view(), run)) return done(true);
+  if (context.registry_silence_ns() > 0) return done(false);
+  // A run is recorded before it closes any key, so a current registry that lacks it has lost it.
+  context.host->read(
+      registry::kRegistryGroup, host::ReadMode::kLinearizable,
+      [&context, run, done = std::move(done)](const host::ReadPermit& permit) mutable {
+        const auto view = context.controller->view();
+        const registry::RestoreRecord* const restore = view->unfinished_restore();
+        done(permit.status &&
+             (restore == nullptr || run.value < restore->first_run || run.value > restore->run));
+      });
 }
 
 }  // namespace
@@ -44,23 +61,16 @@ bool is_key_restoring(const NodeServiceContext& context, GroupId group, std::str
 bool is_command_restoring(const NodeServiceContext& context, GroupId group,
                           std::string_view command) {
   if (!is_span_restoring(context, group, {}, {}) || kv::is_load(command)) return false;
-  const std::optional<kv::Step::Kind> step = kv::step_kind(command);
-  if (step && step != kv::Step::Kind::kBegin && step != kv::Step::Kind::kLock) return false;
   const SharedBytes entry = as_log_entry(command);
-  kv::CommandView view;
-  if (kv::decode_command(entry, view) != kv::ResultCode::kApplied) return false;
-  if (view.kind == kv::CommandKind::kPut || view.kind == kv::CommandKind::kDelete) {
-    return is_key_restoring(context, group, view.key);
-  }
-  if (view.kind == kv::CommandKind::kDeleteRange) {
-    return is_span_restoring(context, group, view.key, view.end);
-  }
-  const auto is_closed = [&](const auto& item) {
-    return is_key_restoring(context, group, item.key);
+  kv::CommandView decoded;
+  if (kv::decode_command(entry, decoded) != kv::ResultCode::kApplied) return false;
+  const auto closes = [&decoded](const registry::RestoreSpan& span) {
+    return kv::RestoreMark{kv::Revision(1), span.start, span.end}.closes(decoded);
   };
-  return std::ranges::any_of(view.transaction.compares, is_closed) ||
-         std::ranges::any_of(view.transaction.then, is_closed) ||
-         std::ranges::any_of(view.transaction.otherwise, is_closed);
+  const auto view = context.controller->view();
+  const registry::RestoreRecord* const restore = view->unfinished_restore();
+  if (restore == nullptr || restore->is_full() || !is_range_group(group)) return closes({});
+  return std::ranges::any_of(restore->scope.spans, closes);
 }
 
 SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command) {
@@ -68,31 +78,38 @@ SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, Shar
   return kv::with_stamp(command, {});
 }
 
-bool is_late_piece(const registry::RegistryView& view, std::string_view command) {
-  kv::CommandView piece;
-  if (kv::decode_command(command, piece) != kv::ResultCode::kApplied) return false;
-  const uint64_t run = piece.load.floor.value;
-  return std::ranges::any_of(view.restores(), [run](const registry::RestoreRecord& restore) {
-    return restore.state != registry::RestoreState::kUnfinished &&
-           (run == restore.first_run || run == restore.run);
-  });
+kv::RestoreMark restore_mark_of(GroupId group, const host::ReadPermit& permit) {
+  if (!permit.status || group == registry::kRegistryGroup) return {};
+  return kv::reader_of(*permit.state_machine)->descriptor().restore;
 }
 
-bool is_unchecked_jump(const NodeServiceContext& context, LogIndex revision) {
-  return revision.value >= kv::kRevisionsSkipped &&
-         revision.value - kRevisionJumpMin > context.checked_revision &&
-         context.registry_silence_ns() < kRegistryElectionNsMax;
+bool closes_command(const kv::RestoreMark& mark, std::string_view command) {
+  if (!mark.run) return false;
+  const SharedBytes entry = as_log_entry(command);
+  kv::CommandView view;
+  return kv::decode_command(entry, view) == kv::ResultCode::kApplied && mark.closes(view);
 }
 
-void check_jump(const NodeServiceContext& context, env::Executor& executor, LogIndex revision,
-                Task task) {
-  auto checked = [&context, &executor, revision,
-                  task = std::move(task)](const host::ReadPermit&) mutable {
-    // A failure counts too, or every request would wait. A lost update only causes another check.
-    if (revision.value > context.checked_revision) context.checked_revision = revision.value;
-    on(executor, std::move(task));
+void reopen_group(const NodeServiceContext& context, env::Executor& executor, GroupId group,
+                  Callback<void(bool)> done) {
+  auto inspect = [&context, &executor, group, done = env::posted_to(executor, std::move(done))](
+                     const host::ReadPermit& permit) mutable {
+    const kv::Revision run = restore_mark_of(group, permit).run;
+    if (!run) return done(permit.status.is_ok());
+    auto seal = [&context, &executor, group, run, done = std::move(done)](bool is_over) mutable {
+      if (!is_over) return done(false);
+      const kv::Load load{std::min(run + 1, kv::kLoadFloorMax)};
+      context.host->write(group, kv::with_stamp(kv::encode_load(load), {}), executor,
+                          [done = std::move(done)](const host::WriteResult& result) mutable {
+                            const auto code = static_cast<kv::ResultCode>(result.result.code);
+                            done(result.status && (code == kv::ResultCode::kApplied ||
+                                                   code == kv::ResultCode::kEnded));
+                          });
+    };
+    check_run_is_over(context, run,
+                      env::posted_to(executor, Callback<void(bool)>(std::move(seal))));
   };
-  context.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable, std::move(checked));
+  context.host->read(group, host::ReadMode::kLocal, std::move(inspect));
 }
 
 ReadinessCheck restore_readiness(const NodeServiceContext& context) {
@@ -106,11 +123,11 @@ Error restoring_error(const NodeServiceContext& context, StatusCode code) {
   const auto view = context.controller->view();
   const registry::RestoreRecord* const restore = view->unfinished_restore();
   return {code,
-          restore != nullptr ? registry::explain(*restore)
-                             : "this node is restoring a backup: retry when it is ready",
+          restore != nullptr
+              ? registry::explain(*restore)
+              : "a backup is being restored: retry later, or see multiraftctl backup status",
           {},
-          // This reason promises that nothing was applied.
-          code == StatusCode::kUnknownOutcome ? std::string_view() : kRestoring};
+          kRestoring};
 }
 
 }  // namespace multiraft::service

@@ -1,6 +1,7 @@
 #pragma once
 // Keeps requests away from the keys of an unfinished restore, which would otherwise look missing.
-// Without such a restore, each check reads two atomic flags.
+// Each group closes its own keys (kv/restore_mark.h), which holds on every node. The registry
+// closes them too, because the restore may not have created or reached the group yet.
 
 #include <string_view>
 #include <utility>
@@ -24,13 +25,10 @@ bool is_restoring(const NodeServiceContext& context);
 /// keep existing keys and refuse late pieces (kv::Load).
 SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command);
 
-/// True for a piece of a restore that has ended. A group refuses such a piece itself once it has
-/// been sealed, but an abandoned restore seals nothing.
-bool is_late_piece(const registry::RegistryView& view, std::string_view command);
-
 /// Fails during a full restore.
 ReadinessCheck restore_readiness(const NodeServiceContext& context);
-Error restoring_error(const NodeServiceContext& context, StatusCode code);
+Error restoring_error(const NodeServiceContext& context,
+                      StatusCode code = StatusCode::kUnavailable);
 
 /// Refuses a request for closed keys. The restore may have ended a moment ago, and its caller may
 /// know that before this node does. So the registry here is first brought up to date, and if the
@@ -46,32 +44,34 @@ void refuse_while_restoring(const NodeServiceContext& context, env::Executor& ex
       });
 }
 
-/// A restore begins by raising the revisions of its groups. So after a jump of the revisions, the
-/// registry here may lack the record of a restore.
-bool is_unchecked_jump(const NodeServiceContext& context, LogIndex revision);
-/// Tries to bring the registry here up to date, and then runs `task` on `executor`.
-void check_jump(const NodeServiceContext& context, env::Executor& executor, LogIndex revision,
-                Task task);
+// -- Keys that the group itself has closed.
 
-/// A node that was down or frozen lets requests pass before it learns of a restore. The returned
-/// callback therefore asks `is_closed` again, and replaces a success by an error with `code`.
-template <class T, class IsClosed>
-Callback<void(Reply<T>)> recheck_restore(const NodeServiceContext& context, env::Executor& executor,
-                                         Callback<void(Reply<T>)> done, IsClosed is_closed,
-                                         StatusCode code = StatusCode::kUnavailable) {
-  auto finish = [&context, code, is_closed = std::move(is_closed),
-                 done = std::move(done)](Reply<T> reply) mutable {
-    if (reply.is_ok() && is_closed()) return done({restoring_error(context, code)});
-    done(std::move(reply));
-  };
-  return [&context, &executor, finish = std::move(finish)](Reply<T> reply) mutable {
-    const LogIndex revision = reply.position.index;
-    if (!reply.is_ok() || !is_unchecked_jump(context, revision)) return finish(std::move(reply));
-    check_jump(context, executor, revision,
-               [finish = std::move(finish), reply = std::move(reply)]() mutable {
-                 finish(std::move(reply));
+/// Empty if the permit is a refusal. Call it on the group's worker.
+kv::RestoreMark restore_mark_of(GroupId group, const host::ReadPermit& permit);
+bool closes_command(const kv::RestoreMark& mark, std::string_view command);
+inline bool met_closed_key(const host::WriteResult& result) {
+  return result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kRestoring);
+}
+
+/// Stands for restoring_error() where only a Status can be passed on.
+inline Status closed_keys_status() { return {StatusCode::kUnavailable, std::string(kRestoring)}; }
+inline bool is_closed_keys_status(const Status& status) { return status.message() == kRestoring; }
+
+/// Seals the group if the restore that has closed its keys is over: it was abandoned, or a recovery
+/// has lost its record or its seal. `done` runs on `executor` and learns whether the keys are open
+/// now. Any thread.
+void reopen_group(const NodeServiceContext& context, env::Executor& executor, GroupId group,
+                  Callback<void(bool)> done);
+
+/// For a request that has met a closed key. Calls `retry` with `done` if the group can be reopened.
+template <class T, class Retry>
+void reopen_or_refuse(const NodeServiceContext& context, env::Executor& executor, GroupId group,
+                      Callback<void(Reply<T>)> done, Retry retry) {
+  reopen_group(context, executor, group,
+               [&context, done = std::move(done), retry = std::move(retry)](bool is_open) mutable {
+                 if (!is_open) return done({restoring_error(context)});
+                 retry(std::move(done));
                });
-  };
 }
 
 }  // namespace multiraft::service

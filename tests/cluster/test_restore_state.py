@@ -4,16 +4,20 @@ import contextlib
 import http.client
 import http.server
 import json
+import re
 import signal
 import socket
+import struct
 import subprocess
 import threading
 
 import pytest
+from contents import read_ranges
 from harness import BIN, PORTS, STEADY, eventually
 from stores import Store, start_with_stores
 from test_backup import ctl
 from test_backup_faults import one_node, write
+from test_recovery import place
 
 LARGE_KEYS = [f"large-{n:02}" for n in range(12)]  # Each fills one piece.
 LAST_PIECE = b"last of all"
@@ -112,6 +116,7 @@ def test_InterruptedRestore_StaysClosed_Resumes_AndIsNotRepeated(new_cluster, sa
         eventually(lambda node=node: refuses(node), "the keys are closed")
         assert is_closed(node, "PUT", "/v1/groups/7/kv/k", b"v")
         assert node.request("GET", "/readyz").status == 503
+        assert node.ask("GET", "/v1/kv/a").body == b"v"
     eventually(lambda: "restore of a backup" in two.request("GET", "/v1/health").text(), "health")
     assert one.ask("GET", "/v1/placement").json()["paused"]
     assert "has not finished" in ctl(two, "backup", "save", tmp_path / "half", status=4)
@@ -140,6 +145,7 @@ def test_PartialRestore_ClosesOnlyItsKeys_UntilItIsAbandoned(new_cluster, saved)
     part = ("--start", "n", "--end", "zz")
     late_piece = interrupt([node], saved, *part)
     assert is_closed(node, "DELETE", "/v1/kv/n")
+    assert re.search(r"\d{4}-\d\d-\d\dT", ctl(node, "backup", "status"))
     assert is_closed(node, "GET", "/v1/kv?start=d")
     assert is_closed(node, "DELETE", "/v1/kv?prefix=z")
     assert is_closed(node, "GET", "/v1/watch?prefix=z")
@@ -151,8 +157,8 @@ def test_PartialRestore_ClosesOnlyItsKeys_UntilItIsAbandoned(new_cluster, saved)
 
     for _ in range(2):
         ctl(node, "backup", "abandon", "--yes")
-    assert node.ask("POST", *late_piece).status == 409
     assert (node.ask("GET", "/v1/kv/z").status, states(node)) == (404, ["abandoned"])
+    assert node.ask("POST", *late_piece).status == 409
     assert "abandoned" in restore(node, saved, *part, "--continue", status=4)
     restore(node, saved, *part)
     assert node.ask("GET", "/v1/kv/z").body == LAST_PIECE
@@ -193,6 +199,57 @@ def test_NodeThatMissedTheBeginning_DoesNotServeTheKeys(new_cluster, saved):
             assert connection.getresponse().status in (503, 504)
 
 
+def closing_piece(floor):
+    """A stamped load without rows that closes all keys."""
+    return struct.pack("<BBHQHQHHH17x", 2, 12, 0, floor, 0, 0, 1, 0, 0)
+
+
+def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_cluster, saved):
+    cluster = new_cluster().start(3)
+    cluster.wait_registry(3)
+    node = cluster[1]
+    ctl(node, "placement", "pause")
+    ctl(node, "group", "create", 7, 1)
+    place(node, read_ranges(node)[0].id, [1])
+    ctl(node, "range", "split", "m")
+    eventually(lambda: len(read_ranges(node)) == 2, "two ranges")
+    upper = read_ranges(node)[1].id
+    for other in cluster.others(node):
+        other.kill()
+    eventually(lambda: "registry_unavailable" in node.request("GET", "/v1/health").text(), "alone")
+
+    def close(floor):
+        for group in (7, upper):
+            assert node.ask("POST", f"/v1/groups/{group}/load", closing_piece(floor)).status == 204
+
+    requests = [
+        ("GET", "/v1/kv/z?consistency=local", None, 404),
+        ("GET", "/v1/groups/7/kv/k", None, 404),
+        ("GET", "/v1/kv?prefix=z", None, 200),
+        ("DELETE", "/v1/groups/7/kv/k", None, 204),
+        ("POST", "/v1/txn", {"then": [{"get": {"key": "z"}}]}, 200),
+        ("POST", "/v1/txn", {"then": [{"delete": {"key": key}} for key in "az"]}, 200),
+    ]
+    floor = 1 << 52  # Far above the number that a new run chooses.
+    close(floor)
+    for *request, _ in [*requests, ("GET", "/v1/watch?prefix=z", None)]:
+        assert is_closed(node, *request), request
+    write(node, "/v1/kv/a")
+    assert node.ask("POST", "/v1/groups/7/snapshot").status == 200
+    node.kill()
+    eventually(node.start().is_listening, "the node responds")
+    eventually(lambda: is_closed(node, "GET", "/v1/groups/7/kv/k"), "the keys are still closed")
+
+    for other in cluster.others(node):
+        other.start()
+    cluster.wait_ready()
+    for number, (*request, status) in enumerate(requests):
+        close(floor + 2 * number)
+        assert node.ask(*request).status == status, request
+    restore(node, saved, "--only", 7, "--start", "n")
+    assert node.ask("GET", "/v1/kv/z").body == LAST_PIECE
+
+
 def test_InterruptedRestoreOfAStore_ContinuesOnlyWithItsFile(new_cluster, tmp_path):
     cluster = start_with_stores(new_cluster(flags=STEADY), 1)
     node, store = cluster[1], Store.create(cluster)
@@ -208,6 +265,20 @@ def test_InterruptedRestoreOfAStore_ContinuesOnlyWithItsFile(new_cluster, tmp_pa
         ctl(front, *command, newer, status=1)
     assert "another backup" in ctl(node, *command, older, "--continue", status=4)
     ctl(node, *command, newer, "--continue")
+    assert copy.wait().get("k") == b"newer"
+
+    # The second command overtakes the first while the store is still empty.
+    copy = Store(cluster, 9, PORTS.take(), [1])
+    command = ("group", "restore", 9, 1, "--etcd-port", copy.port, "--continue")
+
+    def overtake(path, _):
+        if path.endswith("/load") and len(first.pieces) == 1:
+            with relay([node], lambda *_: len(second.pieces) > 2 and (400, "bad")) as second:
+                ctl(second, *command, newer, status=1)
+
+    with relay([node], overtake) as first:
+        assert "another backup" in ctl(first, *command, older, status=4)
+    ctl(node, *command, newer)
     assert copy.wait().get("k") == b"newer"
 
 

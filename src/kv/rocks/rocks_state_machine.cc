@@ -257,7 +257,8 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   state_->applied.position.term = last_term;
   const RangeDescriptor& before_it = state_->applied.position.descriptor;
   const bool reshaped = descriptor_.version != before_it.version ||
-                        descriptor_.base != before_it.base || descriptor_.kind != before_it.kind;
+                        descriptor_.base != before_it.base || descriptor_.kind != before_it.kind ||
+                        descriptor_.restore != before_it.restore;
   if (reshaped) {
     state_->applied.position.descriptor = descriptor_;
     state_->applied.further = layout_.further;

@@ -175,7 +175,10 @@ Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& c
     effect = std::move(*made);
   }
   const Revision revision = descriptor.revision_at(entry.index);
-  if (!effect->rows.empty()) descriptor.kind = RangeDescriptor::Kind::kStore;
+  if (!effect->rows.empty()) {
+    descriptor.kind = RangeDescriptor::Kind::kStore;
+    descriptor.restore = {};
+  }
   for (const auto& change : effect->rows) {
     if (change.second.empty()) {
       rows.erase(Space::kData, change.first, revision);

@@ -1,5 +1,6 @@
 // The part of NodeService for writes that wait for locks, and for the cuts of backups.
 
+#include <functional>
 #include <utility>
 
 #include "kv/reader_of.h"
@@ -7,6 +8,7 @@
 #include "service/admitted_write.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/restore_gate.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
 
@@ -23,7 +25,13 @@ void NodeService::write_in_turn(Account account, GroupId range, SharedBytes comm
         done({at_leader(range, leader)});
       });
     }
-    auto written = [this, range, done = std::move(done)](host::WriteResult result) mutable {
+    auto written = [this, account, range, command,
+                    done = std::move(done)](host::WriteResult result) mutable {
+      if (met_closed_key(result)) {
+        return reopen_or_refuse(
+            context_, executor_, range, std::move(done),
+            std::bind_front(&NodeService::write_in_turn, this, account, range, command));
+      }
       on(executor_, [this, range, result = std::move(result), done = std::move(done)]() mutable {
         answer_write(range, std::move(result), std::move(done));
       });

@@ -1,0 +1,55 @@
+#include "kv/restore_mark.h"
+
+#include <algorithm>
+
+#include "kv/command.h"
+#include "kv/range_descriptor.h"
+
+namespace multiraft::kv {
+
+bool RestoreMark::closes(const CommandView& command) const {
+  if (command.kind == CommandKind::kPut || command.kind == CommandKind::kDelete) {
+    return closes_key(command.key);
+  }
+  if (command.kind == CommandKind::kDeleteRange) return closes_span(command.key, command.end);
+  // Only the steps that take locks name keys here, so locks can always be released.
+  if (command.kind != CommandKind::kTransaction && command.kind != CommandKind::kStep) return false;
+  const auto is_closed = [this](const auto& item) { return closes_key(item.key); };
+  return std::ranges::any_of(command.transaction.compares, is_closed) ||
+         std::ranges::any_of(command.transaction.then, is_closed) ||
+         std::ranges::any_of(command.transaction.otherwise, is_closed);
+}
+
+RestoreMark RestoreMark::within(std::string_view first, std::string_view behind) const {
+  if (!closes_span(first, behind)) return {};
+  RestoreMark part = *this;
+  if (start < first) part.start = first;
+  if (end.empty() || (!behind.empty() && behind < end)) part.end = behind;
+  return part;
+}
+
+void RestoreMark::extend(const RestoreMark& other) {
+  if (!other.run) return;
+  if (!run || other.start < start) start = other.start;
+  if (!run || other.end.empty() || (!end.empty() && end < other.end)) end = other.end;
+  run = std::max(run, other.run);
+}
+
+bool is_seal(const CommandView& load) { return load.stamp && load.load == Load{load.load.floor}; }
+
+void close_keys(const CommandView& load, RangeDescriptor& descriptor) {
+  if (load.load.closes.empty() || descriptor.kind == RangeDescriptor::Kind::kStore) return;
+  descriptor.restore = {};
+  for (const auto& [start, end] : load.load.closes) {
+    const RestoreMark span{load.load.floor, std::string(start), std::string(end)};
+    descriptor.restore.extend(span.within(descriptor.start, descriptor.end));
+  }
+}
+
+bool bind_to_file(uint64_t file, RangeDescriptor& descriptor) {
+  if (descriptor.kind != RangeDescriptor::Kind::kExplicit) return false;
+  if (descriptor.restore.file == 0) descriptor.restore.file = file;
+  return descriptor.restore.file == file;
+}
+
+}  // namespace multiraft::kv
