@@ -78,7 +78,7 @@ SharedBytes saving_memory(const SharedBytes& command) {
 /// of a key or of its group proves nothing.
 bool is_valid_during_restore(const Reply<ReadAnswer>& reply) {
   return reply.is_ok() ? reply.value().value.has_value()
-                       : reply.error().code != StatusCode::kNotFound;
+                       : reply.error().code != StatusCode::kNoSuchGroup;
 }
 
 size_t bytes_of(const ScanAnswer& answer) {

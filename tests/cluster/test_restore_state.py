@@ -33,16 +33,20 @@ def relay(nodes, before=lambda path, body: None):
             sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             if self.path.endswith("/load"):
                 server.pieces.append((self.path, sent))
+            index = None
             if refusal := before(self.path, sent):
                 status, body = refusal[0], b'{"code":"%s"}' % refusal[1].encode()
             else:
                 responses = (node.request(self.command, self.path, sent or None) for node in nodes)
                 response = next(each for each in responses if each.status != 307)
                 status, body = response.status, response.body
+                index = response.headers.get("multiraft-index")
             self.send_response_only(status)
             kind = "application/json" if status < 400 else "application/problem+json"
             self.send_header("Content-Type", kind)
             self.send_header("Content-Length", str(len(body)))
+            if index:
+                self.send_header("Multiraft-Index", index)
             self.end_headers()
             self.wfile.write(body)
 
@@ -214,7 +218,8 @@ def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_
     ctl(node, "range", "split", "m")
     eventually(lambda: len(read_ranges(node)) == 2, "two ranges")
     upper = read_ranges(node)[1].id
-    for other in cluster.others(node):
+    others = cluster.others(node)
+    for other in others:
         other.kill()
     eventually(lambda: "registry_unavailable" in node.request("GET", "/v1/health").text(), "alone")
 
@@ -240,7 +245,7 @@ def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_
     eventually(node.start().is_listening, "the node responds")
     eventually(lambda: is_closed(node, "GET", "/v1/groups/7/kv/k"), "the keys are still closed")
 
-    for other in cluster.others(node):
+    for other in others:
         other.start()
     cluster.wait_ready()
     for number, (*request, status) in enumerate(requests):
@@ -328,5 +333,5 @@ def test_RestoringNode_AsksSystemdForTime_AndReportsNoKeyAsMissing(new_cluster, 
             assert status != 404
             return status == 200
 
-    eventually(is_restored, "the restore ends")
-    assert states(node) == ["finished"]
+    eventually(is_restored, "the key is restored")
+    assert states(node.wait_ready()) == ["finished"]
