@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "base/prng.h"
+#include "base/small_limits.h"
 #include "etcd_api/cluster.pb.h"
+#include "mvcc/large_response.h"
 #include "mvcc/rows.h"
 #include "mvcc/testing/plain_store.h"
 #include "mvcc/testing/test_replica.h"
@@ -149,16 +151,40 @@ class StoreModel : public ::testing::TestWithParam<uint64_t> {
     expected_.clear();
   }
 
+  /// The pieces of a response must add up to the bytes that protobuf writes for all of it.
+  void check_pieces(kv::StoreRows& rows, absl::FunctionRef<Result<Answer>(Deferral*)> read) {
+    Deferral deferral{static_cast<size_t>(below(3) * 400)};
+    const Result<Answer> answer = read(&deferral);
+    if (answer->error) return;
+    const LargeResponse response(*answer->response, deferral, static_cast<size_t>(1 + below(400)));
+    std::string bytes;
+    for (LargeResponse::Cursor at; at.offset < response.size();) {
+      const Result<LargeResponse::Piece> piece = response.encode(rows, at);
+      ASSERT_TRUE(piece.is_ok());
+      ASSERT_LE(piece->bytes.size(), response.piece_bytes_max());
+      bytes += piece->bytes;
+      at = piece->next;
+    }
+    ASSERT_EQ(bytes.size(), response.size());
+    ASSERT_EQ(bytes, read(nullptr)->response->SerializeAsString());
+  }
+
   void check_reads(const TestReplica& replica) {
     const auto rows = replica.rows();
     for (int i = 0; i < 4; ++i) {
       const auto range = some<etcdserverpb::RangeRequest>();
       ASSERT_EQ(shown(*read_range(*rows, range, nullptr)), model_.run(range))
           << range.ShortDebugString();
+      check_pieces(*rows, [&](Deferral* to) { return read_range(*rows, range, nullptr, {}, to); });
     }
     if (const auto txn = some<etcdserverpb::TxnRequest>(); !etcd_api::writes(txn)) {
       ASSERT_EQ(shown(*read_txn(*rows, txn)), model_.run(txn));
+      check_pieces(*rows, [&](Deferral* to) { return read_txn(*rows, txn, {}, to); });
     }
+    etcdserverpb::LeaseTimeToLiveRequest keys;
+    keys.set_id(lease());
+    keys.set_keys(true);
+    check_pieces(*rows, [&](Deferral* to) { return read_lease(*rows, keys, {}, to); });
     ASSERT_EQ(read_leases(*rows)->size(), model_.leases.size());
   }
 
@@ -195,6 +221,11 @@ class StoreModel : public ::testing::TestWithParam<uint64_t> {
     ASSERT_EQ(meta.bytes_used, bytes);
   }
 
+  /// Reads at old revisions scan the history early, and with odd seeds their window overflows.
+  const SmallLimits limits_{[](std::string_view name, size_t usual, size_t least) {
+    return name == "version walk" || (name == "version window" && GetParam() % 2 == 1) ? least
+                                                                                       : usual;
+  }};
   Prng random_{GetParam()};
   PlainStore model_;
   TestReplica asking_{GetParam() % 3 != 0 ? EngineKind::kRocks : EngineKind::kMemory};

@@ -12,13 +12,14 @@
 #include "mvcc/state.h"
 #include "mvcc/txn.h"
 #include "mvcc/users.h"
+#include "mvcc/wire_fields.h"
 
 namespace multiraft::mvcc {
 namespace {
 
-Result<Answer> answered(kv::StoreRows& rows, const AnswerMemory& memory,
+Result<Answer> answered(kv::StoreRows& rows, const AnswerMemory& memory, Deferral* deferral,
                         absl::FunctionRef<void(State&, Answer&)> read) {
-  State state(rows, &memory);
+  State state(rows, &memory, deferral);
   if (state.meta.revision == 0) state.refuse(etcd_api::kNoLeader);
   Answer answer;
   if (state.ok()) read(state, answer);
@@ -30,28 +31,35 @@ Result<Answer> answered(kv::StoreRows& rows, const AnswerMemory& memory,
 
 /// For answers that are always small.
 Result<Answer> answered(kv::StoreRows& rows, absl::FunctionRef<void(State&, Answer&)> read) {
-  return answered(rows, {}, read);
+  return answered(rows, {}, nullptr, read);
 }
 
 /// A watcher's event is encoded once by itself, and again as part of a message.
 size_t memory_of_event(size_t history_bytes) { return (kItemBytes + history_bytes) * 3 / 2; }
 
-/// For reads that only a damaged row can refuse.
-Status status_of(const State& state) {
-  if (!state.status() || !state.error()) return state.status();
-  return {StatusCode::kCorruption, std::string(state.error().text)};
-}
-
-/// Visits the changes from the revision `first` to `last`.
-void for_each_change(State& state, int64_t first, int64_t last,
-                     absl::FunctionRef<bool(const Version&)> visit) {
-  state.scan(history_key({first, 0}), history_key({last + 1, 0}),
-             [&](std::string_view key, std::string_view row) {
-               const std::optional<Position> position = state.intact(position_of(key));
-               if (!position) return false;
-               const std::optional<Version> version = state.intact(decode_version(*position, row));
-               return version && visit(*version);
-             });
+void list_lease_keys(State& state, int64_t lease, etcdserverpb::LeaseTimeToLiveResponse& response) {
+  const size_t inline_bytes = state.inline_bytes_left();
+  ListSize size;
+  state.for_each_key_of(lease, [&](std::string_view key) {
+    size.add(delimited_field_bytes(key.size()));
+    if (size.bytes + size.items * sizeof(std::string) > inline_bytes) return true;
+    state.count_answer(sizeof(std::string) + key.size());
+    response.add_keys(key.data(), key.size());
+    return true;
+  });
+  if (size.items == static_cast<size_t>(response.keys_size())) return;
+  response.clear_keys();
+  const auto encode = [lease](State& pinned, ListCursor& at, size_t bytes, std::string& out) {
+    const auto take = [&](std::string_view key) {
+      append_field_start(etcdserverpb::LeaseTimeToLiveResponse::kKeysFieldNumber, key.size(), out);
+      out.append(key);
+      ++at.items;
+      at.next_key.assign(key).push_back('\0');
+      return out.size() < bytes;
+    };
+    pinned.for_each_key_of(lease, take, std::string(at.next_key));
+  };
+  state.defer({&response, size, 0, encode});
 }
 
 /// Hashes the keys whose version at `revision` is compacted, and then all later changes. The sweep
@@ -72,7 +80,7 @@ uint32_t hash_through(State& state, int64_t revision) {
                        const std::optional<Version> version = state.version_at(head.position);
                        return version && add(*version);
                      });
-  for_each_change(state, compacted + 1, revision, add);
+  state.for_each_change({compacted + 1, 0}, revision, add);
   return hash;
 }
 
@@ -85,8 +93,8 @@ Result<Meta> read_meta(kv::StoreRows& rows) {
 }
 
 Result<Answer> read_range(kv::StoreRows& rows, const etcdserverpb::RangeRequest& request,
-                          CountMemo* counts, const AnswerMemory& memory) {
-  return answered(rows, memory, [&](State& state, Answer& answer) {
+                          CountMemo* counts, const AnswerMemory& memory, Deferral* deferral) {
+  return answered(rows, memory, deferral, [&](State& state, Answer& answer) {
     state.refuse(etcd_api::validate(request));
     state.check_revision(request.revision());
     if (!state.ok()) return;
@@ -96,9 +104,9 @@ Result<Answer> read_range(kv::StoreRows& rows, const etcdserverpb::RangeRequest&
 }
 
 Result<Answer> read_txn(kv::StoreRows& rows, const etcdserverpb::TxnRequest& request,
-                        const AnswerMemory& memory) {
+                        const AnswerMemory& memory, Deferral* deferral) {
   MR_ASSERT(!etcd_api::writes(request));
-  return answered(rows, memory, [&](State& state, Answer& answer) {
+  return answered(rows, memory, deferral, [&](State& state, Answer& answer) {
     state.refuse(etcd_api::validate(request));
     if (!state.ok()) return;
     run_reading_txn(state, request, answer.begin<etcdserverpb::TxnResponse>(state.meta.revision));
@@ -117,19 +125,14 @@ Result<Answer> read_hash(kv::StoreRows& rows, int64_t revision) {
 }
 
 Result<Answer> read_lease(kv::StoreRows& rows, const etcdserverpb::LeaseTimeToLiveRequest& request,
-                          const AnswerMemory& memory) {
-  return answered(rows, memory, [&](State& state, Answer& answer) {
+                          const AnswerMemory& memory, Deferral* deferral) {
+  return answered(rows, memory, deferral, [&](State& state, Answer& answer) {
     auto& response = answer.begin<etcdserverpb::LeaseTimeToLiveResponse>(state.meta.revision);
     const std::optional<LeaseRow> row = state.lease(request.id());
     response.set_id(request.id());
     response.set_ttl(row ? row->lease.ttl_s : -1);
     response.set_grantedttl(row ? row->lease.ttl_s : 0);
-    if (!row || !request.keys()) return;
-    state.for_each_key_of(request.id(), [&](std::string_view key) {
-      state.count_answer(sizeof(std::string) + key.size());
-      response.add_keys(key.data(), key.size());
-      return true;
-    });
+    if (row && request.keys()) list_lease_keys(state, request.id(), response);
   });
 }
 
@@ -197,7 +200,7 @@ Result<History> read_history(kv::StoreRows& rows, const HistoryRequest& request,
   };
   if (!history.compacted && from <= state.meta.revision) {
     history.next = state.meta.revision + 1;
-    for_each_change(state, from, state.meta.revision, take);
+    state.for_each_change({from, 0}, state.meta.revision, take);
   }
   if (state.error() == etcd_api::kAnswerTooLarge || state.error() == etcd_api::kNoAnswerMemory) {
     // Memory ran out within the revision `last`. We drop its events and return the complete

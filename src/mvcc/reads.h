@@ -10,24 +10,26 @@
 
 #include "kv/store.h"
 #include "mvcc/count_memo.h"
+#include "mvcc/deferral.h"
 #include "mvcc/types.h"
 
 namespace multiraft::mvcc {
 
 Result<Meta> read_meta(kv::StoreRows& rows);
-/// `counts` may be null.
+/// `counts` may be null. If `deferral` receives lists, a LargeResponse must encode the response.
 Result<Answer> read_range(kv::StoreRows& rows, const etcdserverpb::RangeRequest& request,
-                          CountMemo* counts, const AnswerMemory& memory = {});
+                          CountMemo* counts, const AnswerMemory& memory = {},
+                          Deferral* deferral = nullptr);
 /// Requires !etcd_api::writes(request).
 Result<Answer> read_txn(kv::StoreRows& rows, const etcdserverpb::TxnRequest& request,
-                        const AnswerMemory& memory = {});
+                        const AnswerMemory& memory = {}, Deferral* deferral = nullptr);
 /// A HashKVResponse: of the keys at this revision (0: the current one), and of the changes between
 /// the compacted revision and it. It does not depend on how far the sweep is.
 Result<Answer> read_hash(kv::StoreRows& rows, int64_t revision);
 
 /// A LeaseTimeToLiveResponse, whose TTL is the granted one, or -1 for an unknown lease.
 Result<Answer> read_lease(kv::StoreRows& rows, const etcdserverpb::LeaseTimeToLiveRequest& request,
-                          const AnswerMemory& memory = {});
+                          const AnswerMemory& memory = {}, Deferral* deferral = nullptr);
 Result<std::vector<Lease>> read_leases(kv::StoreRows& rows);
 
 /// The responses of UserGet, UserList, RoleGet and RoleList.

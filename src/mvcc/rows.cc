@@ -131,6 +131,11 @@ std::optional<Version> decode_version(Position position, std::string_view row) {
   return is_valid ? std::optional(version) : std::nullopt;
 }
 
+size_t value_bytes_of(std::string_view key, const Head& head) {
+  const size_t other_bytes = kHistoryKeyBytes + kHeadBytes + sizeof(uint16_t) + key.size();
+  return head.history_bytes > other_bytes ? head.history_bytes - other_bytes : 0;
+}
+
 std::string encode_lease(const LeaseRow& row) {
   std::string bytes;
   ByteWriter out(bytes);

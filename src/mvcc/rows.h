@@ -57,6 +57,8 @@ struct Version {
 /// The position and size in `head` are not part of the row.
 std::string encode_version(const Version& version);
 std::optional<Version> decode_version(Position position, std::string_view row);
+/// The size of the value in the history row that `head` names.
+size_t value_bytes_of(std::string_view key, const Head& head);
 
 struct LeaseRow {
   Lease lease{};

@@ -1,7 +1,9 @@
 #include "mvcc/state.h"
 
 #include <algorithm>
+
 #include "base/assert.h"
+#include "mvcc/version_finder.h"
 
 namespace multiraft::mvcc {
 namespace {
@@ -11,7 +13,8 @@ constexpr uint64_t kAnswerStepsMax = 128'000'000;
 
 }  // namespace
 
-State::State(kv::StoreRows& rows, const AnswerMemory* memory) : rows_(rows), memory_(memory) {
+State::State(kv::StoreRows& rows, const AnswerMemory* memory, Deferral* deferral)
+    : rows_(rows), memory_(memory), deferral_(deferral) {
   const std::string_view row = find(row_key(Table::kMeta));
   if (!row.empty()) meta = intact(decode_meta(row)).value_or(Meta());
 }
@@ -28,6 +31,18 @@ void State::count_answer(size_t bytes) {
     charges_.push_back(std::move(charge));
   }
   charged_bytes_ = wanted;
+}
+
+size_t State::inline_bytes_left() const {
+  if (deferral_ == nullptr) return SIZE_MAX;
+  return deferral_->inline_bytes_max - std::min(deferral_->inline_bytes_max, answer_bytes_);
+}
+
+void State::defer(DeferredList list) {
+  MR_ASSERT(deferral_ != nullptr);
+  MR_ASSERT(list.size.items > 0);
+  count_answer(sizeof list + list.memory_bytes);
+  deferral_->lists.push_back(std::move(list));
 }
 
 void State::count_steps(uint64_t rows) {
@@ -80,26 +95,14 @@ std::optional<LeaseRow> State::lease(int64_t id) {
   return row.empty() ? std::nullopt : intact(decode_lease(id, row));
 }
 
-// The walk ends because decode_version() accepts only a predecessor at an earlier position. It
-// needs no row that the sweep has removed: callers read at or after the compacted revision, and the
-// predecessor of a later change is still there.
-Head State::head_at(Head head, int64_t revision) {
-  for (Position at = head.position; at.revision > 0;) {
-    const std::optional<Version> version = version_at(at);
-    if (!version) break;
-    if (at.revision <= revision) return version->head;
-    at = version->before;
-  }
-  return {};
-}
-
 uint64_t State::for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey visit) {
   uint64_t rows = 0;
+  VersionFinder old_versions(*this, span, revision);
   const auto take = [&](std::string_view key, Head head) {
     ++rows;
     // A deleted key keeps its row until its deletion is compacted, so the rows include every key
     // that existed at a readable revision.
-    if (head.position.revision > revision) head = head_at(head, revision);
+    if (head.position.revision > revision) head = old_versions.find(key, head.position);
     return !head.exists() || visit(key, head);
   };
   if (span.is_single()) {
@@ -125,6 +128,22 @@ void State::for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_vi
        [&](std::string_view key, std::string_view) {
          return key.starts_with(prefix) && visit(key.substr(prefix.size()));
        });
+}
+
+void State::for_each_change(Position first, int64_t last,
+                            absl::FunctionRef<bool(const Version&)> visit) {
+  scan(history_key(first), history_key({last + 1, 0}),
+       [&](std::string_view key, std::string_view row) {
+         const std::optional<Position> position = intact(position_of(key));
+         if (!position) return false;
+         const std::optional<Version> version = intact(decode_version(*position, row));
+         return version && visit(*version);
+       });
+}
+
+Status status_of(const State& state) {
+  if (!state.status() || !state.error()) return state.status();
+  return {StatusCode::kCorruption, std::string(state.error().text)};
 }
 
 void describe(std::string_view key, const Head& head, mvccpb::KeyValue& out) {

@@ -11,6 +11,7 @@
 
 #include "etcd_api/validation.h"
 #include "kv/store.h"
+#include "mvcc/deferral.h"
 #include "mvcc/rows.h"
 
 namespace multiraft::mvcc {
@@ -20,8 +21,9 @@ namespace multiraft::mvcc {
 class State {
  public:
   /// Reads the row of the store itself. `memory` is needed for count_answer(), and must outlive
-  /// this.
-  explicit State(kv::StoreRows& rows, const AnswerMemory* memory = nullptr);
+  /// this. Without `deferral`, the whole response is built in memory.
+  explicit State(kv::StoreRows& rows, const AnswerMemory* memory = nullptr,
+                 Deferral* deferral = nullptr);
 
   bool ok() const { return status_.is_ok() && !error_; }
   const Status& status() const { return status_; }
@@ -45,7 +47,13 @@ class State {
   /// Counts memory of the answer, and refuses the request if that is too much for one answer or
   /// for the node. So it depends on the node: a command calls it only in Writer::read_for_answer().
   void count_answer(size_t bytes);
+  /// Counted memory was freed. It stays charged to the node, and can be counted again.
+  void uncount_answer(size_t bytes) { answer_bytes_ -= bytes; }
   size_t answer_bytes() const { return answer_bytes_; }
+  size_t answer_bytes_max() const { return memory_->answer_bytes_max; }
+  /// A list that takes more memory than this must be passed to defer().
+  size_t inline_bytes_left() const;
+  void defer(DeferredList list);
   Charges take_charges() { return std::move(charges_); }
   /// Counts rows that were looked at for the answer, which bounds its time.
   void count_steps(uint64_t rows);
@@ -78,14 +86,15 @@ class State {
   /// Visits the keys of the lease in order, beginning at `from`.
   void for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit,
                        std::string_view from = {});
+  /// Visits the history from `first` to the end of the revision `last`.
+  void for_each_change(Position first, int64_t last, absl::FunctionRef<bool(const Version&)> visit);
 
  private:
-  Head head_at(Head head, int64_t revision);
-
   kv::StoreRows& rows_;
   Status status_;
   etcd_api::Error error_;
   const AnswerMemory* const memory_;
+  Deferral* const deferral_;
   size_t answer_bytes_ = 0;
   size_t charged_bytes_ = AnswerMemory::kFreeBytes;
   Charges charges_;
@@ -95,6 +104,14 @@ class State {
   std::string newest_key_;
   Head newest_;
 };
+
+/// The result of a read that only a damaged row can refuse.
+Status status_of(const State& state);
+
+/// What it costs to scan a row of the history, as a number of small rows.
+inline int64_t scan_steps_of(const Version& version) {
+  return 1 + version.head.history_bytes / 1024;
+}
 
 /// Sets all fields but the value.
 void describe(std::string_view key, const Head& head, mvccpb::KeyValue& out);
