@@ -40,6 +40,13 @@ enum class Code : uint8_t {
   kUnauthenticated = 16,
 };
 
+/// Describes a message that is sent in pieces.
+struct PiecePlan {
+  size_t message_bytes = 0;
+  size_t piece_bytes_max = 0;
+  size_t handler_bytes = 0;  ///< The memory that the handler holds meanwhile, besides the pieces.
+};
+
 /// May be kept for any time. After its end, send(), finish() and set_reading() do nothing.
 class Call {
  public:
@@ -57,6 +64,12 @@ class Call {
   /// Queues one encoded message, with or without window. If the node has no memory for it, the call
   /// ends with kResourceExhausted.
   virtual void send(std::string message) = 0;
+  /// Announces the only message of the call. Each later send() then queues a piece of it, and needs
+  /// window. A piece ends after a field, or after the tag and length of a nested message.
+  ///
+  /// All memory is reserved now; without it the call ends with kUnavailable. If the call ends
+  /// within the message, the client is told to retry, so the call must not have changed anything.
+  virtual void begin_pieces(const PiecePlan& plan) = 0;
   /// False while the client has not taken enough of the earlier messages, and after the end. A
   /// handler that sends without end must then wait for CallHandler::on_window().
   virtual bool has_window() const = 0;

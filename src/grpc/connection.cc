@@ -359,6 +359,12 @@ class Http2Connection final : public Connection,
     check_stalls_later();
     // The client does not read, so it would not see trailers either.
     if (call.is_overdue() && call.unsent_bytes() > 0) return drop(id, stream);
+    // Clients report trailers within a message as an internal error, whatever their status. They
+    // report a refused stream as Unavailable, and retry.
+    if (call.is_truncated() && call.outcome()->code == Code::kUnavailable) {
+      return drop(id, stream, NGHTTP2_REFUSED_STREAM);
+    }
+    if (call.is_truncated() && call.is_overdue()) return drop(id, stream);
     if (std::exchange(stream.is_answered, true)) {
       if (std::exchange(stream.is_deferred, false)) nghttp2_session_resume_data(session_.get(), id);
       return;
@@ -421,9 +427,9 @@ class Http2Connection final : public Connection,
   }
 
   /// The memory is freed at once, because the reset itself may wait behind a full socket.
-  void drop(int32_t id, Stream& stream) {
+  void drop(int32_t id, Stream& stream, nghttp2_error_code why = NGHTTP2_CANCEL) {
     stream.is_dropped = true;
-    reset(id, stream, NGHTTP2_CANCEL);
+    reset(id, stream, why);
     stream.call->drop_output();
   }
 

@@ -25,6 +25,8 @@ constexpr int64_t kTimeoutNsMax = int64_t{366} * 24 * 3'600 * env::kSecond;
 /// Unavailable, because clients repeat that, and do not conclude that nothing was done.
 constexpr std::string_view kNoMemoryText =
     "grpc: the calls on this port use all the memory that they may have; try again later";
+constexpr std::string_view kTooLargeText =
+    "grpc: the answer is larger than 2 GiB: read in pages, with a limit";
 
 int64_t nanoseconds_of_unit(char unit) {
   switch (unit) {
@@ -221,14 +223,26 @@ void ServedCall::release() {
 // -- From the handler.
 
 void ServedCall::send(std::string message) {
-  if (message.size() > INT32_MAX) {
-    return finish(Code::kResourceExhausted, "grpc: the answer is larger than 2 GiB");
+  if (message.size() > INT32_MAX) return finish(Code::kResourceExhausted, kTooLargeText);
+  const size_t bytes = (piece_bytes_ > 0 ? 0 : kPrefixBytes) + message.size();
+  if (!claim_memory(bytes)) return;
+  if (piece_plan_) {
+    MR_ASSERT(!message.empty());
+    piece_bytes_ += message.size();
+    MR_ASSERT(piece_bytes_ <= piece_plan_->message_bytes);
   }
-  if (!claim_memory(kPrefixBytes + message.size())) return;
-  unsent_bytes_ += kPrefixBytes + message.size();
+  unsent_bytes_ += bytes;
   output_.push_back(std::move(message));
   if (!has_window()) is_window_owed_ = true;
   wake();
+}
+
+void ServedCall::begin_pieces(const PiecePlan& plan) {
+  MR_ASSERT(!piece_plan_);
+  MR_ASSERT(unsent_bytes_ == 0);
+  if (plan.message_bytes > INT32_MAX) return finish(Code::kResourceExhausted, kTooLargeText);
+  piece_plan_ = plan;
+  claim_memory(0);
 }
 
 bool ServedCall::has_window() const { return !has_ended() && unsent_bytes_ < kCallWindowBytes; }
@@ -260,24 +274,25 @@ void ServedCall::take_bytes(size_t bytes, std::string& to) {
     const std::string& message = output_[first_unsent_];
     std::string prefix;
     std::string_view part;
-    if (taken_of_first_ < kPrefixBytes) {
-      append_prefix(message.size(), prefix);
+    if (taken_of_first_ < next_prefix_bytes()) {
+      append_prefix(piece_plan_ ? piece_plan_->message_bytes : message.size(), prefix);
       part = std::string_view(prefix).substr(taken_of_first_, bytes);
     } else {
-      part = std::string_view(message).substr(taken_of_first_ - kPrefixBytes, bytes);
+      part = std::string_view(message).substr(taken_of_first_ - next_prefix_bytes(), bytes);
     }
     to.append(part);
     bytes -= part.size();
     unsent_bytes_ -= part.size();
     taken_of_first_ += part.size();
-    if (taken_of_first_ == kPrefixBytes + message.size()) take_message();
+    if (taken_of_first_ == next_prefix_bytes() + message.size()) take_message();
   }
 }
 
 std::string ServedCall::take_message() {
   MR_ASSERT(first_unsent_ < output_.size());
   std::string message = std::move(output_[first_unsent_++]);
-  unsent_bytes_ -= kPrefixBytes + message.size() - std::exchange(taken_of_first_, 0);
+  unsent_bytes_ -= next_prefix_bytes() + message.size() - std::exchange(taken_of_first_, 0);
+  has_taken_piece_ = piece_plan_.has_value();
   if (2 * first_unsent_ >= output_.size()) {
     output_.erase(output_.begin(), output_.begin() + static_cast<ptrdiff_t>(first_unsent_));
     first_unsent_ = 0;
@@ -289,8 +304,14 @@ std::string ServedCall::take_message() {
 
 /// Claims what the buffers hold, and `more_bytes`. False if the call has ended, by this or before.
 bool ServedCall::claim_memory(size_t more_bytes) {
-  const size_t buffers = method_.size() + metadata_.size() + input_.size() + taken_of_first_ +
-                         unsent_bytes_ + (has_ended() ? 0 : more_bytes);
+  size_t output = taken_of_first_ + unsent_bytes_ + (has_ended() ? 0 : more_bytes);
+  if (piece_plan_ && !has_ended()) {
+    // The next piece is encoded while the client takes the end of the last one.
+    const size_t pieces =
+        std::min(piece_plan_->message_bytes, 2 * piece_plan_->piece_bytes_max + kCallWindowBytes);
+    output = std::max(output, kPrefixBytes + pieces) + piece_plan_->handler_bytes;
+  }
+  const size_t buffers = method_.size() + metadata_.size() + input_.size() + output;
   const size_t bytes = kCallBytes + (buffers / kBufferStepBytes + 1) * kBufferStepBytes;
   if (has_ended()) {
     memory_.shrink_to(bytes);

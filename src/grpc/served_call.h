@@ -70,7 +70,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   size_t unsent_bytes() const { return unsent_bytes_; }
   /// Appends the next `bytes` of them.
   void take_bytes(size_t bytes, std::string& to);
-  /// The next message, without its prefix. Not to be mixed with take_bytes().
+  /// The next message or piece, without a prefix. Not to be mixed with take_bytes().
   std::string take_message();
   /// All bytes that were taken so far.
   uint64_t taken_bytes() const { return taken_bytes_; }
@@ -78,6 +78,12 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   void drop_output();
   /// Set by finish(). It is sent after the messages.
   const std::optional<Outcome>& outcome() const { return outcome_; }
+  /// Set if the output consists of the pieces of one message.
+  const std::optional<PiecePlan>& piece_plan() const { return piece_plan_; }
+  /// True if the call has ended after the first piece of its message, and before the last.
+  bool is_truncated() const {
+    return has_ended() && piece_bytes_ > 0 && piece_bytes_ < piece_plan_->message_bytes;
+  }
   bool is_overdue() const { return is_overdue_; }
 
   // -- Call.
@@ -86,6 +92,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   std::optional<env::MonotonicTime> deadline() const override { return deadline_; }
   bool has_ended() const override { return outcome_.has_value(); }
   void send(std::string message) override;
+  void begin_pieces(const PiecePlan& plan) override;
   bool has_window() const override;
   bool has_memory_for(size_t bytes) const override;
   void finish(Code code, std::string_view text) override;
@@ -100,6 +107,8 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   void drop_delivered_input();
   void end_handler();
   void set_deadline(std::string_view timeout);
+  /// The size of the prefix before the first entry of `output_` that is unsent.
+  size_t next_prefix_bytes() const { return has_taken_piece_ ? 0 : kPrefixBytes; }
   bool claim_memory(size_t more_bytes);
   void wake();
 
@@ -123,6 +132,9 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   size_t unsent_bytes_ = 0;
   uint64_t taken_bytes_ = 0;
   std::optional<Outcome> outcome_;
+  std::optional<PiecePlan> piece_plan_;
+  size_t piece_bytes_ = 0;  ///< The size of all pieces so far.
+  bool has_taken_piece_ = false;
 
   bool is_open_ = false;
   bool is_woken_ = false;

@@ -7,14 +7,11 @@ from stores import Store, b64, start_with_stores
 EVERYTHING = {"key": b64("k"), "range_end": b64("l")}
 
 
-def test_AnswersBeyondTheMemory_AreRefused_ButWritesAndOtherWatchersGoOn(new_cluster):
+def test_DeletionWithAResponseBeyondTheMemory_IsApplied_AndOtherWatchersContinue(new_cluster):
     cluster = start_with_stores(new_cluster(flags=["-memory_mb=512"]), 1)
     store = Store.create(cluster)
     for i in range(12):
         revision = store.put(f"k{i:02}", b"v" * 1_500_000)
-    status, refusal = store.post("kv/range", EVERYTHING)
-    assert status == 429 and "read in pages" in refusal["message"]
-    assert len(store.call("kv/range", {**EVERYTHING, "limit": 3})["kvs"]) == 3
 
     def watch(**terms):
         connection = store.connect(1)

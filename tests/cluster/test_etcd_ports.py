@@ -361,15 +361,6 @@ def test_GreedyTenant_MeetsItsLimits_AndItsNeighbourGoesOn(new_cluster):
     greedy.wait()
 
 
-def test_AnswerThatFitsOnlyAsAMessage_IsRefusedInJson(new_cluster):
-    store = Store.create(stores.start_with_stores(new_cluster(flags=["-memory_mb=512"]), 1))
-    for i in range(18):
-        put = {"key": b64(f"k{i}"), "value": b64(bytes(1_450_000))}
-        eventually(lambda: store.post("kv/put", put)[0] == 200, "a put")
-    status, refusal = store.post("kv/range", {"key": b64("k"), "range_end": b64("l")})
-    assert status in (429, 503) and "read in pages" in refusal["message"]
-
-
 def test_Relay_LeavesAFrozenMember_AndEndsWhenTheReplicaComes(new_cluster):
     cluster = stores.start_with_stores(new_cluster(), 4)
     store = Store.create(cluster, [1, 2, 3]).wait([4])

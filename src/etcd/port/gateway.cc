@@ -26,9 +26,13 @@ constexpr int64_t kGatewayIdleNs = 600 * env::kSecond;
 constexpr int64_t kGatewayRequestNs = 60 * env::kSecond;
 /// Closing with unread data would reset the connection, and the last answer might be lost.
 constexpr int64_t kGatewayLingerNs = 2 * env::kSecond;
+/// The time for writing one piece of a large response and producing the next.
+constexpr int64_t kGatewayPieceNs = 120 * env::kSecond;
 constexpr size_t kGatewayReadBytes = 8 * limits::kKiB;
 /// Output up to this size is a part of grpc::kConnectionBytes.
 constexpr size_t kGatewayOutputBytes = 16 * limits::kKiB;
+/// Room for the headers of a response and the framing of one chunk.
+constexpr size_t kGatewayFramingBytes = 256;
 constexpr std::string_view kJsonType = "application/json";
 
 /// Of a conversion that has failed. `code`: if the input is at fault.
@@ -143,6 +147,8 @@ class GatewayConnection final : public grpc::Connection,
     phase_ = request_->keeps_alive ? Phase::kIdle : Phase::kLingering;
     request_.reset();
     route_.reset();
+    pieces_.reset();
+    piece_memory_.reset();
     has_stream_head_ = false;
     if (phase_ == Phase::kLingering) socket_->shutdown_write();
     set_timer(phase_ == Phase::kIdle ? kGatewayIdleNs : kGatewayLingerNs);
@@ -186,7 +192,7 @@ class GatewayConnection final : public grpc::Connection,
     begin_call(context_, route.grpc_method(), requests,
                [this](const Outcome& outcome, std::string message) {
                  if (outcome.code != Code::kOk) return fail(outcome);
-                 is_stream() ? end_stream() : send_answer(std::move(message));
+                 is_stream() || pieces_ ? end_stream() : send_answer(std::move(message));
                });
   }
 
@@ -208,6 +214,32 @@ class GatewayConnection final : public grpc::Connection,
       }
       attend_soon();
     });
+  }
+
+  void send_piece() {
+    if (!pieces_) {
+      // As JSON, a piece grows by a third, or up to sixfold if its keys and values are tiny. Such
+      // items fill only the first part of a piece.
+      const grpc::PiecePlan& plan = *call_->piece_plan();
+      piece_memory_ =
+          MemoryCharge::take(context_.account.memory(), 3 * plan.piece_bytes_max + limits::kMiB);
+      if (!piece_memory_) {
+        fail({Code::kUnavailable, admission::no_memory().message()});
+        return end_call();
+      }
+      pieces_ = std::make_shared<JsonPieces>(route_->answer_type(), plan.message_bytes);
+    }
+    set_timer(kGatewayPieceNs);
+    converter_.print_piece(pieces_, call_->take_message(), piece_memory_,
+                           [this](const Result<std::string>& json) {
+                             if (json) {
+                               send_chunk(200, *json, "");
+                             } else {
+                               fail(outcome_of(json.status(), Code::kInternal));
+                               end_call();
+                             }
+                             attend_soon();
+                           });
   }
 
   void report_version() {
@@ -305,12 +337,14 @@ class GatewayConnection final : public grpc::Connection,
   void attend() {
     if (call_) call_->deliver();
     if (is_closed_) return;
-    while (is_stream() && call_ && call_->unsent_bytes() > 0 && written_.empty() &&
+    if (call_ && call_->is_truncated()) call_->drop_output();
+    const bool has_parts = is_stream() || (call_ && call_->piece_plan());
+    while (has_parts && call_ && call_->unsent_bytes() > 0 && written_.empty() &&
            output_.size() < kGatewayOutputBytes && !converter_.is_busy()) {
-      send_answer(call_->take_message());
+      is_stream() ? send_answer(call_->take_message()) : send_piece();
     }
     if (call_ && call_->outcome() && !converter_.is_busy() &&
-        (!is_stream() || call_->unsent_bytes() == 0)) {
+        (!has_parts || call_->unsent_bytes() == 0)) {
       const Outcome outcome = *call_->outcome();
       std::string message = call_->unsent_bytes() > 0 ? call_->take_message() : "";
       end_call();
@@ -341,6 +375,12 @@ class GatewayConnection final : public grpc::Connection,
   }
 
   void fail(const Outcome& outcome) {
+    if (pieces_ && has_stream_head_) {
+      // The status was sent already, so only an incomplete body can tell the client of the failure.
+      request_->keeps_alive = false;
+      phase_ = Phase::kAnswered;
+      return;
+    }
     const uint16_t status = http_status_of(outcome.code);
     if (!is_stream()) return respond(status, json_error(outcome.code, outcome.text));
     send_line(status, json_stream_error(outcome.code, outcome.text));
@@ -353,15 +393,18 @@ class GatewayConnection final : public grpc::Connection,
   }
 
   /// In one chunk, because some clients take each chunk for a message.
-  void send_line(uint16_t status, const std::string& line) {
+  void send_line(uint16_t status, const std::string& line) { send_chunk(status, line, "\n"); }
+
+  void send_chunk(uint16_t status, const std::string& text, std::string_view end) {
+    output_.reserve(output_.size() + text.size() + kGatewayFramingBytes);
     begin_stream(status);
     if (request_->is_http11) {
       std::array<char, 16> size{};
       output_.append(size.begin(),
-                     std::to_chars(size.begin(), size.end(), line.size() + 1, 16).ptr);
+                     std::to_chars(size.begin(), size.end(), text.size() + end.size(), 16).ptr);
       output_.append("\r\n");
     }
-    output_.append(line).append(request_->is_http11 ? "\n\r\n" : "\n");
+    output_.append(text).append(end).append(request_->is_http11 ? "\r\n" : "");
   }
 
   void end_stream() {
@@ -373,7 +416,8 @@ class GatewayConnection final : public grpc::Connection,
   void write() {
     if (is_closed_ || !written_.empty() || output_.empty()) return;
     // A lost connection is the one way left to say that the outcome is unknown.
-    if (output_.size() > 2 * kGatewayOutputBytes && !output_memory_.resize(output_.size())) {
+    if (!pieces_ && output_.size() > 2 * kGatewayOutputBytes &&
+        !output_memory_.resize(output_.size())) {
       return close({});
     }
     written_.swap(output_);
@@ -400,6 +444,8 @@ class GatewayConnection final : public grpc::Connection,
   std::shared_ptr<grpc::ServedCall> call_;
   OnAnswer on_answer_;
   JsonConverter converter_;
+  std::shared_ptr<JsonPieces> pieces_;  ///< Set while a response is sent in pieces.
+  admission::Charge piece_memory_;      ///< For one piece and its JSON.
 
   std::string output_;
   std::string written_;  ///< Not empty while a write is under way.

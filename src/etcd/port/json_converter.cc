@@ -34,7 +34,17 @@ void JsonConverter::print(JsonRoute route, std::string message, Done done) {
       std::move(done));
 }
 
-void JsonConverter::convert(std::string input, Work work, Done done) {
+void JsonConverter::print_piece(std::shared_ptr<JsonPieces> pieces, std::string piece,
+                                std::shared_ptr<const MemoryCharge> reserved, Done done) {
+  convert(
+      std::move(piece),
+      [pieces = std::move(pieces), reserved = std::move(reserved)](std::string_view input) {
+        return pieces->convert(input);
+      },
+      std::move(done), /*is_reserved=*/true);
+}
+
+void JsonConverter::convert(std::string input, Work work, Done done, bool is_reserved) {
   MR_ASSERT(!is_busy());
   if (input.size() <= kJsonOnWorkerBytesMax) {
     admission::Meter::count(kJsonCostPerByte * input.size());
@@ -42,7 +52,7 @@ void JsonConverter::convert(std::string input, Work work, Done done) {
   }
   // This claim is also what limits the thread's queue.
   admission::Claim claim(memory_);
-  if (!claim.resize(input.size())) {
+  if (!is_reserved && !claim.resize(input.size())) {
     return done(Status(StatusCode::kUnavailable,
                        "the calls on this port use all the memory that they may have"));
   }

@@ -11,6 +11,7 @@
 #include "base/task.h"
 #include "env/executor.h"
 #include "etcd/port/json_mapping.h"
+#include "etcd/port/json_pieces.h"
 
 namespace multiraft::etcd {
 
@@ -28,13 +29,16 @@ class JsonConverter {
   /// As JsonRoute::requests_of() and answer_of().
   void parse(JsonRoute route, std::string_view body, Done done);
   void print(JsonRoute route, std::string message, Done done);
+  /// As JsonPieces::convert(). `reserved` covers the piece, and is kept until it is converted.
+  void print_piece(std::shared_ptr<JsonPieces> pieces, std::string piece,
+                   std::shared_ptr<const MemoryCharge> reserved, Done done);
   bool is_busy() const { return static_cast<bool>(done_); }
   /// Ends the conversion without its callback. No other may follow.
   void abandon() { *is_abandoned_ = true; }
 
  private:
   using Work = Callback<Result<std::string>(std::string_view input)>;
-  void convert(std::string input, Work work, Done done);
+  void convert(std::string input, Work work, Done done, bool is_reserved = false);
 
   env::Executor& worker_;
   env::Executor& thread_;

@@ -196,6 +196,8 @@ std::string JsonRoute::grpc_method() const {
 
 bool JsonRoute::has_answer_stream() const { return method_->server_streaming(); }
 
+const protobuf::Descriptor& JsonRoute::answer_type() const { return *method_->output_type(); }
+
 Result<std::string> JsonRoute::requests_of(std::string_view body) const {
   std::string requests;
   size_t count = 0;
@@ -214,13 +216,18 @@ Result<std::string> JsonRoute::requests_of(std::string_view body) const {
 
 Result<std::string> JsonRoute::answer_of(std::string_view message,
                                          const std::atomic<bool>& is_abandoned) const {
+  return json_of(answer_type(), message, is_abandoned);
+}
+
+Result<std::string> json_of(const protobuf::Descriptor& type, std::string_view message,
+                            const std::atomic<bool>& is_abandoned) {
   protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;
   AbandonableInput input(message, is_abandoned);
   protobuf::io::StringOutputStream output(&json);
-  const auto status = protobuf::util::BinaryToJsonStream(
-      type_resolver(), "/" + method_->output_type()->full_name(), &input, &output, options);
+  const auto status = protobuf::util::BinaryToJsonStream(type_resolver(), "/" + type.full_name(),
+                                                         &input, &output, options);
   if (is_abandoned) return Status(StatusCode::kUnavailable, "the client has gone");
   if (!status.ok()) return Status(StatusCode::kInvalidArgument, std::string(status.message()));
   return json;

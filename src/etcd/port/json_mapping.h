@@ -10,8 +10,9 @@
 #include "multiraft/status.h"
 
 namespace google::protobuf {
+class Descriptor;
 class MethodDescriptor;
-}
+}  // namespace google::protobuf
 
 namespace multiraft::etcd {
 
@@ -24,6 +25,7 @@ class JsonRoute {
   /// "/etcdserverpb.KV/Range".
   std::string grpc_method() const;
   bool has_answer_stream() const;
+  const google::protobuf::Descriptor& answer_type() const;
 
   /// The messages in `body`, each with gRPC's prefix. An empty body is an empty message. Only a
   /// call with a stream of requests may have several. kInvalidArgument says what is wrong.
@@ -37,6 +39,9 @@ class JsonRoute {
   const google::protobuf::MethodDescriptor* method_;
 };
 
+/// As JsonRoute::answer_of(), for a message of any type.
+Result<std::string> json_of(const google::protobuf::Descriptor& type, std::string_view message,
+                            const std::atomic<bool>& is_abandoned);
 uint16_t http_status_of(grpc::Code code);
 std::string json_string(std::string_view text);
 /// The body of a call that has failed.

@@ -25,6 +25,21 @@ Reply Reply::of(const mvcc::Answer& answer, const Signature& signature) {
   return {{}, answer.response->SerializeAsString(), answer.charges};
 }
 
+Result<Reply> Reply::of(Read read, const RowReader::Source& source, kv::ReadTier tier,
+                        const Signature& signature) {
+  auto rows = source->store_rows(tier);
+  if (!rows) return rows.status();
+  mvcc::Deferral deferral;
+  const Result<mvcc::Answer> answer = read(**rows, &deferral);
+  if (!answer) return answer.status();
+  if (answer->error || deferral.lists.empty()) return of(*answer, signature);
+  // The rows of a worker cannot read the disk, so the pool has to measure the response again.
+  if (tier == kv::ReadTier::kCached) return Status(StatusCode::kUnavailable, "too much at once");
+  signature.sign(*answer->header);
+  PinnedResponse pinned{source, std::move(*rows), {*answer->response, std::move(deferral)}};
+  return Reply{{}, {}, answer->charges, std::make_shared<const PinnedResponse>(std::move(pinned))};
+}
+
 Handler::Handler(std::shared_ptr<Store> store, std::shared_ptr<grpc::Call> call)
     : store_(std::move(store)),
       call_(std::move(call)),
@@ -36,14 +51,24 @@ Handler::~Handler() {
   account_.memory()->give_back(held_bytes_);
 }
 
+void Handler::on_window() {
+  if (pieces_) pieces_->resume();
+}
+
 void Handler::on_end() {
   if (std::exchange(is_released_, true)) return;
   account_.end();
+  pieces_.reset();
   store_->handlers_.erase(place_);
   release();
 }
 
 void Handler::reply(Reply reply) {
+  if (reply.large) {
+    pieces_ = std::make_unique<PieceSender>(store_->context(), store_->rows(), account_, *call_,
+                                            std::move(reply.large));
+    return;
+  }
   if (!reply.error) call_->send(std::move(reply.message));
   fail(reply.error);
 }

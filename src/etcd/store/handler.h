@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "etcd/store/failures.h"
+#include "etcd/store/piece_sender.h"
 #include "etcd/store/store.h"
 #include "grpc/call.h"
 
@@ -22,8 +23,14 @@ struct Reply {
   Error error;
   std::string message;
   mvcc::Charges charges{};
+  std::shared_ptr<const PinnedResponse> large{};  ///< If set, it is sent in place of `message`.
 
+  size_t memory_bytes() const { return large ? large->response.memory_bytes() : message.size(); }
   static Reply of(const mvcc::Answer& answer, const Signature& signature);
+  using Read = absl::FunctionRef<Result<mvcc::Answer>(kv::StoreRows&, mvcc::Deferral*)>;
+  /// Opens the rows and reads them. If `read` defers any list, the reply keeps the rows.
+  static Result<Reply> of(Read read, const RowReader::Source& source, kv::ReadTier tier,
+                          const Signature& signature);
 };
 
 /// On the group's worker. Callbacks of the store's parts may hold it.
@@ -59,11 +66,13 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   /// error fails the call. It does not come after the end of the call.
   template <class Work, class Done>
   void read(host::ReadMode mode, RowReader::Effort effort, Work work, Done done);
-  /// Replies with the mvcc::Answer that `work` returns.
+  /// Replies with the mvcc::Answer that `work` returns. If `work` takes an mvcc::Deferral* after
+  /// the rows, the response may have any size, and a large one is sent in pieces.
   template <class Work>
   void answer(host::ReadMode mode, RowReader::Effort effort, Work work);
 
   // -- For the store.
+  void on_window() override;
   void on_end() final;
   void park();
   /// Lets a parked call begin, or fails it.
@@ -91,6 +100,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   const std::shared_ptr<grpc::Call> call_;
   const Store::Handlers::iterator place_;
   const admission::Account account_;
+  std::unique_ptr<PieceSender> pieces_;
   size_t held_bytes_ = 0;
   bool is_parked_ = false;
   bool is_released_ = false;
@@ -132,11 +142,17 @@ template <class Work>
 void Handler::answer(host::ReadMode mode, RowReader::Effort effort, Work work) {
   read(
       mode, effort,
-      [work = std::move(work),
-       signature = store_->signature()](kv::StoreRows& rows) mutable -> Result<Reply> {
-        const Result<mvcc::Answer> answer = work(rows);
-        if (!answer) return answer.status();
-        return Reply::of(*answer, signature);
+      [work = std::move(work), signature = store_->signature()](const RowReader::Source& source,
+                                                                kv::ReadTier tier) mutable {
+        const auto run = [&](kv::StoreRows& rows,
+                             [[maybe_unused]] mvcc::Deferral* deferral) -> Result<mvcc::Answer> {
+          if constexpr (std::is_invocable_v<Work&, kv::StoreRows&>) {
+            return work(rows);
+          } else {
+            return work(rows, deferral);
+          }
+        };
+        return Reply::of(run, source, tier, signature);
       },
       [this](Reply ready) { reply(std::move(ready)); });
 }

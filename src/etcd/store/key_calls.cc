@@ -73,11 +73,12 @@ void serve_range(Handler& handler, std::string_view message) {
   const host::ReadMode mode = mode_of(handler.store(), *request);
   const RowReader::Effort effort =
       request->range_end().empty() ? RowReader::Effort::kOneKey : RowReader::Effort::kSomeKeys;
-  handler.answer(mode, effort,
-                 [request = std::move(request), counts = handler.store().counts(),
-                  memory = handler.store().answer_memory()](kv::StoreRows& rows) {
-                   return mvcc::read_range(rows, *request, counts.get(), memory);
-                 });
+  handler.answer(
+      mode, effort,
+      [request = std::move(request), counts = handler.store().counts(),
+       memory = handler.store().answer_memory()](kv::StoreRows& rows, mvcc::Deferral* deferral) {
+        return mvcc::read_range(rows, *request, counts.get(), memory, deferral);
+      });
 }
 
 void serve_put(Handler& handler, std::string_view message) {
@@ -101,7 +102,9 @@ void serve_txn(Handler& handler, std::string_view message) {
   const host::ReadMode mode = mode_of(handler.store(), *request);
   handler.answer(mode, RowReader::Effort::kSomeKeys,
                  [request = std::move(request), memory = handler.store().answer_memory()](
-                     kv::StoreRows& rows) { return mvcc::read_txn(rows, *request, memory); });
+                     kv::StoreRows& rows, mvcc::Deferral* deferral) {
+                   return mvcc::read_txn(rows, *request, memory, deferral);
+                 });
 }
 
 std::shared_ptr<Handler> start_compact(std::shared_ptr<Store> store,

@@ -83,22 +83,24 @@ void serve_grant(Handler& handler, std::string_view message) {
 void serve_time_to_live(Handler& handler, std::string_view message) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   if (!handler.parse(message, request)) return;
-  handler.read(
-      host::ReadMode::kLinearizable, RowReader::Effort::kSomeKeys,
-      [request, memory = handler.store().answer_memory()](kv::StoreRows& rows) {
-        return mvcc::read_lease(rows, request, memory);
-      },
-      [&handler, id = request.id()](const mvcc::Answer& answer) {
-        Store& store = handler.store();
-        if (!answer.error) {
-          // The linearizable read has shown whether the lease exists. The remaining time is not
-          // replicated, so it comes from this replica's own deadline.
-          auto& response = answer.as<etcdserverpb::LeaseTimeToLiveResponse>();
-          const auto left = store.status().leases.seconds_left(id, store.context().now());
-          if (left) response.set_ttl(std::min(response.ttl(), *left));
-        }
-        handler.reply(Reply::of(answer, store.signature()));
-      });
+  // The remaining time is not replicated, so it comes from this replica's own deadline. The first
+  // read ensures that the deadline includes every renewal that was acknowledged before the call.
+  const auto respond = [&handler, request](const mvcc::Meta&) {
+    Store& store = handler.store();
+    const auto left = store.status().leases.seconds_left(request.id(), store.context().now());
+    handler.answer(host::ReadMode::kLocal, RowReader::Effort::kSomeKeys,
+                   [request, left, memory = store.answer_memory()](kv::StoreRows& rows,
+                                                                   mvcc::Deferral* deferral) {
+                     Result<mvcc::Answer> answer =
+                         mvcc::read_lease(rows, request, memory, deferral);
+                     if (answer && !answer->error && left) {
+                       auto& response = answer->as<etcdserverpb::LeaseTimeToLiveResponse>();
+                       response.set_ttl(std::min(response.ttl(), *left));
+                     }
+                     return answer;
+                   });
+  };
+  handler.read(host::ReadMode::kLinearizable, RowReader::Effort::kOneKey, mvcc::read_meta, respond);
 }
 
 void serve_leases(Handler& handler, std::string_view message) {

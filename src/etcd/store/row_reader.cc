@@ -46,7 +46,7 @@ void RowReader::wait_for_turn(Effort effort, Job job) {
       effort == Effort::kOneKey ? admission::Size::kSmall : admission::Size::kLarge,
       if_alive(lifetime_, [this, number = keep(std::move(job))](const Status& status) {
         Job next = take(number);
-        if (!status || next.run(*reader_, kv::ReadTier::kCached)) return next.done(status);
+        if (!status || next.run(reader_, kv::ReadTier::kCached)) return next.done(status);
         run_on_pool(std::move(next));
       }));
 }
@@ -54,7 +54,7 @@ void RowReader::wait_for_turn(Effort effort, Job job) {
 void RowReader::run_on_pool(Job job) {
   admission::Account account = job.account;
   Task read = [reader = reader_, work = std::move(job.run)]() mutable {
-    work(*reader, kv::ReadTier::kAny);
+    work(reader, kv::ReadTier::kAny);
   };
   auto finish = if_alive(lifetime_, [this, number = keep(std::move(job))](const Status& status) {
     take(number).done(status);
@@ -71,7 +71,7 @@ void RowReader::start_whole() {
   Task read = [account = job.account, reader = reader_, work = std::move(job.run)]() mutable {
     const auto is_wanted = [&](admission::Cost) { return !account.has_ended(); };
     const admission::Meter meter(is_wanted);
-    work(*reader, kv::ReadTier::kAny);
+    work(reader, kv::ReadTier::kAny);
   };
   auto finish =
       env::posted_to(context_.executor, if_alive(lifetime_, [this, number = keep(std::move(job))] {

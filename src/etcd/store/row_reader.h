@@ -20,8 +20,13 @@ namespace multiraft::etcd {
 /// `work` takes kv::StoreRows& and returns a Result, which `done` gets on the worker. `work` may
 /// run several times, and on another thread after the store is gone, so it must own what it uses.
 /// It is stopped when its account ends. After close() no `done` is called.
+///
+/// Work that keeps its rows for later reads takes a Source and a kv::ReadTier, and opens them
+/// itself.
 class RowReader {
  public:
+  using Source = std::shared_ptr<const kv::KvReader>;
+
   /// etcd's clients expect a call to wait until their own deadline, and to get no earlier error.
   static constexpr int64_t kWaitNs = 60 * env::kSecond;
 
@@ -29,6 +34,7 @@ class RowReader {
   enum class Effort : uint8_t {
     kOneKey,
     kSomeKeys,
+    kPiece,  ///< It reads rows that were opened for the pool.
     kWhole,  ///< It may take minutes.
   };
 
@@ -46,21 +52,26 @@ class RowReader {
   struct Job {
     admission::Account account;
     /// Stores the result. Returns false if the tier was not enough.
-    Callback<bool(const kv::KvReader&, kv::ReadTier)> run;
+    Callback<bool(const Source&, kv::ReadTier)> run;
     Callback<void(const Status&)> done;
   };
 
   template <class Work>
-  static auto run(const kv::KvReader& reader, kv::ReadTier tier, Work& work)
+  static auto run(const Source& reader, kv::ReadTier tier, Work& work)
       -> std::invoke_result_t<Work&, kv::StoreRows&> {
-    const auto rows = reader.store_rows(tier);
+    const auto rows = reader->store_rows(tier);
     if (!rows) return rows.status();
     return work(**rows);
   }
+  template <class Work>
+  static auto run(const Source& reader, kv::ReadTier tier, Work& work)
+      -> std::invoke_result_t<Work&, const Source&, kv::ReadTier> {
+    return work(reader, tier);
+  }
   template <class Value>
   static size_t bytes_of(const Value& value) {
-    if constexpr (requires { value.message.size(); }) {
-      return value.message.size();
+    if constexpr (requires { value.memory_bytes(); }) {
+      return value.memory_bytes();
     } else if constexpr (requires { value.response->ByteSizeLong(); }) {
       return value.response ? value.response->ByteSizeLong() : 0;
     } else {
@@ -91,14 +102,14 @@ class RowReader {
 
 template <class Work, class Done>
 void RowReader::read(const admission::Account& account, Effort effort, Work work, Done done) {
-  using Value = std::invoke_result_t<Work&, kv::StoreRows&>;
+  using Value = decltype(run(reader_, kv::ReadTier::kAny, work));
   if (lifetime_.ended()) return;
   const auto is_final = [](const Value& value) {
     return value.status().code() != StatusCode::kUnavailable;
   };
   std::optional<Value> tried;
-  if (effort != Effort::kWhole &&
-      scheduler_.try_run([&] { tried.emplace(run(*reader_, kv::ReadTier::kCached, work)); }) &&
+  if (effort <= Effort::kSomeKeys &&
+      scheduler_.try_run([&] { tried.emplace(run(reader_, kv::ReadTier::kCached, work)); }) &&
       is_final(*tried)) {
     return done(std::move(*tried));
   }
@@ -109,7 +120,7 @@ void RowReader::read(const admission::Account& account, Effort effort, Work work
   auto slot = std::make_shared<Slot>();
   Job job{account,
           [slot, is_final, work = std::move(work), budget = context_.shared_state->answers.budget](
-              const kv::KvReader& reader, kv::ReadTier tier) mutable {
+              const Source& reader, kv::ReadTier tier) mutable {
             Value& value = slot->value.emplace(run(reader, tier, work));
             if (tier == kv::ReadTier::kCached || !value) return is_final(value);
             const Result<admission::Charge> charge = charge_waiting(budget, bytes_of(*value));
@@ -127,7 +138,8 @@ void RowReader::read(const admission::Account& account, Effort effort, Work work
     whole_.push_back(std::move(job));
     return start_whole();
   }
-  tried ? run_on_pool(std::move(job)) : wait_for_turn(effort, std::move(job));
+  if (tried || effort == Effort::kPiece) return run_on_pool(std::move(job));
+  wait_for_turn(effort, std::move(job));
 }
 
 }  // namespace multiraft::etcd

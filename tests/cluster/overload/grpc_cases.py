@@ -18,7 +18,7 @@ LOCK, ELECTION = "/v3lockpb.Lock/", "/v3electionpb.Election/"
 
 KEY_BYTES, OPERATIONS = 4000, 128
 VALUE = bytes(1_500_000)
-LARGE_VALUES = 10  # With -memory_mb=512, a response may have 16 MiB.
+LARGE_VALUES = 10  # Their list is sent in pieces.
 MANY_KEYS, LONG_KEYS, LEASES, NAMES = 5_000, 500, 200, 30
 KEPT_LEASE, REVOKED_LEASE, FIRST_LEASE = 1, 2, 1000
 READS = Mode.UNREAD | Mode.FORWARDED

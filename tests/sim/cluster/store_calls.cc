@@ -52,6 +52,10 @@ void StoreCall::disconnect() {
 }
 
 void StoreCall::send(std::string message) {
+  if (message_bytes_ > 0) {
+    if (pieces_.append(message).size() < message_bytes_) return;
+    message.swap(pieces_);
+  }
   if (ended_) return;
   client_.post([self = shared_from_this(), message = std::move(message)] {
     if (!self->cancelled_) self->on_message_(message);

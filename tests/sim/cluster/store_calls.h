@@ -40,6 +40,7 @@ class StoreCall final : public grpc::Call, public std::enable_shared_from_this<S
   std::optional<env::MonotonicTime> deadline() const override { return std::nullopt; }
   bool has_ended() const override { return ended_; }
   void send(std::string message) override;
+  void begin_pieces(const grpc::PiecePlan& plan) override { message_bytes_ = plan.message_bytes; }
   bool has_window() const override { return client_reads_ && !ended_; }
   void finish(grpc::Code code, std::string_view text) override;
   void set_reading(bool is_reading) override;
@@ -57,6 +58,8 @@ class StoreCall final : public grpc::Call, public std::enable_shared_from_this<S
   const OnEnd on_end_;
   std::shared_ptr<grpc::CallHandler> handler_;
   std::vector<std::string> input_;
+  size_t message_bytes_ = 0;  ///< The size of a message that arrives in pieces.
+  std::string pieces_;
   bool half_close_due_ = false;
   bool window_due_ = false;
   bool client_reads_ = true;

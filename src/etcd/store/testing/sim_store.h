@@ -32,6 +32,7 @@ class TestCall final : public grpc::Call {
   void send(std::string message) override {
     if (!has_ended()) received.push_back(std::move(message));
   }
+  void begin_pieces(const grpc::PiecePlan& plan) override { piece_plan = plan; }
   bool has_window() const override { return !has_ended() && received.size() < window; }
   void finish(grpc::Code, std::string_view text) override {
     if (!has_ended()) outcome = text;
@@ -39,6 +40,7 @@ class TestCall final : public grpc::Call {
   void set_reading(bool) override {}
 
   std::deque<std::string> received;
+  std::optional<grpc::PiecePlan> piece_plan;  ///< If set, `received` has pieces of one message.
   size_t window = SIZE_MAX;
   std::optional<std::string> outcome;  ///< The text of the error; empty after a success.
 
