@@ -5,6 +5,7 @@
 
 #include "env/posix/posix_env.h"
 #include "transport/testing/test_node.h"
+#include "wire/batch.h"
 
 namespace multiraft::transport {
 namespace {
@@ -169,6 +170,42 @@ TEST_F(LivesTest, Hearsay_OfGrowingLogs_ComesWithAcknowledgements) {
   EXPECT_TRUE(hears_of_two(*three, *one, 17));
   tell(*two, *one, 18);
   EXPECT_TRUE(hears_of_two(*three, *one, 18));
+}
+
+TEST_F(LivesTest, Hearsay_OfManyNodes_ComesLessOftenAndLosesNothing) {
+  std::vector<wire::BootRecord> boots;
+  for (uint64_t id = 10; id < 20; ++id) boots.push_back({NodeId(id), {id, id}, 1, 1, {5}});
+  const auto one = start(1, {1, 11}, 1, {0}, 0, boots);
+  const auto two = start(2, kStateOfTwo, 1, {0});
+  const auto three = node(3);
+  one->meet(*two);
+  one->know(*three);
+  tell(*two, *one, 17);
+  // The test connects in the name of node 3, so that it sees each frame.
+  wire::Hello hello = hello_from(3, *one, wire::ConnectionKind::kCall);
+  hello.kind = wire::ConnectionKind::kMessages;
+  hello.to = one->id();
+  RawConnection raw(*env_, one->address());
+  ASSERT_EQ(raw.greet(hello).code, StatusCode::kOk);
+  const auto get_acknowledgement = [&] {
+    wire::BatchEncoder batch;
+    batch.add(wire::Pulse{1});
+    for (const std::string_view part : batch.finish()) raw.write(std::string(part));
+    wire::Received received;
+    return wire::decode(raw.read_frame(wire::FrameKind::kReceived), received).is_ok();
+  };
+  ASSERT_TRUE(get_acknowledgement());
+  ASSERT_TRUE(wire::decode(raw.read_frame(wire::FrameKind::kBootRecords), boots).is_ok());
+  ASSERT_EQ(boots.size(), 11u);
+
+  // Eleven records use up the share of two acknowledgements, so the second one comes alone.
+  tell(*two, *one, 18);
+  ASSERT_TRUE(get_acknowledgement());
+  ASSERT_TRUE(get_acknowledgement());
+  ASSERT_TRUE(wire::decode(raw.read_frame(wire::FrameKind::kBootRecords), boots).is_ok());
+  ASSERT_FALSE(boots.empty());
+  EXPECT_EQ(boots.front().node, NodeId(2));
+  EXPECT_EQ(boots.front().durable, std::vector<uint64_t>{18});
 }
 
 TEST_F(LivesTest, Refusal_WithNumbersThatDoNotShowIt_IsNotBelieved) {

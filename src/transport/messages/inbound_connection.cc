@@ -12,6 +12,9 @@ namespace {
 constexpr size_t kReadBufferBytes = 64 * limits::kKiB;
 /// Acknowledgements per peer_silence_max_ns.
 constexpr int64_t kAcksPerSilence = 6;
+/// The average number of boot records per acknowledgement. The records of all running nodes change
+/// constantly, so without a limit each node's traffic would grow with the square of their number.
+constexpr size_t kBootsPerAckMax = 8;
 
 }  // namespace
 
@@ -45,7 +48,9 @@ void InboundConnection::send_boots() {
   if (from_worker_ != 0) return;
   const std::vector<wire::BootRecord> boots =
       context_->nodes.boots().changes(from_, announced_boots_);
-  if (!boots.empty()) writer_.send(wire::encode(boots));
+  if (boots.empty()) return;
+  acks_until_boots_ = (boots.size() - 1) / kBootsPerAckMax;
+  writer_.send(wire::encode(boots));
 }
 
 void InboundConnection::close() {
@@ -146,7 +151,8 @@ void InboundConnection::acknowledge_later() {
     if (!writer_.idle()) return;
     writer_.send(wire::encode(wire::Received{reader_.bytes_read()}));
     // Also spreads how far logs are durable here, so that more than one node knows it soon.
-    send_boots();
+    if (acks_until_boots_ == 0) return send_boots();
+    --acks_until_boots_;
   });
 }
 

@@ -48,6 +48,7 @@ class InboundConnection final : public FrameReader::Handler,
   FrameReader reader_;
   FrameWriter writer_;
   Timer ack_timer_;
+  size_t acks_until_boots_ = 0;  ///< Acknowledgements that still go without boot records.
   bool open_ = true;
 };
 
