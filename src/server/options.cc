@@ -126,7 +126,7 @@ ABSL_FLAG(uint32_t, log_keep_mb, 0,
 ABSL_FLAG(uint32_t, log_segment_mb, 0,
           "size of a log file in MiB, 13 to 1024 (less means 13); 0: by the size of the disk");
 ABSL_FLAG(uint32_t, range_max_mb, 128,
-          "MiB of keys and values above which a range is split automatically; 0: never");
+          "MiB of compressed data above which a range is split automatically; 0: never");
 ABSL_FLAG(uint32_t, split_ops, 10000,
           "reads and writes per second at which a range is split automatically; 0: never");
 ABSL_FLAG(std::string, placement, "on", "balance ranges and replace dead nodes: on or off");

@@ -1,4 +1,4 @@
-"""The walk-through of docs/start.md, typed as a person would type it."""
+"""The walk-through of docs/use/groups-tutorial.md, typed as a person would type it."""
 
 import signal
 
