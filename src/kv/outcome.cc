@@ -39,7 +39,14 @@ bool decode(ByteReader& in, const SharedBytes& data, OperationResult& result) {
 ApplyResult encode_outcome(const Outcome& outcome, LogIndex index) {
   const auto code = static_cast<uint64_t>(outcome.code);
   if (outcome == plain_outcome(outcome.code, index)) return {code, {}};
+  // The values may have megabytes, which a growing string would copy several times.
+  constexpr size_t kFieldBytesMax = 32;
+  size_t bytes = 0;
+  for (const OperationResult& result : outcome.results) {
+    bytes += kFieldBytesMax + result.value.size();
+  }
   std::string data;
+  data.reserve(bytes);
   ByteWriter out(data);
   out.u8(static_cast<uint8_t>((outcome.replayed ? kReplayed : 0) |
                               (outcome.succeeded ? kSucceeded : 0)));

@@ -91,7 +91,8 @@ ResponseSize size_of(http::Exchange&, const keyspace::BatchAnswer& answer) {
 void respond_in_turn(http::ExchangePtr exchange, const ResponseSize& size,
                      Callback<void(http::ExchangePtr)> respond) {
   admission::Scheduler& scheduler = context_of(*exchange).router.scheduler();
-  if (scheduler.try_run([&] { respond(std::move(exchange)); })) return;
+  // Producing a very large result has already kept the worker busy, so Raft gets a turn first.
+  if (size.bytes < limits::kMiB && scheduler.try_run([&] { respond(std::move(exchange)); })) return;
   admission::Account account = *state_of(*exchange).account;
   Result<admission::Charge> charge = account.charge(size.is_charged ? 0 : size.bytes);
   if (!charge) {

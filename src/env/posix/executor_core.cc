@@ -53,7 +53,9 @@ void ExecutorCore::run() {
   t_current = this;
   for (;;) {
     run_ready();
+    run_completed();
     run_due_timers();
+    run_completed();
     const bool last_round = run_posted();
     run_deferred();
     if (last_round) break;
@@ -80,6 +82,18 @@ void ExecutorCore::run_ready() {
       return;
     }
   }
+}
+
+void ExecutorCore::complete(Task task) {
+  MR_ASSERT(in_executor());
+  if (!closed_) completed_.push_back(std::move(task));
+}
+
+void ExecutorCore::run_completed() {
+  if (completed_.empty()) return;
+  batch_.swap(completed_);
+  for (Task& task : batch_) std::exchange(task, nullptr)();
+  batch_.clear();
 }
 
 /// Runs the tasks posted before. True if a stop was requested: then all earlier tasks have run.
@@ -114,7 +128,7 @@ void ExecutorCore::run_deferred() {
 }
 
 bool ExecutorCore::prepare_to_sleep() {
-  if (!local_.empty() || !deferred_.empty()) return false;
+  if (!completed_.empty() || !local_.empty() || !deferred_.empty()) return false;
   MutexLock lock(mutex_);
   if (!remote_.empty() || stopping_) return false;
   sleeping_ = true;
@@ -195,6 +209,7 @@ void ExecutorCore::drop_everything() {
     resident->executor_ended();
   }
   { const std::vector<Task> dropped = std::exchange(local_, {}); }
+  { const std::vector<Task> dropped = std::exchange(completed_, {}); }
   { const std::deque<Deferred> dropped = std::exchange(deferred_, {}); }
   { const absl::flat_hash_map<TimerId, Task> dropped = std::exchange(timers_, {}); }
   // Runs the completions with ECANCELED, whose handlers hold the residents.

@@ -50,6 +50,9 @@ class ExecutorCore {
   // -- Only on the executor's thread.
   void run();  ///< Returns after request_stop().
   void defer(Task task);
+  /// For I/O that has finished without the reactor. The task runs before the next timers or posted
+  /// tasks, so a connection is free again when a timer wants to send a heartbeat on it.
+  void complete(Task task);
   TimerId run_at(MonotonicTime when, Task task);
   void cancel(TimerId timer);
   void attach(ExecutorResident& resident);
@@ -71,6 +74,7 @@ class ExecutorCore {
   };
 
   void run_ready();
+  void run_completed();
   void run_due_timers();
   bool run_posted();
   void run_deferred();
@@ -89,6 +93,7 @@ class ExecutorCore {
   bool stopping_ MR_GUARDED_BY(mutex_) = false;
 
   // -- Used by the thread itself, without a lock.
+  std::vector<Task> completed_;
   std::vector<Task> local_;
   uint64_t local_queued_ = 0;
   uint64_t local_ran_ = 0;

@@ -174,6 +174,49 @@ TEST_F(PosixNetworkTest, Pair_ExchangesBytes_AndKnowsItsAddresses) {
   destroy(pair);
 }
 
+// Otherwise a heartbeat would find its connection busy, and would wait for the tasks of clients.
+TEST_F(PosixNetworkTest, WriteThatIsSentAtOnce_CompletesBeforeTimersAndPostedTasks) {
+  Pair pair = connect_pair();
+  const std::array<std::string_view, 1> parts = {"x"};
+  std::vector<std::string> order;
+  on_executor([&] {
+    executor_->post([&] { order.emplace_back("task"); });
+    executor_->run_at(env_->clock().now(), [&] { order.emplace_back("timer"); });
+    pair.client->write(parts, [&](const Status&) { order.emplace_back("write"); });
+  });
+  settle();
+  destroy(pair);
+  EXPECT_THAT(order, testing::ElementsAre("write", "timer", "task"));
+}
+
+TEST_F(PosixNetworkTest, BacklogOfInput_GetsMoreOfARoundThatHasLongTasks) {
+  Pair pair = connect_pair();
+  // Each byte is a completion, and a round with short tasks runs 256 of them.
+  constexpr size_t kShortRounds = 32;
+  const std::string input(kShortRounds * 256, 'x');
+  const std::array<std::string_view, 1> parts = {input};
+  size_t bytes_left = input.size();
+  char byte = 0;
+  std::function<void()> read_next = [&] {
+    pair.server->read_some({&byte, 1}, [&](const Result<size_t>&) {
+      if (--bytes_left > 0) read_next();
+    });
+  };
+  std::promise<size_t> rounds;
+  std::function<void(size_t)> long_task = [&](size_t round) {
+    if (bytes_left == 0) return rounds.set_value(round);
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    executor_->post([&, round] { long_task(round + 1); });
+  };
+  on_executor([&] {
+    pair.client->write(parts, [](const Status&) {});
+    read_next();
+    long_task(0);
+  });
+  EXPECT_LT(rounds.get_future().get(), kShortRounds - 1);
+  destroy(pair);
+}
+
 TEST_F(PosixNetworkTest, WriteLargerThanTheSocketsBuffer_ArrivesWholeAndInOrder) {
   Pair pair = connect_pair();
   // More parts than the kernel accepts in one call, in all sizes.

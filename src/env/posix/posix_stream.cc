@@ -68,7 +68,7 @@ class StreamState final : public ExecutorResident,
     const int error = send();
     if (error == EAGAIN) return wait_to_send();
     // Usually everything is sent at once. The callback then needs no system call, only the queue.
-    core_->post([self = shared_from_this(), error] { self->write_completed(error); });
+    core_->complete([self = shared_from_this(), error] { self->write_completed(error); });
   }
 
   void shutdown_write() {

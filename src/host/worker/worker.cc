@@ -152,6 +152,13 @@ void Worker::turn() {
   const env::MonotonicTime began = now();
   ++counts_.sums.turns;
   if (disk_.stalled()) disk_.watch(*log_, began);  // A stall may be over before anybody is refused.
+  send_phase();
+  apply_phase();
+  run_answers();
+  note_pause(began);
+}
+
+void Worker::send_phase() {
   turn_budget_.begin_turn();
   schedule_.visit_active([this](Replica& replica) {
     ++counts_.sums.groups_visited;
@@ -161,9 +168,6 @@ void Worker::turn() {
   });
   log_->flush();
   transport_->flush();
-  apply_phase();
-  run_answers();
-  note_pause(began);
 }
 
 void Worker::note_pause(env::MonotonicTime since) {
@@ -247,6 +251,8 @@ void Worker::tick() {
       replicas_.interval_begins() && replicas_.ticking() < kGroupsToSpread ? kSlices : 1;
   for (size_t i = 0; i < slices; ++i) replicas_.tick_next_slice();
   if (!campaigns_.empty()) start_campaigns();
+  // A late tick means that the worker has long tasks, and the turn would wait for more of them.
+  if (now() - schedule_.tick_time() > heartbeat_ns / 4 && !failed_) send_phase();
   schedule_.turn_soon();
   schedule_.tick_after(heartbeat_ns / static_cast<int64_t>(kSlices) * static_cast<int64_t>(slices));
 }
