@@ -374,6 +374,10 @@ std::optional<size_t> count_named_keys(std::string_view payload) {
   ByteReader in(payload);
   in.u32();  // The version, the kind, the flags and the size of the token.
   if (kind == CommandKind::kTransaction) return size_t{in.u16()} + in.u16() + in.u16();
+  if (kind == CommandKind::kLoad) {
+    in.u64();  // The floor of the revisions.
+    return in.u16();
+  }
   return kind == CommandKind::kExpire ? in.u32() : 1;
 }
 

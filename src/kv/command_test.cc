@@ -267,6 +267,7 @@ TEST(Command, Load_Encoded_GoldenBytes) {
   EXPECT_EQ(view.load, load);
   EXPECT_EQ(version_needed(encode_load(load).view()), 2u);
   EXPECT_TRUE(grows(encode_load(load).view()));
+  EXPECT_EQ(count_named_keys(encoded.view()), load.rows.size());
 }
 
 TEST(Command, LoadOfARevisionBeyondItsFloor_IsBad) {

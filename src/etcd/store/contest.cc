@@ -62,7 +62,7 @@ class Contender : public UnaryHandler, private WatchSink {
     range.set_key(put.key());
     range.set_keys_only(true);
     if (const Error error = etcd_api::validate(*txn)) return fail(error);
-    propose(mvcc::Kind::kTxn, std::move(txn), [this](const mvcc::Applied& applied) {
+    propose_in_turn(mvcc::Kind::kTxn, std::move(txn), [this](const mvcc::Applied& applied) {
       if (applied.answer.error) return fail(applied.answer.error);
       MR_ASSERT(!own_.has_value());
       own_ = applied.answer.as<etcdserverpb::TxnResponse>().responses(1).response_range().kvs(0);
@@ -140,7 +140,7 @@ class Contender : public UnaryHandler, private WatchSink {
     unchanged.set_target(etcdserverpb::Compare::MOD);
     unchanged.set_mod_revision(own_->mod_revision());
     txn->add_success()->mutable_request_delete_range()->set_key(own_->key());
-    propose(mvcc::Kind::kTxn, std::move(txn), [this](const mvcc::Applied& applied) {
+    propose_at_once(mvcc::Kind::kTxn, std::move(txn), [this](const mvcc::Applied& applied) {
       if (applied.answer.error) withdraw();
     });
   }

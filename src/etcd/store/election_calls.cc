@@ -31,16 +31,16 @@ std::unique_ptr<etcdserverpb::TxnRequest> if_still_there(const v3electionpb::Lea
 template <class Response>
 void decide(Handler& handler, std::unique_ptr<etcdserverpb::TxnRequest> txn, Error otherwise) {
   if (const Error error = etcd_api::validate(*txn)) return handler.fail(error);
-  handler.propose(mvcc::Kind::kTxn, std::move(txn),
-                  [&handler, otherwise](const mvcc::Applied& applied) {
-                    if (applied.answer.error) return handler.fail(applied.answer.error);
-                    if (otherwise && !applied.answer.as<etcdserverpb::TxnResponse>().succeeded()) {
-                      return handler.fail(otherwise);
-                    }
-                    mvcc::Answer answer;
-                    answer.begin<Response>(applied.meta.revision);
-                    handler.reply(Reply::of(answer, handler.store().signature()));
-                  });
+  handler.propose_in_turn(
+      mvcc::Kind::kTxn, std::move(txn), [&handler, otherwise](const mvcc::Applied& applied) {
+        if (applied.answer.error) return handler.fail(applied.answer.error);
+        if (otherwise && !applied.answer.as<etcdserverpb::TxnResponse>().succeeded()) {
+          return handler.fail(otherwise);
+        }
+        mvcc::Answer answer;
+        answer.begin<Response>(applied.meta.revision);
+        handler.reply(Reply::of(answer, handler.store().signature()));
+      });
 }
 
 auto read_holder(const Store& store, const std::string& name) {

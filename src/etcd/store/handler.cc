@@ -64,8 +64,8 @@ bool Handler::hold(size_t bytes) {
   return false;
 }
 
-void Handler::propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
-                      Proposals::Done done) {
+void Handler::propose_at_once(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
+                              Proposals::Done done) {
   has_proposed_ = true;
   // The callback keeps the handler alive, because `done` may have to clean up after a call that has
   // ended. For example, a canceled lock request must delete the key that it has just written.
@@ -91,7 +91,7 @@ void Handler::propose_in_turn(mvcc::Kind kind, std::unique_ptr<google::protobuf:
     const std::shared_ptr<Handler> self = handler.lock();
     if (self == nullptr || self->has_ended()) return;
     if (!status) return self->fail(to_error(status));
-    self->propose(
+    self->propose_at_once(
         kind, std::move(request),
         [&windows, slot = std::move(slot), done = std::move(done)](mvcc::Applied& applied) mutable {
           done(applied);

@@ -48,9 +48,10 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   /// Counts memory until this object goes. Fails the call if the store has no more.
   [[nodiscard]] bool hold(size_t bytes);
 
-  /// Proposes a request that is valid. `done` also comes after the end of the call.
-  void propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
-               Proposals::Done done);
+  /// Proposes a valid request without admission, which is only right for one that undoes an
+  /// admitted write of this call. `done` is also called after the end of the call.
+  void propose_at_once(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
+                       Proposals::Done done);
   /// The same, once the store's write window has room. If the write is refused there or the call
   /// ends first, the call fails and `done` is not called.
   void propose_in_turn(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,

@@ -48,12 +48,14 @@ class Compaction final : public UnaryHandler {
     if (!parse(message, *request)) return;
     if (!request->physical()) return write(*this, mvcc::Kind::kCompact, std::move(request));
     const int64_t revision = request->revision();
-    propose(mvcc::Kind::kCompact, std::move(request), [this, revision](mvcc::Applied& applied) {
-      if (applied.answer.error) return fail(applied.answer.error);
-      // A physical compaction responds only when this replica has swept the obsolete rows.
-      awaited_ = revision;
-      on_swept();
-    });
+    propose_in_turn(mvcc::Kind::kCompact, std::move(request),
+                    [this, revision](mvcc::Applied& applied) {
+                      if (applied.answer.error) return fail(applied.answer.error);
+                      // A physical compaction responds only when this replica has swept the
+                      // obsolete rows.
+                      awaited_ = revision;
+                      on_swept();
+                    });
   }
 
   void on_swept() override {

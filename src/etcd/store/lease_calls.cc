@@ -69,7 +69,7 @@ void grant(Handler& handler, std::unique_ptr<etcdserverpb::LeaseGrantRequest> re
   }
   // The id is chosen before the proposal, because applying a command must be deterministic.
   while (request->id() == 0) request->set_id(static_cast<int64_t>(context.env.random_u64() >> 1));
-  handler.propose(mvcc::Kind::kLeaseGrant, std::move(request), std::move(done));
+  handler.propose_in_turn(mvcc::Kind::kLeaseGrant, std::move(request), std::move(done));
 }
 
 void serve_grant(Handler& handler, std::string_view message) {
