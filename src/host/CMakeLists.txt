@@ -43,5 +43,5 @@ mr_test(host_test REBINDS_PORTS
 # Whole hosts on simulated machines, whose processes end and start again.
 mr_test(host_restart_test
   SOURCES failover_test.cc gathering_test.cc hibernation_test.cc restart_test.cc split_test.cc
-          sweep_test.cc
+          sweep_test.cc busy_worker_test.cc
   DEPS mr_host_testing)

@@ -225,36 +225,46 @@ void Worker::run_answers() {
   if (!answers_.empty()) run_answers_soon();
 }
 
+void Worker::begin_interval() {
+  disk_.watch(*log_, now());
+  exchange_pulses();
+  if (disk_.stalled() || lanes_.stalled_since() || disk_low()) {
+    // It is at their ticks that replicas hand over leadership and free disk space.
+    for (Replica* replica : replicas_.in_order()) replicas_.resume_ticks(*replica);
+  }
+  log_trimmer_.tick(replicas_, *log_, now());
+  end_hopeless_requests();
+}
+
 void Worker::tick() {
   if (closed() || failed_) return;
   const int64_t heartbeat_ns = options().heartbeat_ns;
   note_pause(schedule_.tick_time());
-  if (replicas_.interval_begins()) {
-    disk_.watch(*log_, now());
-    exchange_pulses();
-    if (disk_.stalled() || lanes_.stalled_since() || disk_low()) {
-      // It is at their ticks that replicas hand over leadership and free disk space.
-      for (Replica* replica : replicas_.in_order()) replicas_.resume_ticks(*replica);
-    }
-    log_trimmer_.tick(replicas_, *log_, now());
-    end_hopeless_requests();
-  }
-  if (now() - schedule_.tick_time() > heartbeat_ns) {
+  const int64_t late_ns = now() - schedule_.tick_time();
+  if (replicas_.interval_begins()) begin_interval();
+  if (late_ns > heartbeat_ns) {
     // This thread, or the whole machine, was paused. The clock of the leases should show that, but
     // a clock may have stopped as well, so leases are dropped here explicitly.
     for (Replica* replica : replicas_.in_order()) replica->stood_still();
   }
   lanes_.watch();
+  // All slices that are due tick now. With one slice per round of a busy event loop, a heartbeat
+  // interval would outlast the election timeout. No replica ticks twice, because the messages that
+  // have arrived meanwhile may still be unread.
+  constexpr auto kSlices = static_cast<int64_t>(ReplicaTable::kTickSlices);
+  const int64_t slice_ns = heartbeat_ns / kSlices;
+  int64_t slices = std::min(1 + late_ns / slice_ns, kSlices);
   // A few groups tick all at once: waking up more often would cost more than spreading them saves.
-  constexpr size_t kSlices = ReplicaTable::kTickSlices;
-  const size_t slices =
-      replicas_.interval_begins() && replicas_.ticking() < kGroupsToSpread ? kSlices : 1;
-  for (size_t i = 0; i < slices; ++i) replicas_.tick_next_slice();
+  if (replicas_.interval_begins() && replicas_.ticking() < kGroupsToSpread) slices = kSlices;
+  for (int64_t i = 0; i < slices; ++i) {
+    if (i > 0 && replicas_.interval_begins()) begin_interval();
+    replicas_.tick_next_slice();
+  }
   if (!campaigns_.empty()) start_campaigns();
   // A late tick means that the worker has long tasks, and the turn would wait for more of them.
-  if (now() - schedule_.tick_time() > heartbeat_ns / 4 && !failed_) send_phase();
+  if (late_ns > heartbeat_ns / 4 && !failed_) send_phase();
   schedule_.turn_soon();
-  schedule_.tick_after(heartbeat_ns / static_cast<int64_t>(kSlices) * static_cast<int64_t>(slices));
+  schedule_.tick_after(slice_ns * slices);
 }
 
 // -- Work for replicas.

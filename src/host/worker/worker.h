@@ -235,6 +235,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   // Turns and ticks.
   void turn();
+  void begin_interval();
   void send_phase();
   void apply_phase();
   void answer(Answers::Write write);

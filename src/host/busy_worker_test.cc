@@ -1,0 +1,42 @@
+// A worker that has long tasks must still send its heartbeats in time.
+
+#include <gtest/gtest.h>
+
+#include "host/testing/sim_hosts.h"
+
+namespace multiraft::host::testing {
+namespace {
+
+void add_groups_of_first_node(SimHosts& s, uint64_t count) {
+  const ReplicaId only = ReplicaId::make(NodeId(1), 1);
+  raft::Snapshot founding{LogIndex(1), Term(1), {}};
+  founding.conf_state.voters.push_back(only);
+  for (uint64_t i = 0; i < count; ++i) {
+    std::optional<Status> created;
+    s.host(0).create_replica(GroupId(100 + i), only, founding, s.host(0).executor(0),
+                             [&](Status status) { created = std::move(status); });
+    ASSERT_TRUE(s.until([&] { return created.has_value(); }));
+    ASSERT_EQ(created.value_or(Status::ok()).code(), StatusCode::kOk);
+  }
+}
+
+// The ticks of many groups are spread over the heartbeat interval in slices.
+TEST(BusyWorker, ManyGroupsAndTasksShorterThanTheElectionTimeout_KeepsItsLeadership) {
+  HostOptions options;
+  options.hibernate = false;
+  SimHosts s(1, options);
+  add_groups_of_first_node(s, 100);
+  ASSERT_TRUE(s.put(0, "k", "v").is_ok());
+  const Term term = s.status(1).raft.hard_state.term;
+  for (int task = 0; task < 30; ++task) {
+    s.set_paused(0, true);
+    s.pass(SimHosts::kElectionNs * 4 / 10);
+    s.set_paused(0, false);
+    s.pass(env::kMillisecond);
+  }
+  EXPECT_EQ(s.status(1).raft.hard_state.term, term);
+  EXPECT_TRUE(s.leads(0));
+}
+
+}  // namespace
+}  // namespace multiraft::host::testing
