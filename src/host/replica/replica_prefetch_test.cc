@@ -50,10 +50,27 @@ TEST_F(GroupPrefetchTest, LongRead_IsAStallOnlyWithoutProgress) {
     wait(11);
     EXPECT_TRUE(lane.stalled());
   };
-  lane.read_began(group(), now)->run(read);
+  std::atomic<uint64_t> steps = 0;
+  lane.read_began(group(), steps, now)->run(read);
   lane.read_ended(group());
   wait(1);
   EXPECT_FALSE(lane.stalled());
+}
+
+TEST(WatchedRead, Queued_AdvancesOnlyWhileAnotherReadDoes) {
+  std::atomic<uint64_t> steps = 0;
+  WatchedRead running(steps);
+  WatchedRead queued(steps);
+  Task read = [&] {
+    Progress::note();
+    EXPECT_TRUE(running.has_advanced());
+    EXPECT_TRUE(queued.has_advanced());
+    EXPECT_FALSE(running.has_advanced());
+    EXPECT_FALSE(queued.has_advanced());
+  };
+  running.run(read);
+  EXPECT_TRUE(queued.has_advanced());
+  EXPECT_TRUE(running.has_advanced()) << "it has ended, and only waits for the worker";
 }
 
 TEST_F(GroupPrefetchTest, ColdKeys_AreReadBeforeTheirCommandsAreApplied) {

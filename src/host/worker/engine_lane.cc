@@ -42,8 +42,10 @@ void EngineLane::forget(const Replica& group) {
   read_ended(group);
 }
 
-std::shared_ptr<Progress> EngineLane::read_began(const Replica& group, env::MonotonicTime now) {
-  reads_.push_back({&group, now, std::make_shared<Progress>()});
+std::shared_ptr<WatchedRead> EngineLane::read_began(const Replica& group,
+                                                    std::atomic<uint64_t>& node_steps,
+                                                    env::MonotonicTime now) {
+  reads_.push_back({&group, now, std::make_shared<WatchedRead>(node_steps)});
   return reads_.back().progress;
 }
 
@@ -122,7 +124,7 @@ bool EngineLane::take_probe(env::MonotonicTime now) {
 
 DiskStallDetector::Change EngineLane::watch(env::MonotonicTime now) {
   for (Reading& read : reads_) {
-    if (read.progress->take()) read.since = now;
+    if (read.progress->has_advanced()) read.since = now;
   }
   return stall_.update(waiting_since(), now);
 }

@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "base/backoff.h"
-#include "base/progress.h"
 #include "env/clock.h"
 #include "host/disk/disk_stall_detector.h"
+#include "host/worker/watched_read.h"
 #include "multiraft/state_machine.h"
 #include "multiraft/status.h"
 
@@ -51,7 +51,8 @@ class EngineLane {
   /// The replica cannot apply more before a read from the engine's disk ends: read_ended().
   /// Run the read through the result: a large command takes long on all replicas alike, so a new
   /// leader would not help.
-  std::shared_ptr<Progress> read_began(const Replica& group, env::MonotonicTime now);
+  std::shared_ptr<WatchedRead> read_began(const Replica& group, std::atomic<uint64_t>& node_steps,
+                                          env::MonotonicTime now);
   void read_ended(const Replica& group);
 
   /// Repeats a refused commit if it is time, or else applies one piece of the waiting entries and
@@ -85,7 +86,7 @@ class EngineLane {
   struct Reading {
     const Replica* group;
     env::MonotonicTime since;  ///< Its start, or its last progress.
-    std::shared_ptr<Progress> progress;
+    std::shared_ptr<WatchedRead> progress;
   };
   std::optional<env::MonotonicTime> waiting_since() const;
   /// Returns how many bytes of commands it applied.

@@ -41,6 +41,7 @@ struct SharedParts {
   std::unique_ptr<DiskGuard> disk;
   FlushPacer flushes;
   std::atomic<uint32_t> snapshots_sending{0};  ///< By all workers, at the moment.
+  std::atomic<uint64_t> read_steps{0};         ///< See WatchedRead.
   std::unique_ptr<env::BlockingPool> pool;
   std::unique_ptr<StateRemover> remover;
   Nursery nursery;

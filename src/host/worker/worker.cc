@@ -286,8 +286,8 @@ void Worker::run_blocking(Replica& replica, Task work, Callback<void(Replica&)> 
         done(*waiting);
       });
   node_.pool->post(env::BlockingPool::Lane::kUrgent,
-                   [progress = replica.lane->read_began(replica, now()), work = std::move(work),
-                    ended = std::move(ended)]() mutable {
+                   [progress = replica.lane->read_began(replica, node_.read_steps, now()),
+                    work = std::move(work), ended = std::move(ended)]() mutable {
                      progress->run(work);
                      ended();
                    });

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/coverage.h"
+#include "base/progress.h"
 #include "kv/range_merge.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/sparing_iterator.h"
@@ -224,6 +225,7 @@ void read_rows(const RocksState& state, std::vector<std::string> keys,
   int misses = 0;
   rocksdb::PinnableSlice found;
   for (const std::string& key : keys) {
+    Progress::note();
     if (it != nullptr) {
       const auto is_there = [&] { return it->Valid() && to_view(it->key()) == key; };
       if (it->Valid()) it->Next();
@@ -255,6 +257,7 @@ std::vector<ListedSpan> list_keys(const RocksState& state, LogIndex at, bool is_
     const rocksdb::Status read =
         list_more(state.engine, view.options(ReadTier::kAny), fill_bytes, listed.span.begin, listed,
                   [&](std::string_view key) {
+                    Progress::note();
                     key_bytes += listed.keys.emplace_back(key).size();
                     return key_bytes < kListedBytesMax && listed.keys.size() <= kRangeChangesMax;
                   });
@@ -279,7 +282,10 @@ Status for_each_row(const RocksState& state, Space space,
   RocksView view(state);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
   RowWalker rows(state.engine.db(), view.options(ReadTier::kAny), view.at(), space);
-  for (; rows.valid(); rows.next()) MR_RETURN_IF_ERROR(take(rows.row()));
+  for (; rows.valid(); rows.next()) {
+    Progress::note();
+    MR_RETURN_IF_ERROR(take(rows.row()));
+  }
   return read_status(rows.status(), state.group);
 }
 
