@@ -32,6 +32,15 @@ def ranges(node: Any) -> list[dict[str, Any]]:
     return list(harness.eventually(led, "ranges with leaders", load.SLOW_REQUEST_S))
 
 
+def wait_replicated(cluster: Any) -> None:
+    """Waits until the first range of a new cluster has all its voters."""
+    def has_voters() -> bool:
+        group = must(cluster[1], "GET", f"/v1/groups/{ranges(cluster[1])[0]['id']}").json()
+        return [each["type"] for each in group["members"]] == ["voter"] * load.NODES
+
+    harness.eventually(has_voters, "a replicated range", load.SLOW_REQUEST_S)
+
+
 def split(node: Any, borders: Sequence[str]) -> None:
     for first in range(0, len(borders), BORDERS_PER_REQUEST):
         must(node, "POST", "/v1/ranges/split", {"keys": borders[first:first + BORDERS_PER_REQUEST]})

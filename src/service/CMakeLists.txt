@@ -10,7 +10,7 @@ mr_module(service
           node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
           registry_ranges.cc health/procedure_problems.cc health/group_census.cc
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
-          watch/change_history.cc watch/watch.cc watch/watch_feed.cc
+          watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           forgotten_stores.cc
@@ -25,4 +25,6 @@ mr_test(health_test SOURCES health/health_test.cc DEPS mr_service)
 
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_testing mr_env_sim)
 
-mr_test(history_test SOURCES watch/change_history_test.cc DEPS mr_service)
+mr_test(history_test
+  SOURCES watch/audience_test.cc watch/change_history_test.cc
+  DEPS mr_service mr_env_sim)

@@ -101,6 +101,32 @@ def test_Backup_IsPassedOn(sharded):
     connection.close()
 
 
+def test_IdleWatch_OutlivesItsHistory_AndFollowsASplitAndAMerge(new_cluster):
+    cluster = new_cluster(flags=STEADY).start(1)
+    node = cluster[1]
+    put(node, "a", b"v")
+    others = {"then": [{"put": {"key": f"a{number}", "value": ""}} for number in range(1000)]}
+
+    def keys_with_reconnects(events):
+        for _ in range(10):
+            assert events.status == 200
+            with events:
+                yield from (event.data["key"] for event in events if event.kind == "put")
+            events = Events(node, "?prefix=z", group=None, last_event_id=events.last_id)
+
+    keys = keys_with_reconnects(Events(node, "?prefix=z", group=None))
+    for _ in range(110):  # These are more changes than a history keeps.
+        assert node.ask("POST", "/v1/txn", others).status == 200
+    split(cluster, node, ["m"])
+    put(node, "z/split", b"v")
+    assert next(keys) == "z/split"
+    merge = f"/v1/ranges/{ranges_of(node)[0]['id']}/merge"
+    eventually(lambda: node.request("POST", merge) and len(ranges_of(node)) == 1, "the merge")
+    put(node, "z/merged", b"v")
+    assert next(keys) == "z/merged"
+    keys.close()
+
+
 def test_Watch_GoesOnWhileAnyMemberIsFrozen(new_cluster):
     cluster, inside, outside = start(new_cluster)
     split(cluster, inside, ["m"])

@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "base/lifetime.h"
+#include "base/span_index.h"
 #include "etcd/store/context.h"
 #include "etcd/store/event_page.h"
 #include "etcd/store/failures.h"
 #include "etcd/store/row_reader.h"
-#include "etcd/store/span_index.h"
 #include "etcd/store/timer.h"
 #include "mvcc/reads.h"
 

@@ -21,6 +21,8 @@ void LocalParts::add(PartRequest part) {
     verdicts_.push_back({id, PartUpdate::Kind::kRefused, {}, {}});
     return wake_();
   }
+  parts_by_range_.emplace(part.group, id);
+  parts_[id].group = part.group;
   parts_[id].charge = std::move(charge);
   service::WatchRequest request;
   request.key = std::move(part.start);
@@ -29,13 +31,18 @@ void LocalParts::add(PartRequest part) {
   request.patient = true;
   Task wake = [this, id] {
     // A watch wakes nobody after it is destroyed, but the part may be removed before it arrives.
-    if (const auto found = parts_.find(id); found != parts_.end()) make_ready(id, found->second);
+    const auto found = parts_.find(id);
+    if (found != parts_.end() && !found->second.is_ready) make_range_ready(found->second.group);
     wake_();
   };
   hub_.service.watch(caller_, part.group, std::move(request), if_alive(lifetime_, std::move(wake)),
                      if_alive(lifetime_, [this, id](service::Reply<service::WatchAnswer> reply) {
                        opened(id, std::move(reply));
                      }));
+}
+
+void LocalParts::remove(PartId id) {
+  if (const auto part = parts_.extract(id)) parts_by_range_.erase({part.mapped().group, id});
 }
 
 void LocalParts::opened(PartId id, service::Reply<service::WatchAnswer> reply) {
@@ -45,17 +52,26 @@ void LocalParts::opened(PartId id, service::Reply<service::WatchAnswer> reply) {
   if (reply.is_ok()) part.watch = std::move(std::get<service::WatchAnswer>(reply.result).watch);
   if (part.watch) {
     verdicts_.push_back({id, PartUpdate::Kind::kOpened, part.watch->from(), {}});
-    make_ready(id, part);
+    make_range_ready(part.group);
   } else {
     const auto kind = reply.is_ok() ? PartUpdate::Kind::kNoHistory : PartUpdate::Kind::kRefused;
     verdicts_.push_back({id, kind, {}, {}});
-    parts_.erase(found);
+    remove(id);
   }
   wake_();
 }
 
 void LocalParts::make_ready(PartId id, Part& part) {
   if (part.watch && !std::exchange(part.is_ready, true)) ready_.push_back(id);
+}
+
+/// A change wakes only the watch of its key. But the parts of a merged range can be joined only at
+/// the same revision, so they all report their positions together.
+void LocalParts::make_range_ready(GroupId group) {
+  for (auto each = parts_by_range_.lower_bound({group, 0});
+       each != parts_by_range_.end() && each->first == group; ++each) {
+    make_ready(each->second, parts_.at(each->second));
+  }
 }
 
 void LocalParts::report_positions() {
@@ -116,7 +132,7 @@ bool LocalParts::read(PartId id, Part& part, size_t bytes_max, size_t& bytes,
   }
   if (part.state != service::Watch::State::kOpen) {
     out.kind = PartUpdate::Kind::kEnded;
-    parts_.erase(id);
+    remove(id);
     return true;
   }
   if (done.reached) {

@@ -4,6 +4,8 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "base/lifetime.h"
@@ -24,12 +26,13 @@ class LocalParts final : public PartSource {
       : hub_(hub), caller_(caller), wake_(std::move(wake)) {}
 
   void add(PartRequest part) override;
-  void remove(PartId id) override { parts_.erase(id); }
+  void remove(PartId id) override;
   bool next(size_t bytes_max, WatchUpdates& updates) override;
   void report_positions() override;
 
  private:
   struct Part {
+    GroupId group;
     std::shared_ptr<const MemoryCharge> charge;
     std::unique_ptr<service::Watch> watch;
     bool is_ready = false;  ///< It is in `ready_`.
@@ -41,6 +44,7 @@ class LocalParts final : public PartSource {
 
   void opened(PartId id, service::Reply<service::WatchAnswer> reply);
   void make_ready(PartId id, Part& part);
+  void make_range_ready(GroupId group);
   /// Adds the part's update, and its size to `bytes`. False if it only reports the position.
   bool read(PartId id, Part& part, size_t bytes_max, size_t& bytes, WatchUpdates& updates);
 
@@ -48,6 +52,7 @@ class LocalParts final : public PartSource {
   const Caller caller_;
   Task wake_;
   std::map<PartId, Part> parts_;
+  std::set<std::pair<GroupId, PartId>> parts_by_range_;
   std::deque<PartId> ready_;  ///< Parts take turns, so that a busy one cannot starve the others.
   std::vector<PartUpdate> verdicts_;  ///< Whether parts were opened.
   bool must_report_ = false;

@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "kv/kv_engine.h"
+#include "service/watch/audience.h"
 
 namespace multiraft::service {
 
@@ -18,12 +19,12 @@ Watch::Watch(std::shared_ptr<GroupFeed> feed, WatchRequest request, env::Executo
              env::Clock& clock, Task wake)
     : feed_(std::move(feed)),
       request_(std::move(request)),
+      keys_end_(request_.keys_end()),
       executor_(executor),
       clock_(clock),
-      wake_(std::move(wake)) {
-  // Listen before reading the history, so that nothing in between is missed.
-  feed_->add(executor_, *this);
-}
+      wake_(std::move(wake)),
+      // Listen before reading the history, so that nothing in between is missed.
+      audience_(feed_->add(executor_, *this)) {}
 
 std::unique_ptr<Watch> Watch::start(std::shared_ptr<GroupFeed> feed, WatchRequest request,
                                     env::Executor& executor, env::Clock& clock, Task wake) {
@@ -49,14 +50,23 @@ Watch::~Watch() {
 void Watch::arm_progress() {
   timer_ = executor_.run_at(clock_.now() + kProgressNs, [this] {
     progress_due_ = true;
+    audience_.report_skipped(*this);
     arm_progress();
     wake_();
   });
 }
 
 bool Watch::matches(std::string_view key) const {
-  if (request_.end) return key >= request_.key && (request_.end->empty() || key < *request_.end);
-  return request_.prefix ? key.substr(0, request_.key.size()) == request_.key : key == request_.key;
+  return Span{request_.key, keys_end_}.contains(key);
+}
+
+/// The history may already have dropped the skipped changes. The position must follow too, because
+/// the client resumes there if the watch ends now.
+void Watch::on_skipped(ChangeHistory::End through) {
+  at_ = std::max(at_, through.offset);
+  seen_ = std::max(seen_, through.offset);
+  after_ = std::max(after_, through.applied);
+  if (through.applied > position_) position_ = through.applied;
 }
 
 bool Watch::fell_behind(ChangeHistory::Offset end) const {
@@ -79,8 +89,9 @@ bool Watch::fell_behind(ChangeHistory::Offset end) const {
 }
 
 Watch::State Watch::next(size_t bytes_max, Batch& batch) {
+  audience_.report_skipped(*this);
   State state = read_next(bytes_max, batch);
-  if (request_.is_whole && !request_.is_whole()) {
+  if (!is_whole()) {
     // After a split both halves continue from the same revision, independently. Nothing later may
     // be sent: a client that continues after an event of one half would miss changes of the other.
     MR_COVERAGE("service: watch ends because its range has divided");
@@ -88,6 +99,7 @@ Watch::State Watch::next(size_t bytes_max, Batch& batch) {
     state = State::kLagging;
   } else if (batch.reached) {
     position_ = batch.reached;
+    if (state == State::kOpen) audience_.sleep(*this, {request_.key, keys_end_}, {at_, after_});
   } else if (!batch.changes.empty()) {
     const uint64_t last = batch.changes.back().revision.value;
     position_ = kv::Revision(last - (batch.ends_within_entry ? 1 : 0));

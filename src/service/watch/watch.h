@@ -21,6 +21,7 @@ struct WatchRequest {
   /// Start after this index; nullopt: after the currently applied one.
   std::optional<kv::Revision> from;
   /// Returns false when the replica no longer gets all changes of the keys. Null: always true.
+  /// A commit that makes it false must do so for all open watches of the group.
   std::function<bool()> is_whole = nullptr;
   /// If set, the keys are those in [key, end). Empty: the end of the keyspace.
   std::optional<std::string> end = {};
@@ -86,6 +87,9 @@ class Watch final : ChangeListener {
   Watch(std::shared_ptr<GroupFeed> feed, WatchRequest request, env::Executor& executor,
         env::Clock& clock, Task wake);
   void on_changes() override { wake_(); }
+  void on_skipped(ChangeHistory::End through) override;
+  bool may_sleep() const override { return is_whole(); }
+  bool is_whole() const { return !request_.is_whole || request_.is_whole(); }
   State read_next(size_t bytes_max, Batch& batch);
   bool matches(std::string_view key) const;
   /// True if more changes than the limit were added since the last call.
@@ -94,9 +98,11 @@ class Watch final : ChangeListener {
 
   const std::shared_ptr<GroupFeed> feed_;
   const WatchRequest request_;
+  const std::string keys_end_;
   env::Executor& executor_;
   env::Clock& clock_;
   Task wake_;
+  Audience& audience_;
   kv::Revision from_;               ///< Skip changes up to here.
   kv::Revision after_;              ///< All changes up to here were delivered.
   ChangeHistory::Offset at_ = 0;    ///< After the last delivered change.

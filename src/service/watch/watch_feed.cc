@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "multiraft/state_machine.h"
+#include "service/watch/audience.h"
 
 namespace multiraft::service {
 namespace {
@@ -54,34 +55,27 @@ std::optional<GroupFeed::Child> GroupFeed::find_child(GroupId id) {
   return found == children_.end() ? std::nullopt : std::optional(*found);
 }
 
-void GroupFeed::add(env::Executor& executor, ChangeListener& listener) {
+Audience& GroupFeed::add(env::Executor& executor, ChangeListener& listener) {
   const MutexLock lock(mutex_);
-  audience_of(executor)->listeners.push_back(&listener);
+  Audience& audience = *audience_of(executor);
+  audience.add(listener);
   listeners_.fetch_add(1);
+  return audience;
 }
 
 void GroupFeed::remove(env::Executor& executor, ChangeListener& listener) {
   const MutexLock lock(mutex_);
   const std::shared_ptr<Audience> audience = audience_of(executor);
-  const auto it = std::find(audience->listeners.begin(), audience->listeners.end(), &listener);
-  if (it == audience->listeners.end()) return;
+  audience->remove(listener);
   listeners_.fetch_sub(1);
-  if (audience->calling) {
-    *it = nullptr;
-    return;
-  }
-  *it = audience->listeners.back();
-  audience->listeners.pop_back();
-  if (audience->listeners.empty()) std::erase(audiences_, audience);
+  if (audience->empty()) std::erase(audiences_, audience);
 }
 
-std::shared_ptr<GroupFeed::Audience> GroupFeed::audience_of(env::Executor& executor) {
+std::shared_ptr<Audience> GroupFeed::audience_of(env::Executor& executor) {
   for (const std::shared_ptr<Audience>& audience : audiences_) {
-    if (audience->executor == &executor) return audience;
+    if (&audience->executor() == &executor) return audience;
   }
-  audiences_.push_back(std::make_shared<Audience>());
-  audiences_.back()->executor = &executor;
-  return audiences_.back();
+  return audiences_.emplace_back(std::make_shared<Audience>(executor, history_));
 }
 
 void GroupFeed::close() {
@@ -94,22 +88,7 @@ void GroupFeed::notify() {
   // have held the history's mutex in between.
   if (listeners_.load() == 0) return;
   const MutexLock lock(mutex_);
-  for (const std::shared_ptr<Audience>& audience : audiences_) {
-    if (audience->woken.exchange(true)) continue;
-    audience->executor->post([audience] { call(*audience); });
-  }
-}
-
-void GroupFeed::call(Audience& audience) {
-  audience.woken.store(false);
-  audience.calling = true;
-  // Listeners may be added during the calls; those already know of the changes.
-  const size_t count = audience.listeners.size();
-  for (size_t i = 0; i < count; ++i) {
-    if (audience.listeners[i] != nullptr) audience.listeners[i]->on_changes();
-  }
-  audience.calling = false;
-  std::erase(audience.listeners, nullptr);
+  for (const std::shared_ptr<Audience>& audience : audiences_) audience->notify(closed());
 }
 
 std::shared_ptr<GroupFeed> WatchFeed::find(GroupId group) const {

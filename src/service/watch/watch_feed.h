@@ -2,7 +2,7 @@
 // Distributes changes, which the engines report, to watches.
 //
 //   engine (group's worker) --> ChangeHistory <-- Watch::next()      (clients' workers)
-//                          \--> Audience, one per worker with watchers: one task wakes all of them
+//                          \--> Audience, one per worker with watchers: wakes those concerned
 
 #include <absl/container/flat_hash_map.h>
 
@@ -22,11 +22,23 @@
 
 namespace multiraft::service {
 
+class Audience;
+
 /// Is notified when the state of a group has changed. On its executor's thread.
 class ChangeListener {
  public:
   virtual ~ChangeListener() = default;
   virtual void on_changes() = 0;
+
+  // -- For a listener that uses Audience::sleep(). These must not add or remove listeners.
+  /// None of its keys has changed between what it has read and `through`, which may be earlier.
+  virtual void on_skipped(ChangeHistory::End /*through*/) {}
+  /// False once the range of the group has changed, for example by a split.
+  virtual bool may_sleep() const { return false; }
+
+ private:
+  friend class Audience;
+  uint64_t serial_ = 0;
 };
 
 /// The changes of one state machine. Thread-safe; see ChangeHistory for its writer.
@@ -36,15 +48,16 @@ class GroupFeed {
       : history_(std::make_shared<ChangeHistory>(std::move(budget), applied)) {}
 
   ChangeHistory& history() { return *history_; }
-  /// Must be called on the listener's executor. Each listener has one executor.
-  void add(env::Executor& executor, ChangeListener& listener);
+  /// Must be called on the listener's executor. Each listener has one executor. The result is
+  /// valid until the listener is removed.
+  Audience& add(env::Executor& executor, ChangeListener& listener);
   void remove(env::Executor& executor, ChangeListener& listener);
 
   /// The state machine no longer exists, so there will be no more changes.
   bool closed() const { return closed_.load(std::memory_order_acquire); }
   void close();
   bool has_listeners() const { return listeners_.load() > 0; }
-  /// Notifies all listeners. Very cheap if there are none.
+  /// Notifies the listeners. Very cheap if there are none.
   void notify();
 
   /// The keys in [start, end) came by a merge at the revision `at`.
@@ -70,15 +83,7 @@ class GroupFeed {
   std::optional<Child> find_child(GroupId id);
 
  private:
-  /// The listeners on one executor. Used on its thread, except for `woken`.
-  struct Audience {
-    env::Executor* executor = nullptr;
-    std::vector<ChangeListener*> listeners;  ///< Null: removed during a notification.
-    bool calling = false;
-    std::atomic<bool> woken{false};
-  };
   std::shared_ptr<Audience> audience_of(env::Executor& executor) MR_REQUIRES(mutex_);
-  static void call(Audience& audience);
 
   const std::shared_ptr<ChangeHistory> history_;
   std::atomic<bool> closed_{false};

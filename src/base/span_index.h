@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/prng.h"
 
-namespace multiraft::etcd {
+namespace multiraft {
 
 /// The keys in [start, end). An empty `end` is the end of all keys.
 struct Span {
@@ -132,4 +132,4 @@ class SpanIndex {
   Link root_;
 };
 
-}  // namespace multiraft::etcd
+}  // namespace multiraft
