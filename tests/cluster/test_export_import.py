@@ -16,7 +16,7 @@ import threading
 from datetime import datetime, timedelta, timezone
 
 import pytest
-from harness import BIN, STEADY
+from harness import BIN, STEADY, eventually
 from holding_proxy import HoldingProxy
 from tcp_proxy import TcpProxy
 
@@ -336,6 +336,37 @@ def test_rows_that_arrive_late_do_not_overwrite_newer_values(node, ctl, group):
         ctl(*group, "put", "k/1", "new")
         proxy.deliver()
     assert (ctl(*group, "get", "k/1"), ctl(*group, "get", "k/9")) == (b"new", b"old")
+
+
+def numbered_table(count, **replaced):
+    """A batch has 1,000 of these rows. `row_7="a,b"` replaces a row."""
+    lines = [replaced.get(f"row_{number}", f"n/{number:05},v") for number in range(count)]
+    return "\n".join(["key,value", *lines, ""]).encode()
+
+
+def test_the_last_row_wins_over_an_earlier_batch_that_is_slow(node, ctl):
+    table = numbered_table(4000, row_1000="twice,earlier", row_3000="twice,later")
+    with HoldingProxy(node.api_port, b'"earlier"') as proxy:
+        ctl("--endpoints", proxy.address, "--timeout", "8", "import", "-", data=table)
+        assert proxy.is_holding.is_set()
+    assert (ctl("get", "twice"), int(ctl("scan", "--count"))) == (b"later", 3999)
+
+
+def test_an_import_continues_at_a_failed_batch_although_later_ones_are_written(node, ctl, tmp_path):
+    path = tmp_path / "keys.csv"
+    path.write_bytes(numbered_table(4000))
+
+    def passes(piece):
+        return is_mended or b'"n/01000"' not in piece
+
+    is_mended = False
+    with TcpProxy(node.api_port, lambda: passes) as proxy:
+        words = ["--endpoints", proxy.address, "import", path]
+        assert "add --continue" in ctl("--timeout", "4", *words, status=6)
+        eventually(lambda: int(ctl("scan", "--count")) == 3000, "all other batches")
+        is_mended = True
+        assert json.loads(ctl(*words, "--continue", "-o", "json"))["before"] == 1000
+    assert int(ctl("scan", "--count")) == 4000
 
 
 def test_rows_may_replace_more_data_than_one_transaction_can(ctl):

@@ -11,7 +11,7 @@
 
 #include "base/crc32c.h"
 #include "base/limits.h"
-#include "cli/rows/import_batch.h"
+#include "cli/rows/import_pipeline.h"
 #include "cli/rows/mark_file.h"
 #include "cli/rows/transfer.h"
 #include "cli/rows/two_pass_file.h"
@@ -179,8 +179,9 @@ class Import {
           "the interrupted import had other rows, endpoints or another group: leave out "
           "--continue");
     }
-    ImportBatch batch(session_, !alive.response.field("Multiraft-Time").empty());
-    const Exit exit = write_rows(*skipped, mark, batch);
+    const bool has_idempotency = !alive.response.field("Multiraft-Time").empty();
+    const Exit exit =
+        write_rows(*skipped, mark, has_idempotency || !session_.options().group.empty());
     session_.show_progress("");
     if (exit == Exit::kUnknown) {
       session_.complain(
@@ -227,14 +228,20 @@ class Import {
     }
   }
 
-  Exit write_rows(uint64_t skipped, const ImportMark& mark, ImportBatch& batch) {
+  Exit write_rows(uint64_t skipped, const ImportMark& mark, bool as_transactions) {
+    ImportPipeline pipeline(session_, [&](uint64_t rows) {
+      if (rows == total_) return;
+      mark.write(rows);
+      show_transfer(session_, rows, total_);
+    });
+    ImportBatch batch(as_transactions);
     uint64_t passed = 0;
-    const Exit exit = for_each_row(false, [&](const Row& row) {
+    Exit exit = for_each_row(false, [&](const Row& row) {
       if (passed++ < skipped) return Exit::kOk;
       if (!batch.has_space_for(row)) {
-        if (const Exit sent = batch.send(); sent != Exit::kOk) return sent;
-        mark.write(passed - 1);
-        show_transfer(session_, passed - 1, total_);
+        const Exit sent =
+            pipeline.send(std::exchange(batch, ImportBatch(as_transactions)), passed - 1);
+        if (sent != Exit::kOk) return sent;
       }
       if (const ExpiringRows::Last* later = expiring_.find_later(row.key, passed)) {
         expired_ += later->has_expired ? 1 : 0;
@@ -246,9 +253,13 @@ class Import {
       expired_ += ttl ? 0 : 1;
       return Exit::kOk;
     });
-    if (exit != Exit::kOk) return exit;
-    if (passed == total_) return batch.send();
-    return session_.fail(Exit::kFailure, path_ + " has changed during the import");
+    if (exit == Exit::kOk) {
+      exit = passed == total_
+                 ? pipeline.send(std::move(batch), passed)
+                 : session_.fail(Exit::kFailure, path_ + " has changed during the import");
+    }
+    const Exit written = pipeline.finish();
+    return written == Exit::kOk ? exit : written;
   }
 
   Session& session_;

@@ -4,6 +4,8 @@
 #include <absl/strings/str_join.h>
 #include <absl/time/clock.h>
 
+#include <algorithm>
+#include <boost/json/serialize.hpp>
 #include <utility>
 
 #include "client/problem.h"
@@ -35,6 +37,19 @@ Exit exit_of_results(const json::value& answer, std::string& why) {
   return exit;
 }
 
+/// ASCII is sent as text, which costs the node less, unless escapes make it longer than base64.
+void append_put_field(std::string& put, std::string_view name, const std::string& bytes) {
+  put.append("\"").append(name);
+  if (bytes.size() <= kBatchBytesMax && is_ascii(bytes)) {
+    const std::string quoted = json::serialize(json::string_view(bytes));
+    if (quoted.size() <= bytes.size() * 4 / 3 + 2) {
+      put.append("\":").append(quoted);
+      return;
+    }
+  }
+  put.append("_base64\":\"").append(absl::Base64Escape(bytes)).append("\"");
+}
+
 }  // namespace
 
 bool ImportBatch::has_space_for(const Row& row) const {
@@ -43,41 +58,50 @@ bool ImportBatch::has_space_for(const Row& row) const {
 }
 
 void ImportBatch::add(const Row& row, uint32_t ttl_seconds) {
-  puts_.push_back(R"({"put":{"key_base64":")" + absl::Base64Escape(row.key) +
-                  R"(","value_base64":")" + absl::Base64Escape(row.value) + '"' +
-                  (ttl_seconds > 0 ? ",\"ttl\":" + std::to_string(ttl_seconds) + "}}" : "}}"));
-  bytes_ += puts_.back().size() + 1;
+  constexpr size_t kFramingBytes = 64;
+  std::string& put = puts_.emplace_back(R"({"put":{)");
+  put.reserve((row.key.size() + row.value.size()) / 3 * 4 + kFramingBytes);
+  append_put_field(put, "key", row.key);
+  append_put_field(put += ',', "value", row.value);
+  if (ttl_seconds > 0) put += ",\"ttl\":" + std::to_string(ttl_seconds);
+  put += "}}";
+  bytes_ += put.size() + 1;
+  key_hashes_.insert(std::hash<std::string>()(row.key));
 }
 
-Exit ImportBatch::send() {
-  bytes_ = 0;
-  const std::vector<std::string> puts = std::exchange(puts_, {});
-  return puts.empty() ? Exit::kOk : send(puts);
+bool ImportBatch::may_run_beside(const ImportBatch& other) const {
+  if (std::max(bytes_, other.bytes_) > 2 * kBatchBytesMax) return false;
+  return std::ranges::none_of(key_hashes_,
+                              [&](size_t hash) { return other.key_hashes_.contains(hash); });
 }
 
-Exit ImportBatch::send(std::span<const std::string> puts) {
+Exit ImportBatch::send(Session& session) const {
+  return puts_.empty() ? Exit::kOk : send(session, puts_);
+}
+
+Exit ImportBatch::send(Session& session, std::span<const std::string> puts) const {
   client::Request request =
-      make_post(session_.keyspace() + (is_transaction_ ? "/txn" : "/batch"),
+      make_post(session.keyspace() + (is_transaction_ ? "/txn" : "/batch"),
                 (is_transaction_ ? "{\"then\":[" : "{\"ops\":[") + absl::StrJoin(puts, ",") + "]}");
   request.adds_idempotency_key = is_transaction_;
-  const absl::Time end = absl::Now() + absl::Milliseconds(4 * session_.options().client.timeout_ms);
+  const absl::Time end = absl::Now() + absl::Milliseconds(4 * session.options().client.timeout_ms);
   for (;; absl::SleepFor(absl::Milliseconds(200))) {
-    Result<client::Response> response = session_.send_write(request);
+    Result<client::Response> response = session.send_write(request);
     // The transaction was applied, and only its results are no longer kept.
     if (response && client::problem_code(*response) == "response_expired") return Exit::kOk;
     // The values that a transaction replaces have a limit too, and we do not know their size.
     if (response && response->status == 413 && puts.size() > 1) {
-      const Exit first = send(puts.first(puts.size() / 2));
-      return first == Exit::kOk ? send(puts.subspan(puts.size() / 2)) : first;
+      const Exit first = send(session, puts.first(puts.size() / 2));
+      return first == Exit::kOk ? send(session, puts.subspan(puts.size() / 2)) : first;
     }
-    const Answer answer = session_.judge_write(std::move(response));
+    const Answer answer = session.judge_write(std::move(response));
     std::string why;
     const Exit exit = answer ? exit_of_results(answer.json(), why) : answer.exit;
     if (exit != Exit::kUnavailable || absl::Now() >= end) {
-      if (!why.empty()) session_.complain(why);
+      if (!why.empty()) session.complain(why);
       return exit;
     }
-    session_.choose_endpoint_again();
+    session.choose_endpoint_again();
   }
 }
 

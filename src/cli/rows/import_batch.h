@@ -1,6 +1,8 @@
 #pragma once
 // Collects the rows of `import`, and writes them so that none is applied twice.
 
+#include <absl/container/flat_hash_set.h>
+
 #include <cstdint>
 #include <span>
 #include <string>
@@ -15,21 +17,21 @@ namespace multiraft::cli {
 /// resent only under an idempotency key, which a transaction accepts and a batch does not.
 class ImportBatch {
  public:
-  /// `has_idempotency`: the cluster has version 4 or later.
-  ImportBatch(Session& session, bool has_idempotency)
-      : session_(session), is_transaction_(has_idempotency || !session.options().group.empty()) {}
+  explicit ImportBatch(bool is_transaction) : is_transaction_(is_transaction) {}
 
   bool has_space_for(const Row& row) const;
   void add(const Row& row, uint32_t ttl_seconds);
+  /// False if the two may share a key, or if one has a value that is larger than a usual batch.
+  bool may_run_beside(const ImportBatch& other) const;
   /// Explains a failure on stderr. After Exit::kUnknown the rows may still be applied.
-  Exit send();
+  Exit send(Session& session) const;
 
  private:
-  Exit send(std::span<const std::string> puts);
+  Exit send(Session& session, std::span<const std::string> puts) const;
 
-  Session& session_;
-  const bool is_transaction_;
+  bool is_transaction_;
   std::vector<std::string> puts_;  ///< As JSON.
+  absl::flat_hash_set<size_t> key_hashes_;
   size_t bytes_ = 0;
 };
 

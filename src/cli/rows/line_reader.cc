@@ -2,10 +2,36 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <string_view>
 #include <utility>
 
 namespace multiraft::cli {
+namespace {
+
+/// The position of the first CR or LF from `at` on, or the size of the text. It searches in blocks,
+/// because most files never have one of the two.
+size_t find_line_end(std::string_view text, size_t at) {
+  constexpr size_t kBlockBytes = 512;
+  for (; at < text.size(); at += kBlockBytes) {
+    const std::string_view block = text.substr(at, kBlockBytes);
+    const size_t found = std::min(block.find('\n'), block.find('\r'));
+    if (found != std::string_view::npos) return at + found;
+  }
+  return text.size();
+}
+
+}  // namespace
+
+bool is_ascii(std::string_view bytes) {
+  uint64_t bits = 0;
+  for (uint64_t word = 0; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
+    std::memcpy(&word, bytes.data(), sizeof word);
+    bits |= word;
+  }
+  for (const char byte : bytes) bits |= static_cast<uint8_t>(byte);
+  return (bits & 0x8080'8080'8080'8080U) == 0;
+}
 
 LineReader::~LineReader() {
   if (converter_) iconv_close(*converter_);
@@ -56,6 +82,11 @@ Status LineReader::decode_more() {
     is_read_ = bytes->empty();
     raw_ += *bytes;
   }
+  if (encoding_ == "UTF-8" && is_ascii(raw_)) {
+    text_ += raw_;
+    raw_.clear();
+    return Status::ok();
+  }
   // No character of any encoding grows to more than four times its size.
   std::string decoded(4 * raw_.size(), '\0');
   char* in = raw_.data();
@@ -74,7 +105,7 @@ Result<std::optional<std::string>> LineReader::next() {
   if (!converter_) MR_RETURN_IF_ERROR(begin());
   for (size_t size = 0;;) {
     const std::string_view rest = std::string_view(text_).substr(taken_);
-    while (size < rest.size() && rest[size] != '\n' && rest[size] != '\r') ++size;
+    size = find_line_end(rest, size);
     const bool has_more = !is_invalid_ && !(is_read_ && raw_.empty());
     // A line feed may follow the carriage return.
     if (has_more && size + 1 >= rest.size()) {

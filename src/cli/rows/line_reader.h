@@ -16,6 +16,8 @@ namespace multiraft::cli {
 /// Returns the next bytes of a file; none at its end.
 using ByteSource = std::function<Result<std::string>()>;
 
+bool is_ascii(std::string_view bytes);
+
 class LineReader {
  public:
   /// Enough for the largest value, with every byte escaped in JSON.
