@@ -17,6 +17,9 @@ namespace multiraft::env {
 namespace {
 
 constexpr size_t kEventsPerCall = 256;
+/// A single request takes several rounds of the event loop within microseconds. Asking the kernel
+/// in each of them would nearly always find nothing.
+constexpr int64_t kPollIntervalNs = 50'000;
 
 /// Rounded up, so that no deadline is early.
 int milliseconds_until(MonotonicTime deadline) {
@@ -38,6 +41,7 @@ Reactor::Reactor()
 
 bool Reactor::poll_one() {
   if (run_one()) return true;
+  if (ready_.empty() && monotonic_now() < next_poll_) return false;
   begin_batch(0);
   return run_one();
 }
@@ -77,6 +81,7 @@ bool Reactor::run_one() {
 void Reactor::begin_batch(int timeout_ms) {
   std::array<epoll_event, kEventsPerCall> events;
   const int count = ::epoll_wait(epoll_.get(), events.data(), events.size(), timeout_ms);
+  if (count >= 0) next_poll_ = monotonic_now() + kPollIntervalNs;
   for (int i = 0; i < count; ++i) {
     const epoll_event& event = events[static_cast<size_t>(i)];
     if (event.data.ptr == nullptr) continue;  // wake()

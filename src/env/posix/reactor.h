@@ -21,7 +21,8 @@ class Reactor {
   Reactor(const Reactor&) = delete;
   Reactor& operator=(const Reactor&) = delete;
 
-  /// Runs one ready completion without waiting. False if there is none.
+  /// Runs one ready completion without waiting. False if there is none. Events of the last few
+  /// microseconds may be left for a later call, or for wait().
   bool poll_one();
   /// Waits for a completion and runs it. Also returns after wake(), at `deadline` (nullptr: none),
   /// or without a reason. Deadlines have a precision of a millisecond and are never early.
@@ -44,6 +45,7 @@ class Reactor {
   std::vector<ReactorDescriptor*> ready_;
   std::vector<ReactorDescriptor*> batch_;
   size_t next_in_batch_ = 0;
+  MonotonicTime next_poll_;      ///< Until then, poll_one() does not ask the kernel for new events.
   std::vector<Task> cancelled_;  ///< To run with ECANCELED.
 };
 
