@@ -123,7 +123,7 @@ Status ReadPool::why_to_fail(const Read& read, env::MonotonicTime now) const {
   MR_COVERAGE("admission: a read of the pool times out");
   read.account.tenant().count_denial(Resource::kPool);
   return {StatusCode::kUnavailable,
-          "the disk of this node did not answer in time: try again, or read fewer keys at once"};
+          "the disk of this node did not respond in time: try again, or read fewer keys at once"};
 }
 
 void ReadPool::tick() {

@@ -107,7 +107,7 @@ Problem cross_site(std::string_view origin, std::string_view host) {
 }
 
 Problem unknown_host() {
-  return make(421, "unknown_host", "The node does not answer to this host name",
+  return make(421, "unknown_host", "The node does not accept this host name",
               "use an IP address, or add the name in the Host field to -allowed_hosts");
 }
 
@@ -151,14 +151,14 @@ Problem precondition_failed(std::string_view etag) {
 
 Problem idempotency_key_reused() {
   return make(422, "idempotency_key_reused", "The idempotency key was used for another request",
-              "another request with this Idempotency-Key was answered before; use a new key for "
+              "another request with this Idempotency-Key has already completed; use a new key for "
               "each new request");
 }
 
 Problem history_compacted() {
   return make(410, "compacted", "The history does not go back that far",
               "this node no longer has the changes after the given index: read the keys again and "
-              "watch from the index of that answer");
+              "watch from the index of that response");
 }
 
 Problem range_is_no_group(GroupId range) {
@@ -191,15 +191,15 @@ Problem protocol_problem(http::ProtocolError error, std::string_view detail) {
       return make(408, "timeout", "The request took too long to arrive", std::move(why), true);
     case http::ProtocolError::kTargetTooLong:
       return make(414, "target_too_long", "The request target is too long",
-                  why + ": request line and header fields may have at most " +
+                  why + ": request line and headers may have at most " +
                       std::to_string(limits::kHttpHeaderBytesMax) + " bytes");
     case http::ProtocolError::kBodyTooLarge:
       return make(413, "body_too_large", "The body is too large", std::move(why));
     case http::ProtocolError::kBadExpectation:
       return make(417, "bad_expectation", "The Expect field is not supported", std::move(why));
     case http::ProtocolError::kHeadTooLarge:
-      return make(431, "header_too_large", "The header fields are too large",
-                  why + ": request line and header fields may have at most " +
+      return make(431, "header_too_large", "The headers are too large",
+                  why + ": request line and headers may have at most " +
                       std::to_string(limits::kHttpHeaderBytesMax) + " bytes");
     case http::ProtocolError::kOverloaded:
       return overloaded(std::move(why));

@@ -68,7 +68,7 @@ Result<json::value> get(client::Client& client, std::string target) {
 }
 
 Status no_answer(const std::string& what) {
-  return {StatusCode::kInternal, "the answer is not " + what};
+  return {StatusCode::kInternal, "the response is not " + what};
 }
 
 }  // namespace
@@ -78,7 +78,7 @@ Status problem_of(const client::Response& response) {
   const bool may_pass = response.status >= 500 || response.status == 429 || response.status == 421;
   if (code.empty()) {
     return {may_pass ? StatusCode::kUnavailable : StatusCode::kInternal,
-            response.endpoint + " answered with HTTP status " + std::to_string(response.status) +
+            response.endpoint + " responded with HTTP status " + std::to_string(response.status) +
                 ", but not as a multiraft node does; check the endpoint and any proxy before it"};
   }
   const StatusCode status = may_pass                 ? StatusCode::kUnavailable

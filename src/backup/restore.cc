@@ -103,7 +103,7 @@ Status Restorer::run() {
                       ? "the keys of an unfinished restore are unavailable until it is resumed "
                         "with --continue, or given up with multiraftctl backup abandon"
                       : "keys may be missing and placement may stay paused until the restore is "
-                        "repeated with --continue");
+                        "resumed with --continue");
   }
   return restored;
 }
@@ -408,7 +408,7 @@ Status Restorer::divide_ranges(const registry::RegistryView& former) {
       for (size_t i = first; i < end; ++i) keys.emplace_back(absl::Base64Escape(borders[i]));
       done += keys.size();
       options_.progress("divides the keyspace: " + std::to_string(done) + " of " +
-                        std::to_string(former.ranges().size() - 1) + " borders");
+                        std::to_string(former.ranges().size() - 1) + " boundaries");
       json::object body{{"keys_base64", std::move(keys)}};
       if (seconds > 0) body["sticky_seconds"] = seconds;
       MR_RETURN_IF_ERROR(call("/v1/ranges/split", json::serialize(body)));

@@ -101,7 +101,7 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
     stores_[file.group] = header->store->settings;
     paths[file.group] = options_.directory + "/" + file.name;
     if (header->store->restoring) {
-      options_.warn("store " + to_string(file.group) + " was saved during its own restoration");
+      options_.warn("store " + to_string(file.group) + " was saved during its own restore");
     }
   }
   for (const GroupId group : archive_.missing) {
@@ -147,7 +147,7 @@ Result<bool> Restorer::needs_restoration(GroupId store, const std::string& path)
   return Status(StatusCode::kConflict,
                 "group " + to_string(store) + " exists, but an etcd store needs a new one. " +
                     (*kind == GroupKind::kRestoringStore
-                         ? "Where its restoration was interrupted, go on with --continue"
+                         ? "If its restore was interrupted, resume it with --continue"
                          : "Delete it, or choose another number with multiraftctl group restore"));
 }
 

@@ -154,7 +154,7 @@ Status Saver::save_ranges() {
         wait_for_index(env_, attempts);
         continue;
       }
-      const char* why = has_key ? "its borders are not those in the list of ranges"
+      const char* why = has_key ? "its boundaries are not those in the list of ranges"
                                 : "no range is found that holds the next key";
       MR_RETURN_IF_ERROR(leave_out(range->group, {StatusCode::kUnavailable, why}));
       attempts = 0;

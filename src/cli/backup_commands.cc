@@ -18,7 +18,7 @@
 namespace multiraft::cli {
 namespace {
 
-const ArgumentSpec kDirectory = {"DIR", "the directory of the backup"};
+const ArgumentSpec kDirectory = {"DIR", "the backup directory"};
 
 Exit explain(Session& session, const Status& status) {
   session.show_progress("");
@@ -245,26 +245,26 @@ Exit explain_backup_error(Session& session, const Status& status) {
 std::vector<Command> backup_commands() {
   return {
       {"backup save",
-       "Copies all groups, ranges and the registry into a directory, while they are used.",
+       "Backs up all groups, ranges and the registry to a directory while the cluster runs.",
        {kDirectory},
-       {{"partial", "", "leave out what is unavailable; exit status 8 if something is"}},
+       {{"partial", "", "skip unavailable data, and exit with status 8 if any was skipped"}},
        run_save},
-      {"backup inspect", "Lists what a backup holds.", {kDirectory}, {}, run_inspect},
+      {"backup inspect", "Lists the contents of a backup.", {kDirectory}, {}, run_inspect},
       {"backup verify",
-       "Reads every byte of a backup, and names each damaged place.",
+       "Reads a whole backup and reports any corruption.",
        {kDirectory},
        {},
        run_verify},
       {"backup restore",
-       "Brings a backup into a new cluster, or a part of it into any cluster.",
+       "Restores a backup into a new cluster, or a part of it into any cluster.",
        {kDirectory},
        {{"continue", "", "resume an interrupted restore, or keep the keys that exist"},
-        {"again", "", "like --continue, but also if the same restore has ended before"},
-        {"only", "GROUPS", "only these groups and ranges of the backup, as 7,8"},
-        {"start", "KEY", "only the keys of the sharded keyspace from this one on"},
-        {"end", "KEY", "only the keys of the sharded keyspace before this one"},
-        {"partial", "", "accept a partial backup: what it lacks stays empty"},
-        {"yes", "", "do not ask"}},
+        {"again", "", "like --continue, even if the same restore has already ended"},
+        {"only", "GROUPS", "only these groups and ranges of the backup, such as 7,8"},
+        {"start", "KEY", "only the keys of the sharded keyspace at or after this key"},
+        {"end", "KEY", "only the keys of the sharded keyspace before this key"},
+        {"partial", "", "accept a partial backup; the missing parts stay empty"},
+        {"yes", "", "do not ask for confirmation"}},
        run_restore},
       {"backup status",
        "Lists the restores of this cluster, with their progress.",
@@ -272,9 +272,9 @@ std::vector<Command> backup_commands() {
        {},
        run_restore_status},
       {"backup abandon",
-       "Gives up an unfinished restore, so that the keys loaded so far are served.",
+       "Abandons an unfinished restore, so that the keys loaded so far are served.",
        {},
-       {{"yes", "", "do not ask"}},
+       {{"yes", "", "do not ask for confirmation"}},
        run_abandon},
       {"group restore",
        "Creates an etcd store from a file, with the settings in that file unless others are given.",

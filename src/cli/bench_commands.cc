@@ -228,10 +228,10 @@ std::vector<Command> bench_commands() {
   const OptionSpec conditional = {
       "conditional", "", "each write requires that its key has not changed since (If-Match)"};
   const std::vector<OptionSpec> load = {
-      {"connections", "N", "connections, each with one request at a time (64)"},
+      {"connections", "N", "number of connections, each with one request at a time (default: 64)"},
       {"seconds", "SECONDS", "duration (10)"},
-      {"value-bytes", "N", "size of a value (128)"},
-      {"keys", "N", "number of different keys, all below \"bench/\" (100000)"},
+      {"value-bytes", "N", "size of a value (default: 128)"},
+      {"keys", "N", "number of different keys, all below \"bench/\" (default: 100000)"},
   };
   std::vector<OptionSpec> writes = load;
   writes.push_back(conditional);
@@ -242,7 +242,7 @@ std::vector<Command> bench_commands() {
        writes,
        run_bench_put},
       {"bench get",
-       "Measures reads, sent as fast as the cluster answers them.",
+       "Measures reads, sent as fast as the cluster serves them.",
        {},
        load,
        run_bench_get},

@@ -70,7 +70,7 @@ void add_argument(Parser& parser, CLI::App& app, const ArgumentSpec& spec) {
 std::string subject_help(const std::string& subject) {
   static const std::map<std::string, std::string> kHelp = {
       {"backup", "Backups of the cluster"},
-      {"bench", "A load of requests"},
+      {"bench", "Benchmarks"},
       {"cluster", "The cluster as a whole"},
       {"group", "Explicit groups"},
       {"leader", "The leader of a group"},
@@ -78,8 +78,8 @@ std::string subject_help(const std::string& subject) {
       {"node", "The nodes of the cluster"},
       {"operation", "Changes in progress"},
       {"placement", "Automatic moves of ranges"},
-      {"range", "Parts of the sharded keyspace"},
-      {"rule", "Rules for placement"},
+      {"range", "Shards of the keyspace"},
+      {"rule", "Placement rules"},
       {"security", "Certificates and secrets"},
       {"set-aside", "Copies that a recovery has kept"},
       {"snapshot", "The snapshot of a replica"},

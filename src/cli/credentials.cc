@@ -19,7 +19,7 @@ Status read_credentials(const Arguments& arguments, client::Options& options) {
   options.cert_file = arguments.text("cert");
   options.key_file = arguments.text(kClientKeyArgument);
   if (options.cert_file.empty() != options.key_file.empty()) {
-    return {StatusCode::kInvalidArgument, "--cert and --key need each other"};
+    return {StatusCode::kInvalidArgument, "--cert and --key must be used together"};
   }
   // There is no option for the token itself, because all users can see a command line.
   if (const char* token = std::getenv("MULTIRAFTCTL_TOKEN")) options.token = trim_blanks(token);

@@ -108,7 +108,7 @@ std::vector<Command> group_commands() {
       {"leader show", "Shows who leads a group.", {}, {}, run_leader_show},
       {"leader transfer",
        "Transfers the leadership of a group.",
-       {{"NODE", "the new leader, a voter; without it the best other voter is chosen", false}},
+       {{"NODE", "the new leader, a voter; by default the best other voter is chosen", false}},
        {},
        run_leader_transfer},
   };

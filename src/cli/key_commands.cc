@@ -24,7 +24,7 @@ namespace {
 const OptionSpec kConsistency = {"consistency", "HOW",
                                  "linearizable (default), lease, or local: possibly stale"};
 const OptionSpec kIfMatch = {"if-match", "ETAG",
-                             "only if the last write of the key has this ETag; *: if there is one"};
+                             "only if the key has this ETag; * matches any existing key"};
 
 /// Makes a header field from --if-match: an ETag as it is printed, with or without quotes.
 void add_if_match(client::Request& request, const Arguments& arguments) {
@@ -175,13 +175,14 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   }
   std::string target = session.keyspace() + "/kv";
   if (arguments.has("start") || arguments.has("end")) {
-    if (arguments.has("PREFIX")) return session.refuse_usage("give a prefix or --start and --end");
+    if (arguments.has("PREFIX"))
+      return session.refuse_usage("give either a prefix or --start and --end");
     if (arguments.has("end")) add_key_parameter(target, "end", arguments.text("end"));
   } else {
     add_key_parameter(target, "prefix", arguments.text("PREFIX"));
   }
   if (arguments.has("count")) {
-    if (arguments.has("limit")) return session.refuse_usage("--count cannot have a --limit");
+    if (arguments.has("limit")) return session.refuse_usage("--count cannot be used with --limit");
     if (arguments.has("start")) add_key_parameter(target, "start", arguments.text("start"));
     return count_keys(session, std::move(target));
   }
@@ -296,7 +297,8 @@ Exit run_watch(Session& session, const Arguments& arguments) {
   std::string target = session.keyspace() + "/watch";
   add_key_parameter(target, "prefix", arguments.text("PREFIX"));
   const std::optional<uint64_t> from = parse_number(arguments.text("from-index"));
-  if (arguments.has("from-index") && !from) return session.refuse_usage("--from-index is a number");
+  if (arguments.has("from-index") && !from)
+    return session.refuse_usage("--from-index must be a number");
   if (from) add_parameter(target, "from_index", std::to_string(*from));
   WatchPosition position(from);
   std::string merged_id;  // Replaces `position` once the keys are in several ranges.
@@ -356,7 +358,7 @@ std::vector<Command> key_commands() {
        {{"KEY", "the key"}, {"VALUE", "the value; - reads it from standard input"}},
        {{"ttl", "SECONDS", "the key is removed after this time"},
         kIfMatch,
-        {"if-none-match", "", "only if there is no such key"}},
+        {"if-none-match", "", "only if the key does not exist"}},
        run_put},
       {"add",
        "Adds a number to a counter, and prints the sum.",
@@ -367,26 +369,26 @@ std::vector<Command> key_commands() {
        "Deletes a key, or all keys with a prefix.",
        {{"KEY", "the key"}},
        {kIfMatch,
-        {"prefix", "", "delete all keys that begin with KEY; an empty KEY asks first"},
-        {"yes", "", "do not ask"}},
+        {"prefix", "", "delete all keys that begin with KEY; an empty KEY asks for confirmation"},
+        {"yes", "", "do not ask for confirmation"}},
        run_del},
       {"scan",
        "Lists keys and values in byte order.",
-       {{"PREFIX", "only keys that begin with this", false}},
-       {{"start", "KEY", "from this key on"},
-        {"end", "KEY", "up to this key, which is not listed"},
+       {{"PREFIX", "only keys with this prefix", false}},
+       {{"start", "KEY", "the start key (inclusive)"},
+        {"end", "KEY", "the end key (exclusive)"},
         {"limit", "N", "at most this many keys"},
         {"keys-only", "", "print the keys without their values"},
         {"count", "", "print only the number of keys"}},
        run_scan},
       {"txn",
-       "Runs a transaction; exit status 4 if a comparison failed.",
+       "Runs a transaction, and exits with status 4 if a comparison fails.",
        {{"FILE", "JSON with \"compare\", \"then\" and \"else\"; - reads standard input"}},
        {},
        run_txn},
       {"watch",
        "Prints changes as they happen.",
-       {{"PREFIX", "only keys that begin with this", false}},
+       {{"PREFIX", "only keys with this prefix", false}},
        {{"from-index", "N", "begin with the changes after this index"}},
        run_watch},
       export_command(),

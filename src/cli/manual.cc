@@ -97,10 +97,14 @@ std::string completion_script(const std::string& shell) {
 
 std::string manual_page(const std::string& version) {
   std::string out = ".TH MULTIRAFTCTL 1 \"\" \"multiraft " + version + "\"\n" +
-                    ".SH NAME\nmultiraftctl \\- works with a multiraft cluster over HTTP\n"
-                    ".SH SYNOPSIS\n.B multiraftctl\n.RI [ OPTIONS ] \" VERB \" [ ARGUMENTS ]\n"
-                    ".SH OPTIONS\nThey may stand before or after the verb. Each can also be set in "
-                    "the environment: MULTIRAFTCTL_ENDPOINTS and so on.\n";
+                    ".SH NAME\n"
+                    "multiraftctl \\- works with a multiraft cluster over HTTP\n"
+                    ".SH SYNOPSIS\n"
+                    ".B multiraftctl\n"
+                    ".RI [ OPTIONS ] \" VERB \" [ ARGUMENTS ]\n"
+                    ".SH OPTIONS\n"
+                    "Options may come before or after the command. Each can also be set in the "
+                    "environment: MULTIRAFTCTL_ENDPOINTS and so on.\n";
   out += roff_options(global_options()) + ".SH VERBS\n";
   for (const Command& command : commands()) {
     out += ".SS " + roff(command.name);

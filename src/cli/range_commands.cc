@@ -129,7 +129,7 @@ std::vector<Command> range_commands() {
       {"range split",
        "Splits a range and waits until both parts have leaders.",
        {{"KEY", "the first key of the upper part"}},
-       {{"sticky", "SECONDS", "keep the parts from being merged automatically for so long"}},
+       {{"sticky", "SECONDS", "keep the parts from being merged automatically for this long"}},
        run_range_split},
   };
 }

@@ -128,9 +128,9 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (!response) {
     const bool unknown = is_write && response.status().code() == StatusCode::kUnknownOutcome;
     const std::string& why = response.status().message();
-    complain(why + (unknown ? "; the request may have been applied. Check its effect before you "
-                              "repeat it"
-                            : "; nothing was changed. " + next_step(why, options_.client)));
+    complain(why + (unknown
+                        ? "; the request may have been applied. Check its effect before you retry"
+                        : "; nothing was changed. " + next_step(why, options_.client)));
     return {unknown ? Exit::kUnknown : Exit::kUnavailable, {}};
   }
   // Nodes send no pages; a proxy does, for example to ask for a password.
@@ -143,7 +143,7 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
 Answer Session::read(client::Request request) {
   Answer answer = judge(send(std::move(request)));
   if (answer && !answer.json().is_object()) {
-    complain("the answer of " + answer.response.endpoint +
+    complain("the response from " + answer.response.endpoint +
              (has_too_many_values(answer.response.body)
                   ? " is too large: a JSON document has at most " + std::to_string(kJsonValuesMax) +
                         " names and values"
@@ -160,7 +160,7 @@ Page Session::get_page(std::string target, std::string_view field, std::string_v
   json::array* items = find_list(page, field);
   const json::value* next = find_field(page, "next_page_token");
   if (items == nullptr || (next != nullptr && !next->is_string())) {
-    return {fail(Exit::kFailure, "the answer is not " + std::string(what))};
+    return {fail(Exit::kFailure, "the response is not " + std::string(what))};
   }
   const std::string token = client::percent_encode(text_in(page, "next_page_token"));
   return {Exit::kOk, std::move(*items), token.empty() ? "" : "&page_token=" + token};
@@ -194,7 +194,7 @@ std::string Session::wait_parameter() const {
 /// Servers send errors as application/problem+json; a proxy may send anything.
 Exit Session::explain(const client::Response& response, bool is_write) {
   if (client::problem_code(response).empty()) {
-    complain(response.endpoint + " answered with HTTP status " + std::to_string(response.status) +
+    complain(response.endpoint + " responded with HTTP status " + std::to_string(response.status) +
              ", but not as a multiraft node does; check the endpoint and any proxy before it");
     if (response.status == 400 && !uses_tls(options_.client)) {
       complain("if that port expects TLS, write the endpoint as https://" + response.endpoint);
@@ -210,7 +210,7 @@ Exit Session::explain(const client::Response& response, bool is_write) {
   }
   std::string text = text_in(problem, "title");
   if (text.empty())
-    text = "the server answered with HTTP status " + std::to_string(response.status);
+    text = "the server responded with HTTP status " + std::to_string(response.status);
   if (const std::string detail = text_in(problem, "detail"); !detail.empty()) text += ": " + detail;
   const bool is_unknown = text_in(problem, "outcome") == "unknown";
   if (is_write && is_unknown) text += "; the request may have been applied";
@@ -286,7 +286,7 @@ bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
   if (arguments.has("yes")) return true;
   std::fprintf(stderr, "%s\n", printable_lines(plan).c_str());
   if (isatty(STDIN_FILENO) == 0) {
-    complain("nothing was changed: repeat the command with --yes to confirm");
+    complain("nothing was changed: run the command again with --yes to confirm");
     return false;
   }
   std::fprintf(stderr, "Type yes to continue: ");

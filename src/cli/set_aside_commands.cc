@@ -148,7 +148,7 @@ std::vector<Command> set_aside_commands() {
       {"set-aside read",
        "Prints the keys of a copy as JSON lines, which import accepts.",
        {node, copy},
-       {{"prefix", "PREFIX", "only the keys that begin with this"}},
+       {{"prefix", "PREFIX", "only keys with this prefix"}},
        run_read_copy},
       {"set-aside export",
        "Saves a copy as a partial backup, for backup restore --only or group restore.",
@@ -158,7 +158,7 @@ std::vector<Command> set_aside_commands() {
       {"set-aside delete",
        "Permanently deletes one copy, or all copies of a node.",
        {node, {"COPY", "the id that set-aside list shows, or the word all"}},
-       {{"yes", "", "do not ask"}},
+       {{"yes", "", "do not ask for confirmation"}},
        run_delete_copies},
   };
 }

@@ -11,12 +11,13 @@ namespace multiraft::cli {
 
 std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
   std::vector<OptionSpec> options = {
-      {"etcd-port", "PORT", "the port on which the group speaks the etcd v3 API"},
-      {"quota-bytes", "N", "the store refuses to grow beyond this size (2147483648)"},
-      {"compact-after", "SECONDS", "the store compacts history of this age (0: never)"},
-      {"progress", "SECONDS", "interval of the store's progress notifications (600)"},
-      {"rate", "N", "requests per second that each node serves for the store (0: any number)"},
-      {"client-ca", "FILE", "the store speaks TLS, and admits only clients of this authority"}};
+      {"etcd-port", "PORT", "the port on which the group serves the etcd v3 API"},
+      {"quota-bytes", "N", "maximum size of the store (default: 2147483648)"},
+      {"compact-after", "SECONDS", "the store compacts history older than this (0: never)"},
+      {"progress", "SECONDS", "interval of the store's progress notifications (default: 600)"},
+      {"rate", "N", "requests per second that each node serves for the store (0: no limit)"},
+      {"client-ca", "FILE",
+       "enable TLS for the store, and accept only client certificates signed by this CA"}};
   options.insert(options.end(), more.begin(), more.end());
   return options;
 }

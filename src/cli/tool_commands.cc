@@ -40,7 +40,7 @@ std::vector<Command> tool_commands() {
        {},
        run_completion},
       {"man", "Prints the manual page, for man -l.", {}, {}, run_man},
-      {"version", "Prints the version of this program.", {}, {}, run_version},
+      {"version", "Prints the version of multiraftctl.", {}, {}, run_version},
   };
 }
 
@@ -61,14 +61,14 @@ const std::vector<Command>& commands() {
 
 const std::vector<OptionSpec>& global_options() {
   static const std::vector<OptionSpec> options = {
-      {"endpoints", "LIST", "servers, HOST:PORT, separated by commas (localhost:9090)"},
+      {"endpoints", "LIST", "servers, HOST:PORT, separated by commas (default: localhost:9090)"},
       {"output", "FORMAT", "table (default), json or yaml"},
       {"group", "N", "the group to work with"},
-      {"timeout", "SECONDS", "time limit for a request with all of its retries (15)"},
-      {"cacert", "FILE", "the authorities of the servers: the cluster's ca.crt"},
+      {"timeout", "SECONDS", "time limit for a request with all of its retries (default: 15)"},
+      {"cacert", "FILE", "CA certificates for verifying the servers, such as the cluster's ca.crt"},
       {"token-file", "FILE", "a file with your token, which can also be in MULTIRAFTCTL_TOKEN"},
       {"cert", "FILE", "your client certificate, instead of a token"},
-      {"key", "FILE", "the key of that certificate"},
+      {"key", "FILE", "the private key of the client certificate"},
       {"security-dir", "DIR",
        "act as the admin with an admin directory, or as the node with a node directory"},
   };

@@ -103,8 +103,9 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
     if (requests == kRecoveryRequestsMax || stalled == kStalledRequestsMax) {
       if (!unavailable.empty())
         session.complain("these groups do not serve: " + json::serialize(unavailable));
-      return session.fail(Exit::kUnavailable,
-                          "the recovery has not ended yet: look at health, and repeat the command");
+      return session.fail(
+          Exit::kUnavailable,
+          "the recovery has not ended yet: check health, and run the command again");
     }
     Result<client::Response> response =
         session.client().call(recovery_request(lost, false, removes, resumes));
@@ -149,9 +150,8 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   const std::string consequences =
       std::to_string(list_in(plan, "groups").size()) +
       " groups continue with the copies that are left. Writes that only the lost nodes had are "
-      "missing from then on, also acknowledged ones. Never start these nodes again while the "
-      "others cannot be "
-      "reached.";
+      "missing from then on, including acknowledged writes. Never start these nodes again while "
+      "the others cannot be reached.";
   if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
   const Answer recovered = session.call(recovery_request(*lost, false, removes));
   if (!recovered) return recovered.exit;
@@ -204,17 +204,19 @@ Exit run_rebuild(Session& session, const Arguments& arguments) {
 std::vector<Command> unsafe_commands() {
   return {
       {"unsafe recover",
-       "Brings the cluster back after nodes are lost for good, from the copies that are left.",
+       "Recovers the cluster from the surviving replicas after nodes are permanently lost.",
        {},
-       {{"lost", "NODES", "nodes that will never come back, as 2,3"},
-        {"keep-nodes", "", "the lost nodes stay members, and are filled again if they return"},
+       {{"lost", "NODES", "the permanently lost nodes, such as 2,3"},
+        {"keep-nodes", "",
+         "keep the lost nodes as members, so that they receive the data again if they return"},
         {"dry-run", "", "only show what would be done"},
-        {"yes", "", "do not ask"}},
+        {"yes", "", "do not ask for confirmation"}},
        run_recover},
       {"unsafe rebuild-registry",
        "Adds to the registry the groups and ranges that only their replicas know.",
        {},
-       {{"dry-run", "", "only show what would be done"}, {"yes", "", "do not ask"}},
+       {{"dry-run", "", "only show what would be done"},
+        {"yes", "", "do not ask for confirmation"}},
        run_rebuild},
   };
 }

@@ -120,7 +120,7 @@ Exit run_token_create(Session& session, const Arguments& arguments) {
   const json::value* token = find_field(made, "token");
   if (token == nullptr || !token->is_string()) {
     return session.fail(Exit::kFailure,
-                        "the answer has no token: is the endpoint a multiraft node?");
+                        "the response has no token: is the endpoint a multiraft node?");
   }
   session.show(printable(std::string_view(token->get_string())) + "\n", made);
   return Exit::kOk;

@@ -108,7 +108,8 @@ Exit run_top(Session& session, const Arguments& arguments) {
   const auto interval = parse_number(arguments.text("interval", "2"));
   const auto count = parse_number(arguments.text("count", "0"));
   if (!interval || *interval == 0 || *interval > 3'600 || !count) {
-    return session.refuse_usage("--interval is 1 to 3600 seconds, --count a number");
+    return session.refuse_usage(
+        "--interval must be 1 to 3600 seconds, and --count must be a number");
   }
   Top top(session);
   json::value document;
@@ -196,7 +197,8 @@ Exit follow_events(Session& session, const client::Response& first, std::string 
 
 Exit run_events(Session& session, const Arguments& arguments) {
   const std::string& since = arguments.text("since");
-  if (!since.empty() && !parse_number(since)) return session.refuse_usage("--since is a number");
+  if (!since.empty() && !parse_number(since))
+    return session.refuse_usage("--since must be a number");
   const Answer answer =
       session.get("/v1/events?limit=10000" + (since.empty() ? "" : "&since=" + since));
   if (!answer) return answer.exit;
@@ -219,15 +221,16 @@ Exit run_events(Session& session, const Arguments& arguments) {
 std::vector<Command> watch_commands() {
   return {
       {"top",
-       "Shows what the nodes do, again and again until it is interrupted.",
+       "Shows live statistics for each node until interrupted.",
        {},
-       {{"interval", "SECONDS", "between two looks (2)"}, {"count", "N", "end after so many"}},
+       {{"interval", "SECONDS", "time between updates (default: 2)"},
+        {"count", "N", "exit after this many updates"}},
        run_top},
       {"events",
-       "Lists what has happened, as the log of one node has it.",
+       "Lists the events in the event log of one node.",
        {},
-       {{"since", "ID", "only what came after this event"},
-        {"watch", "", "and what happens from now on, until it is interrupted"}},
+       {{"since", "ID", "only events after this one"},
+        {"watch", "", "keep printing new events until interrupted"}},
        run_events},
   };
 }

@@ -350,7 +350,7 @@ bool Caller::stop_following_redirects() {
 /// Asks another server. The request was not applied by `failed`, or may safely be repeated.
 void Caller::ask_next(const env::Address& failed, std::string why) {
   failures_ += (failures_.empty() ? "" : "; ") + failed.to_string() + ": " + why;
-  Status none(StatusCode::kUnavailable, "no server answers (" + failures_ + ")");
+  Status none(StatusCode::kUnavailable, "no server responds (" + failures_ + ")");
   // The server that sent the redirect may soon know that its target is down.
   if (redirected_ && !refusal_) {
     stop_following_redirects();  // Or a proxy is our only way to the cluster.
@@ -406,7 +406,7 @@ void Caller::finish(Result<Response> result) {
   cancel_timer();
   ++calls_finished_;
   if (!slow_attempts_.empty() && !changes_nothing(request_) && doubt_.empty()) {
-    doubt_ = slow_attempts_.front().address.to_string() + ": no answer came in time";
+    doubt_ = slow_attempts_.front().address.to_string() + ": no response arrived in time";
   }
   slow_attempts_.clear();
   const bool is_settled =

@@ -90,14 +90,14 @@ void Connection::on_read(const Result<size_t>& n) {
     if (n.status().code() == StatusCode::kInvalidArgument && env::peer_of(*stream_).is_tls) {
       return fail(n.status().message(), StatusCode::kUnavailable);
     }
-    return fail(n ? "the server closed the connection before it answered" : n.status().message());
+    return fail(n ? "the server closed the connection before it responded" : n.status().message());
   }
   if (Status status = parser_->feed({buffer_.data(), *n}); !status) {
     is_malformed_ = true;
     return fail(status.message());
   }
   if (too_long_) {
-    return fail("the answer is longer than " + std::to_string(limits_.body_bytes_max) + " bytes");
+    return fail("the response is longer than " + std::to_string(limits_.body_bytes_max) + " bytes");
   }
   if (sink_ended_) {
     open_ = false;
@@ -152,7 +152,7 @@ void Connection::on_timer() {
   timer_ = 0;
   if (!done_) return;
   if (env_.clock().now() < deadline_) return arm_timer();
-  fail(parser_->has_head() ? "the answer stopped in the middle" : "no answer came in time");
+  fail(parser_->has_head() ? "the response stopped in the middle" : "no response arrived in time");
 }
 
 void Connection::complete() {

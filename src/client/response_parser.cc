@@ -73,7 +73,7 @@ Status ResponseParser::feed(std::string_view bytes) {
     const size_t used = impl_->put({unparsed_.data(), unparsed_.size()}, error);
     unparsed_.erase(0, used);
     if (error && error != http::error::need_more) {
-      return {StatusCode::kCorruption, "the answer is not valid HTTP: " + error.message() +
+      return {StatusCode::kCorruption, "the response is not valid HTTP: " + error.message() +
                                            " (is this the -api port of a node?)"};
     }
     if (impl_->is_done() && impl_->is_interim()) {
@@ -84,7 +84,7 @@ Status ResponseParser::feed(std::string_view bytes) {
   }
   // Beast limits the head, but it waits without a limit for the end of a chunk's header or trailer.
   if (!impl_->is_done() && unparsed_.size() > limits::kHttpHeaderBytesMax) {
-    return {StatusCode::kCorruption, "the answer is not valid HTTP: a chunk header is too long"};
+    return {StatusCode::kCorruption, "the response is not valid HTTP: a chunk header is too long"};
   }
   return Status::ok();
 }
@@ -94,7 +94,7 @@ Status ResponseParser::finish() {
   BeastError error;
   if (impl_->is_header_done()) impl_->put_eof(error);
   if (!impl_->is_header_done() || error) {
-    return {StatusCode::kUnavailable, "the connection ended before the answer did"};
+    return {StatusCode::kUnavailable, "the connection closed before the response was complete"};
   }
   return Status::ok();
 }

@@ -18,13 +18,12 @@ void Controller::ClusterAgent::recover(RecoveryRequest request,
                             std::move(done));
     }
     RecoveryResult refusal;
-    refusal.status = {StatusCode::kConflict,
-                      "the registry of node " + to_string(context_.self) + " lacks " +
-                          nodes_text(unlisted) +
-                          ", which answered just now and may have newer copies: send this "
-                          "request to node " +
-                          to_string(unlisted.back()) +
-                          ". If that node was removed from the cluster, stop it instead"};
+    refusal.status = {
+        StatusCode::kConflict,
+        "the registry of node " + to_string(context_.self) + " lacks " + nodes_text(unlisted) +
+            ", which responded just now and may have newer copies: send this request to node " +
+            to_string(unlisted.back()) +
+            ". If that node was removed from the cluster, stop it instead"};
     refusal.reason = "node_is_live";
     done(std::move(refusal));
   };

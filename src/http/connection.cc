@@ -73,7 +73,7 @@ void Connection::start() { read_more(); }
 bool Connection::refuse_connection(bool has_new_head) {
   set_.stats().connections_refused.add();
   return refuse(ProtocolError::kTooManyConnections,
-                "this node has too many connections; only probes and metrics are answered",
+                "this node has too many connections; only probes and metrics are served",
                 has_new_head);
 }
 
@@ -223,7 +223,7 @@ bool Connection::step_head() {
 
 bool Connection::refuse_large_head(bool target) {
   return refuse(target ? ProtocolError::kTargetTooLong : ProtocolError::kHeadTooLarge,
-                target ? "the request target is too long" : "the header fields are too large");
+                target ? "the request target is too long" : "the headers are too large");
 }
 
 bool Connection::head_incomplete() {

@@ -56,7 +56,7 @@ std::string_view text_of(const BeastError& error) {
   if (error == http::error::multiple_content_length) return "more than one Content-Length field";
   if (error == http::error::bad_transfer_encoding) return "Transfer-Encoding is malformed";
   if (error == http::error::bad_line_ending) return "a line does not end in CRLF";
-  return "a header field is malformed";
+  return "a header is malformed";
 }
 
 HeadOutcome malformed(std::string_view detail) {
@@ -150,7 +150,7 @@ class Parser final : public http::basic_parser<true> {
                      BeastError& error) override {
     // Beast joins a folded value in a buffer of its own, so such a value is outside of the input.
     if (!value.empty() && !is_within_input(value.data())) {
-      return refuse("a header field is folded over several lines", error);
+      return refuse("a header is folded over several lines", error);
     }
     switch (field) {
       case http::field::host:

@@ -21,22 +21,22 @@ enum class Exit : int { kOk = 0, kDamage = 1, kUsage = 2, kRefused = 3, kDisk = 
 constexpr std::string_view kHelp =
     R"(multiraft-log COMMAND [-state_dir=DIR | PATH] [flags]
 
-  inspect   what is there: the node, its logs with segments and groups, its snapshots
-  verify    reads every byte and names every damaged place
-  dump      every record of the logs, one a line
-  repair    -from_peers: puts damaged replicas aside, so that the node joins again as new ones
+  inspect   shows the node, its logs with their segments and groups, and its snapshots
+  verify    reads every byte and reports any damage
+  dump      prints the log records, one per line
+  repair    -from_peers: sets damaged replicas aside, so that they are rebuilt from other nodes
 
 PATH may be a state directory, a directory of segments, or one file (a segment, a snapshot,
-a node file). The node must not run, unless -live is given: then what changes meanwhile
-may look damaged. Nothing but repair writes anything.
+a node file). The node must be stopped unless you give -live, in which case files that are
+being written may look damaged. Only the repair command modifies files.
 
   -o text|json   text (default) or JSON; dump: one JSON object per line
-  -group=N -segment=N -from=INDEX -to=INDEX    dump: only these
-  -yes           repair: do it; without it the plan is shown
-  -live          look although a node runs
+  -group=N -segment=N -from=INDEX -to=INDEX    dump: print only the matching records
+  -yes           repair: apply the changes; by default only the plan is shown
+  -live          read the files even if the node is running
   -version       print the version and exit
 
-Exit status: 0 fine, 1 damage was found, 2 usage, 3 refused (in use, not a state directory),
+Exit status: 0 success, 1 damage was found, 2 usage, 3 refused (in use, not a state directory),
 5 the disk failed.
 )";
 

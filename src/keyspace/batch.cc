@@ -78,7 +78,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
         fail(part, too_large());
       } else if (!queue_time_.has_time(scope_.ranges.clock.now())) {
         // Otherwise an outage would cost one timeout for every few ranges.
-        fail(part, {StatusCode::kUnavailable, "other ranges of the batch do not answer"});
+        fail(part, {StatusCode::kUnavailable, "other ranges of the batch do not respond"});
       } else {
         ++reading_;
         run(std::move(part), true);
@@ -153,7 +153,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
           MemoryCharge::take(scope_.caller.account.memory(), bytes);
       if (!charge) {
         return fail(part, {writes ? StatusCode::kUnknownOutcome : StatusCode::kOverloaded,
-                           "too many bytes of answers are waiting for their clients"});
+                           "too many bytes of responses are waiting for their clients"});
       }
       answer_.charges.push_back(std::move(charge));
     }
@@ -166,8 +166,8 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
   static service::Error too_large() {
     return {StatusCode::kTooLarge,
-            "the answers of the batch, or those of one of its ranges, are too large: ask for fewer "
-            "values at a time"};
+            "the responses of the batch, or those of one of its ranges, are too large: ask for "
+            "fewer values at a time"};
   }
 
   void fail(const Part& part, const service::Error& error) {

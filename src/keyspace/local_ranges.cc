@@ -92,8 +92,7 @@ service::Error no_owner_error() {
 service::Error cross_range_error() {
   return {StatusCode::kConflict,
           "the keys of a transaction must be in one range until all nodes are upgraded: GET "
-          "/v1/ranges shows the borders, and "
-          "POST /v1/batch accepts keys of several ranges",
+          "/v1/ranges shows the boundaries, and POST /v1/batch accepts keys of several ranges",
           {},
           kCrossRange};
 }

@@ -13,7 +13,7 @@ constexpr int64_t kResumeLookNs = env::kMillisecond;
 
 Status no_room_for_answer() {
   return {StatusCode::kUnknownOutcome,
-          "too many bytes of answers are waiting to be sent: try again after a moment"};
+          "too many bytes of responses are waiting to be sent: try again after a moment"};
 }
 
 }  // namespace

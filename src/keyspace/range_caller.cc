@@ -73,7 +73,7 @@ service::Error stopping_error() {
 }  // namespace
 
 service::Error abandoned_error() {
-  return {StatusCode::kCancelled, "nobody waits for the answer any more"};
+  return {StatusCode::kCancelled, "nobody waits for the response any more"};
 }
 
 struct RangeCaller::Call {
@@ -246,7 +246,7 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
       return finish(std::move(call), std::move(reply));
     }
     return fail(std::move(call), {StatusCode::kOverloaded,
-                                  "too many bytes of answers are waiting for their clients"});
+                                  "too many bytes of responses are waiting for their clients"});
   }
   const service::Error& error = reply.error();
   if (may_resend(*call, error)) return resend(std::move(call), std::move(reply));
@@ -384,7 +384,7 @@ void RangeCaller::stop() {
   lifetime_.end();
   while (!waiting_.empty()) {
     lost(take_waiting(waiting_.begin()->first),
-         {StatusCode::kUnknownOutcome, "it had not answered when this node shut down"});
+         {StatusCode::kUnknownOutcome, "it had not responded when this node shut down"});
   }
   for (auto& [id, task] : std::exchange(paused_, {})) task();
 }
@@ -402,7 +402,7 @@ void RangeCaller::finish(CallPtr call, RangeReply reply) {
   } else if (call->in_doubt && reply.error().code != StatusCode::kUnknownOutcome) {
     reply.result =
         service::Error{StatusCode::kUnknownOutcome,
-                       "the request may have been applied by a node that has not answered; " +
+                       "the request may have been applied by a node that has not responded; " +
                            reply.error().detail};
   }
   // The node that has executed the request may know newer borders.

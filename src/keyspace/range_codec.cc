@@ -289,7 +289,7 @@ Result<RangeReply> decode_reply(Kind kind, const SharedBytes& bytes) {
   } else {
     error_fields(io, reply.result.emplace<service::Error>(service::Error{code, {}}));
   }
-  if (!in.complete()) return Status(StatusCode::kUnknownOutcome, "its answer is malformed");
+  if (!in.complete()) return Status(StatusCode::kUnknownOutcome, "its response is malformed");
   return reply;
 }
 

@@ -87,7 +87,7 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
       // Earlier ranges have deleted their keys, so the error must not claim that nothing happened.
       if (walk.has_advanced()) {
         *error = {StatusCode::kUnknownOutcome,
-                  "only some of the keys were removed: repeat the request to remove the rest (" +
+                  "only some of the keys were removed: retry the request to remove the rest (" +
                       error->detail + ")",
                   {},
                   kPartlyErased};

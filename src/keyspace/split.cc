@@ -55,7 +55,7 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
       if (scope_.ranges.pause(retry_, [self = shared_from_this()] { self->await_index(); })) return;
       return fail({StatusCode::kUnknownOutcome,
                    "the ranges were split, but this node does not know the new ones yet; the "
-                   "request can be repeated at any node"});
+                   "request can be retried at any node"});
     }
     if (sticky_seconds_ > 0) return keep_borders();
     done_({{std::move(ranges)}});
@@ -67,8 +67,8 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
         [self = shared_from_this()](const service::Reply<service::ChangeAnswer>& reply) {
           if (reply.is_ok()) return self->await_index();
           self->fail({StatusCode::kUnknownOutcome,
-                      "the ranges were split, but their borders may not be sticky; the request can "
-                      "be repeated: " +
+                      "the ranges were split, but their boundaries may not be sticky; the request "
+                      "can be retried: " +
                           reply.error().detail});
         });
   }

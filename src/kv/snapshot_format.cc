@@ -126,19 +126,19 @@ Status SnapshotDecoder::decode(std::string_view chunk, const Sink& sink) {
 Status SnapshotDecoder::begin(ByteReader& in) {
   const uint32_t magic = in.u32();
   const uint16_t version = in.u16();
-  if (in.failed()) return corrupt("cut off in its beginning");
+  if (in.failed()) return corrupt("truncated in its header");
   if (magic != kMagic) return corrupt("not of this state machine");
   if (version != kSnapshotVersion) {
     const bool newer = version > kSnapshotVersion;
     return {StatusCode::kUnsupported,
             std::string(newer ? "a newer" : "an older") +
                 " version of multiraft has written the snapshot (format " +
-                std::to_string(version) + ", and this program knows " +
+                std::to_string(version) + ", and this binary supports " +
                 std::to_string(kSnapshotVersion) + ")" + (newer ? ": upgrade this node" : "")};
   }
   const LogIndex index(in.u64());
   const Term term(in.u64());
-  if (in.failed()) return corrupt("cut off in its beginning");
+  if (in.failed()) return corrupt("truncated in its header");
   if (index != position_.index || term != position_.term) {
     return corrupt("stands at index " + to_string(index) + " term " + to_string(term) +
                    " and was announced at " + to_string(position_.index) + " term " +
@@ -156,12 +156,13 @@ Status SnapshotDecoder::record(ByteReader& in, Record& out) {
   out.space = static_cast<Space>(space);
   out.key = in.bytes(key_size);
   out.stored = in.bytes(stored_size);
-  if (in.failed()) return corrupt("cut off in a record");
+  if (in.failed()) return corrupt("truncated in a record");
   if (space > static_cast<uint8_t>(Space::kExpiry)) {
     return corrupt("a record of space " + std::to_string(space));
   }
   if (!is_valid(out)) return corrupt("a malformed record in space " + std::to_string(space));
-  if (!is_within(position_.descriptor, out)) return corrupt("a record outside the range's borders");
+  if (!is_within(position_.descriptor, out))
+    return corrupt("a record outside the range's boundaries");
   // Initially the last key is empty, which is before all keys of records.
   if (out.space < last_space_ || (out.space == last_space_ && out.key <= last_key_)) {
     return corrupt("keys out of order");
@@ -180,7 +181,7 @@ Status SnapshotDecoder::record(ByteReader& in, Record& out) {
 Status SnapshotDecoder::end(ByteReader& in) {
   const uint64_t records = in.u64();
   const uint64_t hash = in.u64();
-  if (in.failed()) return corrupt("cut off in its end");
+  if (in.failed()) return corrupt("truncated at its end");
   if (records != records_) {
     return corrupt(std::to_string(records_) + " of " + std::to_string(records) + " records");
   }

@@ -108,7 +108,7 @@ Status not_begun(const std::string& directory, const Status& cause) {
 
 Status unfinished(const std::string& directory, const Status& cause) {
   return {cause.code(), directory + " is partly converted: " + cause.message() +
-                            ". No data is lost: remove the cause and start this program again"};
+                            ". No data is lost: remove the cause and start this binary again"};
 }
 
 }  // namespace

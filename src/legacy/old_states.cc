@@ -66,7 +66,7 @@ Result<std::string> OldStateFile::next() {
 }
 
 Result<std::string> OldStateFile::take(uint64_t size, std::optional<uint32_t> checksum) {
-  if (size > file_bytes_ - offset_) return damage("the file is cut off");
+  if (size > file_bytes_ - offset_) return damage("the file is truncated");
   Result<std::string> bytes = read_bytes(*file_, offset_, size);
   if (!bytes) return bytes;
   if (checksum && crc32c(*bytes) != *checksum) return damage("the checksum is wrong");

@@ -38,8 +38,8 @@ Status status_of_error(const service::Error& error) {
   if (error.reason == keyspace::kCrossRange) {
     return {error.code,
             "the keys of a transaction must be in one range until all nodes are upgraded: "
-            "Keyspace::ranges() shows the borders, "
-            "and Keyspace::batch() accepts keys of several ranges"};
+            "Keyspace::ranges() shows the boundaries, and Keyspace::batch() accepts keys of "
+            "several ranges"};
   }
   return {error.code, error.detail};
 }

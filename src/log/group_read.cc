@@ -135,7 +135,7 @@ Status GroupState::changed_in_memory(LogIndex index, std::string_view when) cons
   return {StatusCode::kCorruption,
           "entry " + to_string(index) + " of group " + to_string(group_) +
               " has changed in memory " + std::string(when) +
-              ": the memory of this machine is faulty, or a program error overwrote it. The log on "
+              ": the memory of this machine is faulty, or a software bug overwrote it. The log on "
               "disk is not affected: test the memory, then start the node again"};
 }
 

@@ -123,9 +123,9 @@ Result<std::shared_ptr<SegmentFile>> SegmentMaker::open(env::FileSystem& files,
   if (const auto version = version_of_segment(block); version && *version != kFormatVersion) {
     return Status(StatusCode::kUnsupported,
                   path + ": the log has format " + std::to_string(*version) +
-                      ", but this program reads format " + std::to_string(kFormatVersion) +
-                      ". Nothing is damaged: start the program that wrote it. To change the "
-                      "format, make a backup with that program and restore it with this one");
+                      ", but this binary reads format " + std::to_string(kFormatVersion) +
+                      ". Nothing is damaged: start the version that wrote it. To change the "
+                      "format, make a backup with that version and restore it with this one");
   }
   if (!decode(block, segment->header)) {
     return Status(StatusCode::kCorruption, path + ": damage at offset 0 in the segment header");

@@ -329,7 +329,7 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version > kVersion4Snapshot) {
     return Status(StatusCode::kUnsupported,
                   "registry snapshot of version " + std::to_string(version) +
-                      ", and this program knows " + std::to_string(kVersion4Snapshot) +
+                      ", and this binary supports " + std::to_string(kVersion4Snapshot) +
                       ": a newer version of multiraft has written it, upgrade this node");
   }
   RegistryView view;

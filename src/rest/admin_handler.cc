@@ -39,8 +39,8 @@ std::string judge_client_ca(const std::string& pem, const Context& context) {
   const security::Mode mode = context.security_mode();
   if (pem.empty()) {
     if (mode != security::Mode::kStrict) return {};
-    return "on a secure cluster a store needs \"client_ca\", the authority of its clients: "
-           "multiraftctl security tenant DIR makes one";
+    return "on a secure cluster a store needs \"client_ca\", the certificate authority of its "
+           "clients: multiraftctl security tenant DIR creates one";
   }
   if (mode == security::Mode::kOff) {
     return "\"client_ca\" needs TLS, and this node runs without -security_dir";

@@ -60,7 +60,7 @@ std::optional<api::Problem> take_list_query(const Call& call, uint64_t& limit, u
     }
     if (parameter.name == "page_token" && !parameter.value.empty() &&
         (!api::parse_number(parameter.value, from) || from == 0)) {
-      return api::bad_request("this \"page_token\" does not come from an answer of this list");
+      return api::bad_request("this \"page_token\" does not come from a response for this list");
     }
   }
   if (call.context.listings < kListingsMax) return std::nullopt;

@@ -39,7 +39,7 @@ constexpr std::array<ConsoleFile, 4> kConsoleFiles = {{
 /// Why there is no console; empty if there is one.
 std::string console_is_missing(bool is_wanted) {
   if (!is_wanted) return "the console is turned off by -console=false";
-  return embedded::console_html().empty() ? "this program was built without the console" : "";
+  return embedded::console_html().empty() ? "this binary was built without the console" : "";
 }
 
 }  // namespace

@@ -230,7 +230,7 @@ void Forwarder::answered(uint64_t id, Result<client::Response> response) {
   if (call.too_long) {
     const bool safe = call.request->method == "GET";
     return finish(id, Status(safe ? StatusCode::kOverloaded : StatusCode::kUnknownOutcome,
-                             "too many bytes of answers are waiting for their clients"));
+                             "too many bytes of responses are waiting for their clients"));
   }
   const bool is_last = call.next == call.servers.size();
   if (!response && call.request->method == "GET" && (call.is_reused || !is_last)) {

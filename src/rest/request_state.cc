@@ -134,7 +134,7 @@ void fill_no_room(http::Exchange& exchange, bool only_read) {
   MR_COVERAGE("rest: no memory for an answer");
   const bool safe = only_read || http::is_safe(exchange.method);
   const service::Error error{safe ? StatusCode::kOverloaded : StatusCode::kUnknownOutcome,
-                             "too many bytes of answers are waiting for their clients",
+                             "too many bytes of responses are waiting for their clients",
                              {}};
   fill_problem(exchange, api::status_problem(error, NodeId(), safe));
 }

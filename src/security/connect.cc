@@ -37,7 +37,7 @@ void connect_with_tls(env::Environment& env, env::Executor& executor, const env:
         const auto handshake = std::make_shared<OutgoingHandshake>(
             OutgoingHandshake{executor, std::move(session), std::move(*stream), std::move(done)});
         handshake->timer = executor.run_at(clock.now() + timeout_ns, [handshake] {
-          handshake->finish({StatusCode::kUnavailable, "no answer to the TLS handshake in time"});
+          handshake->finish({StatusCode::kUnavailable, "no response to the TLS handshake in time"});
         });
         shake_hands(*handshake->stream, *handshake->session,
                     if_alive(std::weak_ptr(handshake),

@@ -163,10 +163,10 @@ std::string Trust::objection_to(const Identification& peer, const Audience& audi
 }
 
 std::string describe_verify_error(int error) {
-  if (is_unknown_issuer(error)) return "it is from another authority than those in ca.crt";
+  if (is_unknown_issuer(error)) return "it is signed by another authority, not by a CA in ca.crt";
   switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-      return "it has expired, or its authority has";
+      return "it has expired, or its CA certificate has";
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "it is not valid yet; check the clocks";
     case X509_V_ERR_INVALID_PURPOSE:

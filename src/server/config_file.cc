@@ -69,7 +69,7 @@ Status check_typed_path(env::FileSystem& fs, const std::string& path) {
   if ((!needs_shell && trim_blanks(path) == path) || has_node_state(fs, path)) return Status::ok();
   return misconfigured("\"" + path + "\" " +
                        (needs_shell ? "has a ~, a variable or quotes, which only a shell replaces"
-                                    : "begins or ends with a blank") +
+                                    : "begins or ends with whitespace") +
                        "; write the full path");
 }
 

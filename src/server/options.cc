@@ -28,13 +28,12 @@ ABSL_FLAG(std::string, state_dir, "",
 ABSL_FLAG(std::string, raft, ":8080", "address for other nodes, HOST:PORT or :PORT");
 ABSL_FLAG(std::string, api, ":9090", "address for HTTP clients, HOST:PORT or :PORT");
 ABSL_FLAG(std::string, advertise_raft, "",
-          "address under which other nodes reach -raft; default: the same");
-ABSL_FLAG(std::string, advertise_api, "",
-          "address under which clients reach -api; default: the same");
+          "address at which other nodes reach -raft; default: the same");
+ABSL_FLAG(std::string, advertise_api, "", "address at which clients reach -api; default: the same");
 ABSL_FLAG(std::string, etcd, "",
           "host on which the port of every etcd store is opened; default: no such ports");
 ABSL_FLAG(std::string, advertise_etcd, "",
-          "host under which clients and other nodes reach -etcd; default: the same");
+          "host at which clients and other nodes reach -etcd; default: the same");
 ABSL_FLAG(uint64_t, id, 0, "number of this node, 1 to 4294967294; different for every node");
 ABSL_FLAG(std::string, join, "",
           "raft addresses of some nodes of the cluster, comma-separated: to join the cluster, or "
@@ -43,16 +42,16 @@ ABSL_FLAG(bool, replace_lost_disk, false,
           "with -join: replace the node with this id whenever the state directory is empty");
 ABSL_FLAG(std::string, replace_disk, "",
           "with -join: replace only the lost disk with this id, which a refused join prints");
-ABSL_FLAG(bool, force_new_cluster, false,
-          "this once, when the other nodes are lost for good: make a new cluster of what this node "
-          "has; the former one refuses it from then on (docs/operate/disaster-recovery.md)");
-ABSL_FLAG(std::string, restore, "",
-          "make a new cluster on an empty state directory, and fill it from this backup");
 ABSL_FLAG(
-    bool, force_new_registry, false,
-    "only when most voters of group 0 are lost for good: create group 0 again on this node alone. "
-    "Use it once, on the survivor with the longest log of group 0 "
-    "(docs/operate/disaster-recovery.md)");
+    bool, force_new_cluster, false,
+    "only when the other nodes are permanently lost: create a new cluster from this node's data. "
+    "Use it once; the old cluster then rejects this node (docs/operate/disaster-recovery.md)");
+ABSL_FLAG(std::string, restore, "",
+          "create a new cluster in an empty state directory, and restore this backup into it");
+ABSL_FLAG(bool, force_new_registry, false,
+          "only when most voters of group 0 are permanently lost: create group 0 again on this "
+          "node alone. Use it once, on the survivor with the longest log of group 0 "
+          "(docs/operate/disaster-recovery.md)");
 ABSL_FLAG(bool, bootstrap, false,
           "create a new cluster on an empty state directory, even if nodes of another cluster "
           "believe that this node is one of theirs");
@@ -75,10 +74,10 @@ ABSL_FLAG(std::string, tls_names, "",
 ABSL_FLAG(std::string, peer_names, "",
           "only certificates with one of these names count as nodes, comma-separated; * matches "
           "within one label");
-ABSL_FLAG(uint32_t, suspect_s, 3, "seconds of silence after which a node is suspected");
-ABSL_FLAG(uint32_t, gone_s, 10, "seconds of silence after which a node is considered dead");
+ABSL_FLAG(uint32_t, suspect_s, 3, "seconds without contact after which a node is suspected");
+ABSL_FLAG(uint32_t, gone_s, 10, "seconds without contact after which a node is considered dead");
 ABSL_FLAG(std::string, labels, "", "labels that describe this node, such as zone=a,rack=7");
-ABSL_FLAG(bool, console, true, "serve the console, a web page, at /console/");
+ABSL_FLAG(bool, console, true, "serve the web console at /console/");
 ABSL_FLAG(bool, redirect, true,
           "redirect requests for groups of other nodes (307); false: refuse them (421)");
 ABSL_FLAG(std::string, allowed_hosts, "",
@@ -89,20 +88,21 @@ ABSL_FLAG(uint32_t, workers, 0,
           "directory exists");
 ABSL_FLAG(std::string, engine, "rocksdb", "storage engine for keys and values: rocksdb or memory");
 ABSL_FLAG(uint32_t, engine_files, 0,
-          "table files that the engine keeps open; 0: a quarter of the limit of open files");
-ABSL_FLAG(uint32_t, engine_jobs, 0,
-          "threads that flush and compact RocksDB's files, 2 to 64; 0: by the number of cores");
+          "table files that the engine keeps open; 0: a quarter of the open file limit");
+ABSL_FLAG(
+    uint32_t, engine_jobs, 0,
+    "threads that flush and compact RocksDB's files, 2 to 64; 0: based on the number of cores");
 ABSL_FLAG(uint32_t, engine_buffer_kb, 0,
-          "KiB that RocksDB collects in memory before it writes a table file, 64 to 16384; 0: by "
-          "the size of the disk");
+          "KiB that RocksDB collects in memory before it writes a table file, 64 to 16384; 0: "
+          "based on the disk size");
 ABSL_FLAG(uint32_t, engine_table_kb, 0,
-          "KiB of a table file that a compaction writes, 4 to 262144; 0: by the size of the disk");
+          "KiB of a table file that a compaction writes, 4 to 262144; 0: based on the disk size");
 ABSL_FLAG(std::string, log_format, "text", "log lines as text or json");
 ABSL_FLAG(std::string, log_level, "info", "trace, debug, info, warn or error");
 ABSL_FLAG(uint32_t, heartbeat_ms, 100, "milliseconds between two heartbeats of a leader");
 ABSL_FLAG(uint32_t, election_ms, 1000,
-          "milliseconds of silence after which a follower starts an election; a multiple of "
-          "-heartbeat_ms");
+          "milliseconds without a heartbeat after which a follower starts an election; a multiple "
+          "of -heartbeat_ms");
 ABSL_FLAG(std::string, read, "linearizable",
           "how a leader confirms reads: by a quorum (linearizable) or by its lease (lease)");
 ABSL_FLAG(bool, leases, false,
@@ -115,31 +115,31 @@ ABSL_FLAG(uint32_t, snapshot_mb_per_s, 64,
           "MiB per second for all snapshots that this node sends; 0: no limit");
 ABSL_FLAG(
     uint32_t, memory_mb, 0,
-    "MiB of memory by which caches and queues are sized; 0: that of the machine or container");
+    "MiB of memory used to size caches and queues; 0: the memory of the machine or container");
 ABSL_FLAG(
     uint32_t, cache_mb, 0,
     "MiB of values that the engine caches in memory; 0: an eighth of the memory, at least 64");
 ABSL_FLAG(uint64_t, log_keep_entries, 1000,
           "log entries kept per group, so that members that lag behind need no snapshot");
 ABSL_FLAG(uint32_t, log_keep_mb, 0,
-          "limit for these entries in MiB per group; 0: by the size of the disk");
+          "limit for these entries in MiB per group; 0: based on the disk size");
 ABSL_FLAG(uint32_t, log_segment_mb, 0,
-          "size of a log file in MiB, 13 to 1024 (less means 13); 0: by the size of the disk");
+          "size of a log file in MiB, 13 to 1024 (less means 13); 0: based on the disk size");
 ABSL_FLAG(uint32_t, range_max_mb, 128,
           "MiB of compressed data above which a range is split automatically; 0: never");
 ABSL_FLAG(uint32_t, split_ops, 10000,
           "reads and writes per second at which a range is split automatically; 0: never");
 ABSL_FLAG(std::string, placement, "on", "balance ranges and replace dead nodes: on or off");
 ABSL_FLAG(uint32_t, dead_after_s, 300,
-          "seconds of silence after which a node's replicas of ranges are replaced");
+          "seconds without contact after which a node's replicas of ranges are replaced");
 ABSL_FLAG(uint32_t, move_mb_per_s, 64,
           "MiB per second that placement moves to one node, on average; 0: no limit");
 ABSL_FLAG(bool, repair_groups, false, "also replace the replicas of explicit groups on dead nodes");
 ABSL_FLAG(bool, merge, false, "merge neighbouring ranges that are small and have little load");
 ABSL_FLAG(uint32_t, merge_after_s, 3600,
-          "seconds for which the borders of ranges must be unchanged before they are merged");
+          "seconds for which range boundaries must be unchanged before a merge");
 ABSL_FLAG(uint32_t, compare_every_s, 86400,
-          "seconds between two comparisons of the states of a group's members");
+          "seconds between consistency checks of a group's replicas");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
 ABSL_FLAG(bool, check_config, false, "check flags and configuration, then exit");
 ABSL_FLAG(bool, openapi, false, "print the HTTP interface as an OpenAPI document and exit");

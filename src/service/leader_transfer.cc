@@ -65,11 +65,12 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
     target_ = choose(status);
     if (!target_) {
       if (has_candidate(raft) && clock_.now() < deadline_) return look_later();
-      return done_({Status(StatusCode::kConflict,
-                           to_ ? "node " + to_string(to_) +
-                                     " is not a voter of the group, is silent, or is too far behind"
-                               : "no other voter that may lead has caught up"),
-                    leader});
+      return done_(
+          {Status(StatusCode::kConflict,
+                  to_ ? "node " + to_string(to_) +
+                            " is not a voter of the group, is unreachable, or is too far behind"
+                      : "no other voter that may lead has caught up"),
+           leader});
     }
     deadline_ = clock_.now() + kTimeoutNs;
     host_.transfer_leadership(group_, target_);

@@ -206,7 +206,7 @@ def test_FrozenLeader_IsLeft_OnEveryWayToIt(new_cluster):
             assert [write.result().status for write in keyed] == [204] * len(ways)
             for response in (write.result() for write in plain):
                 assert response.status in (204, 504)
-                assert b"did not answer in time" not in response.body
+                assert b"did not respond in time" not in response.body
     finally:
         frozen.signal(signal.SIGCONT)
 

@@ -350,12 +350,14 @@ Exit run_elect(Session& session, const Arguments& arguments) {
 }  // namespace
 
 std::vector<Command> lock_commands() {
-  const OptionSpec ttl = {"ttl", "SECONDS", "how long the key outlives a holder that fails (15)"};
-  const OptionSpec wait = {"wait", "SECONDS", "give up with status 4 after this time (never)"};
+  const OptionSpec ttl = {"ttl", "SECONDS",
+                          "time after which the key expires if its holder fails (default: 15)"};
+  const OptionSpec wait = {"wait", "SECONDS",
+                           "exit with status 4 after waiting this long (default: no limit)"};
   const ArgumentSpec command = {
       kCommandArgument,
-      "runs while the key is held, with a fencing token in MULTIRAFT_LOCK_TOKEN. Without it the "
-      "token is printed, and the key is held until Ctrl-C",
+      "runs while the key is held, with a fencing token in MULTIRAFT_LOCK_TOKEN. Without a "
+      "command, the token is printed, and the key is held until Ctrl-C",
       false};
   return {
       {"lock",
@@ -364,9 +366,9 @@ std::vector<Command> lock_commands() {
        {ttl, wait},
        run_lock},
       {"elect",
-       "Becomes the one leader of NAME and publishes a value, or follows who leads.",
+       "Campaigns to lead the election NAME and publishes a value, or observes the election.",
        {{"NAME", "the key of the election"},
-        {"VALUE", "what listeners learn, such as an address", false},
+        {"VALUE", "the value to publish to listeners, such as an address", false},
         command},
        {ttl, wait, {"listen", "", "print the value of each new leader"}},
        run_elect},

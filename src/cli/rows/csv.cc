@@ -192,7 +192,8 @@ class CsvReader final : public RowReader {
       if (!*text && !splitter.is_open()) return std::vector<Cell>();
       if (!*text) return is_export_ ? cut_off_export() : bad_csv("a quote is not closed");
       if (!splitter.is_open() && (*text)->starts_with("\ufeff")) {
-        return bad_csv("a byte order mark shows that another file begins here: import it apart");
+        return bad_csv(
+            "a byte order mark shows that another file begins here: import it separately");
       }
       MR_RETURN_IF_ERROR(splitter.feed(**text));
       if (splitter.is_open() && lines_.line_end().starts_with('\r')) {

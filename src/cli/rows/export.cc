@@ -145,7 +145,7 @@ Exit check_rows_are_current(Session& session, const std::string& path, const std
   return session.refuse_usage(
       path + " looks finished, and its rows differ from the current keys: remove it for a new " +
       "export. If it is an unfinished export of 0.2.0, rename it to " + path +
-      std::string(kPartialSuffix) + " and repeat the command");
+      std::string(kPartialSuffix) + " and run the command again");
 }
 
 Exit open_export(Session& session, const Arguments& arguments, ExportFile& file, Exported& done) {
@@ -190,7 +190,7 @@ Exit run_export(Session& session, const Arguments& arguments) {
     if (!published) exit = session.fail(Exit::kFailure, published.message());
   }
   if (exit != Exit::kOk) {
-    return session.fail(exit, "the export is not complete: repeat the command with --continue");
+    return session.fail(exit, "the export is not complete: run the command again with --continue");
   }
   session.show_fields(json::object{{"keys", done.keys}});
   return exit;
@@ -201,8 +201,8 @@ Exit run_export(Session& session, const Arguments& arguments) {
 Command export_command() {
   return {"export",
           "Writes keys and values as JSON Lines or CSV.",
-          {{"PREFIX", "only keys that begin with this", false}},
-          {{"file", "FILE", "write to this new file, and not to standard output"},
+          {{"PREFIX", "only keys with this prefix", false}},
+          {{"file", "FILE", "write to this new file instead of standard output"},
            kRowFormatOption,
            {"continue", "", "finish the file of an export that was interrupted"}},
           run_export};

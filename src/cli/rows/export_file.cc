@@ -125,10 +125,10 @@ Result<ExportFile::Origin> ExportFile::reopen(Exported& done) {
   file_ = std::move(*file);
   const std::optional<std::string> source = opened_ == partial_ ? mark_.read() : std::nullopt;
   if (source && *source != source_) {
-    return Status(StatusCode::kInvalidArgument, partial_ +
-                                                    " was begun with another prefix or group (" +
-                                                    source->substr(kSourceStart.size(), 200) +
-                                                    "): repeat those, or leave out --continue");
+    return Status(StatusCode::kInvalidArgument,
+                  partial_ + " was begun with another prefix or group (" +
+                      source->substr(kSourceStart.size(), 200) +
+                      "): use the same ones, or leave out --continue");
   }
   Result<Exported> found = read_exported(file_.get(), format_, prefix_);
   if (!found) return Status(found.status().code(), opened_ + ": " + found.status().message());

@@ -190,8 +190,9 @@ class Import {
     }
     if (exit != Exit::kOk) {
       const bool can_continue = path_ != "-" && mark.read().value_or(0) > 0;
-      return session_.fail(exit, std::string("the import is not complete") +
-                                     (can_continue ? ": once that is mended, add --continue" : ""));
+      return session_.fail(exit,
+                           std::string("the import is not complete") +
+                               (can_continue ? ": after you fix the cause, add --continue" : ""));
     }
     mark.file().remove();
     session_.show_card(
@@ -295,10 +296,11 @@ Command import_command() {
   return {"import",
           "Checks a file of JSON Lines or CSV, and then writes its keys.",
           {{"FILE",
-            "as `export` writes it, or a table with the columns key and value; - reads "
+            "a file written by `export`, or a table with the columns key and value; - reads "
             "standard input"}},
           {kRowFormatOption,
-           {"encoding", "NAME", "of a file that is neither UTF-8 nor UTF-16, such as windows-1252"},
+           {"encoding", "NAME",
+            "the encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252"},
            {"continue", "", "skip the rows that an interrupted import has written"}},
           run_import};
 }

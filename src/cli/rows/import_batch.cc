@@ -21,7 +21,7 @@ constexpr size_t kBatchBytesMax = 1'000'000;
 Exit exit_of_results(const json::value& answer, std::string& why) {
   const json::array* results = find_list(answer, "results");
   if (results == nullptr) {
-    why = "the answer has no results";
+    why = "the response has no results";
     return Exit::kFailure;
   }
   Exit exit = Exit::kOk;

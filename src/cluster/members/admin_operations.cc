@@ -81,7 +81,7 @@ void AdminOperations::expire(uint64_t id) {
   const auto give_up = [&](const char* why) { finish(id, {StatusCode::kUnknownOutcome, why}); };
   switch (waiting_.at(id).what) {
     case For::kRegistry:
-      return give_up("group 0 did not answer in time");
+      return give_up("group 0 did not respond in time");
     case For::kLeader:
       return give_up(
           "the group exists, but has no leader yet: not enough of its nodes are reachable");

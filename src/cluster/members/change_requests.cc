@@ -136,7 +136,7 @@ void ChangeRequests::propose(const RequestPtr& request) {
     // After group 0 has answered, the request waits for an operation or for leaders of new groups.
     if (late->operation || !late->result.groups.empty()) return;
     refuse(late, Status(StatusCode::kUnknownOutcome,
-                        "group 0 did not answer in time; GET /v1/operations shows whether the "
+                        "group 0 did not respond in time; GET /v1/operations shows whether the "
                         "change has begun"));
   });
   context_.propose(request->command, [this, request](const Outcome& outcome) {

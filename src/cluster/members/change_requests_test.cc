@@ -143,7 +143,7 @@ TEST_F(ChangeRequestsTest, ChangeThatWouldLoseTheQuorum_IsRefusedUnlessForced) {
   ChangeResult result = cluster_.change(1, give(7, 2, Place::kNone), kPatient);
   EXPECT_EQ(result.status.code(), StatusCode::kConflict);
   EXPECT_EQ(result.reason, "would_lose_quorum");
-  EXPECT_THAT(result.status.message(), HasSubstr("no answer from node 3"));
+  EXPECT_THAT(result.status.message(), HasSubstr("no response from node 3"));
   // The dead node may be removed, and a new one may be added.
   result = cluster_.change(1, set(7, {1, 2, 4}), kPatient);
   ASSERT_TRUE(result.status) << result.status.to_string();

@@ -62,7 +62,7 @@ std::string lost_quorum(GroupId group, const std::vector<NodeId>& voters,
   }
   return "group " + to_string(group) + " would have " + std::to_string(voters.size()) +
          (voters.size() == 1 ? " voter" : " voters") +
-         " and no majority of live ones: no answer from " +
+         " and no majority of live ones: no response from " +
          (silent.empty() ? "anybody" : "node " + silent);
 }
 
@@ -113,10 +113,11 @@ std::string stuck_without(const registry::RegistryView& view, NodeId node,
     std::string lost;
     for (const NodeId each : dead) lost += (lost.empty() ? "" : ",") + to_string(each);
     const bool is_only = group.members.size() == 1;
-    return "node " + to_string(node) + " does not answer, and " +
+    return "node " + to_string(node) + " does not respond, and " +
            (is_only ? "has the only copy of group " + to_string(id)
                     : "group " + to_string(id) + " has no majority without it") +
-           ". Start it again. If it is lost for good: multiraftctl unsafe recover --lost " + lost;
+           ". Start it again. If it is permanently lost: multiraftctl unsafe recover --lost " +
+           lost;
   }
   return {};
 }

@@ -154,7 +154,7 @@ std::variant<registry::PlaceReplicas, ChangeResult> check_move(const registry::R
   }
   const PlacedNode* target = find_node(status, move.to);
   if (!target || !target->answers) {
-    return refusal(StatusCode::kUnavailable, to + " does not answer the leader of group 0");
+    return refusal(StatusCode::kUnavailable, to + " does not respond to the leader of group 0");
   }
   if (!force && target->report.is_full) {
     return refusal(StatusCode::kConflict,

@@ -187,8 +187,8 @@ void RangeDivider::expire_orders(Work& work) {
     Order order = std::move(work.orders.front());
     work.orders.pop_front();
     order.done(Status(StatusCode::kUnavailable,
-                      "the range could not divide in time: its members change, or the registry "
-                      "does not answer"));
+                      "the range could not split in time: its members are changing, or the "
+                      "registry does not respond"));
   }
 }
 
@@ -305,7 +305,7 @@ void RangeDivider::correct(GroupId range, const Facts& facts) {
     context_.execute(registry::LearnGroups{{known}}, [this, range](const Status& status) {
       if (status) {
         context_.log(raft::LogLevel::kWarn,
-                     "range " + to_string(range) + " has corrected its borders in the registry");
+                     "range " + to_string(range) + " has corrected its boundaries in the registry");
       }
       look_again(range, context_.timing.election_ns);
     });

@@ -160,9 +160,8 @@ void RecoveryRun::check_nodes(const std::vector<NodeId>& live) {
   if (!lost_and_live.empty()) {
     MR_COVERAGE("meta: recovery refused over a node that lives");
     return refuse({StatusCode::kConflict,
-                   nodes_text(lost_and_live) +
-                       " answered just now: nothing is lost there. A node that has got a new disk "
-                       "need not be named"},
+                   nodes_text(lost_and_live) + " responded just now: nothing is lost there. A node "
+                                               "that has got a new disk need not be named"},
                   "node_is_live");
   }
   const View view = context_.view();

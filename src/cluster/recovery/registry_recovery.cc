@@ -107,7 +107,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
     const auto restored = [self = shared_from_this(), survivor](const Status& status) {
       if (status) return self->follow(survivor);
       self->fail("node " + to_string(survivor) + " has not created it again: " + status.message() +
-                 ". Repeat this in a moment");
+                 ". Retry in a moment");
     };
     if (survivor == context_.self) return restore_here_(request_.lost, restored);
     if (context_.view()->cluster_version() < registry::kGivingUpVersion) {
@@ -128,7 +128,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
   void await_view(NodeId survivor, env::MonotonicTime deadline) {
     if (context_.now() >= deadline) {
       return fail("node " + to_string(survivor) +
-                  " has created it again, but this node has not joined it yet. Repeat this");
+                  " has created it again, but this node has not joined it yet. Retry in a moment");
     }
     const auto later = [self = shared_from_this(), survivor, deadline] {
       self->context_.after(self->context_.timing.heartbeat_ns / 2,
@@ -172,10 +172,9 @@ std::string nodes_text(const std::vector<NodeId>& nodes) {
 }
 
 Status silence_of(const std::vector<NodeId>& nodes) {
-  return {StatusCode::kConflict,
-          nodes_text(nodes) +
-              " gave no answer and may have newer copies: start what is there, and name as lost "
-              "what is not"};
+  return {StatusCode::kConflict, nodes_text(nodes) +
+                                     " did not respond and may have newer copies: start the nodes "
+                                     "that still exist, and list the others as lost"};
 }
 
 }  // namespace multiraft::cluster

@@ -200,8 +200,9 @@ class GatewayConnection final : public grpc::Connection,
     converter_.print(*route_, std::move(message), [this](Result<std::string> json) {
       if (json && json->size() > 2 * kGatewayOutputBytes &&
           !admission::Claim(context_.account.memory()).resize(json->size())) {
-        json = Status(StatusCode::kUnavailable,
-                      "this port has too little memory left for the answer in JSON: read in pages");
+        json =
+            Status(StatusCode::kUnavailable,
+                   "this port has too little memory left for the response in JSON: read in pages");
       }
       if (!json) {
         // Later messages of a stream must not follow a lost one.

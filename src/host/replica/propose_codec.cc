@@ -23,7 +23,7 @@ WriteResult decode_write_result(StatusCode code, std::string_view payload) {
   FieldDecoder{in}(result.index, result.term, result.result.code);
   result.result.data = SharedBytes::copy_of(in.bytes(in.remaining()));
   if (in.failed()) {
-    result.status = Status(StatusCode::kUnknownOutcome, "the leader's answer could not be read");
+    result.status = Status(StatusCode::kUnknownOutcome, "the leader's response could not be read");
   }
   return result;
 }

@@ -89,7 +89,7 @@ size_t Replica::apply_entries(std::span<const raft::Entry> entries) {
     services_.fatal(Status(StatusCode::kCorruption,
                            "entry " + to_string(entry.index) + " of group " + to_string(id()) +
                                " was changed in memory before it was applied: the memory of this "
-                               "machine is faulty, or a program error overwrote it. Nothing of it "
+                               "machine is faulty, or a software bug overwrote it. Nothing of it "
                                "was stored: test the memory, then start the node again"));
     return 0;
   }

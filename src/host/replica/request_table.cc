@@ -110,7 +110,7 @@ void RequestTable::disconnected(NodeId node, bool ever_connected) {
     return;
   }
   drop_if([&](const Pending& p) { return p.node == node; },
-          "the connection to the leader broke before it answered: the outcome is unknown");
+          "the connection to the leader broke before it responded: the outcome is unknown");
 }
 
 void RequestTable::expire(env::MonotonicTime now, const TakeBack& take_back) {
@@ -121,7 +121,7 @@ void RequestTable::expire(env::MonotonicTime now, const TakeBack& take_back) {
           {StatusCode::kUnavailable, "the request could not be sent to node " + node + " in time"});
     } else {
       end(std::move(pending), {StatusCode::kUnknownOutcome,
-                               "the other node did not answer in time: the outcome is unknown"});
+                               "the other node did not respond in time: the outcome is unknown"});
     }
   }
 }

@@ -128,7 +128,7 @@ Status SnapshotFileReader::read_header() {
     return Status(StatusCode::kUnsupported,
                   file_->path() +
                       ": a newer version of multiraft has written it (snapshot version " +
-                      std::to_string(version) + ", and this program knows " +
+                      std::to_string(version) + ", and this binary supports " +
                       std::to_string(kVersion) + "): start the node with that version");
   }
   if (version != kVersion) {

@@ -117,7 +117,7 @@ void Worker::on_request(const transport::Process& from, wire::Request request) {
     // Short answers have a queue of their own. This one saves the other node from a timeout.
     respond(from, id, StatusCode::kUnknownOutcome,
             SharedBytes::copy_of(
-                "too many bytes of answers are waiting to be sent: try again after a moment"));
+                "too many bytes of responses are waiting to be sent: try again after a moment"));
   };
   listener().on_request(from.node, std::move(request),
                         env::posted_to(executor_, if_alive(lifetime_, std::move(send))));

@@ -71,7 +71,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // The outcome of a step is unknown, but that of the transaction is not: no commit was sent.
     if (error.code == StatusCode::kUnknownOutcome) {
       return again(
-          {StatusCode::kUnavailable, "a range of the transaction has not answered: try again"});
+          {StatusCode::kUnavailable, "a range of the transaction has not responded: try again"});
     }
     // The other node has not heard yet that the cluster version has risen.
     if (error.code == StatusCode::kUnsupported) {

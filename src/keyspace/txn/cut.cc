@@ -90,7 +90,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
     const kv::Outcome& outcome = outcome_of(reply);
     if (is_lifting_) {
       if (outcome.code != kv::ResultCode::kApplied)
-        spoil("the ranges change too fast, or answer too slowly");
+        spoil("the ranges change too fast, or respond too slowly");
       return;
     }
     std::optional<kv::RangeCut> cut = kv::cut_of(outcome);

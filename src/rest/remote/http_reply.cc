@@ -186,7 +186,7 @@ Result<keyspace::RangeReply> parse_http_reply(keyspace::RangeRequest::Kind kind,
   ReplyReader reader(response);
   keyspace::RangeReply reply;
   reply.result = reader.result(kind);
-  if (!reader.is_valid()) return Status(StatusCode::kUnknownOutcome, "its answer is malformed");
+  if (!reader.is_valid()) return Status(StatusCode::kUnknownOutcome, "its response is malformed");
   reply.position = {Term(number_in(response.field("Multiraft-Term"))),
                     LogIndex(number_in(response.field("Multiraft-Index"))),
                     NodeId(number_in(response.field("Multiraft-Leader")))};

@@ -61,7 +61,7 @@ NodeService::WriteDone NodeService::or_through_log(Account account, GroupId rang
         [done = std::move(done)](Reply<WriteAnswer> logged) mutable {
           Error* const error = std::get_if<Error>(&logged.result);
           if (error != nullptr && error->code == StatusCode::kUnknownOutcome) {
-            *error = {StatusCode::kUnavailable, "the range has not answered in time: try again"};
+            *error = {StatusCode::kUnavailable, "the range has not responded in time: try again"};
           }
           done(std::move(logged));
         });

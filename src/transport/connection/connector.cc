@@ -42,7 +42,7 @@ void Connector::connect(int64_t timeout_ns) {
 void Connector::send_hello(std::unique_ptr<env::Stream> stream, int64_t timeout_ns) {
   // The timeout starts here, because the name lookup before may have taken long.
   timer_.set(context_->now() + timeout_ns, weak_from_this(), [this] {
-    finish(Status(StatusCode::kUnavailable, whom() + " did not answer the handshake in time"));
+    finish(Status(StatusCode::kUnavailable, whom() + " did not respond to the handshake in time"));
   });
   stream_ = std::move(stream);
   hello_frame_ = wire::encode(hello_);
@@ -61,7 +61,8 @@ void Connector::send_hello(std::unique_ptr<env::Stream> stream, int64_t timeout_
 
 bool Connector::on_frame(const wire::FrameHeader& header, SharedBytes payload) {
   if (header.kind != wire::FrameKind::kHelloReply) {
-    finish(Status(StatusCode::kCorruption, whom() + " answered the handshake with something else"));
+    finish(
+        Status(StatusCode::kCorruption, whom() + " sent an unexpected response to the handshake"));
     return false;
   }
   wire::HelloReply reply;

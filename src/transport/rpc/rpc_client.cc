@@ -31,7 +31,7 @@ void RpcClient::start(const Callee& callee, int64_t timeout_ns) {
   }
   // The timer owns the call, so that an executor that ends before the answer frees it, too.
   timer_.set(context_->now() + timeout_ns, weak_from_this(), [self = shared_from_this()] {
-    self->fail({StatusCode::kUnavailable, "no answer in time"});
+    self->fail({StatusCode::kUnavailable, "no response in time"});
   });
   connector_ =
       Connector::start(context_, executor_, callee.address,

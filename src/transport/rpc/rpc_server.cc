@@ -57,7 +57,7 @@ class RpcServer::Caller final : public FrameReader::Handler,
     wire::BatchEncoder batch;
     if (!batch.fits(wire::record_bytes(response))) {
       response = {asked_id_, StatusCode::kTooLarge,
-                  SharedBytes::copy_of("the answer is too large")};
+                  SharedBytes::copy_of("the response is too large")};
     }
     batch.add(response);
     std::string frame;
